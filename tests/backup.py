@@ -117,7 +117,7 @@ def round_trip(source):
     new.nodes[0].prefix = clock.prefix()
     with new:
         (note,) = done("restore", "all", *resp(new))["notes"]
-        expect("cart had 3 copies" in note, note)
+        expect("cart had 3 replicas" in note, note)
         config = fetch_json(new.nodes[0].http, "/v1/config", 10)
         equal(config["settings"], {"command-timeout": "7s"})
         same(content_of(new), wanted)

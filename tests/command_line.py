@@ -625,7 +625,7 @@ def replica(_):
             return silent == [dead]
 
         poll(noticed, 20, "the leader notices")
-        refused(order("remove", "--node", other), REFUSED, "2 of 3 copies", "--force")
+        refused(order("remove", "--node", other), REFUSED, "2 of 3 replicas", "--force")
         told = order("remove", "--node", other, "--force")
         refused(told, REFUSED, "of the 2 voters that would remain only 1 were heard lately")
         print("  " + told.stderr.strip(), flush=True)

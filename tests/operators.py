@@ -106,16 +106,16 @@ def wanted_copies(_):
         first, second, third = me.nodes()
         free = ({1, 2, 3, 4} - {first, second, third}).pop()
         more = f"asterias replica add --keyspace default --node {free}"
-        both = "2 of 3 copies: both are needed, so the keyspace stops if one fails"
+        both = "2 of 3 replicas: both are needed, so the keyspace stops if one fails"
         texts = [both, more, "--force"]
         me.refused(REFUSED, "remove", "--node", third, texts=texts)
         equal(me.nodes(), [first, second, third])
-        me.done("remove", "--node", third, "--force", warns=["is left with 2 of 3 copies"])
-        fewer = ["warning:", "keyspace default: 2 of 3 copies", f"next: {more[:-1]}"]
+        me.done("remove", "--node", third, "--force", warns=["is left with 2 of 3 replicas"])
+        fewer = ["warning:", "keyspace default: 2 of 3 replicas", f"next: {more[:-1]}"]
         poll(lambda: me.says(*fewer), 20, "two are fewer than wanted")
-        me.refused(REFUSED, "remove", "--node", second, texts=["1 of 3 copies: if it is lost"])
-        me.done("remove", "--node", second, "--force", warns=["1 of 3 copies: if it is lost"])
-        alone = "keyspace default: 1 of 3 copies: if it is lost, the data is lost"
+        me.refused(REFUSED, "remove", "--node", second, texts=["1 of 3 replicas: if it is lost"])
+        me.done("remove", "--node", second, "--force", warns=["1 of 3 replicas: if it is lost"])
+        alone = "keyspace default: 1 of 3 replicas: if it is lost, the data is lost"
         poll(lambda: me.says("critical:", alone), 20, "one is fewer than wanted")
 
         def severities():
@@ -125,9 +125,10 @@ def wanted_copies(_):
         # The removed copy may still be on its way out, which is a warning of its own.
         poll(lambda: severities() == ["critical"], 20, "it is critical, and nothing else is told")
         listed = run("replica", "list", *me.door()).stdout
-        expect("default: led by node" in listed and "1 of 3 copies" in listed, listed)
+        expect("default: led by node" in listed and "1 of 3 replicas" in listed, listed)
         told = run("status", "--node", f"{HOST}:{me.by_number[first].http[1]}").stdout
-        for text in (" 1/3", "copies: if it is lost, the data is lost. Next: asterias replica add"):
+        warning = "replicas: if it is lost, the data is lost. Next: asterias replica add"
+        for text in (" 1/3", warning):
             expect(text in told, f"no {text!r} in {told}")
 
         # Removed in order, and started for the first time: neither is an error.
@@ -209,7 +210,7 @@ def asked_node_dies(_):
                 node.kill()
             out, told = command.ends(UNREACHABLE)
             print(f"  it ended {time.monotonic() - began:.0f} s after the order", flush=True)
-            for text in ("no node answers", "The order was accepted", "asterias replica list"):
+            for text in ("no node answers", "The request was accepted", "asterias replica list"):
                 expect(text in told, f"no {text!r} in {told}")
             equal(json.loads(out)["exit_code"], UNREACHABLE)
         told = run(*words, *me.door())

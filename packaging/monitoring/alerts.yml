@@ -35,8 +35,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Keyspace {{ $labels.keyspace }} has fewer copies up than it should have."
-          description: Run asterias why, which names the copy and the command to replace it.
+          summary: "Keyspace {{ $labels.keyspace }} has fewer replicas up than it should have."
+          description: Run asterias why, which names the replica and the command to replace it.
       - alert: AsteriasCommandsFail
         expr: >-
           rate(asterias_router_unavailable_total[5m]) > 0
@@ -64,7 +64,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A copy of {{ $labels.keyspace }} is more than 8 seconds behind."
+          summary: "A replica of {{ $labels.keyspace }} is more than 8 seconds behind."
           description: Run asterias replica list, and check the disk and the network of that node.
       - alert: AsteriasLeaderUnstable
         expr: max by (job, keyspace) (increase(asterias_keyspace_leader_changes_total[15m])) > 5

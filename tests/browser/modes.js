@@ -23,7 +23,7 @@ await claim("in a cut only the mode ap answers everywhere, and then it converges
   await press("Stop writing");
   await page.goto(`${places.dev}#keyspaces`);
   await see("Unsynchronised writes", card("try-ap"));
-  await see("A read merges R copies", card("try-ap"));
+  await see("A read merges R replicas", card("try-ap"));
   await post(`${places.dev}v1/dev?op=finish`, {});
   for (const mode of ["cp", "sync", "async", "ap"])
     await post(`${places.dev}v1/admin/keyspace?op=drop&force=1&name=try-${mode}`, {});

@@ -286,7 +286,7 @@ def test_without_the_backlog_it_copies_anew_and_deleted_keys_go(cluster, start_r
     follow(redis).following().stop()
     send(redis, [("DEL", "text", "cart:list"), *50 * [("APPEND", "filler", 5000 * "x")]])
     result = follow(redis).following().stop()
-    assert result["copies"] == 1 and "copied anew" in result["log"]
+    assert result["copies"] == 1 and "copied again" in result["log"]
     assert_equal_content(cluster, redis)
 
 

@@ -115,8 +115,8 @@ def test_a_keyspace_is_created_described_and_dropped(cluster):
     assert (made.returncode, made.stdout) == (DONE, "done\n"), made.stderr
     told = keyspace(second, "describe", "orders")
     assert told.returncode == DONE, told.stderr
-    assert "orders: serving, 2 copies wanted" in told.stdout, told.stdout
-    assert "disks of 2 of 2 copies" in told.stdout, told.stdout
+    assert "orders: serving, 2 replicas wanted" in told.stdout, told.stdout
+    assert "disks of 2 of 2 replicas" in told.stdout, told.stdout
     client = Resp(third.resp)
     assert client.call("SET", "orders:1", "x") == "OK"
     refused = keyspace(first, "drop", "orders")
@@ -158,7 +158,7 @@ def test_text_json_and_exit_codes_agree(cluster):
     changed(first, "add", "orders", 1)
     changed(first, "add", "orders", 2)
     words = keyspace(second, "describe", "orders").stdout
-    assert "on the disks of 2 of 3 copies" in words, words
+    assert "on the disks of 2 of 3 replicas" in words, words
     changed(first, "remove", "orders", 1)
     words = keyspace(second, "describe", "orders").stdout
     assert "While one of its nodes is down, the keyspace serves nothing" in words, words

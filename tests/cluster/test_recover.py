@@ -150,7 +150,7 @@ def test_a_keyspace_without_a_copy_is_named_and_goes_on_only_by_order(cluster):
     refused = recover(survivor, "--stopped", number)
     assert refused.returncode == 5 and "add --empty solo" in refused.stderr, refused.stderr
     order = f"/v1/recover?op=apply&stopped={number}"
-    Http(survivor).ask("POST", order).refused(409, "no copy of keyspace solo survives")
+    Http(survivor).ask("POST", order).refused(409, "no replica of keyspace solo can take part")
     done = answered(recover(survivor, "--stopped", number, "--empty", "solo,default", "--json"))
     assert [keyspace["action"] for keyspace in done["keyspaces"]] == ["keep", "keep", "empty"]
     with survivor.resp_client() as client:

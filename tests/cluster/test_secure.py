@@ -149,7 +149,7 @@ def test_a_machine_without_an_open_token_is_told_why(closed):
     assert "has expired" in closed.refusal_of("--join-token", closed.token("--ttl", "1ms"))
     token = closed.token()
     foreign = token[:-64] + 64 * "0"
-    assert "does not have the authority" in closed.refusal_of("--join-token", foreign)
+    assert "does not have the certificate authority" in closed.refusal_of("--join-token", foreign)
     cut = closed.refusal_of("--join-token", token[:-1])
     assert "not a whole join token" in cut and token[5:20] not in cut
     assert closed.operator.asks("secure", "revoke")["tokens"] == 0
@@ -303,7 +303,8 @@ def test_the_authority_is_the_operators_own_and_can_be_replaced(tmp_path):
         cluster.wait_ready()
         with pytest.raises(ssl.SSLCertVerificationError):
             first.connect(cluster.nodes[1])
-        assert "does not have the authority" in cluster.refusal_of("--join-token", token)
+        refusal = cluster.refusal_of("--join-token", token)
+        assert "does not have the certificate authority" in refusal
         cluster.operator.does("secure", "authority", "--ca-cert", root[0], "--ca-key", root[1])
         for node in cluster.nodes:
             first.connect(node).close()

@@ -157,7 +157,7 @@ def test_a_changed_record_of_the_leader_is_reported_and_then_mended(cluster):
 
     told = asterias(other, "verify", "default")
     assert told.returncode == DONE, told.stderr
-    assert told.stdout.startswith("default: mended: the copy on node 2 differs from those on")
+    assert told.stdout.startswith("default: mended: the replica on node 2 differs from those on")
     is_made_anew(cluster, victim, before)
     holds_everything(cluster, victim)
     kept = pathlib.Path(victim.data, "differing-2.0").read_text()
@@ -218,8 +218,9 @@ def test_without_a_majority_that_agrees_nothing_is_guessed(cluster):
     change_record(cluster, cluster.nodes[2], engine_key(b"key7"), ending_in(b"?"))
     told = asterias(cluster.nodes[0], "verify", "default")
     assert told.returncode == CHECK_FAILED
-    assert "the copies on nodes 1, 2 and 3 differ" in told.stdout
-    poll(lambda: "no majority of the copies" in asterias(cluster.nodes[1], "why").stdout, 20, "why")
+    assert "the replicas on nodes 1, 2 and 3 differ" in told.stdout
+    reason = "no majority of the replicas"
+    poll(lambda: reason in asterias(cluster.nodes[1], "why").stdout, 20, "why")
     assert replicas(cluster) == before
 
 
@@ -339,7 +340,7 @@ def test_a_recovery_names_a_stopped_copy_and_goes_on_with_it_after_a_restart(clu
     order(cluster, "transfer", 3)
     read(first, "key7")
     first.kill()
-    stopped = "The copy of default on node 3 is stopped"
+    stopped = "The replica of default on node 3 is stopped"
     assert stopped in asterias(survivor, "recover").stdout
     second.kill()
     refused = asterias(survivor, "recover", "--stopped", "1,2")
@@ -349,7 +350,8 @@ def test_a_recovery_names_a_stopped_copy_and_goes_on_with_it_after_a_restart(clu
     survivor.start()
     poll(survivor.status, 20, "the survivor answers")
     done = asterias(survivor, "recover", "--stopped", "1,2")
-    assert done.returncode == DONE and "the copy on node 3 is damaged" in done.stdout, done.stderr
+    assert done.returncode == DONE, done.stderr
+    assert "the replica on node 3 is damaged" in done.stdout
     assert read(survivor, "key8") == value_of(8)
 
 
@@ -366,7 +368,7 @@ def test_a_recovery_does_not_go_on_with_a_copy_that_is_known_to_differ(cluster):
     done = asterias(sound, "recover", "--stopped", "1,2")
     assert done.returncode == DONE, done.stderr
     assert read(sound, "key7") == value_of(7)
-    assert "the copy on node 3 is damaged, and is deleted" in done.stdout
+    assert "the replica on node 3 is damaged, and is deleted" in done.stdout
 
 
 def churn(node, prng, stop, errors):
@@ -445,7 +447,7 @@ def test_bad_orders_are_refused_by_name_and_a_slow_verification_can_be_cancelled
         assert told.returncode != DONE and text in told.stderr
     started = json.loads(asterias(node, "verify", "start", "default", "--json").stdout)
     followed = asterias(node, "verify", "--id", started["id"])
-    assert followed.stdout.startswith("default: the only copy is readable")
+    assert followed.stdout.startswith("default: the only replica is readable")
     fill(cluster)
     slow = json.loads(asterias(node, "verify", "start", "default", "--rate", 1, "--json").stdout)
     assert asterias(node, "verify", "cancel").stdout == "cancelled: 1\n"

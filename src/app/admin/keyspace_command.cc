@@ -232,7 +232,7 @@ public:
         if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
         const auto answer = call_.submit();
         if (!answer)
-            return caller.fail(kFailed, "it is unknown whether the order was accepted" + see);
+            return caller.fail(kFailed, "it is unknown whether the request was accepted" + see);
         if (answer->code != 200) return failed(*answer, caller);
         const auto progress = admin::from_text<admin::KeyspaceProgress>(answer->body);
         id_ = progress.id;
@@ -242,7 +242,7 @@ public:
         if (ended) return *ended;
         const auto& [exit_code, why] = ended.error();
         const char* fate = exit_code == kUnreachable
-                               ? ". The order was accepted, and continues by itself"
+                               ? ". The request was accepted, and continues by itself"
                                : ". The change continues by itself";
         return caller.fail(exit_code, why + fate + see);
     }
@@ -278,8 +278,8 @@ private:
                 "tag, and all keys of a script need one hash tag, as in cart:{42}:items");
         if (op_ == "set" && call_.arguments.has("copies"))
             call_.caller.tell(
-                "the balancer adds or removes copies as needed, and asterias node list "
-                "shows the progress");
+                "the balancer adds or removes replicas as needed, and asterias node list shows "
+                "the progress");
         return finish("done");
     }
     int finish(const char* outcome) const {

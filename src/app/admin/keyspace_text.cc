@@ -68,7 +68,7 @@ std::string ring_text(const std::vector<admin::ModeState::Copy>& ring) {
         text += !copy.answers
                     ? "does not answer\n"
                     : fmt::format("{:>10}  {}{}{}\n", rough_size(copy.bytes), copy.unsynced_writes,
-                                  copy.keeps_hints ? ", keeps keys for other copies" : "",
+                                  copy.keeps_hints ? ", keeps keys for other replicas" : "",
                                   copy.is_equal ? "" : ", is being compared");
     }
     return text;
@@ -136,7 +136,7 @@ std::string promise_text(const admin::KeyspaceList::Keyspace& k) {
     if (!group) return "  No promise at the moment: " + group.error() + "\n";
     std::string text;
     if (k.partitions > 1)
-        text = "  Each partition has a promise of its own. None has fewer copies up than " +
+        text = "  Each partition has its own guarantees. No partition has fewer replicas up than " +
                group->keyspace + ":\n";
     for (const std::string& sentence : group->promise)
         text += "  " + sentence + "\n";
@@ -148,8 +148,8 @@ std::string promise_text(const admin::KeyspaceList::Keyspace& k) {
 std::string text_of(const admin::KeyspaceList::Keyspace& k) {
     std::string text =
         fmt::format("{}: {}, {} wanted, mode {}, founded on node{} {}\n", k.name, k.state,
-                    counted(k.copies, "copy", "copies"), k.mode, k.founded_on.size() > 1 ? "s" : "",
-                    fmt::join(k.founded_on, ","));
+                    counted(k.copies, "replica", "replicas"), k.mode,
+                    k.founded_on.size() > 1 ? "s" : "", fmt::join(k.founded_on, ","));
     if (k.now && !k.in_a_partition.empty()) text += "  " + k.in_a_partition + "\n";
     text += terms_text(k);
     if (k.partitions > 1 || k.partitions_auto)
@@ -158,7 +158,7 @@ std::string text_of(const admin::KeyspaceList::Keyspace& k) {
     if (k.bytes_max)
         text += fmt::format(
             "  At most {}. Beyond that, {}.\n", config::text_of_bytes(k.bytes_max),
-            k.evict ? "the keys that were used longest ago are deleted" : "writes are refused");
+            k.evict ? "the least recently used keys are deleted" : "writes are refused");
     if (k.history_ms)
         text +=
             fmt::format("  The feed keeps its changes for {}, and {} of them at most.\n",
@@ -176,16 +176,16 @@ std::string text_of(const admin::KeyspacePlan& plan) {
     if (plan.moves)
         text = fmt::format(
             "From {} to {}: {} would copy about {}, for each of {}.\n"
-            "The largest move needs room for {} more in each copy while it lasts.\n",
+            "The largest move needs room for {} more on each replica while it runs.\n",
             plan.partitions_before, counted(plan.partitions, "partition", "partitions"),
             counted(plan.moves, "move", "moves"), rough_size(plan.moved_bytes),
-            counted(plan.copies, "copy", "copies"), rough_size(plan.largest_move_bytes));
+            counted(plan.copies, "replica", "replicas"), rough_size(plan.largest_move_bytes));
     if (plan.copies != plan.copies_before) {
         const bool adds = plan.copies > plan.copies_before;
         const uint64_t more =
             adds ? plan.copies - plan.copies_before : plan.copies_before - plan.copies;
         text += fmt::format("From {} to {}: the balancer would {} about {}.\n", plan.copies_before,
-                            counted(plan.copies, "copy", "copies"), adds ? "copy" : "free",
+                            counted(plan.copies, "replica", "replicas"), adds ? "copy" : "free",
                             rough_size(more * plan.bytes));
     }
     if (plan.bytes_max && plan.bytes > plan.bytes_max)

@@ -63,8 +63,8 @@ std::string draining_text(const NodeList::Node& n, uint64_t seconds_left) {
     const std::string name = "node " + std::to_string(n.node);
     if (n.stuck) return name + " waits, because " + *n.stuck;
     return name + ": " + std::to_string(n.copies) +
-           (n.copies == 1 ? " copy and " : " copies and ") + size_text(n.bytes_left.value_or(0)) +
-           " left, about " + time_text(seconds_left);
+           (n.copies == 1 ? " replica and " : " replicas and ") +
+           size_text(n.bytes_left.value_or(0)) + " left, about " + time_text(seconds_left);
 }
 
 std::string names_text(const std::vector<std::string>& names) {
@@ -88,8 +88,8 @@ void print_nodes(const json::Value& reply, const Arguments&) {
         if (n.stuck || (n.bytes_left && n.copies))
             std::puts(draining_text(n, n.seconds_left.value_or(0)).c_str());
     for (const NodeList::Move& move : list.moves)
-        std::printf("Under way: %s (%s of %s).\n", move.what.c_str(), size_text(move.sent).c_str(),
-                    size_text(move.bytes).c_str());
+        std::printf("In progress: %s (%s of %s).\n", move.what.c_str(),
+                    size_text(move.sent).c_str(), size_text(move.bytes).c_str());
     if (!list.next.empty()) std::printf("Next: %s.\n", list.next.c_str());
     if (!list.unled.empty())
         std::printf("Not counted, because no leader answered: %s. Run asterias why.\n",
@@ -113,10 +113,10 @@ public:
         const auto answer = call_.submit();
         if (!answer)
             return caller.fail(kFailed,
-                               "it is unknown whether the order was accepted. Run it again");
+                               "it is unknown whether the request was accepted. Run it again");
         if (answer->code != 200) return failed(*answer, caller);
         if (admin::from_text<admin::Progress>(answer->body).done) return done();
-        caller.tell("the copies move by themselves. To stop that, run asterias node cancel " +
+        caller.tell("the replicas move automatically. To stop that, run asterias node cancel " +
                     number_);
         if (call_.arguments.flag("no_wait")) return call_.finish("under way");
         const Invocation::Pace pace{.pause = milliseconds(250),
@@ -126,7 +126,8 @@ public:
         if (ended) return *ended;
         return caller.fail(
             ended.error().exit_code,
-            ended.error().why + ". The order continues, and asterias node list shows the progress");
+            ended.error().why +
+                ". The operation continues, and asterias node list shows the progress");
     }
 
 private:
@@ -166,7 +167,7 @@ private:
         const Caller& caller = call_.caller;
         const std::string name = "node " + number_;
         if (op_ == "drain")
-            caller.tell(name + " holds no copies. Next: asterias node remove " + number_ +
+            caller.tell(name + " holds no replicas. Next: asterias node remove " + number_ +
                         ", or, to use it again, asterias node cancel " + number_);
         if (op_ == "remove")
             caller.tell(

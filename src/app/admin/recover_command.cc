@@ -72,7 +72,7 @@ std::string stopped_copies_text(const Recovery& plan) {
     std::string text;
     for (const Recovery::Keyspace& k : plan.keyspaces)
         for (const uint64_t node : k.stopped)
-            text += "The copy of " + k.keyspace + " on node " + std::to_string(node) +
+            text += "The replica of " + k.keyspace + " on node " + std::to_string(node) +
                     " is stopped. " +
                     (k.action == "keep"
                          ? "If the keyspace has no leader even after a restart of that node, stop "
@@ -153,9 +153,11 @@ private:
                                 "are stopped, and confirm that with --stopped " +
                                     lost);
         std::fputs(
-            "The nodes that do not answer are removed for good. If they still run behind a broken "
-            "network,\nthey go on taking writes, which are lost. Make sure that they are "
-            "stopped.\nTo confirm, type their numbers: ",
+            "The nodes that do not answer are removed permanently. If they still run behind a "
+            "broken network,\n"
+            "they continue to accept writes, and those writes are lost. Make sure that they are "
+            "stopped.\n"
+            "To confirm, type their numbers: ",
             stderr);
         std::string typed;
         std::getline(std::cin, typed);
@@ -167,9 +169,9 @@ private:
 
     static std::string without_copy(const Recovery& plan) {
         const std::string names = with_commas(plan.without_copy);
-        return "no copy of " + names +
-               " survives that takes part. Start a node that has one. Or add --empty " + names +
-               " to go on without those keys, and then run asterias restore";
+        return "no replica of " + names +
+               " can take part in the recovery. Start a node that has one. Or add --empty " +
+               names + " to continue without those keys, and then run asterias restore";
     }
 
     static std::string still_lacking(const Recovery& plan) {
@@ -187,7 +189,8 @@ private:
         for (;; std::this_thread::sleep_for(kRecoveryLook)) {
             const auto state = ask(true);
             if (!state) {
-                caller_.tell("the recovery goes on by itself. Run the command again to follow it");
+                caller_.tell(
+                    "the recovery continues by itself. Run the command again to follow it");
                 return state.error();
             }
             if (state->outcome == "planned") return caller_.fail(kFailed, still_lacking(*state));
@@ -209,15 +212,17 @@ private:
         if (plan.outcome == "planned")
             return "Nothing was changed." +
                    (plan.without_copy.empty() ? "" : " Note that " + without_copy(plan) + ".");
-        if (plan.outcome == "under way") return "A recovery is under way.";
+        if (plan.outcome == "under way") return "A recovery is in progress.";
         if (plan.outcome == "done")
-            return "The cluster is recovered, and serves. Add nodes on empty directories, so that "
-                   "the copies grow back: asterias serve --data DIR --join HOST";
+            return "The cluster is recovered, and available again. Add nodes on empty "
+                   "directories, so that the missing replicas are rebuilt: asterias serve --data "
+                   "DIR --join HOST";
         return stopped_copies_text(plan) +
-               "Nothing to recover: every keyspace has a majority of its copies." +
-               std::string(plan.lost.empty() ? ""
-                                             : " If a node is gone for good, run asterias node "
-                                               "remove NUMBER.");
+               "Nothing to recover: every keyspace has a majority of its replicas." +
+               std::string(
+                   plan.lost.empty()
+                       ? ""
+                       : " If a node is permanently lost, run asterias node remove NUMBER.");
     }
 
     Invocation& call_;

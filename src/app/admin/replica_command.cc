@@ -50,7 +50,7 @@ AdminReply answer_replica(const AdminTarget& target, const Arguments& arguments)
             co_return fail(Errc::Conflict,
                            "the keys of " + change->keyspace + " are in partitions, such as " +
                                partitions.front() +
-                               ". Send the order for each, and then with own_group=1 for the "
+                               ". Send the request for each, and then with own_group=1 for the "
                                "keyspace, as asterias replica does");
         co_return json_or_error(co_await replicas.apply(*change));
     }
@@ -67,7 +67,7 @@ void print_group_members(const GroupMembers& g) {
         return m.is_voter() && !m.witness && m.heard != true;
     });
     std::string text = g.keyspace + ": led by node " + std::to_string(g.leader) + ", " +
-                       std::to_string(g.copies) + " of " + std::to_string(g.wanted) + " copies";
+                       std::to_string(g.copies) + " of " + std::to_string(g.wanted) + " replicas";
     if (silent) text += ", " + std::to_string(silent) + " not responding";
     if (!g.settled) text += ", being changed";
     std::puts(text.c_str());
@@ -76,7 +76,7 @@ void print_group_members(const GroupMembers& g) {
         if (m.heard != true) text += ", not responding";
         if (m.needs_snapshot == true) text += ", needs a snapshot";
         if (m.snapshot_bytes)
-            text += ", snapshot under way: " + std::to_string(*m.snapshot_bytes) + " bytes";
+            text += ", snapshot in progress: " + std::to_string(*m.snapshot_bytes) + " bytes";
         std::printf("  node %-4s %-8s %s\n", std::to_string(m.node).c_str(),
                     m.witness ? "witness" : m.role.c_str(), text.c_str());
     }
@@ -118,7 +118,7 @@ std::string catching_up(const GroupMembers& g, uint64_t node) {
         text += ", " + std::to_string(*copy->snapshot_bytes) + " bytes so far";
     if (copy->heard != true)
         text +=
-            "; it does not respond. To cancel the order, run asterias replica remove --keyspace " +
+            "; it does not respond. To cancel the change, run asterias replica remove --keyspace " +
             g.keyspace + " --node " + std::to_string(node);
     return text;
 }
@@ -144,13 +144,13 @@ public:
             if (answer)
                 call_.caller.tell(error_in(*answer) +
                                   "; the change may continue, so the command waits for it");
-            return follow("It is unknown whether the order was accepted");
+            return follow("It is unknown whether the request was accepted");
         }
         if (answer->code != 200) return failed(*answer, call_.caller);
         progress_ = admin::from_text<admin::Progress>(answer->body);
         if (progress_.warning) call_.caller.tell(*progress_.warning);
         if (!progress_.done && call_.arguments.flag("no_wait")) return finish("under way");
-        return follow("The order was accepted, and continues by itself");
+        return follow("The request was accepted, and continues by itself");
     }
 
     // False if the group has no copy that the change could move or remove, or has the new one.
@@ -182,7 +182,7 @@ private:
         if (idle_looks_ <= kLooksMost) return std::nullopt;
         return call_.caller.fail(
             kFailed,
-            "the change was not made, because the leader changed, or the order was lost or "
+            "the change was not made, because the leader changed, or the request was lost or "
             "cancelled; ask again");
     }
     bool reached(const GroupMembers& group) const {

@@ -33,7 +33,7 @@ void print_group(const admin::NodeStatus::Group& g) {
                 number(g.commit).c_str(), number(g.applied).c_str(), g.up().c_str());
     if (g.below) std::printf("       %s\n", g.below->c_str());
     if (g.unsynced_writes > 0u)
-        std::printf("       acknowledged writes that other copies lack: %s\n",
+        std::printf("       acknowledged writes that other replicas lack: %s\n",
                     number(g.unsynced_writes.value_or(0)).c_str());
     if (g.why)
         std::printf("       stopped: %s\n", g.why->c_str());

@@ -226,8 +226,8 @@ void print_change(const json::Value& value, const Arguments& arguments) {
     }
     if (reply.open && (op == "add" || op == "import"))
         std::puts(
-            "Clients without a password still get in, as default. To end that, run: asterias user "
-            "set default --no-login");
+            "Clients without a password can still log in as the user default. To end that, run: "
+            "asterias user set default --no-login");
 }
 
 // The profile would otherwise lock its owner out.
@@ -265,8 +265,8 @@ int run_change(Invocation& call) {
     if (!body) return body.error();
     if (const auto kept = update_profile(call.arguments.text("name"), password); !kept)
         return call.caller.fail(
-            kFailed,
-            "the user has the new password, but the profile has not: " + kept.error().context);
+            kFailed, "the user has the new password, but the profile could not be updated: " +
+                         kept.error().context);
     call.caller.json ? void(std::fputs(body->c_str(), stdout))
                      : print_change(json::parse_or_null(*body), call.arguments);
     return kDone;

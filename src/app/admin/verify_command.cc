@@ -48,10 +48,10 @@ std::string amount_of(const VerifiedKeyspace& k) {
 }
 
 std::string result_of(const VerifiedKeyspace& k) {
-    if (k.state == VerifiedKeyspace::kMended) return "mended: " + k.what + ", and was made anew";
+    if (k.state == VerifiedKeyspace::kMended) return "mended: " + k.what + ", and was rebuilt";
     if (k.state != VerifiedKeyspace::kEqual) return k.state + ": " + k.what;
-    return (k.sound.size() == 1 ? "the only copy is readable"
-                                : std::to_string(k.sound.size()) + " copies are equal") +
+    return (k.sound.size() == 1 ? "the only replica is readable"
+                                : std::to_string(k.sound.size()) + " replicas are equal") +
            " (" + amount_of(k) + ")";
 }
 
@@ -83,7 +83,7 @@ public:
             if (!ended)
                 return call_.caller.fail(ended.error().exit_code,
                                          ended.error().why +
-                                             ". To go on waiting, run asterias verify --id " +
+                                             ". To continue to wait, run asterias verify --id " +
                                              query.text("id") + " --node " + runs_at_);
             if (*ended != kLost) return *ended;
             if (call_.arguments.has("id")) break;
@@ -126,7 +126,7 @@ private:
             if (k.bytes == 0 || (!is_new && k.bytes < shown.bytes + kProgressBytes)) return;
             call_.caller.tell(k.keyspace + ": comparing, " + amount_of(k) + " so far");
         } else if (is_new && k.state == VerifiedKeyspace::kMending) {
-            call_.caller.tell(k.keyspace + ": " + k.what + "; making it anew");
+            call_.caller.tell(k.keyspace + ": " + k.what + "; rebuilding it");
         } else if (is_new && k.is_final() && !call_.caller.json) {
             std::printf("%s: %s\n", k.keyspace.c_str(), result_of(k).c_str());
             std::fflush(stdout);

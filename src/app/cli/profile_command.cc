@@ -45,8 +45,8 @@ int run_profile(const ProfileOptions& options) {
     if (options.op == "save") return save_profile(options, path, caller);
     const auto profile = read_profile(path);
     if (!profile && profile.error().code == Errc::NotFound)
-        return caller.fail(kCheckFailed,
-                           "there is no profile " + path + ". Make one with asterias profile save");
+        return caller.fail(kCheckFailed, "there is no profile " + path +
+                                             ". Create one with asterias profile save");
     if (!profile) return caller.fail(kUsage, profile.error().context);
     if (options.op == "show") return show_profile(path, *profile, caller);
     const bool authority = options.op == "authority";

@@ -42,7 +42,7 @@ Result<void> take_secrets(const AdminCommand& command, const Operation& operatio
         if (arguments.has(parameter.name) || !body || body->kind != json::Value::Kind::Object)
             return fail(
                 Errc::InvalidArgument,
-                parameter.name + " may have secrets, so it belongs into a JSON object in the body");
+                parameter.name + " may have secrets, so it belongs in a JSON object in the body");
         arguments.values[parameter.name] = body->string(parameter.name);
     }
     return {};

@@ -70,9 +70,9 @@ json::Object SecureFounding::to_json() const {
 
 void SecureFounding::print() const {
     const char* data = options_.data.c_str();
-    std::printf("A closed cluster of %u node%s begins in %s.\n", options_.nodes,
+    std::printf("A secured cluster of %u node%s begins in %s.\n", options_.nodes,
                 options_.nodes == 1 ? "" : "s", data);
-    std::printf("Its address, authority and administrator are in the profile %s.\n",
+    std::printf("Its address, certificate authority and administrator are in the profile %s.\n",
                 profile_path_.c_str());
     // The profile and the lines for the other machines name these ports.
     const InitOptions usual;

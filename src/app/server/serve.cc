@@ -321,12 +321,13 @@ private:
     // From a thread of the engine, at any time: as a kill would end it.
     [[noreturn]] void end_damaged(const Error& error) const {
         const std::string advice =
-            "\nA table of the engine is damaged, and restarting the node does not help. Keep this "
-            "directory, since no other node has the files of its programs. If other copies are "
-            "up, remove the copies of this node from their keyspaces (asterias replica remove), "
+            "\n"
+            "A table of the engine is damaged, and restarting the node does not help. Keep this "
+            "directory, since no other node has the files of its jobs. If other replicas are up, "
+            "remove the replicas of this node from their keyspaces (asterias replica remove), "
             "and start it on another, empty directory with --replace. If this node has the only "
-            "copy of a keyspace, start it on this directory with --salvage: it then serves the "
-            "keys that can be read.";
+            "replica of a keyspace, start it on this directory with --salvage: it then serves "
+            "the keys that can be read.";
         if (repairs_) restart_.run(error.context + advice);
         std::fprintf(stderr, "asterias serve: %s%s\nThe directory of this node is %s\n",
                      error.describe().c_str(), advice.c_str(), options_.data.c_str());

@@ -89,9 +89,11 @@ std::string ClientContext::explain(long verdict, const std::string& otherwise) c
     std::string text = std::string("TLS: the certificate of the node was refused: ") +
                        X509_verify_cert_error_string(verdict);
     if (stranger && options_.ca_file.empty())
-        text += ". Give the certificate of its authority with --tls-ca FILE";
+        text += ". Give the certificate of its certificate authority with --tls-ca FILE";
     if (verdict == X509_V_ERR_CERT_HAS_EXPIRED)
-        text += ". If it is the authority of a closed cluster, run asterias secure authority";
+        text +=
+            ". If the certificate authority of a secured cluster has expired, run asterias "
+            "secure authority";
     return text;
 }
 

@@ -166,9 +166,9 @@ Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish) {
     if (is_of_facet && catalogue.level < kv::Level::Sections) return not_finalized();
     if (wish.copies < 1 || wish.copies > kCopiesMax)
         return fail(Errc::InvalidArgument,
-                    "a keyspace has 1 to " + std::to_string(kCopiesMax) + " copies");
+                    "a keyspace has 1 to " + std::to_string(kCopiesMax) + " replicas");
     if (is_of_facet ? wish.members.size() <= wish.copies / 2 : wish.members.size() != wish.copies)
-        return fail(Errc::InvalidArgument, std::to_string(wish.copies) + " copies need as many " +
+        return fail(Errc::InvalidArgument, std::to_string(wish.copies) + " replicas need as many " +
                                                "nodes, and there are " +
                                                std::to_string(wish.members.size()) + " to take");
     if (const Keyspace* there = catalogue.find(wish.name))

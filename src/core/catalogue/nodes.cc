@@ -65,13 +65,14 @@ Result<void> check_enough_remain(const Catalogue& next, NodeId node, bool force)
                                         "First add a node: asterias serve --join HOST");
     for (const Keyspace& k : next.keyspaces)
         if (k.copies > active && !force)
-            return fail(Errc::Conflict,
-                        "keyspace " + k.name + " has " + std::to_string(k.copies) +
-                            " copies, but without " + name_of(node) + " only " +
-                            std::to_string(active) + (active == 1 ? " node" : " nodes") +
-                            " could hold one. First add a node (asterias serve --join HOST), or "
-                            "ask for fewer copies (asterias keyspace set " +
-                            k.name + " --copies " + std::to_string(active) + "), or use --force");
+            return fail(
+                Errc::Conflict,
+                "keyspace " + k.name + " has " + std::to_string(k.copies) +
+                    " replicas, but without " + name_of(node) + " only " + std::to_string(active) +
+                    (active == 1 ? " node" : " nodes") +
+                    " could hold one. First add a node (asterias serve --join HOST), or ask "
+                    "for fewer replicas (asterias keyspace set " +
+                    k.name + " --copies " + std::to_string(active) + "), or use --force");
     return {};
 }
 
@@ -185,10 +186,10 @@ Result<Catalogue> with_copies(const Catalogue& catalogue, std::string_view name,
     const KeyspaceId owner = TRY(owner_named(next, name))->id;
     const uint32_t active = active_nodes(next);
     if (copies > active)
-        return fail(Errc::Conflict, std::to_string(copies) +
-                                        " copies need as many active nodes, and the cluster has " +
-                                        std::to_string(active) +
-                                        ". First add nodes: asterias serve --join HOST");
+        return fail(Errc::Conflict,
+                    std::to_string(copies) +
+                        " replicas need as many active nodes, and the cluster has " +
+                        std::to_string(active) + ". First add nodes: asterias serve --join HOST");
     for (Keyspace& k : next.keyspaces) {
         if (k.owner_or_self() != owner) continue;
         k.copies_chosen = copies != 0;

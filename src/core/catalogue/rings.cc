@@ -30,11 +30,11 @@ std::string_view misfit(const Settings& settings) {
     if (settings.mode != Mode::Async && terms.lag_ms != dial::kUsualLagMs)
         return "a bound on the lag of its backups, which is for the mode async";
     if (settings.mode != Mode::Sync && !terms.excused.empty())
-        return "copies that writes do not wait for, which are for the mode sync";
+        return "replicas that writes do not wait for, which are for the mode sync";
     if (settings.mode != Mode::Ap) {
         const bool has_quorums = usual.reads || usual.writes || usual.is_strict;
         if (has_quorums || usual.deviation || terms.keeps_siblings || terms.unsynced_max)
-            return "quorums, siblings, or bounds on its copies, which are for the mode ap";
+            return "quorums, siblings, or bounds on its replicas, which are for the mode ap";
         return {};
     }
     if (usual.age_ms || usual.lag) return "bounds on reads, because it has no leader to measure by";
@@ -63,7 +63,7 @@ Result<void> check_mode(const Catalogue& catalogue, const Keyspace& k, const Set
         if (quorum && (*quorum < 1 || *quorum > k.copies))
             return fail(Errc::InvalidArgument,
                         "keyspace " + k.name + " has " + std::to_string(k.copies) +
-                            " copies, so its quorums are 1 to " + std::to_string(k.copies));
+                            " replicas, so its quorums are 1 to " + std::to_string(k.copies));
     return {};
 }
 

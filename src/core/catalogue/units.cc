@@ -61,7 +61,7 @@ Result<Catalogue> without_unit(const Catalogue& catalogue, std::string_view name
                                         " is one of the keyspaces that hold the " + content +
                                         ", and they can only be dropped together. The command " +
                                         "asterias keyspace drop --force " + unit + " deletes ALL " +
-                                        content + " for good");
+                                        content + " permanently");
     const auto is_doomed = [](const Keyspace* k) {
         return k->state == State::Lifting || (k->state == State::Closing && k->force);
     };

@@ -10,14 +10,15 @@ namespace {
 using std::to_string;
 
 std::string majority_of(uint32_t copies) {
-    if (copies <= 2) return copies == 2 ? "both of its copies" : "its only copy";
-    return to_string(copies / 2 + 1) + " of its " + to_string(copies) + " copies";
+    if (copies <= 2) return copies == 2 ? "both of its replicas" : "its only replica";
+    return to_string(copies / 2 + 1) + " of its " + to_string(copies) + " replicas";
 }
 
 // Empty if reads are linearizable.
 std::string stale_reads(const Choice& usual) {
     const uint32_t age_ms = usual.age_ms.value_or(usual.lag ? kUsualAgeMs : 0);
-    return age_ms ? "; a copy that is cut off answers reads for up to " + text_of_ms(age_ms) : "";
+    return age_ms ? "; a replica that is cut off answers reads for up to " + text_of_ms(age_ms)
+                  : "";
 }
 
 std::string of_sync(const Terms& terms, uint32_t copies) {
@@ -26,8 +27,8 @@ std::string of_sync(const Terms& terms, uint32_t copies) {
         nodes += (nodes.empty() ? "" : ",") + to_string(node.value);
     const std::string except = terms.excused.size() > 1 ? "those on nodes " : "that on node ";
     return "every side refuses commands while any of its " + to_string(copies) +
-           " copies is cut off" + (nodes.empty() ? "" : " (except " + except + nodes + ")") +
-           ", until the network heals or an operator goes on without that copy";
+           " replicas is cut off" + (nodes.empty() ? "" : " (except " + except + nodes + ")") +
+           ", until the network heals or an operator excludes that replica";
 }
 
 std::string of_async(const Terms& terms, uint32_t copies) {
@@ -50,7 +51,8 @@ std::string of_ap(const Terms& terms, uint32_t copies) {
                            : "every side takes reads and writes (N=" + to_string(copies) +
                                  ", R=" + reads + ", W=" + writes + ", sloppy)";
     if (terms.unsynced_max)
-        text += ", up to " + to_string(terms.unsynced_max) + " unsynchronised writes for each copy";
+        text +=
+            ", up to " + to_string(terms.unsynced_max) + " unsynchronised writes for each replica";
     if (usual.deviation)
         text += ", as long as no counter deviates by more than " + to_string(*usual.deviation);
     return text + ", and afterwards counters add up, collections keep all additions, and a " +
@@ -65,7 +67,7 @@ std::string in_a_partition(Mode mode, const Terms& terms, uint32_t copies) {
     if (mode == Mode::Ap) return start + of_ap(terms, copies) + ".";
     const std::string what = mode == Mode::Cp || copies <= 1
                                  ? "only a side with " + majority_of(copies) +
-                                       " goes on, so no acknowledged write is lost"
+                                       " continues, so no acknowledged write is lost"
                              : mode == Mode::Sync ? of_sync(terms, copies)
                                                   : of_async(terms, copies);
     return start + what + stale_reads(terms.usual) + ".";

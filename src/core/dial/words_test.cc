@@ -58,11 +58,11 @@ TEST(Sentence, IsOneAndHasTheSettings) {
     const Terms bounded{.usual = {.age_ms = 2000}};
     const Terms ap{.usual = {.writes = 1, .deviation = 10}, .keeps_siblings = true};
     const std::pair<std::string, std::string_view> cases[] = {
-        {in_a_partition(Mode::Cp, {}, 5), "only a side with 3 of its 5 copies"},
+        {in_a_partition(Mode::Cp, {}, 5), "only a side with 3 of its 5 replicas"},
         {in_a_partition(Mode::Cp, bounded, 3), "answers reads for up to 2s"},
         {in_a_partition(Mode::Sync, {.excused = {NodeId(3)}}, 3), "except that on node 3"},
         {in_a_partition(Mode::Async, {.lag_ms = 250}, 3), "for up to 250ms, and these are lost"},
-        {in_a_partition(Mode::Async, {}, 1), "its only copy"},
+        {in_a_partition(Mode::Async, {}, 1), "its only replica"},
         {in_a_partition(Mode::Ap, ap, 3), "(N=3, R=2, W=1, sloppy), as long as no counter"},
         {in_a_partition(Mode::Ap, {.usual = {.is_strict = true}}, 3), "2 of its 3 owners"}};
     for (const auto& [sentence, part] : cases) {

@@ -62,8 +62,8 @@ TEST(Placement, OneCopyBecomesThreeOnlyIfBothNodesAreUp) {
     EXPECT_EQ(step(view), "");
     view.nodes[2].presence = Presence::Up;
     EXPECT_EQ(step(view),
-              "adding a copy of a to node 2, because the keyspace should have 3 copies");
-    EXPECT_TRUE(step(view).starts_with("adding a copy of a to node 3"));
+              "adding a replica of a to node 2, because the keyspace should have 3 replicas");
+    EXPECT_TRUE(step(view).starts_with("adding a replica of a to node 3"));
     EXPECT_EQ(step(view), "");
 }
 
@@ -74,7 +74,7 @@ TEST(Placement, ANodeIsReplacedOnlyWhenItIsLostAndTheLeaderMissesItToo) {
     silence(view, 3, Presence::Away);
     EXPECT_EQ(step(view), "");
     silence(view, 3, Presence::Lost);
-    EXPECT_TRUE(step(view).starts_with("moving the copy of a from node 3 to node 4"));
+    EXPECT_TRUE(step(view).starts_with("moving the replica of a from node 3 to node 4"));
 }
 
 TEST(Placement, ADrainMovesTheLeadFirstAndWaitsForRoom) {
@@ -88,7 +88,7 @@ TEST(Placement, ADrainMovesTheLeadFirstAndWaitsForRoom) {
     view.nodes[3].room = 0;
     EXPECT_TRUE(obstacle(view, NodeId(1)).contains("the disk of node 4 is full"));
     view.nodes[3].room = 3 * kGiB;
-    EXPECT_TRUE(step(view).starts_with("moving the copy of a from node 1 to node 4"));
+    EXPECT_TRUE(step(view).starts_with("moving the replica of a from node 1 to node 4"));
     EXPECT_TRUE(is_empty(view, NodeId(1)));
     view.groups[0].changing = true;
     EXPECT_FALSE(is_empty(view, NodeId(1))) << "a joint membership still needs its vote";
@@ -112,7 +112,7 @@ TEST(Placement, AKeyspaceThatWasPlacedByHandMovesOnlyOffADrainedNode) {
     view.groups[0].pinned = view.groups[1].pinned = true;
     EXPECT_EQ(step(view), "");
     view.nodes[3].active = false;
-    EXPECT_TRUE(step(view).starts_with("moving the copy of b from node 4 to node 5"));
+    EXPECT_TRUE(step(view).starts_with("moving the replica of b from node 4 to node 5"));
 }
 
 TEST(Placement, AMoveBlocksOthersUntilItsNodeIsAway) {
@@ -122,7 +122,7 @@ TEST(Placement, AMoveBlocksOthersUntilItsNodeIsAway) {
     silence(view, 5, Presence::Silent);
     EXPECT_EQ(step(view), "");
     silence(view, 5, Presence::Away);
-    EXPECT_TRUE(step(view).starts_with("removing the copy of a from node 5"));
+    EXPECT_TRUE(step(view).starts_with("removing the replica of a from node 5"));
 }
 
 TEST(Placement, SeveralCopiesMoveAtATimeAndThoseUnderWayCount) {

@@ -9,7 +9,7 @@ namespace {
 
 std::string name_of(NodeId node) { return "node " + to_string(node); }
 
-std::string copies(size_t n) { return std::to_string(n) + (n == 1 ? " copy" : " copies"); }
+std::string copies(size_t n) { return std::to_string(n) + (n == 1 ? " replica" : " replicas"); }
 
 std::string because(const Group& group, const Move& move) {
     switch (move.reason) {
@@ -21,7 +21,7 @@ std::string because(const Group& group, const Move& move) {
         case Reason::Drain:
             return name_of(move.from) + " is being drained";
         case Reason::Zones:
-            return name_of(move.from) + " shares its zone with another copy";
+            return name_of(move.from) + " shares its zone with another replica";
         case Reason::Weight:
             return name_of(move.from) + " has more data and load";
         case Reason::Leaders:
@@ -38,7 +38,7 @@ std::string lack_of_room(const Node& node, const Group& group) {
     if (node.room == 0) return "the disk of " + name_of(node.id) + " is full or damaged";
     return name_of(node.id) + " has room for " + std::to_string(node.room >> 20) +
            " MiB, and needs more than " + std::to_string(2 * group.bytes >> 20) +
-           " MiB, twice the size of the copy";
+           " MiB, twice the size of the replica";
 }
 
 }  // namespace
@@ -47,9 +47,9 @@ std::string describe(const View& view, const Move& move) {
     const Group& g = *std::ranges::find(view.groups, move.group, &Group::id);
     const std::string from = " from " + name_of(move.from), to = " to " + name_of(move.to);
     const std::string what =
-        move.kind == Move::Kind::Add       ? "adding a copy of " + g.name + to
-        : move.kind == Move::Kind::Remove  ? "removing the copy of " + g.name + from
-        : move.kind == Move::Kind::Replace ? "moving the copy of " + g.name + from + to
+        move.kind == Move::Kind::Add       ? "adding a replica of " + g.name + to
+        : move.kind == Move::Kind::Remove  ? "removing the replica of " + g.name + from
+        : move.kind == Move::Kind::Replace ? "moving the replica of " + g.name + from + to
                                            : "moving the lead of " + g.name + from + to;
     return what + ", because " + because(g, move);
 }
@@ -57,7 +57,7 @@ std::string describe(const View& view, const Move& move) {
 std::string obstacle(const View& view, NodeId node) {
     for (const Group& g : view.groups)
         if (!g.leader)
-            return "keyspace " + g.name + " has no leader, and may need a copy on " +
+            return "keyspace " + g.name + " has no leader, and may need a replica on " +
                    name_of(node) +
                    ". Start the nodes that hold it, or, if they are lost for good, run asterias "
                    "recover (docs/operate/recover.md, A majority is lost for good)";
@@ -68,15 +68,15 @@ std::string obstacle(const View& view, NodeId node) {
     for (const Node& n : view.nodes)
         if (n.active && n.up() && !g.holds(n.id) && (!roomiest || n.room > roomiest->room))
             roomiest = &n;
-    return "no node can take the copy of " + g.name + " from " + name_of(node) + ": " +
+    return "no node can take the replica of " + g.name + " from " + name_of(node) + ": " +
            (roomiest
                 ? lack_of_room(*roomiest, g) + ". Make room there, or"
-                : "each other node has a copy already, is down or is being drained. Start or") +
+                : "each other node already has a replica, is down or is being drained. Start or") +
            " add a node (asterias serve --join HOST)";
 }
 
 std::vector<std::string> explain(const View& view, const Group& g) {
-    if (!g.leader) return {"The keyspace has no leader, so its copies cannot move."};
+    if (!g.leader) return {"The keyspace has no leader, so its replicas cannot move."};
     std::string where;
     std::map<std::string, size_t> zones;
     for (const Voter& v : g.voters) {
@@ -92,22 +92,23 @@ std::vector<std::string> explain(const View& view, const Group& g) {
     for (const auto& [zone, voters] : zones)
         if (!zone.empty() && 2 * voters >= g.voters.size())
             words.push_back("It stops if zone " + zone + " fails. To survive that, it needs " +
-                            "three copies in three zones.");
+                            "three replicas in three zones.");
     const auto next = next_move(view);
     if (const auto move = under_way(view, g))
-        words.push_back("Under way: " + describe(view, *move) + ".");
+        words.push_back("In progress: " + describe(view, *move) + ".");
     else if (next && next->group == g.id)
         words.push_back("Next: " + describe(view, *next) + ".");
     else if (g.pinned)
         words.push_back(
-            "It was placed by hand, so its copies move only off nodes that are drained or lost. " +
+            "It was placed by hand, so its replicas move only off nodes that are drained or "
+            "lost. " +
             (g.id == kSystemGroup
                  ? "That ends when a node joins or is drained."
                  : "To end that, run asterias keyspace set " + g.name + " --copies auto"));
     else if (next || std::ranges::any_of(view.groups, &Group::changing))
         words.emplace_back("It stays there while another keyspace is moved.");
     else if (g.voters.size() < g.wanted)
-        words.emplace_back("Too few nodes are up, active and have room for more copies.");
+        words.emplace_back("Too few nodes are up, active and have room for more replicas.");
     else if (!std::ranges::all_of(view.nodes, &Node::up))
         words.emplace_back("It stays there for now. A node is down, and may come back.");
     else

@@ -91,8 +91,8 @@ Result<catalogue::Catalogue> with_trust(const catalogue::Catalogue& catalogue, c
 Result<Trust> with_token(Trust trust, Token token, WallTime now) {
     if (trust.stage == Stage::Open)
         return fail(Errc::Conflict,
-                    "this cluster is open, so a machine joins without a token. To close the "
-                    "cluster, run asterias secure");
+                    "this cluster is not secured, so a machine joins without a token. To secure "
+                    "the cluster, run asterias secure");
     std::erase_if(trust.tokens, [now](const Token& each) { return each.expires <= now; });
     if (trust.tokens.size() >= kTokensMax)
         return fail(Errc::Conflict, std::to_string(kTokensMax) +

@@ -43,7 +43,7 @@ void compare_keyspaces(const Sample& before, const Sample& now, std::vector<Chan
             out.push_back({"critical", "Keyspace " + name + " has no leader"});
         for (const uint64_t node : is.nodes)
             if (!was.nodes.contains(node))
-                out.push_back({"note", named(node) + " receives a copy of " + name});
+                out.push_back({"note", named(node) + " receives a replica of " + name});
         for (const uint64_t node : was.nodes)
             if (!is.nodes.contains(node))
                 out.push_back({"note", named(node) + " no longer holds " + name});

@@ -256,7 +256,7 @@ port::Task<Result<catalogue::Catalogue>> ClusterAccess::change_catalogue(Change 
         const auto stored = co_await store_record(recorded->version, *next);
         if (!stored)
             co_return fail(Errc::Unavailable,
-                           "it is unknown whether the order was accepted. The list of keyspaces, "
+                           "it is unknown whether the request was accepted. The list of keyspaces, "
                            "nodes or settings shows it. Last error: " +
                                stored.error().context);
         if (!*stored) continue;

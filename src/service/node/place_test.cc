@@ -26,7 +26,7 @@ TEST(Place, AnEmptyDirectoryTakesALostPlaceOnceNobodyCountsOnItAndHoldsNothingBy
     ASSERT_TRUE(
         c.world.run_until([&] { return c.processes[1]->started.has_value(); }, seconds(30)));
     ASSERT_FALSE(c.up(1));
-    EXPECT_NE(c.processes[1]->started->error().context.find("still holds a copy of system"),
+    EXPECT_NE(c.processes[1]->started->error().context.find("still holds a replica of system"),
               std::string::npos);
     lose_directory();
     for (const char* keyspace : {"system", "default", "q"})

@@ -129,7 +129,7 @@ TEST(Recovery, TwoSurvivorsShareTheWorkWhicheverRestartsMeanwhile) {
             c.crash(i);
         ASSERT_EQ(c.start(0), "");
         RecoveryOrder what = without({3, 4, 5});
-        EXPECT_TRUE(c.recover(0, what).contains("no copy of keyspace default survives"));
+        EXPECT_TRUE(c.recover(0, what).contains("no replica of keyspace default can take part"));
         what.empty = {"default"};
         c.begin_recovery(0, what);
         const uint64_t before = changed->generation;

@@ -197,7 +197,7 @@ TEST(Renewal, ADirectoryIsKeptIfTheOtherCopiesDisagree) {
         c.world.run_until([&] { return c.processes[2]->started.has_value(); }, seconds(60)));
     EXPECT_EQ(c.processes[2]->started->error().context,
               "the journal is damaged\nThe directory was not repaired, because keyspace default "
-              "needs it: no majority of the copies agrees on the content.");
+              "needs it: no majority of the replicas agrees on the content.");
     c.crash(2);
     c.boot(2);
     ASSERT_TRUE(c.started());

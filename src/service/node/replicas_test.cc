@@ -152,7 +152,7 @@ TEST(Replicas, ALiveCopyBelowTheWantedNumberGoesOnlyByForce) {
     ASSERT_TRUE(c.until([&] { return refused->has_value(); }));
     ASSERT_FALSE(**refused);
     EXPECT_EQ((*refused)->error().code, Errc::InvalidArgument);
-    EXPECT_NE((*refused)->error().context.find("2 of 3 copies"), std::string::npos);
+    EXPECT_NE((*refused)->error().context.find("2 of 3 replicas"), std::string::npos);
     EXPECT_TRUE(c.done(raft::RemoveReplica{goes})) << c.last;
 }
 

@@ -145,7 +145,7 @@ TEST(Balancer, FillsACopyAtItsRateAndCancelStopsIt) {
     c.world.run_for(seconds(6));
     c.ask(0, {What::Drain, NodeId(1)});
     c.world.run_for(seconds(20));
-    EXPECT_TRUE(c.list(3).contains("moving the copy of default from node 1 to node 4"))
+    EXPECT_TRUE(c.list(3).contains("moving the replica of default from node 1 to node 4"))
         << c.list(3);
     c.ask(3, {What::Cancel, NodeId(1)});
     ASSERT_TRUE(c.settles(0));

@@ -137,12 +137,13 @@ Result<std::vector<Part>> parts_of(const archive::Manifest& manifest,
 
 // The way out deletes nothing, since the operator may only want one old thing back.
 std::unexpected<Error> in_use(std::string_view keyspace) {
-    return fail(Errc::Conflict,
-                fmt::format("keyspace {} is in use, and a restore overwrites nothing. Restore into "
-                            "a new cluster, which may be a single node, and copy from there what "
-                            "you need. To replace all of {} instead, see docs/operate/backup.md, "
-                            "Files, topics and the other facets",
-                            keyspace, catalogue::unit_of(keyspace)));
+    return fail(
+        Errc::Conflict,
+        fmt::format("keyspace {} is in use, and a restore overwrites nothing. Restore into a "
+                    "new cluster, which may be a single node, and copy from there what you "
+                    "need. To replace all of {} instead, see the section on files and topics "
+                    "in docs/operate/backup.md",
+                    keyspace, catalogue::unit_of(keyspace)));
 }
 
 std::unexpected<Error> not_empty(const Part& part) {
@@ -515,10 +516,10 @@ private:
                                     saved.history_bytes)));
             const uint64_t copies = part.copies(nodes);
             if (copies < saved.copies)
-                note(fmt::format("keyspace {} had {} copies, but this cluster has only {}",
+                note(fmt::format("keyspace {} had {} replicas, but this cluster has only {}",
                                  part.name, saved.copies, count_text(nodes, "node")));
             if (copies && copies != now.copies)
-                TRY(set("the number of copies of " + part.name,
+                TRY(set("the number of replicas of " + part.name,
                         fmt::format("{}&copies={}", path, copies)));
             TRY(apply_terms(part, path));
             // The keys move when the restore is finished.

@@ -60,7 +60,7 @@ void tell_promise(DemoScreen& screen, const DemoOptions& options, const DemoText
                (options.column.empty() ? "words" : "values") + " through " +
                std::to_string(options.nodes) + " node" + (options.nodes == 1 ? "" : "s") + "\n");
     screen.say(
-        "  promised   An acknowledged increment is on disk on a majority of the copies.\n"
+        "  promised   An acknowledged increment is on disk on a majority of the replicas.\n"
         "             A repeated request counts once. Every node gives the same answer.");
     screen.say("  text       " + text.source + ": " + words + what + different + " different" +
                (text.note.empty() ? "" : "; " + text.note));

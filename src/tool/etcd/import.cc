@@ -212,7 +212,7 @@ int run_import_from_etcd(const TransferOptions& options, const AccessOptions& so
     const Caller caller{"import", "--node", options.json};
     if (follows || options.strict || options.resume)
         return caller.fail(kUsage,
-                           "--follow, --strict and --resume are not for an etcd. To go on with an "
+                           "--follow, --strict and --resume do not apply to etcd. To continue an "
                            "import, run it again");
     const auto code = import_from_etcd(options, source, caller);
     return code ? *code : print_error(caller, code.error());

@@ -41,8 +41,9 @@ Result<Follower::Ending> Follower::run() {
         const auto now = Spool::Clock::now();
         if (stop_asked_()) {
             if (target_.resume().history.empty())
-                return ending("psync", false,
-                              "Stopped before the copy was complete; a restart copies anew.");
+                return ending(
+                    "psync", false,
+                    "Stopped before the copy was complete; a restart copies all keys again.");
             if (std::exchange(last_session_since_, now))
                 return ending(
                     "psync", false,
@@ -114,7 +115,7 @@ Result<> Follower::announce_copy() {
                                  ? "the cluster has no complete copy in its present keyspaces"
                                  : "Redis cannot resume at the position of the cluster (its "
                                    "repl-backlog-size may be too small)") +
-                 ", so all keys are deleted and copied anew");
+                 ", so all keys are deleted and copied again");
     return {};
 }
 
@@ -125,7 +126,7 @@ Result<Follower::Ending> Follower::session() {
     if (last_session_since_ && answer.kind != Continues)
         return ending("psync", false,
                       "It has not caught up: Redis cannot resume at the position of the cluster. "
-                      "A restart copies anew.");
+                      "A restart copies all keys again.");
     if (answer.kind == Refused) return copy_by_scan(replication->answer_line());
     Bookmark from{answer.history, answer.offset, target_.resume().database};
     const Link::Cluster& cluster = target_.link().cluster();

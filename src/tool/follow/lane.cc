@@ -50,8 +50,9 @@ std::unexpected<Error> stopped_at(const Link::Cluster& cluster, const std::strin
                 "stopped at the command " + cut(shown(name), 100) +
                     (key.empty() ? "" : " on the key " + cut(shown(key), 200)) + ": " +
                     shown(reason) +
-                    "\nA restart tries this command again. To copy Redis anew instead, delete the "
-                    "key " +
+                    "\n"
+                    "A restart tries this command again. To copy all keys of Redis again "
+                    "instead, delete the key " +
                     std::string(kMarkKey) + " in the database " +
                     std::to_string(cluster.databases - 1) + ", and restart with --replace.");
 }
@@ -169,7 +170,8 @@ Result<> Lane::commit(std::span<const Step> steps, const Bookmark& resume) {
     if (outcome.error.starts_with("CROSSKEYSPACE"))
         return fail(
             Errc::Conflict,
-            "a keyspace was created meanwhile. Repeat the command, which copies Redis anew");
+            "a keyspace was created meanwhile. Repeat the command, which copies all keys of "
+            "Redis again");
     if (steps.size() > 1) return commit_halves(steps, resume);
     if (steps.empty() || steps[0].words.empty())
         return fail(Errc::Conflict, "the cluster refused: " + outcome.error);

@@ -105,7 +105,7 @@ JobClient::Outcome<resp::Value> JobClient::explained(Result<resp::Value> reply) 
     if (reply) return std::move(*reply);
     std::string& text = reply.error().context;
     int code = exit_code_of(reply.error());
-    if (code == kFailed) text += "; asterias ps will show what became of the program";
+    if (code == kFailed) text += "; asterias ps will show what became of the job";
     if (code == kUsage && (text.contains("cannot run") || text.contains("job-programs-max")))
         code = kRefused;
     return std::unexpected(caller_.fail(code, text));
@@ -254,7 +254,7 @@ JobClient::Outcome<void> JobClient::erase(const std::string& name) {
     if (text.empty()) return {};
     return std::unexpected(
         caller_.fail(kFailed, text + "repeat asterias kill " + name +
-                                  " --erase later, unless a new program has that name by then"));
+                                  " --erase later, unless a new job has that name by then"));
 }
 
 }  // namespace asterias::app

@@ -125,7 +125,7 @@ private:
         json::Value program = TRY(client_.show(name_));
         if (program.has("state")) return program;
         return std::unexpected(caller_.fail(
-            kCheckFailed, "there is no program " + name_ + "; asterias ps --all lists them"));
+            kCheckFailed, "there is no job " + name_ + "; asterias ps --all lists them"));
     }
 
     JobClient::Outcome<json::Value> follow(JobClient::Following how) {
@@ -149,7 +149,7 @@ private:
         }));
         const std::string reason = program.string("reason");
         if (program.boolean("refused"))
-            return caller_.fail(kRefused, "the program cannot run: " + reason);
+            return caller_.fail(kRefused, "the job cannot run: " + reason);
         if (program.string("state") == "waiting" && !reason.empty())
             caller_.tell(name_ + " waits: " + reason);
         return print(program, name_ + "\n");

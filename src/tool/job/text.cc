@@ -69,7 +69,7 @@ std::string programs_text(const json::Value& list) {
                          node.string("copies") + " of " + node.string("copies_max"),
                          size_text(node.number("used_bytes")) + " of " +
                              size_text(node.number("memory_bytes"))});
-    return (programs.size() > 1 ? table_text(programs) + troubles : "No program runs.\n") +
+    return (programs.size() > 1 ? table_text(programs) + troubles : "No job is running.\n") +
            (nodes.size() > 1 ? "\n" + table_text(nodes) : "");
 }
 

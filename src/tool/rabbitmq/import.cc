@@ -117,7 +117,7 @@ int run_import_from_rabbitmq(const TransferOptions& options, const std::string& 
     const Caller caller{"import", "--node", options.json};
     if (options.resume || options.replace)
         return caller.fail(kUsage,
-                           "--resume and --replace are not for definitions. To go on with an "
+                           "--resume and --replace do not apply to definitions. To continue an "
                            "import, run it again");
     auto entries = entries_in(options.file, vhost);
     if (!entries)
@@ -130,8 +130,9 @@ int run_import_from_rabbitmq(const TransferOptions& options, const std::string& 
         if (!link) return link.error();
         const auto sent = send_entries(*link, *entries);
         if (!sent)
-            return print_error(caller, {sent.error().code,
-                                        sent.error().context + ". To go on, run the import again"});
+            return print_error(
+                caller,
+                {sent.error().code, sent.error().context + ". To continue, run the import again"});
         tally = *sent;
     }
     std::erase_if(*entries, is_taken);

@@ -53,7 +53,7 @@ Outcome<std::set<uint64_t>> check_nodes(Site& site) {
         if (node.runs_programs && !node.has_etcd)
             lack = "node " + std::to_string(node.number) + " has no etcd port";
     }
-    if (able.empty()) lack = "no node runs programs";
+    if (able.empty()) lack = "no node runs jobs";
     if (lack.empty()) return able;
     return site.fail(app::kRefused,
                      lack + "; start the nodes with --jobs --etcd-port 2379 --sql-port 5432");
@@ -86,7 +86,7 @@ Outcome<uint64_t> plan_copies(Site& site, Server& server) {
     return site.fail(app::kRefused, "the server needs " +
                                         app::count_text(server.setting("copies"), "node") +
                                         " with " + app::size_text(server.setting("memory_bytes")) +
-                                        " for programs, and finds " + std::to_string(room.size()) +
+                                        " for jobs, and finds " + std::to_string(room.size()) +
                                         "; lower --copies or --memory, or raise jobs-memory");
 }
 
@@ -98,7 +98,7 @@ Outcome<> remove_programs(Site& site, const std::string& server) {
             TRY(site.jobs.kill(program.string("name")));
         return running.array("programs").empty();
     };
-    TRY(site.await("the copies to stop", kStartTime, stop_all));
+    TRY(site.await("the replicas to stop", kStartTime, stop_all));
     const json::Value ended = TRY(site.jobs.list(prefix_of(server), true));
     // A node that is down keeps its directory. That is told, and is no failure of the drop.
     auto eraser =
@@ -273,9 +273,11 @@ Outcome<std::vector<uint64_t>> nodes_to_restart(Site& site, const Server& server
         const uint64_t held =
             program.string("state") == "running" ? program.number("memory_bytes") : 0;
         if (!room.contains(node) && held != 0)
-            return site.fail(app::kRefused, "node " + std::to_string(node) +
-                                                " is drained, so its copy "
-                                                "would not start again; wait until that has moved");
+            return site.fail(
+                app::kRefused,
+                "node " + std::to_string(node) +
+                    " is drained, so its replica would not start again; wait until the "
+                    "replica has moved");
         if (room.contains(node) && room[node] + held < server.setting("memory_bytes"))
             return site.fail(app::kRefused,
                              "node " + std::to_string(node) +
@@ -363,7 +365,7 @@ Outcome<> restart(Site& site, const Options& options) {
                     return false;
             return is_whole(before) ? is_whole(now) : now.find(Role::Primary) != nullptr;
         };
-        TRY(site.await("the copy that asterias logs " + prefix_of(before.name) +
+        TRY(site.await("the replica that asterias logs " + prefix_of(before.name) +
                            std::to_string(node) + " shows",
                        kStartTime, is_back));
     }
@@ -395,8 +397,8 @@ Outcome<> drop(Site& site, const Options& options) {
             return site.fail(
                 app::kRefused,
                 "the backups may lack the last commits: " + kept.error().context +
-                    ". Mend that first, since only the copies have those commits. With --force, "
-                    "they are lost for good");
+                    ". Fix that first, because only the replicas have those commits. With "
+                    "--force, the commits are lost permanently");
     if (is_server && !only_backups) TRY(remove_server(site, server));
     if (options.with_backups) TRY(site.checked(site.files.remove_all(files_of(name))));
     site.print(json::Object().add("dropped", name),

@@ -30,8 +30,8 @@ Outcome<Login> new_login(Site& site, const std::string& server) {
     const app::Profile own = TRY(site.checked(app::profile_of_login("")));
     if (!own.tls_cert.empty())
         return site.fail(app::kRefused,
-                         "the copies of a server log in with a password, so they "
-                         "cannot run in a cluster with tls-client-ca");
+                         "the replicas of a server log in with a password, so they cannot run in "
+                         "a cluster with tls-client-ca");
     const std::string password = own.password.empty() ? "" : runtime::random_hex(24);
     std::vector<std::string> rules = own_keys_of(server);
     rules[0] = "on";
@@ -92,7 +92,7 @@ job::Spec program_of(const Server& server, const Login& login, uint64_t node) {
 Outcome<> expect_running(Site& site, const std::string& server) {
     const json::Value all = TRY(site.jobs.list(prefix_of(server), false));
     if (all.array("programs").empty())
-        return site.fail(app::kFailed, "no copy of " + server + " runs");
+        return site.fail(app::kFailed, "no replica of " + server + " runs");
     for (const json::Value& program : all.array("programs"))
         for (const json::Value& copy : program.array("copies")) {
             if (copy.number("exit_code") != app::kRefused && copy.number("restarts") < 3) continue;

@@ -35,7 +35,8 @@ struct Security {
         const std::string name = "node " + std::to_string(each.node);
         if (each.error) return name + " does not answer (" + *each.error + ")";
         if (each.stage != stage) return name + " has not received the change yet";
-        if (each.authority != authority) return name + " has not received the authority yet";
+        if (each.authority != authority)
+            return name + " has not received the certificate authority yet";
         return each.plain_links > 0 ? name + " still has plain connections to other nodes" : "";
     }
     // The same for the first such node.

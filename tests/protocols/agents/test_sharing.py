@@ -213,7 +213,7 @@ def test_bad_arguments_are_named(agents, tmp_path):
     (agent,) = agents.start(1)
     os.mkfifo(tmp_path / "pipe")
     refused(agent.run("share", tmp_path), USAGE, "is a folder")
-    refused(agent.run("share", tmp_path / "pipe"), USAGE, "no regular file")
+    refused(agent.run("share", tmp_path / "pipe"), USAGE, "not a regular file")
     refused(agent.run("share", tmp_path / "none"), MISSING, "there is no file")
     refused(agent.run("share", "s3://a/b"), USAGE, "--from")
     refused(agent.run("share", "--stop", "none"), MISSING, "is not shared")

@@ -35,7 +35,7 @@ def test_a_run_keeps_the_definition_that_it_began_with(node, tmp_path):
     file.write_bytes(b"\xef\xbb\xbf" + ORDER.replace("\n", "\r\n").encode())
     given.write_bytes(b'\xef\xbb\xbf{"count": 2}\r\n')
     first = flow(node, "start", file, "--input", f"@{given}").strip()
-    assert "goes on" in flow(node, "wait", "order", first, "--timeout", "10ms", code=FAILED)
+    assert "continues" in flow(node, "wait", "order", first, "--timeout", "10ms", code=FAILED)
     file.write_text(ORDER.split("\n\n")[0])
     second = json.loads(flow(node, "run", file, "--input", '{"count": 3}', "--json"))
     assert second["state"] == "completed" and surely(node, "GET", f"taken:{second['id']}") == b"3"

@@ -24,8 +24,8 @@ def sentence_of(cluster, name):
 def test_list_has_the_modes_and_describe_one_sentence_with_the_settings(three):
     modes = {k["name"]: k["mode"] for k in three.keyspace("list")["keyspaces"]}
     assert modes == {"default": "cp", "cart": "ap", "ledger": "sync", "clicks": "async"}
-    assert "3 copies wanted, mode ap," in keyspace_output(three.nodes[0], "list")[1]
-    assert "only a side with 2 of its 3 copies" in sentence_of(three, "default")
+    assert "3 replicas wanted, mode ap," in keyspace_output(three.nodes[0], "list")[1]
+    assert "only a side with 2 of its 3 replicas" in sentence_of(three, "default")
     assert "for up to 1500ms" in sentence_of(three, "clicks")
     assert "(N=3, R=1, W=1, sloppy)" in sentence_of(three, "cart")
     for name in ("cart", "clicks"):

@@ -89,7 +89,7 @@ def test_a_full_quota_refuses_only_new_programs_and_a_drop_ends_all(cluster):
     cluster.keyspace("drop", "@jobs", "--force")
     poll(lambda: not processes_with(mark), 60, "the end of the program")
     poll(lambda: "@jobs" not in cluster.groups(), 60, "the end of the keyspace")
-    assert "No program runs" in job(node, "ps").stdout
+    assert "No job is running" in job(node, "ps").stdout
     assert job(node, "run", "--", "echo", "again").stdout == "again\n"
 
 

@@ -141,7 +141,7 @@ AdminCommand secure_command() {
              .footer = "Example: asterias secure status",
              .handler = answer_secure,
              .print = print_security},
-            step("begin", "Make an authority, and let all ports take TLS"),
+            step("begin", "Create a certificate authority, and let all ports accept TLS"),
             step("administrator", "Store the first user; the body is the hash of its password",
                  {administrator_parameter()}),
             step("finish", "Close and refuse all connections without TLS or a login"),

@@ -43,7 +43,7 @@ public:
     Done replace_authority() {
         TRY(prepare());
         if (state_.stage == "open")
-            return refuse(kRefused, "this cluster is open. Run asterias secure first");
+            return refuse(kRefused, "this cluster is not secured. Run asterias secure first");
         TRY(keep_profile(state_.certificates));
         return change_authority();
     }
@@ -104,9 +104,11 @@ private:
         for (const admin::NodeSecurity& node : state_.nodes) {
             if (!node.own_certificate) continue;
             if (!profile_.tls)
-                return refuse(kUsage, "node " + std::to_string(node.node) +
-                                          " keeps its certificate (tls-cert). Name the authority "
-                                          "of that certificate with --tls-ca FILE");
+                return refuse(
+                    kUsage,
+                    "node " + std::to_string(node.node) +
+                        " keeps its certificate (tls-cert). Name the certificate authority (CA) "
+                        "of that certificate with --tls-ca FILE");
             foreign_ = profile_.authority;
         }
         return {};
@@ -200,13 +202,14 @@ int run_replace_authority(Invocation& call) {
 void print_security(const json::Value& reply, const Arguments&) {
     const auto state = admin::from_json<admin::Security>(reply);
     if (state.stage == "open") {
-        std::puts("The cluster is open. To close it, run: asterias secure");
+        std::puts("The cluster is not secured. To secure it, run: asterias secure");
         return;
     }
     const bool closed = state.stage == "closed";
-    std::puts(closed ? "The cluster is closed: it takes only TLS, and only its own nodes."
-                     : "The cluster takes connections with and without TLS.");
-    std::printf("Authority %s, until %s\n", state.authority.c_str(),
+    std::puts(closed ? "The cluster is secured: it accepts only TLS connections, and only its "
+                       "own nodes."
+                     : "The cluster accepts connections with and without TLS.");
+    std::printf("Certificate authority %s, valid until %s\n", state.authority.c_str(),
                 date_of(state.authority_expires).c_str());
     for (const admin::NodeSecurity& node : state.nodes) {
         std::string text = state.lag_of(node);
@@ -221,8 +224,9 @@ void print_security(const json::Value& reply, const Arguments&) {
         std::printf("Open join tokens: %s\n", std::to_string(state.tokens).c_str());
     if (!closed)
         std::puts(
-            "Give the clients the authority (asterias profile authority) and passwords (asterias "
-            "user add).\nThen run: asterias secure --finish");
+            "Give the clients the CA certificate (asterias profile authority) and passwords "
+            "(asterias user add).\n"
+            "Then run: asterias secure --finish");
 }
 
 }  // namespace asterias::app

@@ -161,7 +161,7 @@ Result<RespClient::Command> open_server(ProgramServer& server, const ServiceRunO
     if (!can_be_run(options.command[0]))
         return fail(Errc::InvalidArgument,
                     "there is no program '" + shown(options.command[0]) +
-                        "' that can be run. For a line of the shell, use -- sh -c 'LINE'");
+                        "' that can be run. For a shell command, use -- sh -c 'LINE'");
     if (shown(options.content_type) != options.content_type)
         return fail(Errc::InvalidArgument, "--content-type has a control character");
     const port::Address wanted = TRY(listening_address_of(options.listen));
@@ -169,8 +169,8 @@ Result<RespClient::Command> open_server(ProgramServer& server, const ServiceRunO
     if (!options.advertise.empty()) address.host = options.advertise;
     if (address.host == "0.0.0.0" || address.host == "::")
         return fail(Errc::InvalidArgument,
-                    "--listen names all addresses. Add --advertise with "
-                    "the one at which the nodes reach this machine");
+                    "--listen names all addresses. Add --advertise with the address at which the "
+                    "nodes reach this machine");
     ServiceOptions instance = options.instance;
     instance.target = address.describe();
     return registration_of(instance);

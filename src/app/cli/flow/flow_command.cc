@@ -98,7 +98,8 @@ private:
         if (op == "delete" && count == 0) return caller_.fail(kCheckFailed, "there is no such run");
         const std::string compensations = count_text(static_cast<uint64_t>(count), "compensation");
         const std::string sentence =
-            op == "signal"   ? count ? "The run has the signal." : "The run had the signal already."
+            op == "signal"
+                ? count ? "The run has the signal." : "The run has already received the signal."
             : op == "cancel" ? count ? "The run is cancelled." : "The run had stopped already."
             : op == "retry"  ? "Trying " + compensations + " again."
             : op == "skip"   ? "Skipped " + compensations + "."
@@ -145,7 +146,7 @@ private:
 
     std::string goes_on() const {
         return "the run " + options_.name + " " + options_.id +
-               " goes on, also without this command";
+               " continues, also without this command";
     }
 
     int list() {
@@ -188,7 +189,7 @@ int check_flow_file(const FlowOptions& options, const Caller& caller) {
         print_json(
             json::Object().add("name", file->name).add("definition", json::Raw{file->definition}));
     else
-        std::printf("The flow %s has %s, and no mistake.\n", file->name.c_str(),
+        std::printf("The flow %s has %s, and no errors.\n", file->name.c_str(),
                     count_text(file->steps, "step").c_str());
     return kDone;
 }

@@ -34,7 +34,7 @@ Result<std::string> path_for_agent(const fs::path& given) {
     if (error) return refuse(": " + error.message());
     if (fs::is_directory(path, error)) return refuse(" is a folder; pack it with tar first");
     if (given == "-" || fs::is_other(given, error))
-        return refuse(" is no regular file, which the agent needs to send pieces from");
+        return refuse(" is not a regular file, which the agent needs to send pieces from");
     return path.native();
 }
 

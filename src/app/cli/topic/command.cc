@@ -98,7 +98,7 @@ int make_topic_change(TopicSession& session, std::string_view verb) {
     } else if (verb == "reset" || verb == "trim") {
         result.add("cursor", cursor);
         sentence = verb == "trim" ? "The topic " + name + " begins at " + cursor
-                                  : "The group " + group + " goes on at " + cursor;
+                                  : "The group " + group + " resumes at " + cursor;
     }
     session.options.json ? print_json(result) : void(std::printf("%s.\n", sentence.c_str()));
     return kDone;

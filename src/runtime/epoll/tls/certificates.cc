@@ -216,14 +216,21 @@ Result<Credentials> check_authority(const Credentials& authority,
     };
     const auto chain = read_certificates(authority.certificates);
     const OwnedKey key = read_key(authority.key);
-    if (chain.empty()) return refuse("the file of the authority holds no certificate");
-    if (!key) return refuse("the key file of the authority holds no key without a passphrase");
+    if (chain.empty()) return refuse("the file of the certificate authority holds no certificate");
+    if (!key)
+        return refuse(
+            "the key file of the certificate authority holds no key without a passphrase");
     if (X509_check_ca(chain[0].get()) != 1)
-        return refuse("the first certificate is not that of an authority (CA:TRUE, keyCertSign)");
+        return refuse(
+            "the first certificate is not that of a certificate authority (CA:TRUE, "
+            "keyCertSign)");
     if (X509_check_private_key(chain[0].get(), key.get()) != 1)
-        return refuse("the key does not belong to the first certificate of the authority");
+        return refuse(
+            "the key does not belong to the first certificate of the certificate authority");
     if (!is_strong_signer(key.get()))
-        return refuse("the authority needs a key of ECDSA, EdDSA, or RSA with 2048 bits or more");
+        return refuse(
+            "the certificate authority needs a key of ECDSA, EdDSA, or RSA with 2048 "
+            "bits or more");
     std::string text;
     for (const auto& certificate : chain)
         text += pem_of(certificate.get());
@@ -233,7 +240,7 @@ Result<Credentials> check_authority(const Credentials& authority,
     const Credentials trial = issue({"a node", make_key(), hosts, now, kBackdated}, checked);
     if (const int verdict = verify_chain(read_certificates(trial.certificates), now);
         verdict != X509_V_OK)
-        return refuse(std::string("clients would refuse what this authority signs: ") +
+        return refuse(std::string("clients would refuse what this certificate authority signs: ") +
                       X509_verify_cert_error_string(verdict) +
                       ". Its file needs valid certificates up to the root, which allow servers at "
                       "the addresses of the nodes");

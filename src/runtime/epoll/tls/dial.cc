@@ -88,8 +88,9 @@ Result<void> judge_dialed(const TlsSession& session, const PeerTls& peers,
     const std::string signer = session.signer();
     if (signer == expected) return {};
     if (signer.empty()) return fail(Errc::Unavailable, "no authority has signed for that node yet");
-    return fail(Errc::Conflict, "that node does not have the authority that the join token names" +
-                                    shown + ". Check --join, or ask that cluster for a new token");
+    return fail(Errc::Conflict,
+                "that node does not have the certificate authority that the join token names" +
+                    shown + ". Check --join, or ask that cluster for a new token");
 }
 
 }  // namespace

@@ -148,7 +148,8 @@ Result<std::shared_ptr<TlsContext>> TlsContext::to_servers(const std::string& au
     const auto trusted = read_certificates(authorities);
     if (authorities.empty()) SSL_CTX_set_default_verify_paths(c);
     if (!authorities.empty() && trusted.empty())
-        return fail(Errc::InvalidArgument, "the certificates of the authority cannot be read");
+        return fail(Errc::InvalidArgument,
+                    "the certificates of the certificate authority cannot be read");
     for (const OwnedCertificate& one : trusted)
         X509_STORE_add_cert(SSL_CTX_get_cert_store(c), one.get());
     return std::shared_ptr<TlsContext>(new TlsContext(std::move(impl)));

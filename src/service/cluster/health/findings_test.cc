@@ -137,12 +137,12 @@ TEST(Findings, FewerCopiesThanAtTheFoundingAreToldAlsoWhenAllOfThemAreUp) {
     auto& raft = b.group().raft;
     raft.membership.voters.pop_back();
     raft.peers.pop_back();
-    EXPECT_TRUE(says(b.found(), "\"severity\":\"warning\",\"what\":\"2 of 3 copies: both"))
+    EXPECT_TRUE(says(b.found(), "\"severity\":\"warning\",\"what\":\"2 of 3 replicas: both"))
         << b.found();
     EXPECT_TRUE(says(b.found(), "asterias replica add --keyspace default --node 3"));
     raft.membership.voters.pop_back();
     raft.peers.pop_back();
-    EXPECT_TRUE(says(b.found(), "\"severity\":\"critical\",\"what\":\"1 of 3 copies: if it"))
+    EXPECT_TRUE(says(b.found(), "\"severity\":\"critical\",\"what\":\"1 of 3 replicas: if it"))
         << b.found();
 }
 

@@ -207,15 +207,16 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
         return fail(Errc::InvalidArgument, "--on lists " + std::to_string(change.on.size()) +
                                                " nodes, but --copies asks for " +
                                                std::to_string(wish.copies) +
-                                               ". List one node for each copy");
+                                               ". List one node for each replica");
     // The first command of a facet must not fail because one node is away.
     const kv::Facet facet = kv::facet_of(change.name);
     const size_t needed = facet == kv::Facet::None ? wish.copies : wish.copies / 2 + 1;
     if (nodes.size() < needed && wish.copies <= all)
-        return fail(Errc::Unavailable,
-                    std::to_string(wish.copies) + " copies need as many nodes, but only " +
-                        std::to_string(nodes.size()) + " of " + std::to_string(all) +
-                        " are connected. Start the others, or ask for fewer copies with --copies");
+        return fail(
+            Errc::Unavailable,
+            std::to_string(wish.copies) + " replicas need as many nodes, but only " +
+                std::to_string(nodes.size()) + " of " + std::to_string(all) +
+                " are connected. Start the others, or ask for fewer replicas with --copies");
     wish.members = catalogue::choose(now, nodes, wish.copies);
     Catalogue next = TRY(catalogue::with(now, wish));
     in(next, next.find(change.name)->id).settings.terms = terms_of(change, {});

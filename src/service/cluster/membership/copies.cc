@@ -53,7 +53,7 @@ size_t copies_heard(const raft::Status& status, const std::vector<NodeId>& reach
 }
 
 std::string describe(const Copies& c) {
-    std::string text = std::to_string(c.data) + " of " + std::to_string(c.wanted) + " copies: ";
+    std::string text = std::to_string(c.data) + " of " + std::to_string(c.wanted) + " replicas: ";
     if (c.voters == 1) return text + "if it is lost, the data is lost";
     if (c.data == 1)
         return text + "if it is lost, the data is lost, because witnesses cannot replace it";
@@ -81,7 +81,7 @@ std::vector<std::string> promise_of_majority(const Copies& c) {
     const size_t quorum = c.voters / 2 + 1;
     std::vector<std::string> words;
     words.push_back("A write is acknowledged when it is on the disks of " + std::to_string(quorum) +
-                    " of " + std::to_string(c.voters) + (c.voters == 1 ? " copy" : " copies") +
+                    " of " + std::to_string(c.voters) + (c.voters == 1 ? " replica" : " replicas") +
                     (c.voters == c.data
                          ? "."
                          : ". This includes witnesses, which store only the end of the log."));
@@ -106,10 +106,10 @@ std::vector<std::string> promise_of_majority(const Copies& c) {
 std::vector<std::string> promise(const Copies& c, const catalogue::Settings& settings) {
     if (settings.mode == dial::Mode::Ap)
         return {
-            "A write is acknowledged when it is on the disks of W copies, or with a sloppy quorum "
-            "on all that can be reached, if those are fewer.",
-            "A read merges R copies, and may miss writes that only other copies have.",
-            "Each copy lets a key expire by its own clock."};
+            "A write is acknowledged when it is on the disks of W replicas, or with a sloppy "
+            "quorum on all that can be reached, if those are fewer.",
+            "A read merges R replicas, and may miss writes that only other replicas have.",
+            "Each replica lets a key expire by its own clock."};
     std::vector<std::string> words;
     if (settings.mode == dial::Mode::Cp || c.voters == 1)
         words = promise_of_majority(c);
@@ -117,13 +117,13 @@ std::vector<std::string> promise(const Copies& c, const catalogue::Settings& set
         words = {"A write is acknowledged when it is on the disk of the primary."};
     else
         words = {settings.terms.excused.empty()
-                     ? "A write is acknowledged when it is on the disks of all copies."
-                     : "A write is acknowledged when it is on the disks of a majority, and of all "
-                       "copies but those that the keyspace goes on without."};
+                     ? "A write is acknowledged when it is on the disks of all replicas."
+                     : "A write is acknowledged when it is on the disks of a majority, and of "
+                       "all replicas except those that are excluded with --without."};
     if (c.below())
         words.push_back("The keyspace has " + std::to_string(c.data) + " of the " +
                         std::to_string(c.wanted) +
-                        " copies that it should have. Run asterias why to see how to add more.");
+                        " replicas that it should have. Run asterias why to see how to add more.");
     words.push_back(promise_of_reads(settings));
     words.emplace_back(
         "A key expires for all clients at the same place in the log. The clock of the leader "
@@ -135,9 +135,9 @@ std::string way_to_more(const std::string& keyspace, const std::vector<NodeId>& 
     if (!could.empty())
         return "asterias replica add --keyspace " + keyspace + " --node " +
                to_string(could.front());
-    return "Start a node that has no copy, a new one (asterias serve --join), or an empty "
-           "directory in the place of a lost one (asterias serve --replace). If the balancer then "
-           "adds no copy, run asterias replica add --keyspace " +
+    return "Start a node that has no replica, a new one (asterias serve --join), or an empty "
+           "directory in the place of a lost one (asterias serve --replace). If the balancer "
+           "then adds no replica, run asterias replica add --keyspace " +
            keyspace + " --node N";
 }
 
@@ -160,21 +160,21 @@ Result<void> unforced(const Intent& i) {
     if (comer && !std::binary_search(i.reached.begin(), i.reached.end(), comer) && !m.on(comer))
         return fail(Errc::Conflict,
                     node_name(comer) +
-                        " is not connected to the leader. A copy there could not catch up, and "
-                        "would block other changes until it is removed again. Start the node, "
-                        "choose another one, or use --force.");
+                        " is not connected to the leader. A replica there could not catch up, "
+                        "and would block other changes until it is removed again. Start the "
+                        "node, choose another one, or use --force.");
     const NodeId goer = goes(i);
     const bool within_reach = std::binary_search(i.reached.begin(), i.reached.end(), goer);
     if (!goer || !within_reach || is_silent(i.status, goer)) return {};
     const Copies after = copies_of(without(m, goer), i.wanted);
     if (!after.below() || after.voters == 0) return {};
     const auto could = could_hold_one(m, i.catalogue, i.reached);
-    std::string out = could.empty()
-                          ? "Every other node that is up already has a copy, so this needs --force."
-                          : "First add a copy: " + way_to_more(i.keyspace, could) +
-                                "; or move this one: asterias replica replace --keyspace " +
-                                i.keyspace + " --from " + to_string(goer) + " --node " +
-                                to_string(could.front()) + "; or use --force.";
+    std::string out =
+        could.empty() ? "Every other node that is up already has a replica, so this needs --force."
+                      : "First add a replica: " + way_to_more(i.keyspace, could) +
+                            "; or move this one: asterias replica replace --keyspace " +
+                            i.keyspace + " --from " + to_string(goer) + " --node " +
+                            to_string(could.front()) + "; or use --force.";
     return fail(Errc::Conflict, "this would leave " + describe(after) + ". " + out);
 }
 

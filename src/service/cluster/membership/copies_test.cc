@@ -54,21 +54,21 @@ raft::Change remove(uint64_t node) { return raft::RemoveReplica{NodeId(node)}; }
 raft::Change add(uint64_t node) { return raft::AddReplica{NodeId(node)}; }
 
 TEST(Copies, TheNextLossIsToldAndAWitnessIsNoCopy) {
-    EXPECT_EQ(Bench(1).words(), "1 of 3 copies: if it is lost, the data is lost");
+    EXPECT_EQ(Bench(1).words(), "1 of 3 replicas: if it is lost, the data is lost");
     EXPECT_EQ(Bench(2).words(),
-              "2 of 3 copies: both are needed, so the keyspace stops if one fails");
-    EXPECT_EQ(Bench(3).words(), "3 of 3 copies: the keyspace stops if 2 of its 3 members fail");
-    EXPECT_EQ(Bench(4).words(), "4 of 3 copies: the keyspace stops if 2 of its 4 members fail");
-    EXPECT_EQ(Bench(5).words(), "5 of 3 copies: the keyspace stops if 3 of its 5 members fail");
+              "2 of 3 replicas: both are needed, so the keyspace stops if one fails");
+    EXPECT_EQ(Bench(3).words(), "3 of 3 replicas: the keyspace stops if 2 of its 3 members fail");
+    EXPECT_EQ(Bench(4).words(), "4 of 3 replicas: the keyspace stops if 2 of its 4 members fail");
+    EXPECT_EQ(Bench(5).words(), "5 of 3 replicas: the keyspace stops if 3 of its 5 members fail");
     EXPECT_EQ(Bench(2, 2).words(),
-              "2 of 2 copies: both are needed, so the keyspace stops if one fails");
+              "2 of 2 replicas: both are needed, so the keyspace stops if one fails");
     Bench witnesses(3);
     witnesses.status.membership.voters[2].witness = true;
-    EXPECT_EQ(witnesses.words(), "2 of 3 copies: the keyspace stops if 2 of its 3 members fail");
+    EXPECT_EQ(witnesses.words(), "2 of 3 replicas: the keyspace stops if 2 of its 3 members fail");
     witnesses.status.membership.voters[1].witness = true;
     EXPECT_EQ(
         witnesses.words(),
-        "1 of 3 copies: if it is lost, the data is lost, because witnesses cannot replace it");
+        "1 of 3 replicas: if it is lost, the data is lost, because witnesses cannot replace it");
 }
 
 TEST(Copies, ThoseOfSilentNodesAndWitnessesAreNotHeard) {
@@ -94,11 +94,11 @@ TEST(Copies, EveryNodeHoldsTheSystemGroup) {
 TEST(Copies, ALiveCopyGoesOnlyWhileThereAreMoreThanWanted) {
     EXPECT_EQ(Bench(4).why(remove(2)), "");
     EXPECT_EQ(Bench(3).why(remove(2)),
-              "this would leave 2 of 3 copies: both are needed, so the keyspace stops if one "
-              "fails. First add a copy: asterias replica add --keyspace orders --node 4; or move "
-              "this one: asterias replica replace --keyspace orders --from 2 --node 4; or use "
+              "this would leave 2 of 3 replicas: both are needed, so the keyspace stops if one "
+              "fails. First add a replica: asterias replica add --keyspace orders --node 4; or "
+              "move this one: asterias replica replace --keyspace orders --from 2 --node 4; or use "
               "--force.");
-    EXPECT_NE(Bench(2).why(remove(1)).find("1 of 3 copies: if it is lost, the data is lost"),
+    EXPECT_NE(Bench(2).why(remove(1)).find("1 of 3 replicas: if it is lost, the data is lost"),
               std::string::npos)
         << "the leader, too";
     EXPECT_NE(Bench(3, 3).why(remove(2)).find("so this needs --force"), std::string::npos);
@@ -118,7 +118,7 @@ TEST(Copies, OneThatIsNotHeardGoesAndWhatIsLeftIsTold) {
     EXPECT_EQ(killed.why(remove(3)), "");
     EXPECT_EQ(
         b.left(remove(3)),
-        "keyspace orders is left with 2 of 3 copies: both are needed, so the keyspace stops if "
+        "keyspace orders is left with 2 of 3 replicas: both are needed, so the keyspace stops if "
         "one fails. Next: asterias replica add --keyspace orders --node 4");
     Bench all(3, 3);
     all.silence(3);
@@ -157,13 +157,13 @@ TEST(Copies, PromisesFollowFromThoseThatAreThere) {
     const auto has = [](const std::string& text, const char* part) {
         return text.find(part) != std::string::npos;
     };
-    EXPECT_TRUE(has(words(3, 3, 3), "disks of 2 of 3 copies."));
+    EXPECT_TRUE(has(words(3, 3, 3), "disks of 2 of 3 replicas."));
     EXPECT_TRUE(has(words(3, 3, 3), "at least 2 of its 3 nodes are up"));
     EXPECT_FALSE(has(words(3, 3, 3), "should have"));
     const std::string left = words(3, 1, 1);
-    EXPECT_TRUE(has(left, "disks of 1 of 1 copy.")) << left;
+    EXPECT_TRUE(has(left, "disks of 1 of 1 replica.")) << left;
     EXPECT_TRUE(has(left, "the data is lost")) << left;
-    EXPECT_TRUE(has(left, "has 1 of the 3 copies that it should have")) << left;
+    EXPECT_TRUE(has(left, "has 1 of the 3 replicas that it should have")) << left;
     EXPECT_TRUE(has(words(2, 2, 2), "While one of its nodes is down, the keyspace serves nothing"));
     const std::string witness = words(2, 2, 3);
     EXPECT_TRUE(has(witness, "This includes witnesses")) << witness;

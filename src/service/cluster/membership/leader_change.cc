@@ -67,7 +67,7 @@ port::Task<Result<void>> change_here(NodeShard& home, GroupId group, raft::Chang
             co_return fail(
                 Errc::InvalidArgument,
                 "node " + to_string(node) +
-                    " takes no copies, because it is not active. Run asterias node list");
+                    " receives no replicas, because it is not active. Run asterias node list");
     if (before.role == raft::Role::Leader && !force)
         if (auto fine = unforced({change, before, *known, wanted_copies(*known, group), keyspace,
                                   home.peers().within_reach()});

@@ -47,7 +47,7 @@ Result<void> check(const ReplicaChange& order, const catalogue::Catalogue& catal
         return refuse("node is missing");
     if ((order.what == ReplicaChange::What::Replace) != (order.from != NodeId()))
         return refuse(
-            "replace needs `from`, the node that loses its copy, and no other op takes it");
+            "replace needs `from`, the node that loses its replica, and no other op takes it");
     if (order.force && order.what == ReplicaChange::What::Transfer)
         return refuse("transfer does not take force");
     if (order.witness && order.what != ReplicaChange::What::Add)

@@ -65,8 +65,8 @@ port::Task<Result<admin::Progress>> Roster::apply(NodeChange order) {
 port::Task<Result<void>> Roster::drain(NodeChange order, const ClusterView& seen) {
     if (!options_.repairs())
         co_return fail(Errc::Conflict,
-                       "no copy would move, because the setting balance is off. First run asterias "
-                       "config set balance repair");
+                       "no replica would move, because the setting balance is off. First run "
+                       "asterias config set balance repair");
     const auto state =
         order.what == NodeChange::What::Drain ? NodeState::Draining : NodeState::Leaving;
     const auto change = [&](const Catalogue& now) {
@@ -174,8 +174,8 @@ port::Task<Result<void>> Roster::vacate(NodeId node) {
     const bool refills = options_.repairs() || ledger_of(*seen.catalogue).open_renewal(node);
     if (!held.empty() && (!refills || !check_changeable(*seen.catalogue)))
         co_return fail(Errc::Conflict,
-                       "node " + to_string(node) + " still holds a copy of " + held +
-                           ". First remove each of these copies: asterias replica remove "
+                       "node " + to_string(node) + " still holds a replica of " + held +
+                           ". First remove each of these replicas: asterias replica remove "
                            "--keyspace NAME --node " +
                            to_string(node));
     for (const placement::Group& g : seen.view.groups)
@@ -183,9 +183,9 @@ port::Task<Result<void>> Roster::vacate(NodeId node) {
             if (auto gone = co_await carry_out(access_, seen, {Move::Kind::Remove, g.id, node, {}});
                 !gone)
                 co_return fail(Errc::Unavailable,
-                               "the lost copy of " + g.name +
+                               "the lost replica of " + g.name +
                                    " cannot be removed yet: " + gone.error().context);
-    co_return fail(Errc::Unavailable, "the copies of the lost directory are being removed");
+    co_return fail(Errc::Unavailable, "the replicas of the lost directory are being removed");
 }
 
 // Before `upgrade finalize` only the only node of a cluster changes its own address.

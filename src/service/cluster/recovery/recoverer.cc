@@ -60,7 +60,7 @@ std::string unrest_of(const Catalogue& known, const std::vector<Holdings>& survi
             return name + " has another list of nodes and keyspaces. Run the command again";
         if (holder.busy)
             return name +
-                   " is still creating, deleting or recovering a copy. Run the command again";
+                   " is still creating, deleting or recovering a replica. Run the command again";
     }
     return {};
 }
@@ -105,12 +105,12 @@ Result<void> check_consent(const RecoveryOrder& order, const admin::Recovery& pl
         names += (names.empty() ? "" : ",") + name;
     for (const std::string& name : plan.without_copy)
         if (!order.empty.contains(name))
-            return fail(Errc::Conflict,
-                        "no copy of keyspace " + name +
-                            " survives that takes part. Nothing was changed. Start a node that has "
-                            "one, restart one whose copy is stopped, or add "
-                            "--empty " +
-                            names + " to go on without its keys, and then restore a backup");
+            return fail(
+                Errc::Conflict,
+                "no replica of keyspace " + name +
+                    " can take part in the recovery. Nothing was changed. Start a node that "
+                    "has one, restart a node whose replica is stopped, or add --empty " +
+                    names + " to continue without its keys, and then restore a backup");
     return {};
 }
 

@@ -25,11 +25,11 @@ std::string loss_of(const Fate& fate, WallTime now) {
     if (fate.group == kSystemGroup)
         return "changes of keyspaces, nodes, users and settings that reached no survivor are lost";
     if (fate.kind == Fate::Kind::Empty)
-        return fate.stopped.empty() ? "all keys are lost, because no copy survives"
-                                    : "all keys are lost, because the stopped copy is deleted";
+        return fate.stopped.empty() ? "all keys are lost, because no replica survives"
+                                    : "all keys are lost, because the stopped replica is deleted";
     std::string text =
         fate.written ? "writes after " + since(wall_time_of(fate.written), now) + ", may be missing"
-                     : "this copy has no write, so all writes may be missing";
+                     : "this replica has no write, so all writes may be missing";
     if (fate.missing) text += "; at least " + entries_text(fate.missing) + " will be lost";
     return text;
 }
@@ -37,7 +37,7 @@ std::string loss_of(const Fate& fate, WallTime now) {
 std::string damage_of(const Fate& fate) {
     std::string text;
     for (const NodeId node : fate.damaged)
-        text += "; the copy on node " + to_string(node) + " is damaged" +
+        text += "; the replica on node " + to_string(node) + " is damaged" +
                 (node == fate.node ? "" : ", and is deleted");
     return text;
 }

@@ -134,7 +134,7 @@ port::Task<bool> Comparer::keep_pace(ComparePace pace, Instant began, uint64_t b
 port::Task<Result<Digests>> Comparer::agreed_digests(Comparison& comparison, ScrubRequest request) {
     std::map<NodeId, int> failures;
     Digests before;
-    std::string trouble = "the copies keep changing their answers";
+    std::string trouble = "the replicas keep changing their answers";
     for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
         if (access_.closing()) co_return fail(Errc::Closed, "this node is stopping");
         request.token = access_.shard().entropy().next();
@@ -157,7 +157,8 @@ port::Task<Result<Digests>> Comparer::agreed_digests(Comparison& comparison, Scr
         if (auto led = co_await follow_leader(comparison); !led)
             co_return std::unexpected(led.error());
     }
-    co_return fail(Errc::Unavailable, "the copies met at no log position: " + trouble);
+    co_return fail(Errc::Unavailable,
+                   "the replicas could not be compared at a common log position: " + trouble);
 }
 
 port::Task<Result<void>> Comparer::follow_leader(Comparison& comparison) {

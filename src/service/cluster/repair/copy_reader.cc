@@ -22,7 +22,7 @@ ScrubReply damaged_copy(std::string_view why) { return {CopyHealth::Damaged, sho
 
 // Errors: Unavailable, unless this node holds that replica.
 Result<ScrubReply> health_of(NodeShard& home, const ScrubRequest& request) {
-    const Error elsewhere{Errc::Unavailable, "the node does not hold this copy"};
+    const Error elsewhere{Errc::Unavailable, "the node does not hold this replica"};
     if (home.context().closing || home.replicas().changing(request.group))
         return std::unexpected(elsewhere);
     if (const replica::Replica* held = home.replicas().find(request.group)) {
@@ -68,7 +68,7 @@ port::Task<Result<Stop>> stop_at_position(NodeShard& home, ScrubRequest request)
             copy->release();
             if (view) co_return Stop{std::move(*health), std::move(view)};
             co_return fail(Errc::Unavailable, passed ? "it has passed the log position"
-                                                     : "it is behind the other copies");
+                                                     : "it is behind the other replicas");
         }
         co_await port::sleep(home.shard(), rest);
     }
@@ -158,7 +158,7 @@ port::Task<Result<ScrubReply>> CopyReader::serve(ScrubRequest request) {
     if (request.step != ScrubStep::Look && request.step != ScrubStep::Keep) {
         Visit& visit = visits_.try_emplace(group, Visit{request.token, {}}).first->second;
         if (visit.token != request.token)
-            co_return fail(Errc::Limit, "another comparison holds the copy");
+            co_return fail(Errc::Limit, "another comparison holds the replica");
         visit.until = access_.now() + kHoldTime;
         if (request.step == ScrubStep::Digest && visit.view && visit.index == request.index) {
             auto view = std::move(visit.view);

@@ -50,8 +50,8 @@ Result<void> Ledger::add(Repair repair) {
         const auto before = std::ranges::count_if(
             repairs, [&](const Repair& r) { return has_same_subject(repair, r); });
         if (static_cast<size_t>(before) >= kRepairsInADayMax)
-            return fail(Errc::Limit, "the copy on node " + to_string(repair.node) +
-                                         " was already made anew " + std::to_string(before) +
+            return fail(Errc::Limit, "the replica on node " + to_string(repair.node) +
+                                         " was already rebuilt " + std::to_string(before) +
                                          " times within a day");
         if (open) finish(*open);
     }
@@ -112,7 +112,7 @@ Result<catalogue::Catalogue> with_ledger(const catalogue::Catalogue& catalogue,
 Result<void> check_repairable(const catalogue::Catalogue& catalogue) {
     if (catalogue.level >= kv::Level::Sections) return {};
     return fail(Errc::Conflict,
-                "copies are compared and repaired only after asterias upgrade finalize");
+                "replicas are compared and repaired only after asterias upgrade finalize");
 }
 
 Duration age_of(int64_t at_ms, WallTime now) {

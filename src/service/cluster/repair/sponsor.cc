@@ -70,7 +70,8 @@ port::Task<Result<Bytes>> Sponsor::answer(Bytes payload) {
         approvals_.erase(running);
         co_return std::unexpected(refusal);
     }
-    co_return fail(Errc::Limit, "node " + to_string(access_.self()) + " compares the other copies");
+    co_return fail(Errc::Limit,
+                   "node " + to_string(access_.self()) + " compares the other replicas");
 }
 
 port::Task<> Sponsor::approve_aside(RenewRequest request) {
@@ -90,9 +91,9 @@ port::Task<Result<void>> Sponsor::approve(RenewRequest request) {
     const CataloguePtr known = access_.catalogue();
     for (const catalogue::Keyspace& k : known->keyspaces)
         if (needs_copy_on(k.ring, request.node, access_.first().rings().links()))
-            co_return fail(Errc::NotFound, "keyspace " + k.name +
-                                               " needs it: some keys may have no other copy "
-                                               "that answers");
+            co_return fail(Errc::NotFound,
+                           "keyspace " + k.name +
+                               " needs it: some keys may have no other replica that answers");
     const auto groups = groups_of(*known);
     for (const GroupId group : groups) {
         const std::string name = "keyspace " + keyspace_name(*known, group);

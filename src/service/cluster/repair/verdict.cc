@@ -58,14 +58,14 @@ Result<void> Comparison::check_quorum() const {
     const size_t sound =
         count_copies(*this, [](const auto& c) { return c.state == CopyState::Sound; });
     if (!nodes(CopyState::Disputed).empty())
-        return fail(Errc::Conflict, "no majority of the copies agrees on the content");
+        return fail(Errc::Conflict, "no majority of the replicas agrees on the content");
     if (nodes(CopyState::Sound).empty())
-        return fail(Errc::Conflict, voters == 1 ? "there is no other copy"
-                                                : "no other full copy is known to be healthy");
+        return fail(Errc::Conflict, voters == 1 ? "there is no other replica"
+                                                : "no other full replica is known to be healthy");
     if (2 * sound <= voters)
         return fail(Errc::Conflict, "only " + std::to_string(sound) + " of " +
                                         std::to_string(voters) +
-                                        " copies can be confirmed as healthy");
+                                        " replicas can be confirmed as healthy");
     return {};
 }
 
@@ -84,9 +84,9 @@ std::string Comparison::describe() const {
         text += (text.empty() ? "" : "; ") + part;
     };
     if (const auto disputed = nodes(CopyState::Disputed); !disputed.empty())
-        say("the copies on " + nodes_text(disputed) + " differ");
+        say("the replicas on " + nodes_text(disputed) + " differ");
     for (const ComparedCopy& copy : copies) {
-        const std::string name = "the copy on node " + to_string(copy.node);
+        const std::string name = "the replica on node " + to_string(copy.node);
         if (copy.state == CopyState::Differs)
             say(name + " differs from " + copy.why);
         else if (copy.state == CopyState::Absent && copy.votes && !copy.witness)

@@ -33,7 +33,7 @@ Comparison judged(std::string_view letters) {
 
 TEST(Verdict, TheOddOneOutDiffersAlsoIfItLeads) {
     const Comparison found = judged("baa");
-    EXPECT_EQ(found.describe(), "the copy on node 1 differs from those on nodes 2 and 3");
+    EXPECT_EQ(found.describe(), "the replica on node 1 differs from those on nodes 2 and 3");
     EXPECT_TRUE(found.check_quorum());
     EXPECT_EQ(judged("abaca").nodes(State::Differs), (Nodes{NodeId(2), NodeId(4)}));
     EXPECT_FALSE(judged("aaa").has_fault());
@@ -52,7 +52,7 @@ TEST(Verdict, TwoOfThreeThatDifferInDifferentSlicesLeaveNoQuorum) {
     Comparison found = judged("baa");
     judge_slice(found, digests_of("aba"), {});
     EXPECT_EQ(found.check_quorum().error().context,
-              "only 1 of 3 copies can be confirmed as healthy");
+              "only 1 of 3 replicas can be confirmed as healthy");
 }
 
 TEST(Verdict, AWitnessCountsForTheQuorumAndNotForTheContent) {

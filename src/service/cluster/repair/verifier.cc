@@ -56,7 +56,7 @@ void await_open_repairs(const Ledger& ledger, Comparison& found, Verifier::Verif
         out.report.faulty.push_back(repair.node.value);
         std::erase(out.report.absent, repair.node.value);
         out.report.what =
-            "the copy on node " + to_string(repair.node) + " is faulty (" + repair.why + ")";
+            "the replica on node " + to_string(repair.node) + " is faulty (" + repair.why + ")";
     }
 }
 
@@ -175,7 +175,7 @@ port::Task<Result<void>> Verifier::move_system_lead(Comparison found) {
     const ReplicaChange order{ReplicaChange::What::Transfer, "system", sound.front(), {}};
     const auto moved = co_await replicas_.apply(order);
     if (moved && moved->done) co_return Result<void>{};
-    co_return fail(Errc::Unavailable, "the faulty copy could not give up its leadership");
+    co_return fail(Errc::Unavailable, "the faulty replica could not give up its leadership");
 }
 
 port::Task<Result<void>> Verifier::order_repairs(Comparison found, bool own_copy) {
@@ -238,7 +238,7 @@ Result<admin::Verification> Verifier::start(VerifyOrder order) {
     if (groups.empty())
         return fail(Errc::InvalidArgument,
                     "keyspace " + order.keyspace +
-                        " has the mode ap, whose copies compare and repair each other all the "
+                        " has the mode ap, whose replicas compare and repair each other all the "
                         "time. Run asterias keyspace describe " +
                         order.keyspace);
     size_t running = 0;

@@ -19,7 +19,7 @@ uint64_t epoch_seconds(WallTime time) { return static_cast<uint64_t>(time.micros
 
 Result<void> expect_begun(const Trust& trust) {
     if (trust.stage != Stage::Open) return {};
-    return fail(Errc::Conflict, "this cluster is open. Run asterias secure first");
+    return fail(Errc::Conflict, "this cluster is not secured. Run asterias secure first");
 }
 
 // A node that joined, or took the place of a lost one, after `asked` had answered has no key.

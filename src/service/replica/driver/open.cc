@@ -30,9 +30,9 @@ Result<void> check_together(GroupId group, const raft::Recovered& core) {
                 to_string(core.applied) +
                 ". The journal was damaged, or belongs to another directory. Put back the "
                 "directory `journal-*` that the node used last. If it is lost, remove the "
-                "copies of this node from their keyspaces (asterias replica remove), and "
-                "start it on another, empty directory with --replace. Keep this one, since it may "
-                "hold data that no other node has");
+                "replicas of this node from their keyspaces (asterias replica remove), and start "
+                "it on another, empty directory with --replace. Keep this one, since it may hold "
+                "data that no other node has");
     if (core.applied < core.log_start)
         return fail(Errc::Corrupt,
                     "the engine of this node ends at entry " + to_string(core.applied) +
