@@ -111,7 +111,7 @@ def test_a_signal_ends_all_programs_and_leaves_no_output(folder):
     [
         (["--input", "missing"], 4, "files:BUCKET/PATH"),
         (["--input", "in", "--whole-files", "--split-size", "1MiB"], 2, "excludes"),
-        (["--input", "hdfs://host/a"], 2, "is no location"),
+        (["--input", "hdfs://host/a"], 2, "is not a location"),
         (["--input", "in", "--output", "in"], 4, "exists already"),
         (["--input", "in", "--reducers", 0, "--reducer", "cat"], 2, "excludes"),
         (["--input", "in", "--memory", "256"], 2, "from 1MiB"),

@@ -37,7 +37,7 @@ void declare_agent(Parser& parser, CLI::App& command) {
         "Shell command to run for each event; it receives EVENT_NAME, EVENT_ORIGIN, and the "
         "payload on standard input");
     add("--on-member", given.on_member,
-        "Shell command to run when a member joins or leaves; it receives MEMBER_NAME, "
+        "Shell command to run when a member joins, leaves or fails; it receives MEMBER_NAME, "
         "MEMBER_ADDRESS and MEMBER_STATE");
     add("--dns-port", given.dns_port,
         "Port on which the agent answers DNS queries from its copy of the "

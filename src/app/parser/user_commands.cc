@@ -310,8 +310,8 @@ void declare_source(CLI::App& command, SourceOptions& source) {
     AccessOptions& access = source.access;
     command
         .add_flag("--follow", source.follows,
-                  "Copy all keys of the Redis server, and then apply its writes until Ctrl-C or "
-                  "SIGTERM; a restarted import resumes")
+                  "Make the cluster an exact copy of the Redis server, and apply its writes "
+                  "until Ctrl-C or SIGTERM; a restarted import resumes")
         ->group(group);
     const auto add = [&](const char* name, std::string& value, const char* help) {
         command.add_option(name, value, help)->group(group);

@@ -60,7 +60,7 @@ Result<std::vector<std::string>> read_keys(const std::string& path) {
         if (!key || key->size() != runtime::kSharedKeyBytes)
             return fail(Errc::InvalidArgument,
                         "line " + std::to_string(number) + " of " + path +
-                            " is not 32 bytes in base64. Make a key with asterias peers key new");
+                            " is not 32 bytes in base64. Create a key with asterias peers key new");
         if (std::ranges::count(keys, *key) == 0) keys.push_back(*key);
     }
     if (keys.empty() || keys.size() > kSharedKeysMax)
@@ -80,8 +80,8 @@ Result<std::vector<port::Address>> seeds_of(const Options& options) {
 Result<Place> place_of(const Options& options) {
     const auto needs_key = [] {
         return fail(Errc::InvalidArgument,
-                    "beyond loopback, agents need a key. Make one with asterias peers key new > "
-                    "FILE, and give the same one to each agent with --key-file FILE");
+                    "beyond loopback, agents need a key. Create one with asterias peers key new "
+                    "> FILE, and give the same key to each agent with --key-file FILE");
     };
     const auto is_allowed = [&](const port::Address& address) {
         return !options.key_file.empty() || ip_of(address).is_loopback();

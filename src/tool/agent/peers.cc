@@ -134,7 +134,7 @@ int run_peers(const PeersOptions& options) {
     if (!caller.json) std::cout << reply_text(options, reply) << std::flush;
     if (const uint64_t missed = reply.number("unsearched"))
         caller.tell("the index lacks " + app::count_text(missed, "member") +
-                    " so far. Ask again in some seconds, or use --by flood");
+                    " so far. Ask again in a few seconds, or use --by flood");
     if (options.cost) {
         if (options.by != "index") std::this_thread::sleep_for(kSettleTime);
         const auto cost =

@@ -124,8 +124,8 @@ Result<uint64_t> BackupCluster::nodes() {
     if (status.string("cluster") != id())
         return fail(
             Errc::InvalidArgument,
-            "the HTTP port belongs to another cluster than the Redis port; name the right one "
-            "with --http HOST:PORT");
+            "the HTTP port belongs to a different cluster than the Redis port; name the right "
+            "one with --http HOST:PORT");
     return status.array("members").size();
 }
 

@@ -129,8 +129,8 @@ Result<std::unique_ptr<Store>> open_store(const std::string& target, Duration ti
     if (std::error_code error; fs::is_regular_file(target, error))
         return fail(Errc::InvalidArgument,
                     target +
-                        " is a file, but backups lie in a directory. For an RDB file, use asterias "
-                        "import or export");
+                        " is a file, but backups are stored in a directory. For an RDB file, use "
+                        "asterias import or export");
     return directory_store(target, true);
 }
 

@@ -183,9 +183,11 @@ Result<int> verify_backups(const BackupOptions& options, const Caller& caller) {
         text = fmt::format(
             "{}\nDamaged backups: {}. Whole backups: {}.{}", fmt::join(verifier.problems(), "\n"),
             fmt::join(damaged, ", "), whole.size(),
-            verifier.has_damage() ? "\nDelete the damaged files, or new backups use them, too. "
-                                    "Then make a new backup."
-                                  : "");
+            verifier.has_damage()
+                ? "\n"
+                  "Delete the damaged files, because new backups would use them, too. Then "
+                  "make a new backup."
+                : "");
     std::puts(text.c_str());
     return damaged.empty() ? kDone : kCheckFailed;
 }

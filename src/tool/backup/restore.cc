@@ -310,7 +310,8 @@ private:
         FileClient files(cluster_.link().doors());
         auto stored = restore_late_files(manifest, directory_, files);
         if (stored || exit_code_of(stored.error()) == kFailed) return stored;
-        note("PostgreSQL is at an earlier moment than the keys: " + stored.error().context);
+        note("PostgreSQL is restored to an earlier moment than the keys: " +
+             stored.error().context);
         return {};
     }
 
@@ -586,10 +587,11 @@ Result<> check_cancellable(BackupCluster& cluster, const std::vector<LiveKeyspac
     }
     for (const std::string_view unit : restoring)
         if (is_sealed && serving.contains(unit))
-            return fail(Errc::Conflict,
-                        fmt::format("all is loaded, and a part of {} serves already. Repeat the "
-                                    "restore without --cancel to finish it",
-                                    unit));
+            return fail(
+                Errc::Conflict,
+                fmt::format("all data is loaded, and a part of {} is already in use. Repeat the "
+                            "restore without --cancel to finish it",
+                            unit));
     return {};
 }
 
@@ -646,7 +648,8 @@ Result<int> restore_backup(const BackupOptions& options, const Caller& caller) {
     if (auto done = restore.run(manifest); !done) {
         if (restore.is_unfinished())
             done.error().context +=
-                std::string("\nThe restore is not finished, and its keyspaces do not serve. ") +
+                std::string(
+                    "\nThe restore is not finished, and its keyspaces are not available. ") +
                 (done.error().code == Errc::Corrupt
                      ? "Run it with --cancel, and choose another backup with --id."
                      : "Repeat the command to continue, or add --cancel.");

@@ -39,7 +39,7 @@ Result<EtcdPort> source_of(const TransferOptions& options, AccessOptions access)
     auto address = port::Address::parse(std::string(url) + (has_port ? "" : ":2379"));
     if (!address || address->host.empty() || url.contains('/') || access.user.contains(':'))
         return fail(Errc::InvalidArgument,
-                    "the URL of etcd is not etcd://[USER@]HOST[:PORT]; its password belongs into "
+                    "the URL of etcd is not etcd://[USER@]HOST[:PORT]; its password belongs in "
                     "ASTERIAS_SOURCE_PASSWORD or --source-password-file");
     return EtcdPort(std::move(*address),
                     TRY(access_of(access, {"--source-", "ASTERIAS_SOURCE_PASSWORD"})),

@@ -67,7 +67,7 @@ bool is_redis_url(std::string_view text) {
 int run_import_from_redis(const TransferOptions& options, const SourceOptions& source) {
     const Caller caller{"import", "--node", options.json};
     if (!is_redis_url(options.file))
-        return caller.fail(kUsage, "--follow needs a Redis that runs, as redis://HOST:PORT");
+        return caller.fail(kUsage, "--follow needs a running Redis server, as redis://HOST:PORT");
     auto code = import_from_redis(options, source, caller);
     if (!code && code.error().code == kSourceLost)
         return caller.fail(kUnreachable, code.error().context);

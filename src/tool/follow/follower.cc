@@ -156,7 +156,7 @@ Result<Follower::Ending> Follower::session() {
     return ending("psync", true,
                   drained.is_still_written
                       ? "It had caught up when it was stopped, but Redis is still being written; "
-                        "a restart brings the later writes."
+                        "a restart copies the later writes."
                       : "It has caught up: the cluster has all writes of Redis.",
                   drained.is_still_written);
 }

@@ -43,7 +43,7 @@ Result<RedisUrl> RedisUrl::parse(std::string_view text) {
     if (text.ends_with('/')) text.remove_suffix(1);
     if (text.find_first_of("/?") != text.npos)
         return fail(Errc::InvalidArgument,
-                    "all databases of Redis are copied; end its URL behind the port");
+                    "all databases of Redis are copied; end its URL after the port");
     const bool has_port = text.contains(':') && !text.ends_with(']');
     auto address = port::Address::parse(std::string(text) + (has_port ? "" : ":6379"));
     if (!address || address->host.empty() || address->port == 0)

@@ -28,8 +28,8 @@ Result<Location> location_of(std::string_view text) {
     const auto refuse = [text] {
         return fail(Errc::InvalidArgument,
                     "'" + app::shown(text) +
-                        "' is no location; write a local path, files:BUCKET/PATH, keyspace:NAME, "
-                        "topic:NAME, or - for the standard stream");
+                        "' is not a location; write a local path, files:BUCKET/PATH, "
+                        "keyspace:NAME, topic:NAME, or - for the standard stream");
     };
     if (text == "-") return Location{Location::Kind::Standard, "-"};
     const auto lower = [](unsigned char letter) { return static_cast<char>(std::tolower(letter)); };

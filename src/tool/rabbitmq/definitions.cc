@@ -61,7 +61,7 @@ public:
         auto parsed = json::parse(Bytes::copy(outline.append(view.substr(copied))));
         if (!parsed)
             return fail(Errc::InvalidArgument,
-                        "it is truncated or no JSON, or has over a million entries");
+                        "it is truncated or not JSON, or has over a million entries");
         all.outline = std::move(*parsed);
         return all;
     }

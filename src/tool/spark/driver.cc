@@ -103,7 +103,7 @@ Outcome<int> run_driver(Site& site, const std::string& name, job::Spec spec, Pri
 Outcome<int> submit(const Options& options) {
     Site site = TRY(Site::enter(options.access, {"spark submit", "--node", options.json}));
     if (!options.script.ends_with(".py"))
-        return site.fail(app::kUsage, "the script must be a file of Python that ends with .py");
+        return site.fail(app::kUsage, "the script must be a Python file whose name ends with .py");
     const std::string own =
         options.name.empty() ? app::JobClient::name_for(options.script) : options.name;
     const std::string name = kPrograms + "driver/" + own;

@@ -207,7 +207,7 @@ Outcome<Server> found_server(Site& site, Server server, const Origin& origin) {
             return is_whole(server) && server.backup_ms != 0;
         });
     if (whole) return server;
-    site.caller.tell("the server exists. When that is mended, run asterias sql password " + name);
+    site.caller.tell("the server exists. When that is fixed, run asterias sql password " + name);
     return std::unexpected(whole.error());
 }
 
@@ -320,8 +320,8 @@ Outcome<> restore(Site& site, const Options& options) {
     if (server.name != options.name) return issue_password(site, server, server.name);
     if (options.at || !has_restore_point(site, origin))
         site.caller.tell(
-            "keys, queues and topics may be newer than this database. Set back the consumers that "
-            "write to it (docs/operate/sql-restore.md)");
+            "keys, queues and topics may be newer than this database. Reset the offsets of the "
+            "consumers that write to it (docs/operate/sql-restore.md)");
     site.print(
         json::Object().add("server", server.name).add("database", server.name),
         "Restored " + server.name + " with the passwords of that time. Its outboxes are off.\n");

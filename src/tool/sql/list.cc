@@ -31,7 +31,7 @@ json::Object server_object(const Server& server) {
 }
 
 std::string servers_text(const std::vector<Server>& servers) {
-    if (servers.empty()) return "There is no server. Make one with asterias sql create NAME.\n";
+    if (servers.empty()) return "There is no server. Create one with asterias sql create NAME.\n";
     Rows rows{{"server", "node", "role", "lag", "backup", "databases"}};
     std::string troubles;
     for (const Server& server : servers) {

@@ -87,7 +87,7 @@ int print_error(const Caller& caller, const Error& error) {
 }
 
 std::unexpected<Error> resumable(Error error) {
-    error.context += "\nWhen the cause is gone, repeat the command with --resume.";
+    error.context += "\nAfter you have fixed the cause, repeat the command with --resume.";
     return std::unexpected(std::move(error));
 }
 
