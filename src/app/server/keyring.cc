@@ -172,16 +172,17 @@ std::vector<admin::Finding> NodeKeyring::findings() const {
     if (!policy_) return found;
     const WallTime now = shard().clock().wall();
     if (authority_key().empty())
-        found.push_back({.what = "the node lacks the key of the authority, so clients may refuse "
-                                 "its certificate",
-                         .next = "The node fetches the key from any other node. If none has it, "
-                                 "run asterias secure authority."});
+        found.emplace_back(admin::FindingCode::CaKeyMissing,
+                           "the node lacks the key of the authority, so clients may refuse "
+                           "its certificate",
+                           "The node fetches the key from any other node. If none has it, "
+                           "run asterias secure authority.");
     if (const microseconds left(authority_.expires.micros - now.micros); left < kAuthoritySoon)
-        found.push_back(
-            {.what = "clients refuse the authority of the cluster from " +
-                     node::utc(authority_.expires) + " on",
-             .next = "Run asterias secure authority, and give the clients the new certificate.",
-             .severity = left.count() > 0 ? admin::Severity::Warning : admin::Severity::Critical});
+        found.emplace_back(
+            left.count() > 0 ? admin::FindingCode::CaExpiring : admin::FindingCode::CaExpired,
+            "clients refuse the authority of the cluster from " + node::utc(authority_.expires) +
+                " on",
+            "Run asterias secure authority, and give the clients the new certificate.");
     return found;
 }
 

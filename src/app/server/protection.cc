@@ -25,10 +25,9 @@ std::vector<admin::Finding> findings_of_open_ways(const config::Settings& settin
                                                   const catalogue::Catalogue& catalogue) {
     const auto open = config::open_ways(settings, protection_of(catalogue));
     if (!open) return {};
-    return {{.what = open->what,
-             .next = open->next,
-             .severity = admin::Severity::Advice,
-             .open = true}};
+    admin::Finding finding(admin::FindingCode::NodeUnsecured, open->what, open->next);
+    finding.open = true;
+    return {finding};
 }
 
 }  // namespace asterias::app

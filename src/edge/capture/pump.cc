@@ -163,22 +163,24 @@ void Pump::pause(std::string_view error) {
 }
 
 void Pump::add_findings(std::vector<admin::Finding>& all) const {
-    const auto say = [&](const std::string& what, std::string next) {
-        all.push_back({NodeId(gateway_.about.node),
+    const auto say = [&](admin::FindingCode code, const std::string& what, std::string next) {
+        all.push_back({code,
+                       NodeId(gateway_.about.node),
                        {},
                        {},
                        "the topic " + topic_.name + " " + what,
-                       std::move(next),
-                       admin::Severity::Warning});
+                       std::move(next)});
         all.back().names = {topic_.name};
     };
     if (trouble_.has_lasted(gateway_.now()))
-        say("gets no changes of the keyspace " + topic_.source + ": " + last_error_,
+        say(admin::FindingCode::CaptureStalled,
+            "gets no changes of the keyspace " + topic_.source + ": " + last_error_,
             "It goes on by itself when this cause is gone. If it is no longer needed, run "
             "asterias topic delete " +
                 topic_.name + ".");
     if (gap_ && gateway_.now() - gap_->since < kGapRemembered)
-        say("has missed changes within the last hour: " + gap_->what,
+        say(admin::FindingCode::CaptureGap,
+            "has missed changes within the last hour: " + gap_->what,
             "An event `gap` tells its consumers to read the keys again. To keep more changes, "
             "run asterias keyspace set " +
                 topic_.source + " --history TIME.");

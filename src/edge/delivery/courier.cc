@@ -158,14 +158,14 @@ Words Courier::verdict_on(const Bytes& receipt, const kv::Reply& response) {
 
 void Courier::add_findings(std::vector<admin::Finding>& all) const {
     if (!has_service())
-        return all.push_back(finding(admin::Severity::Advice,
+        return all.push_back(finding(admin::FindingCode::DeliveryNoInstance,
                                      "waits, because " + rule_.service + " has no healthy instance",
                                      "Start the service. Run asterias service find " +
                                          rule_.service + " --all to see its instances."));
     Worker::add_findings(all);
     if (failures_ >= kFailuresReported && parts_.gateway.now() - failed_at_ < kFailureRemembered)
         all.push_back(finding(
-            admin::Severity::Warning,
+            admin::FindingCode::DeliveryFailing,
             "has failed " + std::to_string(failures_) + " times in a row, last with " +
                 last_failure_,
             "Read the log of " + rule_.service +

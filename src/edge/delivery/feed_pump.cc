@@ -126,14 +126,15 @@ void FeedPump::let_go(const kv::Reply& error) {
 void FeedPump::add_findings(std::vector<admin::Finding>& all) const {
     Worker::add_findings(all);
     if (gap_at_ && parts_.gateway.now() - *gap_at_ < kGapRemembered)
-        all.push_back(finding(
-            admin::Severity::Warning, "has missed changes within the last hour: " + gap_reason_,
-            "An event `gap` tells " + rule_.service +
-                " to read the keys again. To keep more changes, run asterias keyspace set "
-                "NAME --history TIME."));
+        all.push_back(
+            finding(admin::FindingCode::DeliveryGap,
+                    "has missed changes within the last hour: " + gap_reason_,
+                    "An event `gap` tells " + rule_.service +
+                        " to read the keys again. To keep more changes, run asterias keyspace set "
+                        "NAME --history TIME."));
     if (!has_history_ && !receipt_.empty())
         all.push_back(
-            finding(admin::Severity::Advice,
+            finding(admin::FindingCode::DeliveryNoHistory,
                     "will miss changes when a node fails, because their keyspace keeps no history",
                     "Run asterias keyspace set NAME --history on."));
 }

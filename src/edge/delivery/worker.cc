@@ -84,19 +84,15 @@ void Worker::pause(const kv::Reply& error) {
 
 void Worker::recover() { trouble_.reset(); }
 
-admin::Finding Worker::finding(admin::Severity severity, const std::string& what,
+admin::Finding Worker::finding(admin::FindingCode code, const std::string& what,
                                std::string next) const {
-    return {NodeId(parts_.gateway.about.node),
-            {},
-            {},
-            "the delivery " + parts_.name + " " + what,
-            std::move(next),
-            severity};
+    return {code, NodeId(parts_.gateway.about.node),          {},
+            {},   "the delivery " + parts_.name + " " + what, std::move(next)};
 }
 
 void Worker::add_findings(std::vector<admin::Finding>& all) const {
     if (trouble_.has_lasted(parts_.gateway.now()))
-        all.push_back(finding(admin::Severity::Warning, trouble_what_, trouble_next_));
+        all.push_back(finding(admin::FindingCode::DeliveryStalled, trouble_what_, trouble_next_));
 }
 
 }  // namespace asterias::edge_delivery

@@ -70,7 +70,7 @@ protected:
     bool may_go_on() const { return !is_stopped_ && !pause_timer_.running(); }
     bool is_stopped() const { return is_stopped_; }
     bool is_troubled() const { return trouble_.exists(); }
-    admin::Finding finding(admin::Severity severity, const std::string& what,
+    admin::Finding finding(admin::FindingCode code, const std::string& what,
                            std::string next) const;
 
     const Parts parts_;

@@ -69,7 +69,7 @@ void Door::read_rules() {
     if (!listener_) return;
     const auto texts =
         view.read([](const names::Copy& copy) { return Table::texts_in(copy.directory); });
-    parts_.board.note("routes", parts_.table.replace(texts),
+    parts_.board.note(admin::FindingCode::RouteInvalid, parts_.table.replace(texts),
                       "Change or remove one with asterias route.");
     open_ports();
 }
@@ -93,7 +93,7 @@ void Door::open_ports() {
             trouble = "cannot open the port of the " + route->key + ": " + listener.error().context;
     }
     parts_.board.note(
-        "ports", trouble,
+        admin::FindingCode::RoutePortUnavailable, trouble,
         "Free the port or choose another one. Nodes on one machine need proxy-tcp-offset.");
     if (!trouble.empty()) listening_.start(kListenAgain, [this] { open_ports(); });
 }

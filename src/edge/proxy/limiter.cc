@@ -88,12 +88,12 @@ void Limiter::take_answer(const std::string& key, size_t count, const kv::Reply&
     next_probe_ = now + kProbePause;
     if (is_alone_)
         board_.note_passing(
-            "limits",
+            admin::FindingCode::RateLimitsLocal,
             "has counted rate limits by itself, because @limits answered: " + reply.text.str(),
             "Each node admits the whole rate until that keyspace answers again.", now);
     if (count == 0) {
         is_probing_ = false;
-        if (!is_alone_) board_.note("limits", "");
+        if (!is_alone_) board_.note(admin::FindingCode::RateLimitsLocal, "");
         return;
     }
     Line& line = lines_.at(key);

@@ -142,7 +142,8 @@ bool Passage::run_hook(const route::Hook& hook, route::Hooked& seen) {
     const bool has_run = seen.status != 0;
     const auto why = parts_.hooks.run(hook, seen, parts_.random());
     if (!why) return true;
-    parts_.board.note_passing("hook", "has a hook of the " + route_->key + " that failed: " + *why,
+    parts_.board.note_passing(admin::FindingCode::RouteHookFailed,
+                              "has a hook of the " + route_->key + " that failed: " + *why,
                               "Correct it with asterias route apply.", parts_.now());
     refuse({500, "hook",
             std::string(has_run ? "UNKNOWN the request has run, but" : "ERR nothing was done:") +

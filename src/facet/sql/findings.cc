@@ -3,15 +3,16 @@
 namespace asterias::sql {
 
 std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
-    using admin::Severity;
+    using admin::FindingCode;
     using std::to_string;
     const std::string& name = server.name;
     std::vector<admin::Finding> found;
-    const auto say = [&](Severity severity, const std::string& what, const std::string& next) {
-        found.push_back({{}, {}, {}, "the PostgreSQL server " + name + " " + what, next, severity});
+    const auto say = [&](FindingCode code, const std::string& what, const std::string& next) {
+        found.emplace_back(code, "the PostgreSQL server " + name + " " + what, next);
     };
     if (server.is_dropped()) {
-        say(Severity::Warning, "is half dropped", "Run asterias sql drop " + name + " --yes.");
+        say(FindingCode::SqlDropUnfinished, "is half dropped",
+            "Run asterias sql drop " + name + " --yes.");
         return found;
     }
     const std::string look =
@@ -19,45 +20,46 @@ std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
     const uint64_t wanted = server.setting("copies"), missing = server.missing_copies();
     const Copy* primary = server.find(Role::Primary);
     if (!primary)
-        say(Severity::Critical, "has no primary, so new connections wait",
+        say(FindingCode::SqlNoPrimary, "has no primary, so new connections wait",
             "A failover takes half a minute, and needs the last primary or a synchronous "
             "standby. If the cluster has got users or another authority, run asterias sql "
             "restart. If those copies are lost for good, keep this server, and run asterias sql "
             "restore " +
                 name + " --as NEW_NAME. " + look);
     else if (wanted > 1 && missing == wanted - 1)
-        say(Severity::Critical, "has no standby, so its commits wait",
+        say(FindingCode::SqlNoStandby, "has no standby, so its commits wait",
             "Start a node of its other copies, or add one with --jobs. To go on with one copy, "
             "run asterias sql set " +
                 name + " --copies 1.");
     else if (primary->commits_wait)
-        say(Severity::Critical, "has commits that wait for a standby",
+        say(FindingCode::SqlCommitsWaiting, "has commits that wait for a standby",
             "A standby that is lost is passed over within half a minute. If this lasts, look at "
             "the disks and the network of the standbys. " +
                 look);
     else if (missing > 0)
-        say(Severity::Warning,
+        say(FindingCode::SqlUnderReplicated,
             "has only " + to_string(wanted - missing) + " of its " + to_string(wanted) + " copies",
             "Start the node that is down, or add one with --jobs. " + look);
     for (const Copy& copy : server.copies) {
         const std::string node = "node " + to_string(copy.node);
         if (copy.lag_seconds >= server.setting("lag_seconds"))
-            say(Severity::Warning,
+            say(FindingCode::SqlStandbyLag,
                 "lags by " + to_string(*copy.lag_seconds) + " s on " + node +
                     ", so that standby receives no reads",
                 "Look at the disk and the network of that node.");
         if (copy.disk_percent != 0)
-            say(Severity::Warning,
+            say(FindingCode::SqlDiskNearlyFull,
                 "has used " + to_string(copy.disk_percent) + " % of its disk on " + node +
                     ", and that copy stops at 100 %",
                 "Run asterias sql set " + name +
                     " with a larger --disk, and then asterias sql restart " + name + ".");
         for (const std::string& trouble : copy.troubles)
-            say(Severity::Warning, "on " + node + " " + trouble, look);
+            say(FindingCode::SqlTaskFailing, "on " + node + " " + trouble, look);
     }
     const uint64_t age = server.backup_age_seconds(now_ms);
     if (primary && age / 2 > server.setting("backup_seconds"))
-        say(Severity::Warning, "has made no base backup for " + to_string(age / 60) + " min",
+        say(FindingCode::SqlBackupLate,
+            "has made no base backup for " + to_string(age / 60) + " min",
             "Run asterias sql backup " + name + ".");
     return found;
 }

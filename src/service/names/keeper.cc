@@ -7,7 +7,7 @@
 namespace asterias::names {
 namespace {
 
-using admin::Severity;
+using admin::FindingCode;
 
 constexpr Duration kLongStale = seconds(10), kLongDelay = seconds(5);
 
@@ -58,9 +58,13 @@ void Keeper::close() {
     file_.close();
 }
 
-admin::Finding Keeper::finding(std::string what, std::string next, Severity severity) const {
-    return {parts_.self,     follower_.group(), std::string(kv::row_of(kv::Facet::Names).keyspace),
-            std::move(what), std::move(next),   severity};
+admin::Finding Keeper::finding(FindingCode code, std::string what, std::string next) const {
+    return {code,
+            parts_.self,
+            follower_.group(),
+            std::string(kv::row_of(kv::Facet::Names).keyspace),
+            std::move(what),
+            std::move(next)};
 }
 
 std::vector<admin::Finding> Keeper::findings() const {
@@ -68,25 +72,25 @@ std::vector<admin::Finding> Keeper::findings() const {
     const std::string node = "node " + to_string(parts_.self);
     if (const Duration stale = follower_.stale_for(); stale >= kLongStale)
         found.push_back(finding(
+            FindingCode::NamesStale,
             copy_.own().state == Copy::State::Missing
                 ? node + " has no copy of the names, so its DNS answers SERVFAIL"
                 : node + " has not heard of changes of the names for " + seconds_text(stale) +
                       ", so its DNS may name instances that have failed since",
-            "Bring a majority of the copies of @names back, or mend the links of this node.",
-            Severity::Warning));
+            "Bring a majority of the copies of @names back, or mend the links of this node."));
     if (!file_.trouble().empty())
-        found.push_back(finding(node + " cannot save its copy of the names: " + file_.trouble(),
+        found.push_back(finding(FindingCode::NamesNotSaved,
+                                node + " cannot save its copy of the names: " + file_.trouble(),
                                 "Make room on its disk, or replace the disk. After a restart "
-                                "without a majority, the node would serve old names.",
-                                Severity::Warning));
+                                "without a majority, the node would serve old names."));
     if (!checker_.leads()) return found;
     if (const Duration delay = checker_.delay(); delay >= kLongDelay)
         found.push_back(
-            finding("health checks run " + seconds_text(delay) +
+            finding(FindingCode::HealthChecksLate,
+                    "health checks run " + seconds_text(delay) +
                         " late, because too many wait for an answer (checks-running-max)",
                     "Give the checks longer intervals or shorter timeouts, or let the "
-                    "instances renew leases instead.",
-                    Severity::Warning));
+                    "instances renew leases instead."));
     find_in_directory(found);
     const sql::Servers servers(copy_.own().directory);
     for (const sql::Server& server : servers.all())
@@ -112,23 +116,23 @@ void Keeper::find_in_directory(std::vector<admin::Finding>& found) const {
         if (one->health == Health::Failing && !copy.check_networks.allows(one->address))
             forbidden.add(one->id);
     if (forbidden.count)
-        found.push_back(finding("check-networks does not let node " + to_string(parts_.self) +
+        found.push_back(finding(FindingCode::HealthCheckForbidden,
+                                "check-networks does not let node " + to_string(parts_.self) +
                                     " check the instance " + forbidden.text() +
                                     ", so that counts as failing",
                                 "Add the network with asterias config set check-networks, or "
-                                "register the instance without a check.",
-                                Severity::Warning)
+                                "register the instance without a check.")
                             .about({copy.directory.instance(forbidden.first)->service}));
     if (down.count)
-        found.push_back(finding("no instance is healthy in the service " + down.text(),
-                                "Run asterias service find " + down.first + " --all to see why.",
-                                Severity::Advice)
+        found.push_back(finding(FindingCode::ServiceDown,
+                                "no instance is healthy in the service " + down.text(),
+                                "Run asterias service find " + down.first + " --all to see why.")
                             .about({down.first}));
     if (dangling.count)
-        found.push_back(finding("no service is reached by the link " + dangling.text(),
+        found.push_back(finding(FindingCode::ServiceLinkDangling,
+                                "no service is reached by the link " + dangling.text(),
                                 "Run asterias service list to see the target. Register an "
-                                "instance there, or change the link.",
-                                Severity::Advice)
+                                "instance there, or change the link.")
                             .about({dangling.first}));
 }
 

@@ -25,7 +25,7 @@ public:
 private:
     void tell(News news);
     void find_in_directory(std::vector<admin::Finding>& found) const;
-    admin::Finding finding(std::string what, std::string next, admin::Severity severity) const;
+    admin::Finding finding(admin::FindingCode code, std::string what, std::string next) const;
 
     const Parts parts_;
     SharedCopy copy_;

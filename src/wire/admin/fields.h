@@ -79,6 +79,12 @@ auto write(const T& value) {
     }
 }
 
+// A record that only the reader may construct without arguments makes this function its friend.
+template <class T>
+T blank() {
+    return T();
+}
+
 template <class T>
 void read(const json::Value& from, T& value) {
     if constexpr (Record<T>) {
@@ -94,7 +100,7 @@ void read(const json::Value& from, T& value) {
             read(from, *value);
     } else if constexpr (kIs<T, std::vector>) {
         for (const json::Value& item : from.items)
-            read(item, value.emplace_back());
+            read(item, value.emplace_back(blank<typename T::value_type>()));
     } else if constexpr (std::same_as<T, Texts>) {
         for (size_t i = 0; i + 1 < from.items.size(); i += 2)
             value[from.items[i].text.str()] = from.items[i + 1].text.str();

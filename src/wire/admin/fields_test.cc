@@ -38,10 +38,21 @@ TEST(AdminFields, AnErrorStandsInThePlaceOfAReport) {
 
 TEST(AdminFields, FindingsTravelWithoutBrackets) {
     const std::string one =
-        R"({"node":1,"group":2,"keyspace":"k","severity":"note","what":"w","next":"n"})";
+        R"({"node":1,"group":2,"keyspace":"k","severity":"note","what":"w","next":"n",)"
+        R"("code":"of-a-later-version"})";
     for (const std::string& text : {std::string(), one, one + "," + one})
         EXPECT_EQ(encode_findings(decode_findings(text).value()), text);
     EXPECT_FALSE(decode_findings(one.substr(1)));
+}
+
+TEST(AdminFields, OnlyAFindingOfAnEarlierVersionHasTheCodeUnknown) {
+    static_assert(!std::is_default_constructible_v<Finding>);
+    EXPECT_EQ(encode_findings({Finding(FindingCode::DiskFull, "w", "n")}),
+              R"({"node":0,"group":0,"keyspace":"","severity":"critical","what":"w","next":"n",)"
+              R"("code":"disk-full"})");
+    const auto earlier = decode_findings(R"({"node":1,"severity":"note","what":"w"})").value();
+    EXPECT_EQ(earlier.at(0).code, "unknown");
+    EXPECT_EQ(earlier.at(0).severity, Severity::Note);
 }
 
 }  // namespace

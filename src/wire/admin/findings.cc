@@ -9,6 +9,18 @@ namespace {
 
 constexpr std::array<std::string_view, 4> kSeverities{"advice", "note", "warning", "critical"};
 
+struct CodeRow {
+    std::string_view code;
+    Severity severity;
+};
+constexpr CodeRow kCodeRows[] = {
+#define FINDING(enumerator, code, severity) {code, Severity::severity},
+#include "wire/admin/finding_codes.def"
+#undef FINDING
+};
+
+const CodeRow& row_of(FindingCode kind) { return kCodeRows[std::to_underlying(kind)]; }
+
 }  // namespace
 
 std::string_view to_string(Severity severity) {
@@ -19,6 +31,21 @@ void from_string(std::string_view word, Severity& severity) {
     for (size_t i = 0; i < kSeverities.size(); ++i)
         if (kSeverities[i] == word) severity = static_cast<Severity>(i);
 }
+
+Finding::Finding(FindingCode kind, std::string problem, std::string advice)
+    : Finding(kind, {}, {}, {}, std::move(problem), std::move(advice)) {}
+
+Finding::Finding(FindingCode kind, NodeId of_node, GroupId of_group, std::string of_keyspace,
+                 std::string problem, std::string advice)
+    : node(of_node),
+      group(of_group),
+      keyspace(std::move(of_keyspace)),
+      what(std::move(problem)),
+      next(std::move(advice)),
+      severity(row_of(kind).severity),
+      code(row_of(kind).code) {}
+
+bool Finding::is(FindingCode kind) const { return code == row_of(kind).code; }
 
 bool Diagnosis::well() const {
     return std::ranges::all_of(findings,

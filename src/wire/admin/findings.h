@@ -16,6 +16,12 @@ std::string_view to_string(Severity severity);
 // An unknown word leaves `severity` as it is.
 void from_string(std::string_view word, Severity& severity);
 
+enum class FindingCode : uint8_t {
+#define FINDING(enumerator, code, severity) enumerator,
+#include "wire/admin/finding_codes.def"
+#undef FINDING
+};
+
 // The cause of a finding about a keyspace: the node that reports it does not reach other nodes.
 struct Absence {
     std::vector<NodeId> nodes;
@@ -24,6 +30,11 @@ struct Absence {
 };
 
 struct Finding {
+    // The severity follows from `kind`.
+    Finding(FindingCode kind, std::string problem, std::string advice);
+    Finding(FindingCode kind, NodeId of_node, GroupId of_group, std::string of_keyspace,
+            std::string problem, std::string advice);
+
     NodeId node;    // that the finding is about
     GroupId group;  // or 0 for the node as a whole
     std::string keyspace;
@@ -36,12 +47,19 @@ struct Finding {
     // Set if the text names things of applications: their names, which have the rights of keys.
     // With an empty list, the text is only for users who see all names.
     std::optional<std::vector<std::string>> names{};
-    JSON_FIELDS(node, group, keyspace, severity, what, next, absence, affects, open, names)
+    // Text, so that a code of a later version is passed on. Earlier versions send none.
+    std::string code = "unknown";
+    JSON_FIELDS(node, group, keyspace, severity, what, next, absence, affects, open, names, code)
 
+    bool is(FindingCode kind) const;
     Finding about(std::vector<std::string> named) && {
         names = std::move(named);
         return std::move(*this);
     }
+
+private:
+    Finding() = default;
+    friend Finding detail::blank<Finding>();
 };
 
 struct Diagnosis {

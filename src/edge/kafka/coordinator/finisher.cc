@@ -65,15 +65,15 @@ public:
         if (!stranded_ || has_coordinator() ||
             gateway_.now() - stranded_->heard > milliseconds(3 * topic::kSilenceMs))
             return {};
-        return {{NodeId(gateway_.about.node),
+        return {{admin::FindingCode::TopicTransactionOrphaned,
+                 NodeId(gateway_.about.node),
                  {},
                  {},
                  "an open transaction stops the readers of the topic " + stranded_->topic +
                      ", because the keyspace @consumers was dropped",
                  "Run asterias topic groups " + stranded_->topic +
                      ", which makes it anew. The transactions that it does not know are then "
-                     "aborted.",
-                 admin::Severity::Warning}};
+                     "aborted."}};
     }
 
     port::Task<> close() override {

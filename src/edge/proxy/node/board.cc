@@ -75,18 +75,17 @@ Duration Board::take_alone(const std::string& key, const route::Limit& limit, In
     return {};
 }
 
-void Board::note(const std::string& subject, std::string what, std::string next) {
+void Board::note(admin::FindingCode code, std::string what, std::string next) {
     const std::lock_guard lock(mutex_);
     if (what.empty())
-        notes_.erase(subject);
+        notes_.erase(code);
     else
-        notes_[subject] = {std::move(what), std::move(next), Instant::max()};
+        notes_[code] = {std::move(what), std::move(next), Instant::max()};
 }
 
-void Board::note_passing(const std::string& subject, std::string what, std::string next,
-                         Instant now) {
+void Board::note_passing(admin::FindingCode code, std::string what, std::string next, Instant now) {
     const std::lock_guard lock(mutex_);
-    notes_[subject] = {std::move(what), std::move(next), now + seconds(60)};
+    notes_[code] = {std::move(what), std::move(next), now + seconds(60)};
 }
 
 std::string Board::stats(std::string_view name, Instant now) {
@@ -100,11 +99,10 @@ std::vector<admin::Finding> Board::findings(NodeId self, const names::View& view
     std::vector<admin::Finding> found;
     const std::string node = "node " + to_string(self);
     std::vector<std::string> named;
-    const auto add = [&](std::string what, std::string next, admin::Severity severity) {
+    const auto add = [&](admin::FindingCode code, std::string what, std::string next) {
         if (found.size() < kFindingsMax)
             found.push_back(
-                admin::Finding{self, {}, "", std::move(what), std::move(next), severity}.about(
-                    named));
+                admin::Finding{code, self, {}, "", std::move(what), std::move(next)}.about(named));
     };
     for (const auto& service : services()) {
         const std::string& name = service->name;
@@ -114,24 +112,26 @@ std::vector<admin::Finding> Board::findings(NodeId self, const names::View& view
             view.read([&](const names::Copy& copy) { return !copy.directory.service(name); });
         const std::string cause = " The last failure was at the instance " + seen.last_error + ".";
         if (seen.is_open && seen.is_held)
-            add("an operator holds the circuit breaker of " + name + " open, so " + node +
+            add(admin::FindingCode::BreakerHeldOpen,
+                "an operator holds the circuit breaker of " + name + " open, so " + node +
                     " refuses its calls",
-                "Run asterias service breaker " + name + " auto.", admin::Severity::Warning);
+                "Run asterias service breaker " + name + " auto.");
         else if (seen.is_open && !is_gone)
-            add(node + " has opened the circuit breaker of " + name +
+            add(admin::FindingCode::BreakerOpen,
+                node + " has opened the circuit breaker of " + name +
                     ", because too many calls failed",
-                "Repair the service; the breaker closes after a call has succeeded." + cause,
-                admin::Severity::Warning);
+                "Repair the service; the breaker closes after a call has succeeded." + cause);
         else if (!seen.ejected.empty() && !is_gone)
-            add(node + " avoids instances of " + name +
+            add(admin::FindingCode::InstancesEjected,
+                node + " avoids instances of " + name +
                     " that have failed: " + listed(seen.ejected),
-                "Repair or deregister them." + cause, admin::Severity::Note);
+                "Repair or deregister them." + cause);
     }
     named.clear();
     const std::lock_guard lock(mutex_);
     std::erase_if(notes_, [now](const auto& one) { return one.second.until <= now; });
-    for (const auto& [subject, note] : notes_)
-        add(node + " " + note.what, note.next, admin::Severity::Warning);
+    for (const auto& [code, note] : notes_)
+        add(code, node + " " + note.what, note.next);
     return found;
 }
 

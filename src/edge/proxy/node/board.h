@@ -23,9 +23,9 @@ public:
     // A rate limit that this node counts by itself. Returns how long the caller has to wait.
     Duration take_alone(const std::string& key, const route::Limit& limit, Instant now);
     // Keeps a trouble for `why`, or forgets it if `what` is empty.
-    void note(const std::string& subject, std::string what, std::string next = {});
+    void note(admin::FindingCode code, std::string what, std::string next = {});
     // The same for a trouble that is reported for a minute.
-    void note_passing(const std::string& subject, std::string what, std::string next, Instant now);
+    void note_passing(admin::FindingCode code, std::string what, std::string next, Instant now);
 
     // The reply to PROXY.STATS. An empty name stands for all services.
     std::string stats(std::string_view name, Instant now);
@@ -49,7 +49,7 @@ private:
     std::set<std::string> labelled_;           // the services with metrics of their own
     std::map<std::string, Instant> whole_at_;  // by the key of a rate limit
     std::string swept_;                        // the key at which its cleanup goes on
-    std::map<std::string, Note> notes_;
+    std::map<admin::FindingCode, Note> notes_;
 };
 
 }  // namespace asterias::edge_proxy

@@ -218,41 +218,43 @@ void Balancer::note_findings(const ClusterView& seen) {
     findings_.clear();
     for (const placement::Group& g : seen.view.groups)
         if (const auto move = under_way(seen.view, g); move && move->reason != Reason::Hand)
-            findings_.push_back({g.leader, g.id, g.name,
-                                 "the balancer is " + describe(seen.view, *move), follow,
-                                 Severity::Note});
+            findings_.push_back({FindingCode::BalancerMoving, g.leader, g.id, g.name,
+                                 "the balancer is " + describe(seen.view, *move), follow});
     // If all of its copies are down, no other node would report it.
     const auto down =
         std::ranges::find_if(seen.away, [](const auto& away) { return away.second > kElections; });
-    for (const placement::Group& g : seen.view.groups)
-        if (!g.leader && down != seen.away.end() && !ring_keyspace_of(*seen.catalogue, g.id))
-            findings_.push_back(
-                {down->first, g.id, g.name,
-                 "nothing is served, because no node that is up leads this keyspace",
-                 "Start the nodes that are down. If they are lost, see docs/operate/recover.md, A "
-                 "majority is lost for good.",
-                 Severity::Critical,
-                 admin::Absence{{down->first}, "no leader, so nothing is served"}});
+    for (const placement::Group& g : seen.view.groups) {
+        if (g.leader || down == seen.away.end() || ring_keyspace_of(*seen.catalogue, g.id))
+            continue;
+
+        findings_.push_back(
+            {FindingCode::NoLeader, down->first, g.id, g.name,
+             "nothing is served, because no node that is up leads this keyspace",
+             "Start the nodes that are down. If they are lost, see docs/operate/recover.md, A "
+             "majority is lost for good."});
+        findings_.back().absence = {{down->first}, "no leader, so nothing is served"};
+    }
     for (const placement::Node& node : seen.view.nodes) {
         if (node.active && node.presence != placement::Presence::Lost) continue;
         const std::string n = to_string(node.id);
-        const auto say = [&](Severity severity, std::string what, std::string next) {
-            findings_.push_back({node.id, {}, "", std::move(what), std::move(next), severity});
+        const auto say = [&](FindingCode code, std::string what, std::string next) {
+            findings_.push_back({code, node.id, {}, "", std::move(what), std::move(next)});
         };
         const bool is_in_ring = has_ring_copy_on(*seen.catalogue, node.id);
         if (is_empty(seen.view, node.id) && is_in_ring && node.active)
-            say(Severity::Warning, "the node has only copies of keyspaces of the mode ap left",
+            say(FindingCode::ApReplicasStranded,
+                "the node has only copies of keyspaces of the mode ap left",
                 "These stay in their rings. Start the node, or run asterias node remove " + n +
                     ".");
         else if (is_empty(seen.view, node.id) && !is_in_ring)
-            say(Severity::Advice, "the node holds no copies any more",
+            say(FindingCode::NodeEmpty, "the node holds no copies any more",
                 "To remove it for good, run asterias node remove " + n + ". To use it again, " +
                     (node.active ? "start it." : "run asterias node cancel " + n + "."));
         else if (const std::string stuck = obstacle(seen.view, node.id); !stuck.empty())
-            say(Severity::Warning, "its copies cannot move to other nodes",
+            say(FindingCode::NodeDrainBlocked, "its copies cannot move to other nodes",
                 "Reason: " + stuck + ".");
         else
-            say(Severity::Note, "its copies are moving to other nodes", follow);
+            say(FindingCode::NodeDraining, "its copies are moving to other nodes", follow);
     }
 }
 

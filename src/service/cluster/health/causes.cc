@@ -21,10 +21,13 @@ size_t cause_of(const Finding& effect, NodeId node, std::vector<Finding>& findin
     const auto [entry, is_new] = whole_nodes.try_emplace(node, findings.size());
     if (is_new)
         findings.push_back(
-            {.node = node,
-             .what = "the node answers, but other nodes do not reach some of its copies",
-             .next = "Run asterias why again in a second. If this stays, read the log of node " +
-                     to_string(node) + ", and check the network between it and the other nodes."});
+            {admin::FindingCode::NodeReplicasUnreachable,
+             node,
+             {},
+             "",
+             "the node answers, but other nodes do not reach some of its copies",
+             "Run asterias why again in a second. If this stays, read the log of node " +
+                 to_string(node) + ", and check the network between it and the other nodes."});
     return entry->second;
 }
 

@@ -6,20 +6,20 @@ namespace asterias::node::causes_test {
 namespace {
 
 using admin::Finding;
+using admin::FindingCode;
 using admin::Severity;
 
-Finding down(uint64_t node) { return {.node = NodeId(node), .what = "down", .next = "start"}; }
+Finding down(uint64_t node) {
+    return {FindingCode::NodeDown, NodeId(node), {}, "", "down", "start"};
+}
 
 Finding effect(uint64_t reporter, uint64_t group, std::vector<NodeId> absent,
                Severity severity = Severity::Warning) {
-    const char* text = severity == Severity::Warning ? "weak" : "stopped";
-    return {NodeId(reporter),
-            GroupId(group),
-            "k" + std::to_string(group),
-            "",
-            "",
-            severity,
-            admin::Absence{std::move(absent), text}};
+    const bool serves = severity == Severity::Warning;
+    Finding finding(serves ? FindingCode::ReplicaDown : FindingCode::MajorityLost, NodeId(reporter),
+                    GroupId(group), "k" + std::to_string(group), "", "");
+    finding.absence = {std::move(absent), serves ? "weak" : "stopped"};
+    return finding;
 }
 
 TEST(Causes, ASilentNodeIsOneFindingWithTheWorstEffectFirst) {
@@ -31,7 +31,8 @@ TEST(Causes, ASilentNodeIsOneFindingWithTheWorstEffectFirst) {
               R"({"node":1,"group":0,"keyspace":"","severity":"critical","what":"down. )"
               R"(Effect on keyspace k4: stopped. Effect on keyspaces k2, k3: weak",)"
               R"("next":"start If a majority is lost for good, no node can be removed or )"
-              R"(replaced: run asterias recover.","affects":["k2","k3","k4"]})");
+              R"(replaced: run asterias recover.","affects":["k2","k3","k4"],)"
+              R"("code":"node-down"})");
 }
 
 TEST(Causes, EachOfTwoSilentNodesNamesAKeyspaceOnce) {
@@ -45,17 +46,19 @@ TEST(Causes, EachOfTwoSilentNodesNamesAKeyspaceOnce) {
 }
 
 TEST(Causes, ANodeThatAnswersHeadsTheFindingsAboutItsCopies) {
-    const Finding damaged{NodeId(1), GroupId(2), "k2", "damaged", "replace"};
+    const Finding damaged{
+        FindingCode::ReplicaDamaged, NodeId(1), GroupId(2), "k2", "damaged", "replace"};
     const auto found = merge_by_cause({}, {effect(2, 3, {NodeId(1)}), effect(2, 2, {NodeId(1)}),
                                            effect(3, 4, {NodeId(1)}), damaged});
     ASSERT_EQ(found.size(), 2u);
     EXPECT_EQ(found[0].what, "damaged. Effect on keyspace k2: weak");
     EXPECT_EQ(found[1].node, NodeId(1));
+    EXPECT_EQ(found[1].code, "node-replicas-unreachable");
     EXPECT_TRUE(found[1].what.ends_with("its copies. Effect on keyspaces k3, k4: weak"));
 }
 
 TEST(Causes, ManyKeyspacesAreCountedAndFindingsOfEarlierVersionsStay) {
-    std::vector<Finding> reported{{NodeId(2), GroupId(1), "system", "as it was", ""}};
+    auto reported = admin::decode_findings(R"({"node":2,"group":1,"what":"as it was"})").value();
     for (uint64_t group = 2; group < 22; ++group)
         reported.push_back(effect(2, group, {NodeId(1)}));
     const auto found = merge_by_cause({down(1)}, reported);

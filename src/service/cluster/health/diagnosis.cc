@@ -110,10 +110,9 @@ port::Task<std::vector<Finding>> Diagnoser::find_copyless(std::vector<catalogue:
             (!keyspace.empty() && !is_part_of(name, keyspace)))
             continue;
         found.push_back(
-            {access_.self(), group, std::move(name),
+            {FindingCode::AllReplicasDown, access_.self(), group, std::move(name),
              "nothing is served, because no node that answers has a copy",
-             "Start the missing nodes. If they are lost for good, run asterias recover.",
-             Severity::Critical});
+             "Start the missing nodes. If they are lost for good, run asterias recover."});
     }
     co_return found;
 }

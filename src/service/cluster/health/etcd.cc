@@ -60,16 +60,14 @@ port::Task<Result<Bytes>> answer_etcd(ClusterAccess& access, Registry& registry)
 
 std::vector<admin::Finding> judge_etcd(const admin::EtcdStatus& status) {
     std::vector<admin::Finding> found;
-    const auto say = [&found](admin::Severity severity, std::string what, std::string next) {
-        found.push_back({{}, {}, {}, std::move(what), std::move(next), severity});
-    };
     const std::string compact = "Run etcdctl compaction " + std::to_string(status.revision);
     const uint64_t kept = status.revision - status.compacted;
     const bool is_mostly_history =
         !status.is_sweeping && status.history_bytes > status.present_bytes;
     if (is_mostly_history &&
         (status.history_bytes >= kLongHistoryBytes || kept >= kLongHistoryRevisions))
-        say(admin::Severity::Advice,
+        found.emplace_back(
+            admin::FindingCode::EtcdHistoryLong,
             "etcd's store keeps " + std::to_string(kept) + " revisions with " +
                 in_mebibytes(status.history_bytes) + " of earlier values, beside " +
                 in_mebibytes(status.present_bytes) + " of present ones" +
@@ -78,7 +76,8 @@ std::vector<admin::Finding> judge_etcd(const admin::EtcdStatus& status) {
                 ", and repeat that now and then. The history grows until a client compacts it.");
     const uint64_t percent = status.bytes_max ? status.counted_bytes * 100 / status.bytes_max : 0;
     if (percent >= kQuotaNearPercent)
-        say(admin::Severity::Warning,
+        found.emplace_back(
+            admin::FindingCode::EtcdNearlyFull,
             "etcd's store has " + std::to_string(percent) +
                 " % of its maximum size, at which puts are refused",
             (is_mostly_history ? compact : "Delete keys and run etcdctl compaction") +

@@ -86,29 +86,29 @@ public:
         std::ranges::move(findings_of_mode(scene_, g), std::back_inserter(found_));
         if (ring_keyspace_of(scene_.catalogue, g.group)) return;
         if (g.tail_dropped)
-            say(g.group, Severity::Critical,
+            say(g.group, FindingCode::WitnessDroppedLog,
                 "some writes may be on one copy only, and would be lost with it: this witness has "
                 "dropped log entries that another copy lacked at the last write",
                 "Start the node whose copy is behind, or replace that copy (asterias replica "
                 "replace).");
         if (!g.restoring.empty() && g.raft.role == raft::Role::Leader)
-            say(g.group, Severity::Critical,
+            say(g.group, FindingCode::RestoreUnfinished,
                 "commands are refused, because the restore of backup " + g.restoring +
                     " is not finished",
                 "If asterias restore was interrupted, run it again, or take it back with "
                 "--cancel.");
         if (g.over_quota)
-            say(g.group, Severity::Critical,
+            say(g.group, FindingCode::QuotaReached,
                 "writes are refused, because the keyspace has reached its maximum size",
                 way_below_quota(scene_.catalogue, g.group));
         if (g.in_doubt >= kDoubtedFrom)
-            say(g.group, Severity::Warning,
+            say(g.group, FindingCode::TransactionInDoubt,
                 "a transaction has been in doubt for " + std::to_string(g.in_doubt / seconds(1)) +
                     " s. Commands on its keys or on all keys, and moves, may have to wait",
                 "Run asterias transaction list to see which keyspace or partition it waits for. It "
                 "is finished when that one has a leader.");
         if (g.script_timed_out)
-            say(g.group, Severity::Warning,
+            say(g.group, FindingCode::ScriptTimedOut,
                 "a script was ended at script-timeout in the last five minutes, and other commands "
                 "waited for it",
                 "Find the script with SLOWLOG GET on the node of its client. Let it do less at a "
@@ -124,11 +124,11 @@ public:
     }
     void look_at(const ShardStatus& shard) {
         if (shard.journal.last_sync >= kSlowSync)
-            say({}, Severity::Warning,
+            say({}, FindingCode::DiskSlow,
                 "the disk is slow: the last sync took " + millis(shard.journal.last_sync),
                 "Check the disk of this node. Meanwhile other nodes lead its keyspaces.");
         if (shard.loop.busy_percent >= kBusyPercent || shard.loop.longest_turn >= kLongTurn)
-            say({}, Severity::Warning,
+            say({}, FindingCode::EventLoopBusy,
                 "an event loop is busy, so commands wait: it worked for " +
                     std::to_string(shard.loop.busy_percent) +
                     " % of the last seconds, and for up to " + millis(shard.loop.longest_turn) +
@@ -136,7 +136,7 @@ public:
                 "Find the costly commands with SLOWLOG GET, and check whether other programs take "
                 "the processor. More partitions spread the load over nodes and shards.");
         if (shard.journal.no_space)
-            say({}, Severity::Critical,
+            say({}, FindingCode::DiskFull,
                 "the disk is full: writes that need space are refused, but reads and deletions are "
                 "served",
                 "Delete keys, which frees their space within seconds, or make room on the disk of "
@@ -147,7 +147,7 @@ public:
         const bool full = std::ranges::any_of(
             scene_.shards, [](const ShardStatus& shard) { return shard.journal.no_space; });
         if (full || space.total == 0 || space.available > reserve + reserve / 2) return;
-        say({}, Severity::Warning,
+        say({}, FindingCode::DiskNearlyFull,
             "the disk is nearly full: " + std::to_string(space.available >> 20) + " MiB left",
             "Delete keys, or make room on the disk. With less than " +
                 std::to_string(reserve >> 20) + " MiB left, writes that need space are refused.");
@@ -159,12 +159,12 @@ public:
         const std::string set =
             "Set the clocks of all nodes from one source (chrony, systemd-timesyncd).";
         if (clocks.known)
-            say({}, Severity::Warning,
+            say({}, FindingCode::ClockSkew,
                 what +
                     ": where possible, other nodes lead its keyspaces, so that keys expire on time",
                 set);
         else
-            say({}, Severity::Warning,
+            say({}, FindingCode::ClockSkew,
                 what +
                     ", and it is unknown which clock is right: keys expire by the clock of their "
                     "leader",
@@ -175,7 +175,7 @@ public:
         const bool full = cache.bytes >= cache.bytes_max - cache.bytes_max / 10;
         if (cache.bytes_max == 0 || !full || cache.hit_rate >= kHitRateLow) return;
         const std::string size = std::to_string(cache.bytes_max >> 20) + "MiB";
-        say({}, Severity::Advice,
+        say({}, FindingCode::CacheTooSmall,
             "the cache of " + size + " is full, and " +
                 std::to_string(static_cast<int>((1 - cache.hit_rate) * 100)) +
                 " % of the latest reads had to access files",
@@ -183,16 +183,19 @@ public:
                 size + ").");
     }
     void look_at(const Certificate& certificate) {
-        if (auto found = finding_of_certificate(certificate, scene_.now))
-            say({}, found->severity, std::move(found->what), std::move(found->next));
+        if (auto found = finding_of_certificate(certificate, scene_.now)) {
+            found->node = scene_.identity.node;
+            found->keyspace = keyspace_name(scene_.catalogue, {});
+            found_.push_back(std::move(*found));
+        }
     }
     std::vector<Finding> take() { return std::move(found_); }
 
 private:
     static std::string millis(Duration d) { return std::to_string(d / milliseconds(1)) + " ms"; }
-    void say(GroupId group, Severity severity, std::string what, std::string next) {
-        found_.push_back({scene_.identity.node, group, keyspace_name(scene_.catalogue, group),
-                          std::move(what), std::move(next), severity});
+    void say(GroupId group, FindingCode code, std::string what, std::string next) {
+        found_.push_back({code, scene_.identity.node, group, keyspace_name(scene_.catalogue, group),
+                          std::move(what), std::move(next)});
     }
     // The last finding is an effect of the absence of `nodes`.
     void caused_by(std::vector<NodeId> nodes, std::string effect) {
@@ -201,18 +204,18 @@ private:
     // What it holds is not trusted any more.
     void stopped(const replica::Status& g) {
         if (is_only_copy(g))
-            return say(g.group, Severity::Critical,
+            return say(g.group, FindingCode::OnlyReplicaStopped,
                        "nothing is served, because the only copy is stopped: " + g.stopped_why,
                        g.damage.empty()
                            ? "Before anything else, stop this node and back up its directory."
                            : kReadOut);
         if (g.raft.membership.voters.empty())
-            return say(g.group, Severity::Critical,
+            return say(g.group, FindingCode::ReplicaStoppedMembersUnknown,
                        "this copy is stopped, and it is unknown whether there are others: " +
                            g.stopped_why,
                        "Run asterias replica list to find out. If there are others: " +
                            way_to_whole() + " If there are none: " + kReadOut);
-        say(g.group, Severity::Warning, "this copy is stopped: " + g.stopped_why,
+        say(g.group, FindingCode::ReplicaStopped, "this copy is stopped: " + g.stopped_why,
             std::string("The other copies serve while they are a majority. ") +
                 (g.damage.empty() ? ""
                                   : "If they are not, restart this node so that its copy takes "
@@ -221,9 +224,9 @@ private:
     }
     void damaged(const replica::Status& g) {
         if (is_only_copy(g))
-            return say(g.group, Severity::Critical, "the only copy is damaged: " + g.damage,
-                       kReadOut);
-        say(g.group, Severity::Warning, "this copy is damaged: " + g.damage,
+            return say(g.group, FindingCode::OnlyReplicaDamaged,
+                       "the only copy is damaged: " + g.damage, kReadOut);
+        say(g.group, FindingCode::ReplicaDamaged, "this copy is damaged: " + g.damage,
             "It still takes part, but stops when the damaged data is read again. " +
                 way_to_whole());
     }
@@ -245,7 +248,7 @@ private:
             const auto leader = shard.leaders.find(g.group);
             if (leader == shard.leaders.end() || !leader->second) continue;
             if (const NodeId through = contact_with(scene_.shards, leader->second).through) {
-                say(g.group, Severity::Warning,
+                say(g.group, FindingCode::LeaderUnreachable,
                     "this copy receives nothing from its leader, " + name_of(leader->second) +
                         "; clients of this node are served through " + name_of(through),
                     "Repair the network between this node and " + name_of(leader->second) + ".");
@@ -264,12 +267,12 @@ private:
         if (members.size() - silent.size() < majority) {
             std::string effect = "no leader, so nothing is served: " + std::to_string(majority) +
                                  " of " + std::to_string(members.size()) + " copies are needed";
-            say(g.group, Severity::Critical,
+            say(g.group, FindingCode::MajorityLost,
                 effect + ", and this node is not connected to " + list(silent),
                 std::string(kStartThem) + " If they are lost for good, run asterias recover.");
             return caused_by(std::move(silent), std::move(effect));
         }
-        say(g.group, Severity::Warning,
+        say(g.group, FindingCode::ElectionPending,
             "no leader at the moment, but enough nodes with a copy are connected to elect one",
             std::string(kAskAgain) +
                 " If there is still no leader, restart the nodes whose copies are stopped, or "
@@ -290,7 +293,7 @@ private:
         const bool last = left == copies / 2 + 1;
         const std::string up =
             std::to_string(left) + " of " + std::to_string(copies) + " copies are up";
-        say(g.group, Severity::Warning,
+        say(g.group, FindingCode::ReplicaDown,
             up + " (missing: " + list(silent) + ")" +
                 (last ? "; the keyspace still serves, but stops if one more fails" : ""),
             std::string(kStartThem));
@@ -304,7 +307,9 @@ private:
         if (!copies.below()) return;
         const auto could = could_hold_one(m, scene_.catalogue,
                                           connected_nodes(scene_.shards, scene_.identity.node));
-        say(g.group, copies.loses_data() ? Severity::Critical : Severity::Warning, describe(copies),
+        say(g.group,
+            copies.loses_data() ? FindingCode::SingleReplica : FindingCode::UnderReplicated,
+            describe(copies),
             m.promote ? "Nothing to do: one more copy is being made."
                       : way_to_more(keyspace_name(scene_.catalogue, g.group), could));
     }
@@ -314,11 +319,11 @@ private:
         for (const auto& peer : g.raft.peers)
             if (peer.recently_heard && peer.needs_snapshot) beyond.push_back(peer.member.node);
         if (beyond.empty())
-            return say(g.group, Severity::Warning,
+            return say(g.group, FindingCode::WitnessLeads,
                        "a witness leads, so nothing is served: it hands over as soon as a copy has "
                        "the whole log",
                        std::string(silent.empty() ? kAskAgain : kStartThem));
-        say(g.group, Severity::Critical,
+        say(g.group, FindingCode::WitnessCannotHandOver,
             "a witness leads, so nothing is served: it has dropped entries that are missing on " +
                 list(beyond) + ", and only a copy that does not respond has them",
             "Start " + (silent.empty() ? "the node with that copy" : list(silent)) + ".");
@@ -336,7 +341,7 @@ private:
                 what +=
                     "; until that is done, commands on its keys and every command on all keys "
                     "(SCAN, DBSIZE, FLUSHALL, ...) wait";
-            say(k.group(), Severity::Note, std::move(what),
+            say(k.group(), FindingCode::KeyspaceChanging, std::move(what),
                 std::string(kAskAgain) +
                     " If this does not end, this keyspace or default has no leader or no room for "
                     "writes" +
@@ -348,13 +353,13 @@ private:
     void under_way(const replica::Status& g) {
         for (const auto& snapshot : g.snapshots)
             if (!snapshot.incoming)
-                say(g.group, Severity::Note,
+                say(g.group, FindingCode::SnapshotSending,
                     "a snapshot is being sent to " + name_of(snapshot.peer) + ", " +
                         std::to_string(snapshot.bytes >> 20) + " MiB so far",
                     "Nothing to do: the keyspace is served meanwhile.");
         const raft::Membership& m = g.raft.membership;
         if (m.joint() || m.promote)
-            say(g.group, Severity::Note,
+            say(g.group, FindingCode::MembersChanging,
                 "the members of this keyspace are being changed: " + raft::describe(m),
                 "Nothing to do: the keyspace is served meanwhile, and asterias replica list shows "
                 "the progress. If a new member does not answer, start its node, or remove the "
@@ -398,21 +403,22 @@ std::optional<Finding> finding_of_certificate(const Certificate& certificate, Wa
     const microseconds left(certificate.expires.micros - now.micros);
     if (certificate.file.empty() || left > kCertificateSoon) return std::nullopt;
     const bool expired = left <= microseconds::zero();
-    Finding f;
-    f.severity = expired ? Severity::Critical : Severity::Warning;
-    f.what = "the certificate of the Redis port, " + certificate.file + ", " +
-             (expired ? "expired on " : "expires on ") + utc(certificate.expires) +
-             (expired ? ": clients that verify it cannot connect"
-                      : "; from then on, clients that verify it cannot connect");
-    f.next =
+    return Finding(
+        expired ? FindingCode::CertificateExpired : FindingCode::CertificateExpiring,
+        "the certificate of the Redis port, " + certificate.file + ", " +
+            (expired ? "expired on " : "expires on ") + utc(certificate.expires) +
+            (expired ? ": clients that verify it cannot connect"
+                     : "; from then on, clients that verify it cannot connect"),
         "Replace both files, tls-cert and tls-key, then reload the node (systemctl reload "
-        "asterias, or SIGHUP).";
-    return f;
+        "asterias, or SIGHUP).");
 }
 
 Finding finding_of_silent(const catalogue::Member& member, const Error& error,
                           const Contact& contact, const std::string& refused, WallTime now) {
-    Finding f{member.node, {}, "", "", "", Severity::Warning};
+    const FindingCode code = !refused.empty()  ? FindingCode::NodeRefused
+                             : contact.through ? FindingCode::NodeLinkDown
+                                               : FindingCode::NodeDown;
+    Finding f{code, member.node, {}, "", "", ""};
     if (!refused.empty()) {
         f.what = "the node is refused: " + refused;
         f.next =

@@ -20,6 +20,7 @@ namespace asterias::node {
 inline constexpr Duration kSlowSync = milliseconds(500);
 
 using admin::Finding;
+using admin::FindingCode;
 using admin::Severity;
 
 // The one that the Redis port presents to its clients.

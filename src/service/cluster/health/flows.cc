@@ -35,11 +35,11 @@ port::Task<std::vector<admin::Finding>> find_stuck_flows(ClusterAccess& access) 
     const json::Value page = json::parse_or_null(outcome->reply.text.view());
     if (!page.array("runs").empty())
         found.push_back(
-            {access.self(), own->group(), own->name, stuck_runs_in(page),
+            {admin::FindingCode::FlowStuck, access.self(), own->group(), own->name,
+             stuck_runs_in(page),
              "Run asterias flow show NAME ID to see the error. Remove its cause and run "
              "asterias flow retry NAME ID, or undo the step by hand and run asterias "
-             "flow skip NAME ID.",
-             admin::Severity::Warning});
+             "flow skip NAME ID."});
     for (admin::Finding& finding : found) {
         finding.names.emplace();
         for (const json::Value& run : page.array("runs"))

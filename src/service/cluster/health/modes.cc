@@ -33,7 +33,7 @@ public:
 
     void look_at_ring_copy(const replica::Status& g) {
         if (g.over_quota)
-            say(Severity::Critical,
+            say(FindingCode::QuotaReached,
                 "this copy refuses writes, because it has reached the maximum size",
                 "Delete keys, or run asterias keyspace set " + k_.name +
                     " with a larger --bytes-max.");
@@ -45,13 +45,13 @@ public:
     // It has no keys, so its majority does not matter to clients.
     void look_at_own_group(const replica::Status& g) {
         if (!g.restoring.empty() && g.raft.role == raft::Role::Leader)
-            say(Severity::Critical,
+            say(FindingCode::RestoreUnfinished,
                 "keys are missing, because the restore of backup " + g.restoring +
                     " is not finished",
                 "If asterias restore was interrupted, run it again, or take it back with "
                 "--cancel.");
         if (g.stopped || !g.damage.empty())
-            say(Severity::Warning,
+            say(FindingCode::ApControlReplicaFaulty,
                 "the keys are served, but this node's replica of the group that creates and drops "
                 "the keyspace is faulty: " +
                     (g.stopped ? g.stopped_why : g.damage),
@@ -74,7 +74,7 @@ public:
                 for (const NodeId node : *nodes)
                     if (scene_.catalogue.find(node))
                         numbers += (numbers.empty() ? "" : ",") + to_string(node);
-            return say(Severity::Critical,
+            return say(FindingCode::SyncReplicaDown,
                        "nothing is served: in the mode sync every copy has to answer, and " +
                            named_nodes(silent) + (silent.size() > 1 ? " do not" : " does not"),
                        "Start what is missing. To go on without it, run " + set + numbers + ".");
@@ -83,7 +83,7 @@ public:
         for (const raft::Member& voter : g.raft.membership.voters)
             if (std::ranges::count(excused, voter.node) > 0) voting.push_back(voter.node);
         if (!voting.empty())
-            say(Severity::Warning,
+            say(FindingCode::SyncReplicaExcluded,
                 "acknowledged writes may be missing on " + named_nodes(voting) +
                     ", for which writes do not wait",
                 "When all copies are up, run " + set + "none.");
@@ -92,7 +92,7 @@ public:
     void look_at_async(const replica::Status& g) {
         const milliseconds bound(owner_.settings.terms.lag_ms);
         if (g.lag_writes > 0 && 2 * g.lag >= bound)
-            say(Severity::Warning,
+            say(FindingCode::AsyncLag,
                 "a failover would lose " + std::to_string(g.lag_writes) +
                     " acknowledged writes: the backups are " +
                     std::to_string(g.lag / milliseconds(1)) + " ms behind, and from " +
@@ -102,7 +102,8 @@ public:
                     owner_.name + " with a larger --lag-max.");
         if (!g.failover) return;
         const microseconds age(scene_.now.micros - g.failover->at.micros);
-        say(age < kFailoverIsNews ? Severity::Warning : Severity::Advice,
+        say(age < kFailoverIsNews ? FindingCode::AsyncFailoverRecent
+                                  : FindingCode::AsyncFailoverPast,
             describe(*g.failover, scene_.now),
             "The mode async allows that. Have clients check or repeat their writes of that time.");
     }
@@ -113,30 +114,34 @@ public:
         const std::string stuck = ring_obstacle(
             scene_.catalogue, k_, connected_nodes(scene_.shards, scene_.identity.node));
         if (stuck.empty())
-            return say(Severity::Note, "the keys are moving to the owners of a new ring",
+            return say(FindingCode::ApRingChanging,
+                       "the keys are moving to the owners of a new ring",
                        "Nothing to do: the keyspace is served meanwhile, and asterias keyspace "
                        "describe " +
                            k_.name + " shows the copies.");
-        say(Severity::Warning, "the keyspace is served, but the change of its ring cannot go on",
+        say(FindingCode::ApRingChangeBlocked,
+            "the keyspace is served, but the change of its ring cannot go on",
             "Reason: " + stuck + ".");
     }
 
     std::vector<Finding> take() { return std::move(found_); }
 
 private:
-    void say(Severity severity, std::string what, std::string next) {
-        found_.push_back({scene_.identity.node, k_.group(), k_.name, std::move(what),
-                          std::move(next), severity});
+    void say(FindingCode code, std::string what, std::string next) {
+        found_.push_back(
+            {code, scene_.identity.node, k_.group(), k_.name, std::move(what), std::move(next)});
     }
 
     void faulty_ring_copy(const replica::Status& g) {
         const std::string what = g.stopped ? "this copy is stopped: " + g.stopped_why
                                            : "this copy is damaged: " + g.damage;
         if (k_.ring.owners == 1 || k_.ring.copies.size() == 1)
-            return say(Severity::Critical, what + ". No other node has its keys",
-                       "Before anything else, stop this node and back up its directory. Then see "
-                       "docs/operate/recover.md, A copy of an ap keyspace is damaged.");
-        say(Severity::Warning, what,
+            return say(
+                g.stopped ? FindingCode::OnlyReplicaStopped : FindingCode::OnlyReplicaDamaged,
+                what + ". No other node has its keys",
+                "Before anything else, stop this node and back up its directory. Then see "
+                "docs/operate/recover.md, A copy of an ap keyspace is damaged.");
+        say(g.stopped ? FindingCode::ReplicaStopped : FindingCode::ReplicaDamaged, what,
             "The other owners serve its keys. To make the copy anew, see docs/operate/recover.md, "
             "A copy of an ap keyspace is damaged. Keep the directory of this node, since it may "
             "hold other data that no other node has.");
@@ -159,7 +164,7 @@ private:
         if (away.size() >= k_.ring.owners)
             effect += ", reads may miss keys that have no owner left";
         effect += ", hints are kept for the others, and tombstones stay until all are back";
-        say(Severity::Warning, effect + " (missing: " + named_nodes(away) + ")",
+        say(FindingCode::ApReplicaDown, effect + " (missing: " + named_nodes(away) + ")",
             "Start the missing nodes, or repair the network. If one is gone for good, run asterias "
             "node remove.");
         found_.back().absence = {std::move(away), std::move(effect)};

@@ -111,25 +111,26 @@ port::Task<Result<std::vector<QueueFigures>>> survey_queues(ClusterAccess& acces
 
 std::vector<admin::Finding> judge_queues(const std::vector<QueueFigures>& queues) {
     std::vector<admin::Finding> found;
-    const auto say = [&](admin::Severity severity, const char* what, const char* next,
+    const auto say = [&](admin::FindingCode code, const char* what, const char* next,
                          bool (*is_meant)(const QueueFigures&)) {
         std::vector<std::string> names;
         if (const std::string named = queues_with(queues, is_meant, names); !named.empty())
-            found.push_back(admin::Finding{{}, {}, {}, what + named, next, severity}.about(names));
+            found.push_back(admin::Finding(code, what + named, next).about(names));
     };
-    say(admin::Severity::Warning, "new messages are refused at the limit of ",
+    say(admin::FindingCode::QueueFull, "new messages are refused at the limit of ",
         "Start more consumers, or run asterias queue create NAME with a larger --max-length or "
         "--max-bytes.",
         [](const QueueFigures& one) { return one.full != 0; });
-    say(admin::Severity::Warning, "dead letters have no route out of ",
+    say(admin::FindingCode::DeadLettersUnroutable, "dead letters have no route out of ",
         "Run asterias queue describe NAME to see its exchange for dead letters, and bind a queue "
         "to that exchange.",
         [](const QueueFigures& one) { return one.unrouted != 0; });
-    say(admin::Severity::Advice, "dead letters wait in ",
+    say(admin::FindingCode::DeadLettersWaiting, "dead letters wait in ",
         "Run asterias queue peek NAME to see why. Send them back with asterias queue retry NAME, "
         "or delete them with asterias queue purge NAME.",
         [](const QueueFigures& one) { return one.has_dead_letters && one.consumers == 0; });
-    say(admin::Severity::Advice, "messages have waited for over 15 minutes without a consumer in ",
+    say(admin::FindingCode::QueueUnconsumed,
+        "messages have waited for over 15 minutes without a consumer in ",
         "Start the consumers. If the queue is no longer needed, run asterias queue delete NAME.",
         [](const QueueFigures& one) {
             return one.oldest_ms > kOldBacklogMs && one.consumers == 0 && one.unacked == 0 &&

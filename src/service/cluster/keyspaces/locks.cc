@@ -137,13 +137,12 @@ port::Task<std::vector<admin::Finding>> find_stuck_locks(ClusterAccess& access) 
     for (const admin::Lock& one : list->locks) {
         if (!is_stuck(one) || found.size() == kStuckShown) continue;
         const std::string name = without_controls(one.name);
-        found.push_back({access.self(), own->group(), own->name,
+        found.push_back({admin::FindingCode::LockHeldLong, access.self(), own->group(), own->name,
                          "lock '" + name + "' has had the same holder for " +
                              std::to_string(one.holders[0].age_ms / 60'000) + " minutes, and " +
                              std::to_string(one.waiting) + " more wait for it",
                          "Run asterias lock describe to see the holder. If it hangs, end it, or "
-                         "run asterias lock revoke.",
-                         admin::Severity::Advice});
+                         "run asterias lock revoke."});
         found.back().names = {one.name};
     }
     co_return found;

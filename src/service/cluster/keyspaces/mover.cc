@@ -59,14 +59,14 @@ std::vector<Finding> KeyspaceMover::findings() const {
             continue;
         const bool waits = has_tenure(*known, id, catalogue::Tenure::Taking);
         found.push_back(
-            {access_.self(), k->group(), k->name,
+            {waits ? FindingCode::PartitionChangeBlocksKeys : FindingCode::PartitionChangeStalled,
+             access_.self(), k->group(), k->name,
              "the change of its partitions has not got on for " +
                  std::to_string((stall.last - stall.since) / seconds(1)) + " s" +
                  (waits ? ", and commands on the keys that move may have to wait" : ""),
              "The old and the new partitions each need a leader and room on their disks, and no "
              "unfinished restore or transaction. Mend what asterias why and asterias transaction "
-             "list report. The change then goes on by itself.",
-             waits ? Severity::Critical : Severity::Warning});
+             "list report. The change then goes on by itself."});
     }
     return found;
 }

@@ -141,19 +141,21 @@ std::vector<Finding> UsageReader::findings() const {
     for (const auto& [group, measured] : surveyor_.measured()) {
         const catalogue::Keyspace* part = known->of(group);
         if (!measured.leads || !part || !part->holds()) continue;
-        const auto say = [&, id = group](uint64_t percent, const std::string& of) {
+        const auto say = [&, id = group](FindingCode code, uint64_t percent,
+                                         const std::string& of) {
             if (percent < catalogue::kIndivisiblePercent) return;
-            found.push_back({access_.self(), id, part->name,
+            found.push_back({code, access_.self(), id, part->name,
                              "one key or hash tag has " + std::to_string(percent) + " % of the " +
                                  of + ", so more partitions would not help",
                              "Run asterias keyspace describe " +
                                  known->find(part->owner_or_self())->name +
-                                 " to see which. Spread its data over several keys or tags.",
-                             Severity::Advice});
+                                 " to see which. Spread its data over several keys or tags."});
         };
         if (const auto load = static_cast<uint64_t>(measured.load); load > options_.split_load)
-            say(measured.hottest_percent, std::to_string(load) + " commands per second");
-        if (measured.bytes > options_.split_bytes) say(measured.heaviest.percent, "size");
+            say(FindingCode::HotKey, measured.hottest_percent,
+                std::to_string(load) + " commands per second");
+        if (measured.bytes > options_.split_bytes)
+            say(FindingCode::LargeKey, measured.heaviest.percent, "size");
     }
     return found;
 }

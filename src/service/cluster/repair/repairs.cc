@@ -15,14 +15,13 @@ constexpr int kHealingPart = 5;  // of the time, at most, is spent on attempts t
 Finding finding_of(const Repair& repair, const catalogue::Catalogue& known, WallTime now) {
     const GroupId group = repair.life ? GroupId() : repair.copies.at(0).group;
     const std::string subject = repair.life ? "the damaged directory" : "this copy";
-    Finding finding{repair.node, group, group ? keyspace_name(known, group) : "", {}, {}};
+    const FindingCode code = repair.done ? FindingCode::RepairFinished : FindingCode::RepairRunning;
+    Finding finding{code, repair.node, group, group ? keyspace_name(known, group) : "", {}, {}};
     if (repair.done) {
-        finding.severity = Severity::Advice;
         finding.what = subject + " was made anew from the other copies (" +
                        since(WallTime{repair.at_ms * 1000}, now) + "): " + repair.why;
         finding.next = "Check the disk and the memory of this machine.";
     } else {
-        finding.severity = Severity::Note;
         finding.what = subject + " is being made anew from the other copies: " + repair.why;
         finding.next =
             "Keep the node running, with room for its copies. asterias replica list shows the "
@@ -32,8 +31,11 @@ Finding finding_of(const Repair& repair, const catalogue::Catalogue& known, Wall
 }
 
 Finding finding_of(const Doubt& doubt, const catalogue::Catalogue& known) {
-    return {doubt.node, doubt.group, keyspace_name(known, doubt.group),
-            doubt.what, doubt.next,  Severity::Critical};
+    // Only the check of the files blames no replica.
+    const FindingCode code =
+        doubt.replicas.empty() ? FindingCode::FileChunksMissing : FindingCode::DamageNotRepaired;
+    return {code,       doubt.node, doubt.group, keyspace_name(known, doubt.group),
+            doubt.what, doubt.next};
 }
 
 }  // namespace
@@ -168,12 +170,12 @@ port::Task<std::vector<admin::Finding>> Repairs::findings() {
         if (name.starts_with(kSetAsidePrefix) || name.starts_with(kDifferingPrefix))
             kept += (kept.empty() ? "" : ", ") + name;
     if (!kept.empty())
-        found.push_back({access_.self(),
+        found.push_back({FindingCode::RepairFilesKept,
+                         access_.self(),
                          {},
                          "",
                          "a repair has set files aside in " + directory + ": " + short_reason(kept),
-                         "Delete them when all is well, and you no longer want to examine them.",
-                         Severity::Advice});
+                         "Delete them when all is well, and you no longer want to examine them."});
     co_return found;
 }
 

@@ -21,11 +21,10 @@ std::vector<admin::Finding> find_ownerless_chunks(ClusterAccess& access) {
         if (const auto* own = keyspace_of_files(known, chunk::group(number));
             own && own->state == catalogue::State::Serving)
             found.push_back(
-                {access.self(), own->group(), own->name,
+                {admin::FindingCode::FileChunksOrphaned, access.self(), own->group(), own->name,
                  "the keyspace @files is missing, so no file can reach these chunks",
                  "Before you create a bucket, free their room with asterias keyspace "
-                 "drop --force @files. A backup can then be restored with --keyspace @files.",
-                 admin::Severity::Warning});
+                 "drop --force @files. A backup can then be restored with --keyspace @files."});
     return found;
 }
 
@@ -46,21 +45,19 @@ port::Task<std::vector<admin::Finding>> find_file_troubles(ClusterAccess& access
     };
     if (waited_ms(survey->garbage_since_ms) > kGarbageLateMs)
         found.push_back(
-            {access.self(), own->group(), own->name,
+            {admin::FindingCode::FileCleanupLate, access.self(), own->group(), own->name,
              "the chunks of deleted files have waited for more than 5 minutes, and still take room",
              "The collector needs all of @files.1 to @files.8. Remove the causes that asterias why "
-             "names for these; if there are none, it is still busy with a large deletion.",
-             admin::Severity::Warning});
+             "names for these; if there are none, it is still busy with a large deletion."});
     if (waited_ms(survey->arrival_since_ms) > kArrivalLateMs)
-        found.push_back(
-            admin::Finding{access.self(), own->group(), own->name,
-                           "messages about new files have waited for more than a minute for the "
-                           "queue '" +
-                               without_controls(survey->arrival_queue) + "'",
-                           "See with asterias queue list whether that queue is full or its virtual "
-                           "host is missing. The messages are kept until it takes them.",
-                           admin::Severity::Warning}
-                .about({survey->arrival_queue}));
+        found.push_back(admin::Finding{
+            admin::FindingCode::FileNotificationsLate, access.self(), own->group(), own->name,
+            "messages about new files have waited for more than a minute for the "
+            "queue '" +
+                without_controls(survey->arrival_queue) + "'",
+            "See with asterias queue list whether that queue is full or its virtual "
+            "host is missing. The messages are kept until it takes them."}
+                            .about({survey->arrival_queue}));
     co_return found;
 }
 

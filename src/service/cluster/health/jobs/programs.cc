@@ -28,11 +28,10 @@ port::Task<std::vector<admin::Finding>> find_troubled_programs(ClusterAccess& ac
     const json::Value page = json::parse_or_null(outcome->reply.text.view());
     for (const json::Value& program : page.array("programs")) {
         const std::string name = program.string("name");
-        found.push_back({access.self(), own->group(), own->name,
+        found.push_back({admin::FindingCode::JobFailing, access.self(), own->group(), own->name,
                          "the program " + name + " " + program.string("trouble"),
                          "Run asterias ps " + name + " and asterias logs " + name +
-                             " to see more, and remove the cause" + way_for(name),
-                         admin::Severity::Warning});
+                             " to see more, and remove the cause" + way_for(name)});
         found.back().names = {name};
     }
     co_return found;

@@ -62,17 +62,19 @@ port::Task<std::vector<admin::Finding>> find_mqtt_troubles(ClusterAccess& access
     if (!group || !access.first().router().known_leader_of(*group)) co_return found;
     const auto survey = co_await survey_mqtt(access, {});
     if (!survey) co_return found;
-    const auto warn = [&](const std::string& what, const char* advice) {
-        found.push_back({access.self(), *group, std::string(kMqttKeyspace), without_controls(what),
-                         advice, admin::Severity::Warning});
+    const auto warn = [&](admin::FindingCode code, const std::string& what, const char* advice) {
+        found.push_back({code, access.self(), *group, std::string(kMqttKeyspace),
+                         without_controls(what), advice});
     };
     if (survey->overflowing)
-        warn("the MQTT session '" + *survey->overflowing +
+        warn(admin::FindingCode::MqttSessionFull,
+             "the MQTT session '" + *survey->overflowing +
                  "' was full, and has dropped messages (mqtt-waiting-max, mqtt-waiting-bytes-max)",
              "Let its client receive faster, or end the session with asterias mqtt delete.");
     for (const admin::MqttSurvey::Feed& feed : survey->feeds)
         if (!feed.trouble.empty())
-            warn("the MQTT feed " + feed.name + " cannot move its messages: " + feed.trouble,
+            warn(admin::FindingCode::MqttFeedStalled,
+                 "the MQTT feed " + feed.name + " cannot move its messages: " + feed.trouble,
                  "They wait until the cause is gone. To give the feed another queue or topic, run "
                  "asterias mqtt feed again.");
     co_return found;

@@ -217,7 +217,8 @@ port::Task<std::optional<admin::Finding>> finding_of_unlisted(ClusterAccess& acc
     std::string what =
         "the topic " + name + " takes space although the keyspace @topics has lost it";
     if (names.size() > 1) what += ", and so do " + std::to_string(names.size() - 1) + " more";
-    co_return admin::Finding{access.self(),
+    co_return admin::Finding{admin::FindingCode::TopicOrphaned,
+                             access.self(),
                              {},
                              {},
                              std::move(what),
@@ -281,25 +282,23 @@ port::Task<std::vector<admin::Finding>> TopicTroubles::find(ClusterAccess& acces
     if (unlisted) found_.push_back(std::move(*unlisted));
     if (list && !lacking.empty())
         found_.push_back(
-            {access.self(), list->group(), list->name,
+            {admin::FindingCode::TopicPartitionsLost, access.self(), list->group(), list->name,
              "the topic " + lacking[0] + " has lost partitions with a keyspace that was dropped" +
                  (lacking.size() > 1
                       ? ", and so have " + std::to_string(lacking.size() - 1) + " more"
                       : ""),
              "Run asterias topic describe " + lacking[0] +
                  ", which names the keyspace. Copy the records of the other partitions, and then "
-                 "delete the topic and create it again.",
-             admin::Severity::Warning});
+                 "delete the topic and create it again."});
     std::vector<std::string> names;
     if (const std::string named = survey && own ? groups_that_missed(survey->lags, names) : "";
         !named.empty())
         found_.push_back(
-            admin::Finding{access.self(), own->group(), own->name,
-                           "records were deleted before they were read by " + named,
+            admin::Finding{admin::FindingCode::TopicRecordsMissed, access.self(), own->group(),
+                           own->name, "records were deleted before they were read by " + named,
                            "Run asterias topic reset TOPIC GROUP --to earliest, and keep records "
                            "for longer with asterias topic alter TOPIC --retention TIME. If the "
-                           "group is no longer needed, run asterias topic forget TOPIC GROUP.",
-                           admin::Severity::Advice}
+                           "group is no longer needed, run asterias topic forget TOPIC GROUP."}
                 .about(names));
     co_return found_;
 }
