@@ -8,7 +8,8 @@ import re
 from _cluster import ROOT
 
 PAGE_WORDS_MAX = 3_000
-TABLE_PAGES = ("docs/reference/limits.md", "docs/map.md")  # a row for each limit or concept
+# These have a row for each limit, finding or concept.
+TABLE_PAGES = ("docs/reference/limits.md", "docs/reference/findings.md", "docs/map.md")
 README_WORDS_MAX = 1_400
 NOT_FOR_USERS = ("docs/internals/", "docs/next.md")
 
