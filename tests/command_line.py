@@ -491,7 +491,8 @@ def probes(_):
         equal(told[0], 503)
         for text in (
             "[+]loops ok\n[+]running ok\n[+]disk ok\n[+]copies ok\n[-]keyspaces failed: default: ",
-            "2 of 3 copies are needed, and this node is not connected to node 2, node 3; orders: ",
+            "2 of 3 replicas are needed, and this node is not connected to node 2, node 3; "
+            "orders: ",
         ):
             expect(text in told[1], f"no {text!r} in {told[1]!r}")
         expect(told[1].endswith("\nreadyz check failed\n"), told[1])
@@ -553,13 +554,13 @@ def why(_):
             told = run(*ask)
             return told.returncode == CHECK_FAILED and all(t in told.stdout for t in texts)
 
-        weak = ("orders: 2 of 3 copies are up", "stops if one more fails", f":{peer}: connect",
+        weak = ("orders: 2 of 3 replicas are up", "stops if one more fails", f":{peer}: connect",
                 "not connected since 2", "next: Start the node", "exit code 5")
         poll(lambda: says(*weak), 20, "what one loss means")
         status_told = run("status", "--node", address).stdout
         expect(f":{peer} is not connected" in status_told, status_told)
         cluster.nodes[0].kill()
-        lost = "orders: no leader, so nothing is served: 2 of 3 copies are needed"
+        lost = "orders: no leader, so nothing is served: 2 of 3 replicas are needed"
         poll(lambda: says(lost), 20, "what two losses mean")
         found = json.loads(run(*ask, "--keyspace", "orders", "--json").stdout)["findings"]
         expect({"orders", ""} == {each["keyspace"] for each in found}, found)

@@ -233,12 +233,12 @@ def others_name_it(patient):
     address = f"{HOST}:{patient.cluster.nodes[0].http[1]}"
 
     def noticed():
-        return "2 of 3 copies are up" in run("why", "--node", address).stdout
+        return "2 of 3 replicas are up" in run("why", "--node", address).stdout
 
     poll(noticed, 10, "the leader misses it")
     told = run("why", "--node", address)
     equal(told.returncode, CHECK_FAILED, told.stdout + told.stderr)
-    for text in ("2 of 3 copies are up", f":{patient.node.peer[1]}: connect", "exit code 5"):
+    for text in ("2 of 3 replicas are up", f":{patient.node.peer[1]}: connect", "exit code 5"):
         expect(text in told.stdout, f"no {text!r} in {told.stdout}")
 
 

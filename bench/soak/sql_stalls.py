@@ -80,7 +80,7 @@ def recover(site: Site, role: str) -> None:
         kill_together(nodes)
         await_finding(site, "asterias recover")
         site.run("recover", "--stopped", ",".join(map(str, lost)))
-        assert "add one with --jobs" in await_finding(site, "its commits wait")
+        assert "add a node with --jobs" in await_finding(site, "its commits wait")
         site.add_node()
         ledger.goes_on()
         site.run("sql", "set", "shop", "--copies", 2)

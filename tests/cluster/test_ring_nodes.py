@@ -74,7 +74,7 @@ def test_the_only_owner_of_keys_is_not_removed_unasked(cluster):
     cluster.add_node()
     await_ring(cluster, [1, 2, 3, 4])
     cluster.nodes[3].kill()
-    refused(REFUSED, "have their only copies on node 4", "node", "remove", 4, *http(cluster))
+    refused(REFUSED, "have their only replicas on node 4", "node", "remove", 4, *http(cluster))
 
 
 def test_a_recovery_keeps_the_copy_of_the_survivor(cluster):

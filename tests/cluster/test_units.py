@@ -1,9 +1,10 @@
 """The keyspaces of files, and those of topics, are dropped, restored and limited as one unit."""
+import json
 import re
 
 import pytest
 from _cli import CHECK_FAILED, REFUSED, asterias, finished, told
-from _cluster import fetch, run
+from _cluster import run
 from _locks import code_of, surely
 from _released import FOLDER, Released
 from _tap import poll
@@ -17,6 +18,10 @@ LARGE = bytes(range(256)) * (8 * MIB // 256)  # it has a chunk in each group
 def keyspaces(node, prefix="@"):
     listed = told(node, "keyspace", "list")["keyspaces"]
     return sorted(one["name"] for one in listed if one["name"].startswith(prefix))
+
+
+def findings_with(node, code):
+    return [one for one in json.loads(findings(node))["findings"] if one["code"] == code]
 
 
 def fill(node):
@@ -80,7 +85,8 @@ def test_one_partition_may_use_the_whole_limit_of_the_topics(cluster):
     taken = [surely(node, "TOPIC.APPEND", "busy", LARGE[:100_000]) for _ in range(12)]
     assert [code_of(reply) == "OOM" for reply in taken] == 10 * [False] + 2 * [True]
     assert code_of(surely(node, "TOPIC.APPEND", "wide", LARGE[:100_000])) == "OOM"
-    poll(lambda: "keyspace set @topics with" in findings(node), PATIENCE, "the finding")
+    (full,) = poll(lambda: findings_with(node, "quota-reached"), PATIENCE, "the finding")
+    assert full["keyspace"] == "@topics" and "keyspace set @topics with" in full["next"]
     assert surely(node, "TOPIC.ALTER", "busy", "SET", "retention.ms", "1h") == "OK"
     surely(node, "TOPIC.TRIM", "busy", "latest")
     append = ("TOPIC.APPEND", "wide", LARGE[:100_000])
@@ -127,7 +133,8 @@ def test_verify_finds_a_file_whose_chunks_an_earlier_version_has_dropped(tmp_pat
 def test_chunks_whose_names_an_earlier_version_has_dropped_can_be_freed():
     with Released(FOLDER / "ea56268-parts.tar.xz", "headless") as cluster:
         (node,) = cluster.nodes
-        poll(lambda: "no file can reach" in fetch(node.http, "/v1/why", 30), PATIENCE, "why")
+        (left,) = poll(lambda: findings_with(node, "file-chunks-orphaned"), PATIENCE, "why")
+        assert "asterias backup" in left["next"] and "deletes the chunks for good" in left["next"]
         asterias(node, "keyspace", "drop", "--force", "@files")
         assert keyspaces(node, "@files.") == []
         assert surely(node, "FILE.CREATE", "b") == 1

@@ -15,10 +15,10 @@ def test_a_dead_node_is_one_finding_that_names_its_keyspaces(cluster):
 
     def summary():
         found = json.loads(run(*why, "--json").stdout)["causes"]
-        return [(each["node"], each["severity"], each.get("affects")) for each in found]
+        return [(one["node"], one["code"], one["severity"], one.get("affects")) for one in found]
 
-    wanted = [(number, "warning", ["system", "default", "orders"])]
+    wanted = [(number, "node-down", "warning", ["system", "default", "orders"])]
     poll(lambda: summary() == wanted, 20, "one finding about the dead node")
     lines = run(*why).stdout.splitlines()
     assert lines[0].startswith(f"warning: node {number}: the node does not answer"), lines
-    assert "Effect on keyspaces system, default, orders: 2 of 3 copies are up" in lines[0]
+    assert "Effect on keyspaces system, default, orders: 2 of 3 replicas are up" in lines[0]

@@ -34,7 +34,7 @@ def test_an_ap_keyspace_needs_no_majority(cluster):
     refused(USAGE, "has the mode ap", "verify", "cart", *at)
 
     kill_together(cluster.nodes[1:])
-    away = await_finding(alone, "cart", "1 of 3 copies answer; writes are taken")
+    away = await_finding(alone, "cart", "1 of 3 replicas answer; writes are accepted")
     assert away["severity"] == "warning"
     await_finding(alone, "default", "nothing is served")
     findings = json.loads(run("why", "--json", *at).stdout)["findings"]
@@ -72,5 +72,5 @@ def test_sync_names_the_way_on_and_async_what_may_be_lost(cluster):
     poll(lambda: cluster.answers(asked, "ledger:1"), 30, "service without the copy")
 
     cluster.add_node()
-    stuck = await_finding(asked, "cart", "the change of its ring cannot go on")
+    stuck = await_finding(asked, "cart", "the change of its ring cannot continue")
     assert f"asterias node remove {number}" in stuck["next"]

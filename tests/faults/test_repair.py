@@ -162,7 +162,7 @@ def test_a_changed_record_of_the_leader_is_reported_and_then_mended(cluster):
     holds_everything(cluster, victim)
     kept = pathlib.Path(victim.data, "differing-2.0").read_text()
     assert (value_of(7)[:-1] + b"!").hex().upper() + "\n" in kept
-    assert "was made anew" in all_is_well(cluster)
+    assert "was rebuilt" in all_is_well(cluster)
     assert verify(victim)[0] == DONE
     assert other.metric("asterias_scrub_differences_total") == 2
 

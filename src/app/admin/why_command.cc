@@ -20,7 +20,7 @@ void print_diagnosis(const json::Value& reply, const Arguments&) {
     const bool open = std::ranges::any_of(
         diagnosis.findings, [](const admin::Finding& f) { return f.open.value_or(false); });
     if (diagnosis.well())
-        std::printf("%s: %s %s, and every one of %s groups has a leader and all its copies.\n",
+        std::printf("%s: %s %s, and every one of %s groups has a leader and all its replicas.\n",
                     open ? "The cluster works, but is open to strangers" : "All is well",
                     std::to_string(diagnosis.nodes).c_str(),
                     diagnosis.nodes == 1 ? "node answers" : "nodes answer",

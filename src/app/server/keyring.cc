@@ -173,15 +173,15 @@ std::vector<admin::Finding> NodeKeyring::findings() const {
     const WallTime now = shard().clock().wall();
     if (authority_key().empty())
         found.emplace_back(admin::FindingCode::CaKeyMissing,
-                           "the node lacks the key of the authority, so clients may refuse "
-                           "its certificate",
-                           "The node fetches the key from any other node. If none has it, "
-                           "run asterias secure authority.");
+                           "the node lacks the key of the certificate authority (CA), so clients "
+                           "may refuse its certificate",
+                           "The node fetches the key from any other node. If no node has it, run "
+                           "asterias secure authority.");
     if (const microseconds left(authority_.expires.micros - now.micros); left < kAuthoritySoon)
         found.emplace_back(
             left.count() > 0 ? admin::FindingCode::CaExpiring : admin::FindingCode::CaExpired,
-            "clients refuse the authority of the cluster from " + node::utc(authority_.expires) +
-                " on",
+            "clients refuse the certificate authority (CA) of the cluster from " +
+                node::utc(authority_.expires) + " on",
             "Run asterias secure authority, and give the clients the new certificate.");
     return found;
 }

@@ -174,15 +174,15 @@ void Pump::add_findings(std::vector<admin::Finding>& all) const {
     };
     if (trouble_.has_lasted(gateway_.now()))
         say(admin::FindingCode::CaptureStalled,
-            "gets no changes of the keyspace " + topic_.source + ": " + last_error_,
-            "It goes on by itself when this cause is gone. If it is no longer needed, run "
-            "asterias topic delete " +
+            "receives no changes from the keyspace " + topic_.source + ": " + last_error_,
+            "The capture resumes by itself when this cause is removed. If the topic is no longer "
+            "needed, run asterias topic delete " +
                 topic_.name + ".");
     if (gap_ && gateway_.now() - gap_->since < kGapRemembered)
         say(admin::FindingCode::CaptureGap,
             "has missed changes within the last hour: " + gap_->what,
-            "An event `gap` tells its consumers to read the keys again. To keep more changes, "
-            "run asterias keyspace set " +
+            "A `gap` event tells its consumers to read the keys again. To keep more changes, run "
+            "asterias keyspace set " +
                 topic_.source + " --history TIME.");
 }
 

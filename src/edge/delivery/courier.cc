@@ -166,7 +166,7 @@ void Courier::add_findings(std::vector<admin::Finding>& all) const {
     if (failures_ >= kFailuresReported && parts_.gateway.now() - failed_at_ < kFailureRemembered)
         all.push_back(finding(
             admin::FindingCode::DeliveryFailing,
-            "has failed " + std::to_string(failures_) + " times in a row, last with " +
+            "has failed " + std::to_string(failures_) + " times in a row, most recently with " +
                 last_failure_,
             "Read the log of " + rule_.service +
                 ". To set such messages aside as dead letters, give their queue a limit with "

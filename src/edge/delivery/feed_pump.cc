@@ -29,9 +29,9 @@ void FeedPump::start() {
         const auto count = [&info](const char* state) { return member_of(info, state).integer; };
         if (count("ready") + count("delayed") + count("unacked") != 1)
             return pause(
-                "stands still, because its cursor is not the one message of the queue " + cursors_,
+                "is stalled, because its cursor is not the only message in the queue " + cursors_,
                 "Run asterias queue delete " + cursors_ +
-                    ". The feed then begins anew, without the changes in between.");
+                    ". The feed then starts again, without the changes in between.");
         Words take = take_words();
         take.insert(take.end(), {"WAIT", kCursorWait});
         await(std::move(take), [this](const kv::Reply& messages) {
@@ -129,7 +129,7 @@ void FeedPump::add_findings(std::vector<admin::Finding>& all) const {
         all.push_back(
             finding(admin::FindingCode::DeliveryGap,
                     "has missed changes within the last hour: " + gap_reason_,
-                    "An event `gap` tells " + rule_.service +
+                    "A `gap` event tells " + rule_.service +
                         " to read the keys again. To keep more changes, run asterias keyspace set "
                         "NAME --history TIME."));
     if (!has_history_ && !receipt_.empty())

@@ -76,9 +76,9 @@ void Worker::pause(std::string what, std::string next) {
 }
 
 void Worker::pause(const kv::Reply& error) {
-    pause("stands still: " + without_controls(error.text.view()),
-          "It goes on by itself when this cause is gone. To see its rule, run asterias service "
-          "deliver " +
+    pause("is stalled: " + without_controls(error.text.view()),
+          "The delivery resumes by itself when this cause is removed. To see its rule, run "
+          "asterias service deliver " +
               parts_.name + ".");
 }
 

@@ -70,7 +70,7 @@ void Door::read_rules() {
     const auto texts =
         view.read([](const names::Copy& copy) { return Table::texts_in(copy.directory); });
     parts_.board.note(admin::FindingCode::RouteInvalid, parts_.table.replace(texts),
-                      "Change or remove one with asterias route.");
+                      "Change or remove the route with asterias route.");
     open_ports();
 }
 

@@ -89,7 +89,7 @@ void Limiter::take_answer(const std::string& key, size_t count, const kv::Reply&
     if (is_alone_)
         board_.note_passing(
             admin::FindingCode::RateLimitsLocal,
-            "has counted rate limits by itself, because @limits answered: " + reply.text.str(),
+            "has counted rate limits locally, because @limits answered: " + reply.text.str(),
             "Each node admits the whole rate until that keyspace answers again.", now);
     if (count == 0) {
         is_probing_ = false;

@@ -144,7 +144,7 @@ bool Passage::run_hook(const route::Hook& hook, route::Hooked& seen) {
     if (!why) return true;
     parts_.board.note_passing(admin::FindingCode::RouteHookFailed,
                               "has a hook of the " + route_->key + " that failed: " + *why,
-                              "Correct it with asterias route apply.", parts_.now());
+                              "Correct the hook with asterias route apply.", parts_.now());
     refuse({500, "hook",
             std::string(has_run ? "UNKNOWN the request has run, but" : "ERR nothing was done:") +
                 " a hook of the route has failed. Run asterias why"});

@@ -11,7 +11,7 @@ std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
         found.emplace_back(code, "the PostgreSQL server " + name + " " + what, next);
     };
     if (server.is_dropped()) {
-        say(FindingCode::SqlDropUnfinished, "is half dropped",
+        say(FindingCode::SqlDropUnfinished, "is only partly dropped",
             "Run asterias sql drop " + name + " --yes.");
         return found;
     }
@@ -21,32 +21,32 @@ std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
     const Copy* primary = server.find(Role::Primary);
     if (!primary)
         say(FindingCode::SqlNoPrimary, "has no primary, so new connections wait",
-            "A failover takes half a minute, and needs the last primary or a synchronous "
-            "standby. If the cluster has got users or another authority, run asterias sql "
-            "restart. If those copies are lost for good, keep this server, and run asterias sql "
-            "restore " +
+            "A failover takes half a minute, and needs the last primary or a synchronous standby. "
+            "If the cluster has been given users or a new certificate authority, run asterias sql "
+            "restart. If the primary and these standbys are lost for good, keep this server, and "
+            "run asterias sql restore " +
                 name + " --as NEW_NAME. " + look);
     else if (wanted > 1 && missing == wanted - 1)
         say(FindingCode::SqlNoStandby, "has no standby, so its commits wait",
-            "Start a node of its other copies, or add one with --jobs. To go on with one copy, "
-            "run asterias sql set " +
+            "Start a node that holds one of its other copies, or add a node with --jobs. To "
+            "continue with one copy, run asterias sql set " +
                 name + " --copies 1.");
     else if (primary->commits_wait)
         say(FindingCode::SqlCommitsWaiting, "has commits that wait for a standby",
-            "A standby that is lost is passed over within half a minute. If this lasts, look at "
-            "the disks and the network of the standbys. " +
+            "The primary stops waiting for a lost standby within half a minute. If the finding "
+            "persists, check the disks and the network of the standbys. " +
                 look);
     else if (missing > 0)
         say(FindingCode::SqlUnderReplicated,
             "has only " + to_string(wanted - missing) + " of its " + to_string(wanted) + " copies",
-            "Start the node that is down, or add one with --jobs. " + look);
+            "Start the node that is down, or add a node with --jobs. " + look);
     for (const Copy& copy : server.copies) {
         const std::string node = "node " + to_string(copy.node);
         if (copy.lag_seconds >= server.setting("lag_seconds"))
             say(FindingCode::SqlStandbyLag,
                 "lags by " + to_string(*copy.lag_seconds) + " s on " + node +
                     ", so that standby receives no reads",
-                "Look at the disk and the network of that node.");
+                "Check the disk and the network of that node.");
         if (copy.disk_percent != 0)
             say(FindingCode::SqlDiskNearlyFull,
                 "has used " + to_string(copy.disk_percent) + " % of its disk on " + node +

@@ -74,15 +74,18 @@ std::vector<admin::Finding> Keeper::findings() const {
         found.push_back(finding(
             FindingCode::NamesStale,
             copy_.own().state == Copy::State::Missing
-                ? node + " has no copy of the names, so its DNS answers SERVFAIL"
-                : node + " has not heard of changes of the names for " + seconds_text(stale) +
-                      ", so its DNS may name instances that have failed since",
-            "Bring a majority of the copies of @names back, or mend the links of this node."));
+                ? node + " has no local copy of the service names, so its DNS answers SERVFAIL"
+                : node + " has received no updates of the service names for " +
+                      seconds_text(stale) +
+                      ", so its DNS may return instances that have failed since",
+            "Bring a majority of the replicas of @names back, or repair the network of this "
+            "node."));
     if (!file_.trouble().empty())
-        found.push_back(finding(FindingCode::NamesNotSaved,
-                                node + " cannot save its copy of the names: " + file_.trouble(),
-                                "Make room on its disk, or replace the disk. After a restart "
-                                "without a majority, the node would serve old names."));
+        found.push_back(
+            finding(FindingCode::NamesNotSaved,
+                    node + " cannot save its local copy of the service names: " + file_.trouble(),
+                    "Make room on its disk, or replace the disk. After a restart "
+                    "without a majority, the node would serve old names."));
     if (!checker_.leads()) return found;
     if (const Duration delay = checker_.delay(); delay >= kLongDelay)
         found.push_back(
@@ -119,7 +122,7 @@ void Keeper::find_in_directory(std::vector<admin::Finding>& found) const {
         found.push_back(finding(FindingCode::HealthCheckForbidden,
                                 "check-networks does not let node " + to_string(parts_.self) +
                                     " check the instance " + forbidden.text() +
-                                    ", so that counts as failing",
+                                    ", so the instance counts as failing",
                                 "Add the network with asterias config set check-networks, or "
                                 "register the instance without a check.")
                             .about({copy.directory.instance(forbidden.first)->service}));

@@ -63,8 +63,8 @@ TEST(Checks, WithoutAMajorityANodeLivesAndIsNotReadyAndSaysWhoIsMissing) {
     c.world.run_for(seconds(3));
     const std::string why = not_ready(c, 0);
     EXPECT_TRUE(
-        why.starts_with("keyspaces: default: no leader, so nothing is served: 2 of 3 copies "
-                        "are needed, and this node is not connected to node"))
+        why.starts_with("keyspaces: default: no leader, so nothing is served: 2 of 3 replicas are "
+                        "needed, and this node is not connected to node"))
         << why;
     EXPECT_TRUE(says(why, "; q: no leader")) << "every keyspace is named: " << why;
     EXPECT_FALSE(says(why, "system")) << "clients do not want it: " << why;
@@ -107,7 +107,7 @@ TEST(Checks, AFullDiskAStoppedCopyAndALoopThatHangsAreTold) {
     stopped.stopped_why = "an entry of an unknown kind";
     shards[1].groups.push_back(stopped);
     EXPECT_EQ(copies_check(shards, catalogue).trouble,
-              "the copy of default on this node is stopped: an entry of an unknown kind");
+              "the replica of default on this node is stopped: an entry of an unknown kind");
     EXPECT_EQ(
         loops_check({1, 3}, milliseconds(9)).trouble,
         "the event loop of shard 1 did not respond within 9 ms; the event loop of shard 3 did "

@@ -80,7 +80,7 @@ def test_a_service_that_keeps_failing_shows_in_why(node):
     surely(node, "QUEUE.PUT", "doomed", "x")
     with service(node, "ill", lambda _: (403, {}, b"")):
         deliver(node, "ill", queue="doomed")
-        await_finding(node, "last with the status 403")
+        await_finding(node, "most recently with the status 403")
     asterias(node, "service", "deliver", "ill", "--remove")
     poll(lambda: "delivery ill" not in fetch(node.http, "/v1/why"), PATIENCE, "the end of it")
 

@@ -101,7 +101,7 @@ def test_a_topic_stands_still_while_its_creator_may_not_read_the_keyspace(cluste
     order(node, "user", "set", "ann", "--role", "writer", "--keys", "own*")
     with logged_in(node, "root") as root:
         root.call("SET", "secret", "1")
-        why = "the topic own gets no changes of the keyspace default: NOPERM"
+        why = "the topic own receives no changes from the keyspace default: NOPERM"
         poll(lambda: why in operate(node, "why", "--json").stdout, 60, "why names the topic")
         assert page_of(root.call("TOPIC.READ", "own"))["records"] == []
         order(node, "user", "set", "ann", "--role", "writer", "--keys", "*")

@@ -362,7 +362,7 @@ SAMPLES = {
             JOB.SHOW shop/report; JOB.LOGS shop/report; JOB.LIST""",
         silent="JOB.LIST PREFIX blog AFTER c ALL",
         tries=lambda site: site.do("shop", "JOB.KILL shop/none"),
-        finding="" if lacks_sandbox() else "the program shop/report",
+        finding="" if lacks_sandbox() else "the job shop/report",
     ),
     "PostgreSQL servers": Sample(
         by_root="SERVICE.REGISTER sql/shop/databases sql-db-shop ADDRESS 0 ATTRIBUTE copies 1",

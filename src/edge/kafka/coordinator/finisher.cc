@@ -69,11 +69,11 @@ public:
                  NodeId(gateway_.about.node),
                  {},
                  {},
-                 "an open transaction stops the readers of the topic " + stranded_->topic +
+                 "an open transaction blocks the readers of the topic " + stranded_->topic +
                      ", because the keyspace @consumers was dropped",
                  "Run asterias topic groups " + stranded_->topic +
-                     ", which makes it anew. The transactions that it does not know are then "
-                     "aborted."}};
+                     ", which creates a new, empty @consumers. All transactions that were open in "
+                     "the old keyspace are then aborted for good."}};
     }
 
     port::Task<> close() override {

@@ -226,7 +226,6 @@ void Balancer::note_findings(const ClusterView& seen) {
     for (const placement::Group& g : seen.view.groups) {
         if (g.leader || down == seen.away.end() || ring_keyspace_of(*seen.catalogue, g.id))
             continue;
-
         findings_.push_back(
             {FindingCode::NoLeader, down->first, g.id, g.name,
              "nothing is served, because no node that is up leads this keyspace",
@@ -243,18 +242,19 @@ void Balancer::note_findings(const ClusterView& seen) {
         const bool is_in_ring = has_ring_copy_on(*seen.catalogue, node.id);
         if (is_empty(seen.view, node.id) && is_in_ring && node.active)
             say(FindingCode::ApReplicasStranded,
-                "the node has only copies of keyspaces of the mode ap left",
-                "These stay in their rings. Start the node, or run asterias node remove " + n +
-                    ".");
+                "the only replicas left on the node belong to keyspaces in the mode ap",
+                "These replicas stay in their rings. Start the node, or run asterias node remove " +
+                    n + ".");
         else if (is_empty(seen.view, node.id) && !is_in_ring)
-            say(FindingCode::NodeEmpty, "the node holds no copies any more",
+            say(FindingCode::NodeEmpty, "the node no longer holds any replicas",
                 "To remove it for good, run asterias node remove " + n + ". To use it again, " +
                     (node.active ? "start it." : "run asterias node cancel " + n + "."));
         else if (const std::string stuck = obstacle(seen.view, node.id); !stuck.empty())
-            say(FindingCode::NodeDrainBlocked, "its copies cannot move to other nodes",
-                "Reason: " + stuck + ".");
+            say(FindingCode::NodeDrainBlocked,
+                "the replicas of the node cannot move to other nodes", "Reason: " + stuck + ".");
         else
-            say(FindingCode::NodeDraining, "its copies are moving to other nodes", follow);
+            say(FindingCode::NodeDraining, "the replicas of the node are moving to other nodes",
+                follow);
     }
 }
 

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
+
+#include "core/catalogue/units.h"
 
 namespace asterias::node {
 namespace {
@@ -25,8 +28,8 @@ size_t cause_of(const Finding& effect, NodeId node, std::vector<Finding>& findin
              node,
              {},
              "",
-             "the node answers, but other nodes do not reach some of its copies",
-             "Run asterias why again in a second. If this stays, read the log of node " +
+             "the node answers, but other nodes do not reach some of its replicas",
+             "Run asterias why again in a second. If the finding persists, read the log of node " +
                  to_string(node) + ", and check the network between it and the other nodes."});
     return entry->second;
 }
@@ -86,6 +89,29 @@ std::vector<Finding> merge_by_cause(std::vector<Finding> silent,
     for (const auto& [cause, its_effects] : effects)
         add_effects(findings[cause], its_effects);
     return findings;
+}
+
+const catalogue::Keyspace* unit_at_limit(const Finding& finding,
+                                         const catalogue::Catalogue& known) {
+    if (!finding.is(admin::FindingCode::QuotaReached)) return nullptr;
+    const catalogue::Keyspace* part = known.find(finding.keyspace);
+    if (!part || catalogue::content_of_unit(part->name).empty()) return nullptr;
+    const catalogue::Keyspace& owner = catalogue::limit_owner(known, *part);
+    return owner.name == catalogue::unit_of(part->name) ? &owner : nullptr;
+}
+
+void merge_unit_limits(std::vector<Finding>& findings, const catalogue::Catalogue& known) {
+    std::set<GroupId> reported;
+    std::vector<Finding> merged;
+    for (Finding& finding : findings) {
+        if (const catalogue::Keyspace* unit = unit_at_limit(finding, known)) {
+            if (!reported.insert(unit->group()).second) continue;
+            finding.group = unit->group();
+            finding.keyspace = unit->name;
+        }
+        merged.push_back(std::move(finding));
+    }
+    findings = std::move(merged);
 }
 
 }  // namespace asterias::node

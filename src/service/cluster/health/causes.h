@@ -1,9 +1,9 @@
-// service/cluster/health/causes.h: makes one finding of an absent node and its effects on
-// keyspaces. Pure.
+// service/cluster/health/causes.h: makes one finding of several that have the same cause. Pure.
 #pragma once
 
 #include <vector>
 
+#include "core/catalogue/catalogue.h"
 #include "wire/admin/findings.h"
 
 namespace asterias::node {
@@ -16,5 +16,12 @@ namespace asterias::node {
 // The merged finding has the highest severity of its parts. Those of `silent` come first.
 std::vector<admin::Finding> merge_by_cause(std::vector<admin::Finding> silent,
                                            const std::vector<admin::Finding>& reported);
+
+// If `finding` reports the size limit that the keyspaces of @files or of @topics share, returns the
+// keyspace that has this limit. Otherwise returns nullptr.
+const catalogue::Keyspace* unit_at_limit(const admin::Finding& finding,
+                                         const catalogue::Catalogue& known);
+// Keeps one finding for each such limit, and makes it name the keyspace that has the limit.
+void merge_unit_limits(std::vector<admin::Finding>& findings, const catalogue::Catalogue& known);
 
 }  // namespace asterias::node

@@ -54,7 +54,7 @@ TEST(Causes, ANodeThatAnswersHeadsTheFindingsAboutItsCopies) {
     EXPECT_EQ(found[0].what, "damaged. Effect on keyspace k2: weak");
     EXPECT_EQ(found[1].node, NodeId(1));
     EXPECT_EQ(found[1].code, "node-replicas-unreachable");
-    EXPECT_TRUE(found[1].what.ends_with("its copies. Effect on keyspaces k3, k4: weak"));
+    EXPECT_TRUE(found[1].what.ends_with("its replicas. Effect on keyspaces k3, k4: weak"));
 }
 
 TEST(Causes, ManyKeyspacesAreCountedAndFindingsOfEarlierVersionsStay) {
@@ -66,6 +66,30 @@ TEST(Causes, ManyKeyspacesAreCountedAndFindingsOfEarlierVersionsStay) {
     EXPECT_TRUE(found[0].what.ends_with("k8, k9 and 12 more: weak")) << found[0].what;
     EXPECT_EQ(found[0].affects.value().size(), 20u);
     EXPECT_EQ(found[1].what, "as it was");
+}
+
+TEST(Causes, TheLimitOfAUnitIsReportedOnceAndThoseOfItsPartsSeparately) {
+    catalogue::Catalogue known;
+    std::vector<Finding> reported;
+    for (const char* name : {"@topics", "@topics.1", "@topics.2", "@consumers", "cart"}) {
+        catalogue::Keyspace& keyspace = known.keyspaces.emplace_back();
+        keyspace.id = KeyspaceId(known.keyspaces.size() + 1);
+        keyspace.name = name;
+        if (keyspace.name != "@topics")
+            reported.push_back(
+                {FindingCode::QuotaReached, NodeId(1), keyspace.group(), name, "", ""});
+    }
+    const auto keyspaces_reported = [&] {
+        std::vector<Finding> findings = reported;
+        merge_unit_limits(findings, known);
+        std::string names;
+        for (const Finding& finding : findings)
+            names += finding.keyspace + " ";
+        return names;
+    };
+    EXPECT_EQ(keyspaces_reported(), "@topics.1 @topics.2 @consumers cart ");
+    known.keyspaces.front().settings.bytes_max = 1;
+    EXPECT_EQ(keyspaces_reported(), "@topics @consumers cart ");
 }
 
 }  // namespace

@@ -39,7 +39,7 @@ Check copies_check(const std::vector<ShardStatus>& shards, const catalogue::Cata
     for (const auto& shard : shards)
         for (const auto& g : shard.groups)
             if (g.stopped)
-                append(check.trouble, "the copy of " + keyspace_name(catalogue, g.group) +
+                append(check.trouble, "the replica of " + keyspace_name(catalogue, g.group) +
                                           " on this node is stopped: " + g.stopped_why);
     return check;
 }
@@ -54,8 +54,8 @@ Check keyspaces_check(const Scene& scene, const std::vector<Question>& asked, Du
     for (const auto& [group, answered] : asked) {
         std::string why;
         if (answered == Answered::Nobody) why = "no leader answered this node in " + millis(waited);
-        if (answered == Answered::Short) why = "the mode is sync, and a copy does not answer";
-        if (answered == Answered::NoCopy) why = "this node reaches too few of its copies";
+        if (answered == Answered::Short) why = "the mode is sync, and a replica does not answer";
+        if (answered == Answered::NoCopy) why = "this node reaches too few of its replicas";
         if (answered != Answered::Leader)
             for (const auto& f : findings)
                 if (f.group == group && f.severity == Severity::Critical) why = f.what;

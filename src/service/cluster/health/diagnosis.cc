@@ -37,13 +37,13 @@ std::vector<std::string> explain_placement(const ClusterView& seen, const std::s
     for (const placement::Group& group : seen.view.groups)
         if (group.name == keyspace) sentences = explain(seen.view, group);
     if (const catalogue::Keyspace* k = seen.catalogue->find(keyspace); k && k->ring.owners)
-        return {"Each active node has a copy, and consistent hashing gives each key to " +
+        return {"Each active node has a replica, and consistent hashing assigns each key to " +
                 std::to_string(k->ring.owners) + " of them, in as many zones as there are."};
     if (const catalogue::Keyspace* k = seen.catalogue->find(keyspace);
         k && !k->owner && !k->holds())
         sentences = {
-            "Its keys are in partitions, which are placed one by one. Name one of them, "
-            "such as " +
+            "The keys of this keyspace are in partitions, which are placed one by one. Name one of "
+            "them, such as " +
             seen.catalogue->holders_of(k->id).front()->name + "."};
     if (!check_changeable(*seen.catalogue))
         sentences.emplace_back("The balancer waits for asterias upgrade finalize.");
@@ -70,9 +70,12 @@ port::Task<std::vector<Finding>> Diagnoser::own_findings(std::string keyspace) {
             found.push_back(std::move(finding));
         }
     std::ranges::move(co_await repairs_.findings(), std::back_inserter(found));
-    if (!keyspace.empty())
-        std::erase_if(
-            found, [&](const Finding& f) { return f.group && !is_part_of(f.keyspace, keyspace); });
+    if (keyspace.empty()) co_return found;
+    const CataloguePtr known = access_.catalogue();
+    std::erase_if(found, [&](const Finding& f) {
+        const catalogue::Keyspace* unit = unit_at_limit(f, *known);
+        return f.group && !is_part_of(f.keyspace, keyspace) && !(unit && unit->name == keyspace);
+    });
     co_return found;
 }
 
@@ -111,7 +114,7 @@ port::Task<std::vector<Finding>> Diagnoser::find_copyless(std::vector<catalogue:
             continue;
         found.push_back(
             {FindingCode::AllReplicasDown, access_.self(), group, std::move(name),
-             "nothing is served, because no node that answers has a copy",
+             "nothing is served, because no node that answers has a replica",
              "Start the missing nodes. If they are lost for good, run asterias recover."});
     }
     co_return found;
@@ -168,6 +171,8 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
     if (is_asked(kv::Facet::Files)) add(co_await find_file_troubles(access_));
     if (is_asked(kv::Facet::Jobs)) add_private(co_await find_troubled_programs(access_));
     if (is_asked(kv::Facet::Flows)) add_private(co_await find_stuck_flows(access_));
+    merge_unit_limits(reported, *access_.catalogue());
+    merge_unit_limits(out.findings, *access_.catalogue());
     for (Finding& finding : out.findings)
         finding.absence.reset();
     out.causes = merge_by_cause(std::move(silent), reported);

@@ -69,16 +69,15 @@ std::vector<admin::Finding> judge_etcd(const admin::EtcdStatus& status) {
         found.emplace_back(
             admin::FindingCode::EtcdHistoryLong,
             "etcd's store keeps " + std::to_string(kept) + " revisions with " +
-                in_mebibytes(status.history_bytes) + " of earlier values, beside " +
-                in_mebibytes(status.present_bytes) + " of present ones" +
+                in_mebibytes(status.history_bytes) + " of old values, in addition to " +
+                in_mebibytes(status.present_bytes) + " of current values" +
                 (status.compacted ? "" : ". It was never compacted"),
-            compact +
-                ", and repeat that now and then. The history grows until a client compacts it.");
+            compact + ", and repeat that regularly. The history grows until a client compacts it.");
     const uint64_t percent = status.bytes_max ? status.counted_bytes * 100 / status.bytes_max : 0;
     if (percent >= kQuotaNearPercent)
         found.emplace_back(
             admin::FindingCode::EtcdNearlyFull,
-            "etcd's store has " + std::to_string(percent) +
+            "etcd's store has reached " + std::to_string(percent) +
                 " % of its maximum size, at which puts are refused",
             (is_mostly_history ? compact : "Delete keys and run etcdctl compaction") +
                 ", or run asterias keyspace set @etcd with a larger --bytes-max.");

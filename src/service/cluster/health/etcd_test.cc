@@ -11,8 +11,8 @@ TEST(EtcdFindings, AHistoryIsReportedWhenItIsLongAndLargerThanTheKeys) {
     status.revision = 2'000'000;
     ASSERT_EQ(judge_etcd(status).size(), 1u);
     EXPECT_EQ(judge_etcd(status)[0].what,
-              "etcd's store keeps 2000000 revisions with 9 MiB of earlier values, beside 3 MiB of "
-              "present ones. It was never compacted");
+              "etcd's store keeps 2000000 revisions with 9 MiB of old values, in addition to 3 MiB "
+              "of current values. It was never compacted");
     EXPECT_TRUE(judge_etcd(status)[0].next.starts_with("Run etcdctl compaction 2000000,"));
     status.compacted = 1'999'000;
     EXPECT_TRUE(judge_etcd(status).empty());

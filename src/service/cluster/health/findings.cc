@@ -18,7 +18,8 @@ constexpr int kBusyPercent = 90;
 constexpr Duration kDoubtedFrom = seconds(3);
 constexpr Duration kLongTurn = milliseconds(500);
 constexpr microseconds kCertificateSoon = std::chrono::days(14);
-constexpr std::string_view kStartThem = "Start the missing nodes. Their logs say why they ended.";
+constexpr std::string_view kStartThem =
+    "Start the missing nodes. Their logs show why they stopped.";
 constexpr std::string_view kAskAgain = "Run asterias why again in a second.";
 constexpr const char* kReadOut =
     "Stop this node, back up its directory, and start it with --salvage (docs/operate/recover.md, "
@@ -42,7 +43,7 @@ std::string way_below_quota(const catalogue::Catalogue& known, GroupId group) {
                               (own ? limit_owner(known, *own).name : keyspace) +
                               " with a larger --bytes-max.";
     if (kv::facet_of(keyspace) == kv::Facet::Files || kv::is_chunks(kv::facet_of(keyspace)))
-        return "Downloads go on, and uploads are refused. Delete files" + raise;
+        return "Downloads continue, and uploads are refused. Delete files" + raise;
     switch (kv::facet_of(keyspace)) {
         case kv::Facet::None:
             break;
@@ -53,25 +54,28 @@ std::string way_below_quota(const catalogue::Catalogue& known, GroupId group) {
         case kv::Facet::Names:
             return "Deregister instances" + raise;
         case kv::Facet::Flows:
-            return "Runs go on, and new ones are refused. Delete runs that have ended" + raise;
+            return "Existing runs continue, and new runs are refused. Delete runs that have ended" +
+                   raise;
         case kv::Facet::Jobs:
-            return "Programs go on, and new ones are refused. Forget those that have ended with "
-                   "JOB.DELETE" +
+            return "Existing jobs continue, and new jobs are refused. Delete the jobs that have "
+                   "ended with JOB.DELETE" +
                    raise;
         case kv::Facet::Mqtt:
-            return "Subscribers go on, and publishers of QoS 1 and 2 are refused. Delete the "
-                   "sessions of asterias mqtt list that no device uses" +
+            return "Subscribers continue, and publishers of QoS 1 and 2 are refused. Delete the "
+                   "unused sessions that asterias mqtt list shows" +
                    raise;
         case kv::Facet::Limits:
-            return "Each node counts for itself meanwhile. Use limits with shorter times" + raise;
+            return "Meanwhile each node counts rate limits separately. Use limits with shorter "
+                   "periods" +
+                   raise;
         case kv::Facet::Queues:
-            return "Consumers go on, and publishers are refused or blocked. Consume or purge the "
-                   "longest queues of asterias queue list" +
+            return "Consumers continue, and publishers are refused or blocked. Consume or purge "
+                   "the longest queues that asterias queue list shows" +
                    raise;
         case kv::Facet::Consumers:
             return "Delete consumer groups that are no longer used" + raise;
         default:
-            return "Consumers go on, and producers are refused. Delete topics or shorten their "
+            return "Consumers continue, and producers are refused. Delete topics or shorten their "
                    "retention" +
                    raise;
     }
@@ -87,16 +91,15 @@ public:
         if (ring_keyspace_of(scene_.catalogue, g.group)) return;
         if (g.tail_dropped)
             say(g.group, FindingCode::WitnessDroppedLog,
-                "some writes may be on one copy only, and would be lost with it: this witness has "
-                "dropped log entries that another copy lacked at the last write",
-                "Start the node whose copy is behind, or replace that copy (asterias replica "
+                "some writes may be on one replica only, and would be lost with it: this witness "
+                "has dropped log entries that another replica lacked at the last write",
+                "Start the node whose replica is behind, or replace that replica (asterias replica "
                 "replace).");
         if (!g.restoring.empty() && g.raft.role == raft::Role::Leader)
             say(g.group, FindingCode::RestoreUnfinished,
                 "commands are refused, because the restore of backup " + g.restoring +
                     " is not finished",
-                "If asterias restore was interrupted, run it again, or take it back with "
-                "--cancel.");
+                "If asterias restore was interrupted, run it again, or undo it with --cancel.");
         if (g.over_quota)
             say(g.group, FindingCode::QuotaReached,
                 "writes are refused, because the keyspace has reached its maximum size",
@@ -105,14 +108,14 @@ public:
             say(g.group, FindingCode::TransactionInDoubt,
                 "a transaction has been in doubt for " + std::to_string(g.in_doubt / seconds(1)) +
                     " s. Commands on its keys or on all keys, and moves, may have to wait",
-                "Run asterias transaction list to see which keyspace or partition it waits for. It "
-                "is finished when that one has a leader.");
+                "Run asterias transaction list to see which keyspace or partition it waits for. "
+                "The transaction finishes when that keyspace or partition has a leader.");
         if (g.script_timed_out)
             say(g.group, FindingCode::ScriptTimedOut,
                 "a script was ended at script-timeout in the last five minutes, and other commands "
                 "waited for it",
-                "Find the script with SLOWLOG GET on the node of its client. Let it do less at a "
-                "time, or raise script-timeout.");
+                "Find the script with SLOWLOG GET on the node of its client. Make the script do "
+                "less work in one call, or raise script-timeout.");
         if (!g.stopped && !g.damage.empty()) damaged(g);
         if (g.stopped)
             stopped(g);
@@ -133,8 +136,8 @@ public:
                     std::to_string(shard.loop.busy_percent) +
                     " % of the last seconds, and for up to " + millis(shard.loop.longest_turn) +
                     " without a break",
-                "Find the costly commands with SLOWLOG GET, and check whether other programs take "
-                "the processor. More partitions spread the load over nodes and shards.");
+                "Find the costly commands with SLOWLOG GET, and check whether other processes use "
+                "the CPU. More partitions spread the load over nodes and shards.");
         if (shard.journal.no_space)
             say({}, FindingCode::DiskFull,
                 "the disk is full: writes that need space are refused, but reads and deletions are "
@@ -205,29 +208,29 @@ private:
     void stopped(const replica::Status& g) {
         if (is_only_copy(g))
             return say(g.group, FindingCode::OnlyReplicaStopped,
-                       "nothing is served, because the only copy is stopped: " + g.stopped_why,
+                       "nothing is served, because the only replica is stopped: " + g.stopped_why,
                        g.damage.empty()
                            ? "Before anything else, stop this node and back up its directory."
                            : kReadOut);
         if (g.raft.membership.voters.empty())
             return say(g.group, FindingCode::ReplicaStoppedMembersUnknown,
-                       "this copy is stopped, and it is unknown whether there are others: " +
+                       "this replica is stopped, and it is unknown whether there are others: " +
                            g.stopped_why,
                        "Run asterias replica list to find out. If there are others: " +
                            way_to_whole() + " If there are none: " + kReadOut);
-        say(g.group, FindingCode::ReplicaStopped, "this copy is stopped: " + g.stopped_why,
-            std::string("The other copies serve while they are a majority. ") +
+        say(g.group, FindingCode::ReplicaStopped, "this replica is stopped: " + g.stopped_why,
+            std::string("The other replicas serve while they are a majority. ") +
                 (g.damage.empty() ? ""
-                                  : "If they are not, restart this node so that its copy takes "
+                                  : "If they are not, restart this node so that its replica takes "
                                     "part again. ") +
                 way_to_whole());
     }
     void damaged(const replica::Status& g) {
         if (is_only_copy(g))
             return say(g.group, FindingCode::OnlyReplicaDamaged,
-                       "the only copy is damaged: " + g.damage, kReadOut);
-        say(g.group, FindingCode::ReplicaDamaged, "this copy is damaged: " + g.damage,
-            "It still takes part, but stops when the damaged data is read again. " +
+                       "the only replica is damaged: " + g.damage, kReadOut);
+        say(g.group, FindingCode::ReplicaDamaged, "this replica is damaged: " + g.damage,
+            "The replica still takes part, but stops when the damaged data is read again. " +
                 way_to_whole());
     }
     bool is_only_copy(const replica::Status& g) const {
@@ -238,7 +241,7 @@ private:
     // be keyspaces on the same node that have no other one.
     std::string way_to_whole() const {
         return "Keep the directory of node " + to_string(scene_.identity.node) +
-               " until every keyspace that depends on it has its copies elsewhere "
+               " until every keyspace that depends on it has its replicas elsewhere "
                "(docs/operate/recover.md, A directory is damaged).";
     }
     void no_leader(const replica::Status& g) {
@@ -249,12 +252,12 @@ private:
             if (leader == shard.leaders.end() || !leader->second) continue;
             if (const NodeId through = contact_with(scene_.shards, leader->second).through) {
                 say(g.group, FindingCode::LeaderUnreachable,
-                    "this copy receives nothing from its leader, " + name_of(leader->second) +
+                    "this replica receives nothing from its leader, " + name_of(leader->second) +
                         "; clients of this node are served through " + name_of(through),
                     "Repair the network between this node and " + name_of(leader->second) + ".");
                 return caused_by(
                     {leader->second},
-                    "the copy on " + name_of(scene_.identity.node) +
+                    "the replica on " + name_of(scene_.identity.node) +
                         " receives nothing from its leader, and clients there are served through " +
                         name_of(through));
             }
@@ -266,16 +269,16 @@ private:
         const size_t majority = members.size() / 2 + 1;
         if (members.size() - silent.size() < majority) {
             std::string effect = "no leader, so nothing is served: " + std::to_string(majority) +
-                                 " of " + std::to_string(members.size()) + " copies are needed";
+                                 " of " + std::to_string(members.size()) + " replicas are needed";
             say(g.group, FindingCode::MajorityLost,
                 effect + ", and this node is not connected to " + list(silent),
                 std::string(kStartThem) + " If they are lost for good, run asterias recover.");
             return caused_by(std::move(silent), std::move(effect));
         }
         say(g.group, FindingCode::ElectionPending,
-            "no leader at the moment, but enough nodes with a copy are connected to elect one",
+            "no leader at the moment, but enough nodes with a replica are connected to elect one",
             std::string(kAskAgain) +
-                " If there is still no leader, restart the nodes whose copies are stopped, or "
+                " If there is still no leader, restart the nodes whose replicas are stopped, or "
                 "read their logs.");
     }
     void led_here(const replica::Status& g) {
@@ -292,7 +295,7 @@ private:
         const size_t left = copies - silent.size();
         const bool last = left == copies / 2 + 1;
         const std::string up =
-            std::to_string(left) + " of " + std::to_string(copies) + " copies are up";
+            std::to_string(left) + " of " + std::to_string(copies) + " replicas are up";
         say(g.group, FindingCode::ReplicaDown,
             up + " (missing: " + list(silent) + ")" +
                 (last ? "; the keyspace still serves, but stops if one more fails" : ""),
@@ -310,7 +313,7 @@ private:
         say(g.group,
             copies.loses_data() ? FindingCode::SingleReplica : FindingCode::UnderReplicated,
             describe(copies),
-            m.promote ? "Nothing to do: one more copy is being made."
+            m.promote ? "Nothing to do: another replica is being added."
                       : way_to_more(keyspace_name(scene_.catalogue, g.group), could));
     }
     // It serves nobody, and gives the lead to the first copy that has all of the log.
@@ -320,13 +323,13 @@ private:
             if (peer.recently_heard && peer.needs_snapshot) beyond.push_back(peer.member.node);
         if (beyond.empty())
             return say(g.group, FindingCode::WitnessLeads,
-                       "a witness leads, so nothing is served: it hands over as soon as a copy has "
-                       "the whole log",
+                       "a witness leads, so nothing is served: it transfers leadership as soon as "
+                       "a replica has the whole log",
                        std::string(silent.empty() ? kAskAgain : kStartThem));
         say(g.group, FindingCode::WitnessCannotHandOver,
             "a witness leads, so nothing is served: it has dropped entries that are missing on " +
-                list(beyond) + ", and only a copy that does not respond has them",
-            "Start " + (silent.empty() ? "the node with that copy" : list(silent)) + ".");
+                list(beyond) + ", and only a replica that does not respond has them",
+            "Start " + (silent.empty() ? "the node with that replica" : list(silent)) + ".");
     }
 
     // Said by the node that carries them on.
@@ -343,8 +346,8 @@ private:
                     "(SCAN, DBSIZE, FLUSHALL, ...) wait";
             say(k.group(), FindingCode::KeyspaceChanging, std::move(what),
                 std::string(kAskAgain) +
-                    " If this does not end, this keyspace or default has no leader or no room for "
-                    "writes" +
+                    " If this does not end, this keyspace or the keyspace default has no leader or "
+                    "no room for writes" +
                     (may_be_called_off(k)
                          ? ". To cancel the creation, run asterias keyspace drop " + k.name
                          : ", which has to be repaired."));

@@ -126,8 +126,8 @@ TEST(Findings, ALeaderTellsHowManyCopiesAreLeft) {
     Bench b;
     b.lose(NodeId(3));
     EXPECT_TRUE(says(b.found(),
-                     "2 of 3 copies are up (missing: node 3); the keyspace still serves, but stops "
-                     "if one more fails"))
+                     "2 of 3 replicas are up (missing: node 3); the keyspace still serves, but "
+                     "stops if one more fails"))
         << b.found();
     EXPECT_TRUE(says(b.found(), "\"keyspace\":\"default\""));
 }
@@ -150,14 +150,13 @@ TEST(Findings, WithoutALeaderItSaysWhoIsMissingForOne) {
     Bench b;
     b.group().raft.leader = {};
     b.group().raft.role = raft::Role::Follower;
-    EXPECT_TRUE(says(b.found(), "enough nodes with a copy are connected")) << b.found();
+    EXPECT_TRUE(says(b.found(), "enough nodes with a replica are connected")) << b.found();
     b.lose(NodeId(2));
-    EXPECT_TRUE(says(b.found(), "enough nodes with a copy are connected"))
+    EXPECT_TRUE(says(b.found(), "enough nodes with a replica are connected"))
         << "two of three can choose";
     b.lose(NodeId(3));
-    EXPECT_TRUE(says(b.found(),
-                     "2 of 3 copies are needed, and this node is not connected to node 2, "
-                     "node 3"))
+    EXPECT_TRUE(says(
+        b.found(), "2 of 3 replicas are needed, and this node is not connected to node 2, node 3"))
         << b.found();
 }
 
@@ -178,7 +177,7 @@ TEST(Findings, AWitnessThatDroppedWhatACopyLacksSaysOneCopy) {
     Bench b;
     b.group().raft.role = raft::Role::Follower;
     b.group().tail_dropped = true;
-    EXPECT_TRUE(says(b.found(), "on one copy only, and would be lost with it: this witness"))
+    EXPECT_TRUE(says(b.found(), "on one replica only, and would be lost with it: this witness"))
         << b.found();
 }
 
@@ -210,16 +209,16 @@ TEST(Findings, AStoppedCopySaysWhyAndNothingElseOfItsGroup) {
     b.group().stopped = true;
     b.group().stopped_why = "entry 7 is damaged";
     b.group().raft.leader = {};
-    EXPECT_TRUE(says(b.found(), "this copy is stopped: entry 7 is damaged"));
+    EXPECT_TRUE(says(b.found(), "this replica is stopped: entry 7 is damaged"));
     EXPECT_FALSE(says(b.found(), "no leader"));
     EXPECT_TRUE(says(b.found(), "A directory is damaged"));
     EXPECT_TRUE(says(b.found(), "Keep the directory")) << "other data may count on it";
     EXPECT_FALSE(says(b.found(), "restart this node")) << "it would stop there again";
     b.group().stopped = false;
     b.group().damage = "a block";
-    EXPECT_TRUE(says(b.found(), "this copy is damaged: a block"));
+    EXPECT_TRUE(says(b.found(), "this replica is damaged: a block"));
     b.group().stopped = true;
-    EXPECT_TRUE(says(b.found(), "restart this node so that its copy takes part again"))
+    EXPECT_TRUE(says(b.found(), "restart this node so that its replica takes part again"))
         << b.found();
     auto& voters = b.group().raft.membership.voters;
     voters.clear();  // it came later, and what it had applied cannot be read
@@ -227,10 +226,10 @@ TEST(Findings, AStoppedCopySaysWhyAndNothingElseOfItsGroup) {
     EXPECT_TRUE(says(b.found(), "it is unknown whether there are others")) << b.found();
     EXPECT_TRUE(says(b.found(), "--salvage")) << b.found();
     voters = {{ReplicaId(1), b.identity.node}};
-    EXPECT_TRUE(says(b.found(), "nothing is served, because the only copy is stopped"))
+    EXPECT_TRUE(says(b.found(), "nothing is served, because the only replica is stopped"))
         << b.found();
     b.group().stopped = false;
-    EXPECT_TRUE(says(b.found(), "the only copy is damaged: a block")) << b.found();
+    EXPECT_TRUE(says(b.found(), "the only replica is damaged: a block")) << b.found();
     EXPECT_FALSE(says(b.found(), "empty directory")) << "that would be the end of it";
 }
 
@@ -276,6 +275,9 @@ TEST(Findings, ASilentNodeIsNamedWithItsAddressAndSinceWhen) {
     EXPECT_TRUE(says(json({false, true, then}, ""), "next\":\"Start the node as before"));
     EXPECT_TRUE(says(json({false, true, then}, ""), "with its ports (--peer-port 7)"));
     EXPECT_TRUE(says(json({false, true, then, NodeId(2)}, ""), "node 2 reaches it"));
+    EXPECT_TRUE(says(json({false, true, then}, ""), "node-down"));
+    EXPECT_TRUE(says(json({false, true, then, NodeId(2)}, ""), "node-link-down"));
+    EXPECT_TRUE(says(json({}, "old"), "node-refused"));
     EXPECT_TRUE(says(json({}, "old \"copy\""), "the node is refused: old \\\"copy\\\""));
 }
 

@@ -34,7 +34,7 @@ public:
     void look_at_ring_copy(const replica::Status& g) {
         if (g.over_quota)
             say(FindingCode::QuotaReached,
-                "this copy refuses writes, because it has reached the maximum size",
+                "this replica refuses writes, because it has reached the maximum size",
                 "Delete keys, or run asterias keyspace set " + k_.name +
                     " with a larger --bytes-max.");
         if (g.stopped || !g.damage.empty()) faulty_ring_copy(g);
@@ -48,8 +48,7 @@ public:
             say(FindingCode::RestoreUnfinished,
                 "keys are missing, because the restore of backup " + g.restoring +
                     " is not finished",
-                "If asterias restore was interrupted, run it again, or take it back with "
-                "--cancel.");
+                "If asterias restore was interrupted, run it again, or undo it with --cancel.");
         if (g.stopped || !g.damage.empty())
             say(FindingCode::ApControlReplicaFaulty,
                 "the keys are served, but this node's replica of the group that creates and drops "
@@ -74,10 +73,11 @@ public:
                 for (const NodeId node : *nodes)
                     if (scene_.catalogue.find(node))
                         numbers += (numbers.empty() ? "" : ",") + to_string(node);
-            return say(FindingCode::SyncReplicaDown,
-                       "nothing is served: in the mode sync every copy has to answer, and " +
-                           named_nodes(silent) + (silent.size() > 1 ? " do not" : " does not"),
-                       "Start what is missing. To go on without it, run " + set + numbers + ".");
+            return say(
+                FindingCode::SyncReplicaDown,
+                "nothing is served: in the mode sync every replica has to answer, and " +
+                    named_nodes(silent) + (silent.size() > 1 ? " do not" : " does not"),
+                "Start the missing nodes. To continue without them, run " + set + numbers + ".");
         }
         std::vector<NodeId> voting;
         for (const raft::Member& voter : g.raft.membership.voters)
@@ -86,7 +86,7 @@ public:
             say(FindingCode::SyncReplicaExcluded,
                 "acknowledged writes may be missing on " + named_nodes(voting) +
                     ", for which writes do not wait",
-                "When all copies are up, run " + set + "none.");
+                "When all replicas are up, run " + set + "none.");
     }
 
     void look_at_async(const replica::Status& g) {
@@ -94,10 +94,10 @@ public:
         if (g.lag_writes > 0 && 2 * g.lag >= bound)
             say(FindingCode::AsyncLag,
                 "a failover would lose " + std::to_string(g.lag_writes) +
-                    " acknowledged writes: the backups are " +
-                    std::to_string(g.lag / milliseconds(1)) + " ms behind, and from " +
-                    std::to_string(bound.count()) + " ms on, writes wait for them",
-                "Check the disks of the other copies and the network to them, or run asterias "
+                    " acknowledged writes: the other replicas are " +
+                    std::to_string(g.lag / milliseconds(1)) + " ms behind, and at a lag of " +
+                    std::to_string(bound.count()) + " ms, writes wait for them",
+                "Check the disks of the other replicas and the network to them, or run asterias "
                 "keyspace set " +
                     owner_.name + " with a larger --lag-max.");
         if (!g.failover) return;
@@ -105,7 +105,8 @@ public:
         say(age < kFailoverIsNews ? FindingCode::AsyncFailoverRecent
                                   : FindingCode::AsyncFailoverPast,
             describe(*g.failover, scene_.now),
-            "The mode async allows that. Have clients check or repeat their writes of that time.");
+            "The mode async allows this loss. Have the clients check or repeat the writes that "
+            "they made at that time.");
     }
 
     void look_at_ring_change() {
@@ -118,9 +119,9 @@ public:
                        "the keys are moving to the owners of a new ring",
                        "Nothing to do: the keyspace is served meanwhile, and asterias keyspace "
                        "describe " +
-                           k_.name + " shows the copies.");
+                           k_.name + " shows the replicas.");
         say(FindingCode::ApRingChangeBlocked,
-            "the keyspace is served, but the change of its ring cannot go on",
+            "the keyspace is served, but the change of its ring cannot continue",
             "Reason: " + stuck + ".");
     }
 
@@ -133,8 +134,8 @@ private:
     }
 
     void faulty_ring_copy(const replica::Status& g) {
-        const std::string what = g.stopped ? "this copy is stopped: " + g.stopped_why
-                                           : "this copy is damaged: " + g.damage;
+        const std::string what = g.stopped ? "this replica is stopped: " + g.stopped_why
+                                           : "this replica is damaged: " + g.damage;
         if (k_.ring.owners == 1 || k_.ring.copies.size() == 1)
             return say(
                 g.stopped ? FindingCode::OnlyReplicaStopped : FindingCode::OnlyReplicaDamaged,
@@ -142,7 +143,7 @@ private:
                 "Before anything else, stop this node and back up its directory. Then see "
                 "docs/operate/recover.md, A copy of an ap keyspace is damaged.");
         say(g.stopped ? FindingCode::ReplicaStopped : FindingCode::ReplicaDamaged, what,
-            "The other owners serve its keys. To make the copy anew, see docs/operate/recover.md, "
+            "The other owners serve its keys. To rebuild the replica, see docs/operate/recover.md, "
             "A copy of an ap keyspace is damaged. Keep the directory of this node, since it may "
             "hold other data that no other node has.");
     }
@@ -157,16 +158,18 @@ private:
         }
         if (away.empty()) return;
         std::string effect = std::to_string(present - away.size()) + " of " +
-                             std::to_string(present) + " copies answer; ";
+                             std::to_string(present) + " replicas answer; ";
         effect += k_.settings.terms.usual.is_strict.value_or(false)
                       ? "keys with too few owners for a strict quorum are refused"
-                      : "writes are taken";
+                      : "writes are accepted";
         if (away.size() >= k_.ring.owners)
             effect += ", reads may miss keys that have no owner left";
-        effect += ", hints are kept for the others, and tombstones stay until all are back";
+        effect +=
+            ", hints are kept for the missing replicas, and tombstones are kept until all replicas "
+            "are back";
         say(FindingCode::ApReplicaDown, effect + " (missing: " + named_nodes(away) + ")",
-            "Start the missing nodes, or repair the network. If one is gone for good, run asterias "
-            "node remove.");
+            "Start the missing nodes, or repair the network. If a node is gone for good, run "
+            "asterias node remove.");
         found_.back().absence = {std::move(away), std::move(effect)};
     }
 
@@ -229,12 +232,12 @@ std::string ring_obstacle(const catalogue::Catalogue& catalogue, const Keyspace&
     }
     if (!awaited.empty())
         return "the ring of " + k.name + " waits for " + named_nodes(awaited) +
-               ". Start each, or run asterias node remove " + to_string(awaited.front());
+               ". Start each of these nodes, or run asterias node remove " +
+               to_string(awaited.front());
     if (given_up.empty() || given_up.size() + lost < k.ring.owners) return {};
-    return "some keys of " + k.name + " have their only copies on " + named_nodes(given_up) +
-           ". Start each. Only if its disk is lost, and these keys with it, let an empty "
-           "directory take its place (asterias "
-           "serve --replace " +
+    return "some keys of " + k.name + " have their only replicas on " + named_nodes(given_up) +
+           ". Start each of these nodes. Only if the disk of a node is lost, and these keys with "
+           "it, replace the node with an empty directory (asterias serve --replace " +
            to_string(given_up.front()) + ")";
 }
 

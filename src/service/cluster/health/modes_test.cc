@@ -74,7 +74,7 @@ TEST(ModeFindings, ARingGoesOnWithoutARemovedNodeWhileEachKeyHasAnotherOwner) {
     bench.cart().ring.copies.back().standing = RingCopy::Standing::Leaving;
     EXPECT_EQ(obstacle(), "");
     bench.cart().ring.owners = 1;
-    EXPECT_TRUE(obstacle().contains("their only copies on node 3"));
+    EXPECT_TRUE(obstacle().contains("their only replicas on node 3"));
 }
 
 }  // namespace

@@ -140,9 +140,9 @@ port::Task<std::vector<admin::Finding>> find_stuck_locks(ClusterAccess& access) 
         found.push_back({admin::FindingCode::LockHeldLong, access.self(), own->group(), own->name,
                          "lock '" + name + "' has had the same holder for " +
                              std::to_string(one.holders[0].age_ms / 60'000) + " minutes, and " +
-                             std::to_string(one.waiting) + " more wait for it",
-                         "Run asterias lock describe to see the holder. If it hangs, end it, or "
-                         "run asterias lock revoke."});
+                             std::to_string(one.waiting) + " more clients wait for it",
+                         "Run asterias lock describe to see the holder. If the holder hangs, stop "
+                         "it, or run asterias lock revoke."});
         found.back().names = {one.name};
     }
     co_return found;

@@ -61,12 +61,12 @@ std::vector<Finding> KeyspaceMover::findings() const {
         found.push_back(
             {waits ? FindingCode::PartitionChangeBlocksKeys : FindingCode::PartitionChangeStalled,
              access_.self(), k->group(), k->name,
-             "the change of its partitions has not got on for " +
+             "the change of its partitions has made no progress for " +
                  std::to_string((stall.last - stall.since) / seconds(1)) + " s" +
                  (waits ? ", and commands on the keys that move may have to wait" : ""),
              "The old and the new partitions each need a leader and room on their disks, and no "
-             "unfinished restore or transaction. Mend what asterias why and asterias transaction "
-             "list report. The change then goes on by itself."});
+             "unfinished restore or transaction. Fix what asterias why and asterias transaction "
+             "list report. The change then resumes by itself."});
     }
     return found;
 }

@@ -144,12 +144,12 @@ std::vector<Finding> UsageReader::findings() const {
         const auto say = [&, id = group](FindingCode code, uint64_t percent,
                                          const std::string& of) {
             if (percent < catalogue::kIndivisiblePercent) return;
-            found.push_back({code, access_.self(), id, part->name,
-                             "one key or hash tag has " + std::to_string(percent) + " % of the " +
-                                 of + ", so more partitions would not help",
-                             "Run asterias keyspace describe " +
-                                 known->find(part->owner_or_self())->name +
-                                 " to see which. Spread its data over several keys or tags."});
+            found.push_back(
+                {code, access_.self(), id, part->name,
+                 "one key or hash tag has " + std::to_string(percent) + " % of the " + of +
+                     ", so more partitions would not help",
+                 "Run asterias keyspace describe " + known->find(part->owner_or_self())->name +
+                     " to see which key or tag it is. Spread its data over several keys or tags."});
         };
         if (const auto load = static_cast<uint64_t>(measured.load); load > options_.split_load)
             say(FindingCode::HotKey, measured.hottest_percent,

@@ -14,17 +14,17 @@ constexpr int kHealingPart = 5;  // of the time, at most, is spent on attempts t
 
 Finding finding_of(const Repair& repair, const catalogue::Catalogue& known, WallTime now) {
     const GroupId group = repair.life ? GroupId() : repair.copies.at(0).group;
-    const std::string subject = repair.life ? "the damaged directory" : "this copy";
+    const std::string subject = repair.life ? "the damaged directory" : "this replica";
     const FindingCode code = repair.done ? FindingCode::RepairFinished : FindingCode::RepairRunning;
     Finding finding{code, repair.node, group, group ? keyspace_name(known, group) : "", {}, {}};
     if (repair.done) {
-        finding.what = subject + " was made anew from the other copies (" +
+        finding.what = subject + " was rebuilt from the other replicas (" +
                        since(WallTime{repair.at_ms * 1000}, now) + "): " + repair.why;
         finding.next = "Check the disk and the memory of this machine.";
     } else {
-        finding.what = subject + " is being made anew from the other copies: " + repair.why;
+        finding.what = subject + " is being rebuilt from the other replicas: " + repair.why;
         finding.next =
-            "Keep the node running, with room for its copies. asterias replica list shows the "
+            "Keep the node running, with room for its replicas. asterias replica list shows the "
             "progress.";
     }
     return finding;

@@ -23,8 +23,13 @@ std::vector<admin::Finding> find_ownerless_chunks(ClusterAccess& access) {
             found.push_back(
                 {admin::FindingCode::FileChunksOrphaned, access.self(), own->group(), own->name,
                  "the keyspace @files is missing, so no file can reach these chunks",
-                 "Before you create a bucket, free their room with asterias keyspace "
-                 "drop --force @files. A backup can then be restored with --keyspace @files."});
+                 "These chunks may be the only remaining data of the files, and only the lost "
+                 "@files could make them readable. A backup cannot restore @files alone: it "
+                 "restores all files as they were at the backup, and needs these chunks to be "
+                 "dropped first. If you may need the chunks, first save them with asterias backup, "
+                 "into a new directory. Then, before you create a bucket, run asterias keyspace "
+                 "drop --force @files, which deletes the chunks for good. You can then restore an "
+                 "earlier backup with --keyspace @files."});
     return found;
 }
 
@@ -44,19 +49,21 @@ port::Task<std::vector<admin::Finding>> find_file_troubles(ClusterAccess& access
         return since_ms == 0 ? 0 : survey->now_ms - since_ms;
     };
     if (waited_ms(survey->garbage_since_ms) > kGarbageLateMs)
-        found.push_back(
-            {admin::FindingCode::FileCleanupLate, access.self(), own->group(), own->name,
-             "the chunks of deleted files have waited for more than 5 minutes, and still take room",
-             "The collector needs all of @files.1 to @files.8. Remove the causes that asterias why "
-             "names for these; if there are none, it is still busy with a large deletion."});
+        found.push_back({admin::FindingCode::FileCleanupLate, access.self(), own->group(),
+                         own->name,
+                         "the chunks of deleted files have waited for more than 5 minutes, and "
+                         "still use disk space",
+                         "The garbage collector needs all the keyspaces @files.1 to @files.8. Fix "
+                         "what asterias why reports about these keyspaces. If it reports nothing, "
+                         "the collector is still busy with a large deletion."});
     if (waited_ms(survey->arrival_since_ms) > kArrivalLateMs)
         found.push_back(admin::Finding{
             admin::FindingCode::FileNotificationsLate, access.self(), own->group(), own->name,
             "messages about new files have waited for more than a minute for the "
             "queue '" +
                 without_controls(survey->arrival_queue) + "'",
-            "See with asterias queue list whether that queue is full or its virtual "
-            "host is missing. The messages are kept until it takes them."}
+            "Run asterias queue list to see whether that queue is full or its virtual host is "
+            "missing. The messages are kept until the queue accepts them."}
                             .about({survey->arrival_queue}));
     co_return found;
 }

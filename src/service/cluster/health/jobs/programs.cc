@@ -11,7 +11,7 @@ const char* way_for(const std::string& program) {
     return program.starts_with("sql/")
                ? ". To give a PostgreSQL server more --disk or --memory, run asterias sql set, "
                  "and then asterias sql restart."
-               : " or kill the program.";
+               : " or kill the job.";
 }
 
 }  // namespace
@@ -29,7 +29,7 @@ port::Task<std::vector<admin::Finding>> find_troubled_programs(ClusterAccess& ac
     for (const json::Value& program : page.array("programs")) {
         const std::string name = program.string("name");
         found.push_back({admin::FindingCode::JobFailing, access.self(), own->group(), own->name,
-                         "the program " + name + " " + program.string("trouble"),
+                         "the job " + name + " " + program.string("trouble"),
                          "Run asterias ps " + name + " and asterias logs " + name +
                              " to see more, and remove the cause" + way_for(name)});
         found.back().names = {name};

@@ -70,13 +70,13 @@ port::Task<std::vector<admin::Finding>> find_mqtt_troubles(ClusterAccess& access
         warn(admin::FindingCode::MqttSessionFull,
              "the MQTT session '" + *survey->overflowing +
                  "' was full, and has dropped messages (mqtt-waiting-max, mqtt-waiting-bytes-max)",
-             "Let its client receive faster, or end the session with asterias mqtt delete.");
+             "Make its client receive faster, or end the session with asterias mqtt delete.");
     for (const admin::MqttSurvey::Feed& feed : survey->feeds)
         if (!feed.trouble.empty())
             warn(admin::FindingCode::MqttFeedStalled,
                  "the MQTT feed " + feed.name + " cannot move its messages: " + feed.trouble,
-                 "They wait until the cause is gone. To give the feed another queue or topic, run "
-                 "asterias mqtt feed again.");
+                 "The messages wait until the cause is removed. To give the feed another queue or "
+                 "topic, run asterias mqtt feed again.");
     co_return found;
 }
 

@@ -215,14 +215,21 @@ port::Task<std::optional<admin::Finding>> finding_of_unlisted(ClusterAccess& acc
     if (names.empty()) co_return std::nullopt;
     const std::string& name = *names.begin();
     std::string what =
-        "the topic " + name + " takes space although the keyspace @topics has lost it";
-    if (names.size() > 1) what += ", and so do " + std::to_string(names.size() - 1) + " more";
-    co_return admin::Finding{admin::FindingCode::TopicOrphaned,
-                             access.self(),
-                             {},
-                             {},
-                             std::move(what),
-                             "To free the space, run asterias topic delete " + name + "."};
+        "the topic " + name +
+        " uses disk space, but is missing from the list of topics in the keyspace @topics";
+    if (names.size() > 1)
+        what += ". The same holds for " + std::to_string(names.size() - 1) + " more";
+    co_return admin::Finding{
+        admin::FindingCode::TopicOrphaned,
+        access.self(),
+        {},
+        {},
+        std::move(what),
+        "Its records may exist nowhere else, and only the lost list could make them readable. A "
+        "backup cannot restore the list alone: it restores all topics as they were at the backup "
+        "(docs/operate/backup.md). If you may need the records, first save them with asterias "
+        "backup, into a new directory. To free the space, run asterias topic delete " +
+            name + ", which deletes the records for good."};
 }
 
 }  // namespace
@@ -288,8 +295,9 @@ port::Task<std::vector<admin::Finding>> TopicTroubles::find(ClusterAccess& acces
                       ? ", and so have " + std::to_string(lacking.size() - 1) + " more"
                       : ""),
              "Run asterias topic describe " + lacking[0] +
-                 ", which names the keyspace. Copy the records of the other partitions, and then "
-                 "delete the topic and create it again."});
+                 ", which names the keyspace. Deleting the topic also deletes the records of its "
+                 "other partitions for good, so first read and save those records. Then delete the "
+                 "topic and create it again."});
     std::vector<std::string> names;
     if (const std::string named = survey && own ? groups_that_missed(survey->lags, names) : "";
         !named.empty())
