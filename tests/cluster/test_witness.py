@@ -72,7 +72,7 @@ def witness(cluster):
 def test_status_and_why_show_the_witness(witness):
     told = [group["membership"] for group in witness.status()["groups"] if group["group"] == 2]
     assert "w" in told[0].split("voters")[1]
-    poll(lambda: why_says(witness, "2 of 3 copies"), 20, "why says that a copy is missing")
+    poll(lambda: why_says(witness, "2 of 3 replicas"), 20, "why says that a replica is missing")
 
 
 def test_no_acknowledged_write_is_lost_with_the_leader(cluster, witness, seed):
