@@ -1,0 +1,133 @@
+#include "wire/errors/kinds.h"
+
+#include <utility>
+
+namespace asterias::errors {
+namespace {
+
+constexpr std::pair<std::string_view, Kind> kCodeWords[] = {
+    {"TRYAGAIN", TryAgain},
+    {"CLUSTERDOWN", ClusterDown},
+    {"UNKNOWN", Unknown},
+    {"ERR", Err},
+    {"AMQP", Amqp},
+    {"BACKLOG", Backlog},
+    {"BUSY", Busy},
+    {"BUSYKEY", BusyKey},
+    {"COMPACTED", Compacted},
+    {"CONFLICT", Conflict},
+    {"COORDINATION", Coordination},
+    {"CORRUPT", Corrupt},
+    {"CROSSKEYSPACE", CrossKeyspace},
+    {"EXECABORT", ExecAbort},
+    {"EXISTS", Exists},
+    {"FENCED", Fenced},
+    {"FULL", Full},
+    {"LIMIT", Limit},
+    {"LOADING", Loading},
+    {"LOCKED", Locked},
+    {"LOOP", Loop},
+    {"MASTERDOWN", MasterDown},
+    {"NOAUTH", NoAuth},
+    {"NOCLAIM", NoClaim},
+    {"NOGROUP", NoGroup},
+    {"NOKEYSPACE", NoKeyspace},
+    {"NOLEASE", NoLease},
+    {"NOMEMBER", NoMember},
+    {"NOPERM", NoPerm},
+    {"NORESULT", NoResult},
+    {"NOTFOUND", NotFound},
+    {"OOM", OutOfMemory},
+    {"READONLY", ReadOnly},
+    {"REFUSED", Refused},
+    {"REUSED", Reused},
+    {"SKIPPED", Skipped},
+    {"THROTTLED", Throttled},
+    {"UNBLOCKED", Unblocked},
+    {"WRONGMODE", WrongMode},
+    {"WRONGPASS", WrongPass},
+    {"WRONGTYPE", WrongType},
+};
+
+enum class Place : uint8_t { Start, End, Anywhere };
+using enum Place;
+
+struct Phrase {
+    Kind kind;
+    Place place;
+    std::string_view text;
+    Kind general = None;  // the error must also have this general kind, unless it is None
+};
+
+// Released versions send these phrases and search for them, so none may change.
+constexpr Phrase kPhrases[] = {
+    {DiskFull, Anywhere, "the disk of the leader is full", TryAgain},
+    {Overloaded, Start, "TRYAGAIN nothing was done: too many commands are unanswered"},
+    {Overloaded, Start, "TRYAGAIN nothing was done: unanswered commands hold too much memory"},
+    {Overloaded, Start, "TRYAGAIN nothing was done: the leader has too much unfinished work"},
+    {LeaderChanged, Start, "TRYAGAIN nothing was done: the leader changed while the command"},
+    {Moved, Start, "MOVED"},
+    {Internal, Start, "ERR nothing was done: the command met an internal error"},
+    {NotFinalized, Anywhere, "upgrade finalize"},
+    {NotSupported, Anywhere, "not supported"},
+    {ChangeInDoubt, Start, "it is unknown"},
+    {OverLimit, Anywhere, "-max)", Err},
+    {ValueTooLarge, Start, "ERR value is longer "},
+    {ValueTooLarge, Start, "ERR the batch is larger than "},
+    {ValueTooLarge, End, "(queue-message-bytes-max)"},
+    {ValueTooLarge, End, "(topic-batch-bytes-max)"},
+    {ValueTooLarge, End, "(ap-value-bytes-max)"},
+    {ValueTooLarge, End, "(ap-command-bytes-max)"},
+    {ReplyTooLarge, Anywhere, "(reply-bytes-max"},
+    {WorkTooLarge, Anywhere, "(effects-"},
+    {WorkTooLarge, Anywhere, "(keys-max"},
+    {WorkTooLarge, Anywhere, "transaction-bytes-max"},
+    {WorkTooLarge, Anywhere, "(sort-bytes-max"},
+    {WorkTooLarge, Anywhere, "(bitop-bytes-max"},
+    {EtcdResponseTooLarge, Anywhere, "etcd-response-bytes-max"},
+    {TooManyClients, Start, "ERR max number of clients"},
+    {TooManyTopics, Anywhere, "(topics-max)"},
+    {TooManyQueues, Anywhere, "(queue-definitions-max)", Err},
+    {JobRefused, Anywhere, "cannot run"},
+    {JobRefused, Anywhere, "job-programs-max"},
+    {NoKey, End, "no such key"},
+    {NoFile, End, "no such file"},
+    {NoLibrary, End, "Library not found"},
+    // The command line sees these two errors without their code words.
+    {NoBucket, Start, "there is no such bucket"},
+    {NoSuchKeyspace, Start, "there is no such keyspace"},
+    {MissingOperand, Anywhere, "no such key"},
+    {MissingOperand, Anywhere, "NOGROUP"},
+    {MissingOperand, Anywhere, "index out of range"},
+    {MissingOperand, Anywhere, "key to exist"},
+    {OtherKeyspace, Anywhere, "must be in the keyspace"},
+    {LostCursor, End, "again with cursor 0"},
+    {BadDump, Start, "ERR Bad data"},
+    {QuotedCoordination, Anywhere, ": COORDINATION "},
+};
+
+Kind general_kind(std::string_view error) {
+    const std::string_view word = code_word(error);
+    for (const auto& [known, kind] : kCodeWords)
+        if (word == known) return kind;
+    return Other;
+}
+
+bool has_phrase(std::string_view error, const Phrase& phrase) {
+    if (phrase.place == Start) return error.starts_with(phrase.text);
+    return phrase.place == End ? error.ends_with(phrase.text) : error.contains(phrase.text);
+}
+
+}  // namespace
+
+Kind classify(std::string_view error, std::initializer_list<Kind> specific) {
+    const Kind general = general_kind(error);
+    for (const Kind kind : specific)
+        for (const Phrase& phrase : kPhrases)
+            if (phrase.kind == kind && (phrase.general == None || phrase.general == general) &&
+                has_phrase(error, phrase))
+                return kind;
+    return general;
+}
+
+}  // namespace asterias::errors

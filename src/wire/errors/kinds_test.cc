@@ -1,0 +1,72 @@
+#include "wire/errors/kinds.h"
+
+#include <string>
+
+#include <gtest/gtest.h>
+
+#include "core/store/evaluation.h"
+#include "core/store/well_formed.h"
+#include "facet/file/calls.h"
+#include "facet/topic/calls.h"
+#include "service/execute/execute.h"
+
+namespace asterias::errors {
+namespace {
+
+TEST(ErrorKinds, TheGeneralKindFollowsFromTheWholeFirstWord) {
+    EXPECT_EQ(classify(execute::kUnknown), Unknown);
+    EXPECT_EQ(classify(execute::kClusterDown), ClusterDown);
+    EXPECT_EQ(classify("NOPERM"), NoPerm);
+    EXPECT_EQ(classify("BUSYKEY Target key name already exists."), BusyKey);
+    for (const char* text : {"", " ERR x", "UNKNOWN_USER x", "tryagain x", "BUSYGROUP x"})
+        EXPECT_EQ(classify(text), Other) << text;
+}
+
+TEST(ErrorKinds, ASuccessfulReplyHasNoKindWhateverItsText) {
+    EXPECT_EQ(classify(kv::Reply::bulk(Bytes::copy(execute::kDiskFull)), {DiskFull}), None);
+    EXPECT_EQ(classify(kv::Reply::error(execute::kDiskFull), {DiskFull}), DiskFull);
+}
+
+TEST(ErrorKinds, ACallerReceivesOnlyTheSpecificKindsThatItAsksFor) {
+    EXPECT_EQ(classify(execute::kDiskFull), TryAgain);
+    EXPECT_EQ(classify(execute::kDiskFull, {Overloaded}), TryAgain);
+    EXPECT_TRUE(is_passing(execute::kDiskFull));
+    EXPECT_EQ(classify(kv::kReplyTooLong, {ReplyTooLarge, OverLimit}), ReplyTooLarge);
+    EXPECT_EQ(classify(kv::kReplyTooLong, {OverLimit, ReplyTooLarge}), OverLimit);
+}
+
+TEST(ErrorKinds, AWriteInDoubtStaysInDoubtWhenItQuotesARefusal) {
+    const std::string error = "UNKNOWN some keys were written: " + std::string(execute::kDiskFull);
+    EXPECT_EQ(classify(error, {DiskFull}), Unknown);
+    EXPECT_FALSE(is_passing(error));
+}
+
+TEST(ErrorKinds, APhraseCountsOnlyInItsPlace) {
+    EXPECT_FALSE(is("ERR MOVED to another keyspace", Moved));
+    EXPECT_FALSE(is("ERR there is no such keyspace", NoKey));
+    EXPECT_FALSE(is(execute::kBusy, OverLimit));
+}
+
+TEST(ErrorKinds, ClientsRepeatNoCommandAfterABareCodeWord) {
+    EXPECT_TRUE(is_repeated_by_clients(execute::kTryAgain));
+    EXPECT_FALSE(is_repeated_by_clients("TRYAGAIN"));
+    EXPECT_FALSE(is_repeated_by_clients(execute::kUnknown));
+}
+
+TEST(ErrorKinds, TheErrorsThatNodesProduceHaveTheirSpecificKinds) {
+    EXPECT_TRUE(is(execute::kBusy, Overloaded));
+    EXPECT_TRUE(is(execute::kBusyMemory, Overloaded));
+    EXPECT_TRUE(is(execute::kBusyLeader, Overloaded));
+    EXPECT_TRUE(is(execute::kTryAgain, LeaderChanged));
+    EXPECT_FALSE(is(execute::kOverdue, Overloaded, LeaderChanged, DiskFull));
+    EXPECT_TRUE(is(execute::kMoved, Moved));
+    EXPECT_TRUE(is(execute::kMovedForGood, Moved));
+    EXPECT_TRUE(is(kv::kInternalError, Internal));
+    EXPECT_TRUE(is(kv::kNotReleased, NotFinalized));
+    EXPECT_TRUE(is("ERR " + std::string(topic::describe(topic::Refusal::TooLarge)), ValueTooLarge));
+    EXPECT_TRUE(is(file::failure_of(file::Refusal::NoBucket).sentence(), NoBucket));
+    EXPECT_TRUE(is(file::failure_of(file::Refusal::NoObject).sentence(), NoFile));
+}
+
+}  // namespace
+}  // namespace asterias::errors
