@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/store/request_result.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::kv {
 namespace {
@@ -32,7 +33,7 @@ bool is_loadable(const Reply& reply) {
     const std::string_view text = reply.text.view();
     if (reply.kind == Status || reply.kind == Double || reply.kind == BigNumber)
         return text.find_first_of("\r\n") == std::string_view::npos;
-    if (reply.kind == Error) return !text.starts_with("MOVED");
+    if (reply.kind == Error) return !errors::is(text, errors::Moved);
     const bool has_pairs = reply.kind == Map || reply.kind == Pairs || reply.kind == Named;
     if (has_pairs && reply.items.size() % 2 != 0) return false;
     return std::ranges::all_of(reply.items, [](const Reply& item) { return is_loadable(item); });

@@ -1,1 +1,1 @@
-module(DEPS base wire TEST_DEPS facet/all)
+module(DEPS base wire wire/errors TEST_DEPS facet/all)

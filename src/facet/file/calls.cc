@@ -1,5 +1,6 @@
 #include "core/store/lease.h"
 #include "facet/file/records.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::file {
 namespace {
@@ -68,11 +69,9 @@ std::string_view text_of(Refusal why) {
 }
 
 Refusal refusal_in_error(std::string_view text) {
-    if (text.starts_with("UNKNOWN ")) return Refusal::Unknown;
-    if (text.starts_with("OOM ") || text.contains("disk of the leader is full"))
-        return Refusal::Full;
-    const bool passes = text.starts_with("TRYAGAIN ") || text.starts_with("CLUSTERDOWN ");
-    return passes ? Refusal::Unavailable : Refusal::Invalid;
+    if (errors::is(text, errors::Unknown)) return Refusal::Unknown;
+    if (errors::is(text, errors::OutOfMemory, errors::DiskFull)) return Refusal::Full;
+    return errors::is_passing(text) ? Refusal::Unavailable : Refusal::Invalid;
 }
 
 kv::Command renewal_of(Table table, uint64_t id) {

@@ -7,6 +7,7 @@
 #include "facet/flow/placeholders.h"
 #include "facet/flow/requests.h"
 #include "proto/http/message.h"
+#include "wire/errors/kinds.h"
 #include "wire/json/document.h"
 
 namespace asterias::flow {
@@ -97,8 +98,12 @@ Words words_of_call(const Action& action, const QueuedCall& call) {
     return words;
 }
 
-bool has_code(std::string_view error, std::initializer_list<std::string_view> codes) {
-    return std::ranges::count(codes, error.substr(0, error.find(' '))) > 0;
+Outcome outcome_of_error(std::string_view error) {
+    if (errors::is(error, errors::TryAgain)) return Outcome::Away;
+    if (errors::is(error, errors::Err, errors::NoPerm, errors::Loop)) return Outcome::Refused;
+    const bool is_busy =
+        errors::is(error, errors::Limit, errors::Throttled, errors::ClusterDown, errors::Loading);
+    return is_busy ? Outcome::Busy : Outcome::Unknown;
 }
 
 // The response to a queued call is kept as it has come.
@@ -200,15 +205,8 @@ Report report_of(const Claim& claim, Outcome outcome, std::string_view error) {
 
 Report report_of_call(const Task& task, const kv::Reply& reply) {
     const Claim& claim = task.claim;
-    if (reply.items.size() != 3) {
-        const std::string_view error = reply.text.view();
-        const Outcome outcome = has_code(error, {"TRYAGAIN"})                ? Outcome::Away
-                                : has_code(error, {"ERR", "NOPERM", "LOOP"}) ? Outcome::Refused
-                                : has_code(error, {"LIMIT", "THROTTLED", "CLUSTERDOWN", "LOADING"})
-                                    ? Outcome::Busy
-                                    : Outcome::Unknown;
-        return report_of(claim, outcome, error);
-    }
+    if (reply.items.size() != 3)
+        return report_of(claim, outcome_of_error(reply.text.view()), reply.text.view());
     const int64_t status = reply.items[0].integer;
     Report report{claim, outcome_of_status(status, task.may_have_run || claim.compensates)};
     if (report.outcome != Outcome::Done) {
@@ -226,8 +224,9 @@ Report report_of_call(const Task& task, const kv::Reply& reply) {
 
 // If the store accepts this report, the transaction has not committed, and never will.
 Report report_of_transaction(const Claim& claim, std::string_view error) {
-    const bool passes = has_code(
-        error, {"TRYAGAIN", "CLUSTERDOWN", "LOADING", "UNKNOWN", "THROTTLED", "OOM", "FULL"});
+    const bool passes =
+        errors::is(error, errors::TryAgain, errors::ClusterDown, errors::Loading, errors::Unknown,
+                   errors::Throttled, errors::OutOfMemory, errors::Full);
     return report_of(claim, passes ? Outcome::Busy : Outcome::Refused, error);
 }
 

@@ -1,2 +1,2 @@
 # This build of Lua raises its errors as C++ exceptions, so destructors run.
-module(DEPS base core/store proto/resp HEAVY lua5.1-c++)
+module(DEPS base wire/errors core/store proto/resp HEAVY lua5.1-c++)

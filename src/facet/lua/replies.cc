@@ -5,6 +5,7 @@
 
 #include "core/store/well_formed.h"
 #include "facet/lua/machine_internal.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::lua {
 namespace {
@@ -15,10 +16,6 @@ constexpr uint64_t kReplyItemWork = 64;
 constexpr int kScriptReplyDepthMost = kv::kReplyDepthMax - 1;  // a transaction adds one array
 constexpr std::string_view kScriptReplyTooLong =
     "ERR nothing was done: the reply of the script exceeds 33554432 bytes (reply-bytes-max)";
-
-// Routers and clients send a command again after these, but the script may have written.
-constexpr std::string_view kReservedCodes[] = {"MOVED",    "TRYAGAIN ", "CLUSTERDOWN ",
-                                               "LOADING ", "READONLY ", "MASTERDOWN "};
 
 // Replaces the value on top of the stack by the table {name = value}.
 void wrap_in_field(lua_State* lua, const char* name) {
@@ -186,8 +183,9 @@ void push_reply(lua_State* lua, const kv::Reply& reply) {
 kv::Reply reply_of(lua_State* lua) { return ReplyMaker(lua).make(0); }
 
 kv::Reply error_reply(std::string_view text) {
-    const auto begins = [text](std::string_view code) { return text.starts_with(code); };
-    if (std::ranges::none_of(kReservedCodes, begins)) return one_line(Kind::Error, text);
+    // Routers and clients send a command again after these errors, but the script may have written.
+    if (!errors::is(text, errors::Moved) && !errors::is_repeated_by_clients(text))
+        return one_line(Kind::Error, text);
     return one_line(Kind::Error, "ERR " + std::string(text));
 }
 

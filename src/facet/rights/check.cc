@@ -12,6 +12,7 @@
 #include "facet/topic_commands/requests.h"
 #include "proto/resp/arguments.h"
 #include "proto/resp/errors.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::rights {
 namespace {
@@ -386,7 +387,7 @@ std::string Denial::error() const {
 
 std::string Denial::error_in_script() const {
     const std::string text = error();
-    return text.starts_with("NOPERM") ? std::string(kInScript) + phrase_of(*this) : text;
+    return errors::is(text, errors::NoPerm) ? std::string(kInScript) + phrase_of(*this) : text;
 }
 
 std::string Denial::error_in_exec() const {
@@ -397,7 +398,7 @@ std::string Denial::error_in_exec() const {
 
 std::string Denial::explanation() const {
     const std::string text = error();
-    if (!text.starts_with("NOPERM")) return text.substr(text.find(' ') + 1);
+    if (!errors::is(text, errors::NoPerm)) return text.substr(text.find(' ') + 1);
     return "This user has no permissions to " + phrase_of(*this);
 }
 

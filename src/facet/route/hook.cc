@@ -6,6 +6,7 @@
 #include "facet/lua/sha1.h"
 #include "facet/route/rules.h"
 #include "proto/http/message.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::route {
 namespace {
@@ -71,7 +72,7 @@ private:
 
 std::string reason_in(const kv::Reply& error) {
     std::string_view text = error.text.view().substr(0, 400);
-    if (text.starts_with("ERR ")) text.remove_prefix(4);
+    if (errors::is(text, errors::Err)) text = errors::sentence(text);
     return without_controls(text);
 }
 

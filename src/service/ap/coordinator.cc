@@ -4,6 +4,7 @@
 #include "facet/ap/rules.h"
 #include "service/ap/all_keys.h"
 #include "service/ap/backup.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::ap {
 namespace {
@@ -41,7 +42,7 @@ private:
         const auto failed = std::ranges::find(replies_, Reply::Kind::Error, &Reply::kind);
         if (failed != replies_.end()) {
             const bool is_alike = std::ranges::count(replies_, *failed) == std::ssize(replies_);
-            if (!writes_ || is_alike || failed->text.view().starts_with("UNKNOWN")) return *failed;
+            if (!writes_ || is_alike || errors::is(*failed, errors::Unknown)) return *failed;
             return {Reply::Kind::Error,
                     0,
                     Bytes::copy("UNKNOWN some of the keys may have been written. For another: " +

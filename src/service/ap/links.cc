@@ -1,6 +1,7 @@
 #include "service/ap/links.h"
 
 #include "base/mutant.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::ap {
 namespace {
@@ -30,12 +31,6 @@ struct Links::Gathered {
     size_t left;
     port::Signal done;
 };
-
-bool Heard::is_unavailable() const {
-    const std::string_view text = reply.text.view();
-    return !report && reply.kind == kv::Reply::Kind::Error &&
-           (text.starts_with("CLUSTERDOWN") || text.starts_with("TRYAGAIN"));
-}
 
 Links::Sent Links::prepare(const Order& order, Call call) {
     size_t bytes = 32 + order.mask.size();
@@ -127,7 +122,7 @@ void Links::end(uint64_t number, execute::Outcome outcome) {
             batch.to.standing != RingCopy::Standing::Left)
             heard = {.reply = kv::Reply::error(execute::kKeyspaceChanged)};
         const bool has_failed = heard.is_unavailable() || heard.is_in_doubt();
-        const bool is_full = heard.reply.text.view() == execute::kDiskFull;
+        const bool is_full = errors::is(heard.reply, errors::DiskFull);
         if (has_failed) (is_full ? full_ : avoided_)[batch.to.id] = now() + kAvoidedFor;
         batch.done[i](std::move(heard));
     }

@@ -15,6 +15,7 @@
 #include "service/ap/absences.h"
 #include "service/ap/placement.h"
 #include "service/router/router.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::ap {
 
@@ -25,9 +26,9 @@ struct Heard {
     kv::Reply reply{};  // without a report: an error, or the reply to a plain command
     LogIndex index{};
 
-    bool is_in_doubt() const { return !report && reply.text.view().starts_with("UNKNOWN"); }
+    bool is_in_doubt() const { return !report && errors::is(reply, errors::Unknown); }
     // Nothing was done, and another copy might do it.
-    bool is_unavailable() const;
+    bool is_unavailable() const { return !report && errors::is_passing(reply); }
 };
 
 class Links {

@@ -2,6 +2,7 @@
 
 #include "base/mutant.h"
 #include "facet/ap/rules.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::ap {
 namespace {
@@ -514,7 +515,7 @@ port::Task<bool> Quorums::write(Turn& turn, Route route) {
     const Instant spread_by = links_.now() + kOrderTime;
     Heard heard = co_await links_.ask(route.first(), Links::prepare(order, call), turn.deadline());
     if (heard.is_unavailable() && turn.from.empty()) {
-        if (heard.reply.text.view() == execute::kDiskFull) turn.pass_over(route.first());
+        if (errors::is(heard.reply, errors::DiskFull)) turn.pass_over(route.first());
         co_return false;
     }
     if (MUTANT(ap_write_in_doubt_repeated) && heard.is_in_doubt()) co_return false;

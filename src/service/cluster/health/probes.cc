@@ -1,5 +1,7 @@
 #include "service/cluster/health/probes.h"
 
+#include "wire/errors/kinds.h"
+
 namespace asterias::node {
 namespace {
 
@@ -29,7 +31,7 @@ port::Task<> ask_leader(ClusterAccess& access, Question* asked, size_t* left,
         asked->answered = Answered::Short;
     else if (outcome && outcome->evidence.leader)
         asked->answered = Answered::Leader;  // a majority agreed to that
-    else if (outcome && outcome->reply.text.view().starts_with("TRYAGAIN"))
+    else if (outcome && errors::is(outcome->reply, errors::TryAgain))
         asked->answered = Answered::NoRoom;
     --*left;
     changed->notify();

@@ -4,6 +4,7 @@
 #include "core/store/fence.h"
 #include "core/store/reply/map.h"
 #include "facet/lock/requests.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::node {
 namespace {
@@ -30,7 +31,7 @@ port::Task<Result<kv::Reply>> ask_locks(ClusterAccess& access, lock::Call call,
     if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
     if (outcome->reply.kind != kv::Reply::Kind::Error) co_return std::move(outcome->reply);
     const std::string text = outcome->reply.text.str();
-    co_return fail(text.starts_with("UNKNOWN") ? Errc::Timeout : Errc::Unavailable, text);
+    co_return fail(errors::is(text, errors::Unknown) ? Errc::Timeout : Errc::Unavailable, text);
 }
 
 admin::Lock lock_in(const kv::Reply& reply) {

@@ -1,6 +1,7 @@
 #include "service/cluster/health/mqtt/survey.h"
 
 #include "base/text.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::node {
 namespace {
@@ -23,8 +24,8 @@ port::Task<Result<kv::Reply>> ask_mqtt(ClusterAccess& access, kv::Command comman
     if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
     if (outcome->reply.kind != kv::Reply::Kind::Error) co_return std::move(outcome->reply);
     const std::string text = outcome->reply.text.str();
-    if (text.starts_with("ERR ")) co_return fail(Errc::Conflict, text.substr(sizeof "ERR"));
-    co_return fail(text.starts_with("UNKNOWN") ? Errc::Timeout : Errc::Unavailable, text);
+    if (errors::is(text, errors::Err)) co_return fail(Errc::Conflict, text.substr(sizeof "ERR"));
+    co_return fail(errors::is(text, errors::Unknown) ? Errc::Timeout : Errc::Unavailable, text);
 }
 
 // The router creates the keyspace for the first command that it is given.
