@@ -1,2 +1,2 @@
-module(DEPS base port core/store core/feed core/users facet/queue facet/rights proto/resp proto/amqp
-            service/execute service/feed edge/shared)
+module(DEPS base wire/errors port core/store core/feed core/users facet/queue facet/rights
+            proto/resp proto/amqp service/execute service/feed edge/shared)

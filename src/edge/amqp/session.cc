@@ -5,7 +5,7 @@
 
 #include "edge/amqp/holder.h"
 #include "edge/shared/gateway.h"
-#include "edge/shared/retry.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge_amqp {
 namespace {
@@ -238,15 +238,16 @@ void Session::on_error(std::string_view error) {
                                "the store has ended this session; connect again"};
         return end(is_closing_ ? nullptr : &lost);
     }
-    const bool is_full = is_growing() && (error.starts_with("OOM") || error == execute::kDiskFull);
-    const bool passes = is_full || edge::is_passing(error);
-    is_in_doubt_ |= error.starts_with("UNKNOWN");
-    if (!passes && !error.starts_with("UNKNOWN") && !is_closing_) {
+    const errors::Kind kind = errors::classify(error);
+    const bool is_full = is_growing() && errors::is(error, errors::OutOfMemory, errors::DiskFull);
+    const bool passes = is_full || errors::is_passing(error);
+    is_in_doubt_ |= kind == errors::Unknown;
+    if (!passes && kind != errors::Unknown && !is_closing_) {
         amqp::Fault fault{amqp::Code::PreconditionFailed, std::string(error)};
-        if (error.starts_with(queue::kFaultPrefix)) {
+        if (kind == errors::Amqp) {
             uint16_t code = 0;
             const char* end =
-                std::from_chars(&error[queue::kFaultPrefix.size()], error.end(), code).ptr;
+                std::from_chars(errors::sentence(error).data(), error.end(), code).ptr;
             fault = {static_cast<amqp::Code>(code),
                      std::string(std::min(end + 1, error.end()), error.end())};
         } else if (is_in_doubt_) {

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "core/store/reply/map.h"
+#include "wire/errors/kinds.h"
 #include "wire/json/json.h"
 
 namespace asterias::edge_delivery {
@@ -118,7 +119,7 @@ void Courier::settle(Place held, const kv::Reply& response) {
     ask({verdict_on(held->receipt, response)}, [this, held](const kv::Reply& reply) {
         held_.erase(held);
         // The lease ends by itself then, and the message is delivered again.
-        if (is_error(reply) && !is_error(reply, "NOLEASE")) pause(reply);
+        if (is_error(reply) && !errors::is(reply, errors::NoLease)) pause(reply);
         start();
     });
 }
@@ -129,7 +130,7 @@ Words Courier::give_back_untried(const Bytes& receipt) {
 }
 
 Words Courier::verdict_on(const Bytes& receipt, const kv::Reply& response) {
-    if (is_error(response, "TRYAGAIN") || is_error(response, "LIMIT")) {
+    if (errors::is(response, errors::TryAgain, errors::Limit)) {
         pause(
             "cannot call " + rule_.service + ": " + without_controls(response.text.view()),
             "The messages wait in the queue, and use up no attempts. Run asterias service stats " +

@@ -2,6 +2,7 @@
 
 #include "base/mutant.h"
 #include "core/store/reply/map.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge_delivery {
 namespace {
@@ -24,7 +25,7 @@ void FeedPump::start() {
     if (!may_go_on()) return;
     ask({{"QUEUE.INFO", cursors_}}, [this](const kv::Reply& info) {
         if (is_stopped()) return;
-        if (is_error(info, "NOTFOUND")) return make_first_cursor();
+        if (errors::is(info, errors::NotFound)) return make_first_cursor();
         if (is_error(info)) return pause(info);
         const auto count = [&info](const char* state) { return member_of(info, state).integer; };
         if (count("ready") + count("delayed") + count("unacked") != 1)
@@ -108,7 +109,8 @@ void FeedPump::store(std::vector<Words> puts, const Bytes& cursor,
     puts.push_back(take_words());
     ask(std::move(puts), [this, stored = std::move(on_stored)](const kv::Reply& replies) {
         // A queue that is nearly full may have room for a smaller page.
-        page_events_ = is_error(replies, "FULL") ? 1 : std::min(2 * page_events_, kPageEventsMax);
+        page_events_ =
+            errors::is(replies, errors::Full) ? 1 : std::min(2 * page_events_, kPageEventsMax);
         if (is_error(replies)) return let_go(replies);
         receipt_ = {};
         recover();

@@ -5,6 +5,7 @@
 #include "base/crc32c.h"
 #include "base/mutant.h"
 #include "edge/shared/gateway.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge_etcd {
 namespace {
@@ -16,16 +17,29 @@ constexpr size_t kLargeReplyBytes = 256 * 1024, kBytesPerPauseMicrosecond = 1000
 
 // Clients decide by code and text whether they send a request again.
 Status status_of(std::string_view error) {
-    if (error.starts_with("UNKNOWN"))
-        return MUTANT(etcd_unknown_as_refused) ? etcd::kLeaderChanged.status()
-                                               : etcd::kTimedOut.status();
-    if (error.starts_with("CLUSTERDOWN")) return etcd::kNoLeader.status();
-    if (error.starts_with("OOM") || error == execute::kDiskFull) return etcd::kNoSpace.status();
-    if (error == execute::kBusy || error == execute::kBusyMemory || error == execute::kBusyLeader)
-        return etcd::kTooManyRequests.status();
-    if (error == execute::kTryAgain) return etcd::kLeaderChanged.status();
-    const Code code = error.starts_with("TRYAGAIN") ? Code::Unavailable : Code::FailedPrecondition;
-    return {code, "asterias: " + std::string(error.substr(error.find(' ') + 1))};
+    const auto own = [error](Code code) {
+        return Status{code, "asterias: " + std::string(errors::sentence(error))};
+    };
+    const errors::Kind kind =
+        errors::classify(error, {errors::DiskFull, errors::Overloaded, errors::LeaderChanged});
+    switch (kind) {
+        case errors::Unknown:
+            return MUTANT(etcd_unknown_as_refused) ? etcd::kLeaderChanged.status()
+                                                   : etcd::kTimedOut.status();
+        case errors::ClusterDown:
+            return etcd::kNoLeader.status();
+        case errors::OutOfMemory:
+        case errors::DiskFull:
+            return etcd::kNoSpace.status();
+        case errors::Overloaded:
+            return etcd::kTooManyRequests.status();
+        case errors::LeaderChanged:
+            return etcd::kLeaderChanged.status();
+        case errors::TryAgain:
+            return own(Code::Unavailable);
+        default:
+            return own(Code::FailedPrecondition);
+    }
 }
 
 }  // namespace

@@ -1,2 +1,2 @@
-module(DEPS base wire/json port core/store core/feed core/users facet/etcd facet/rights proto/resp
-            proto/http proto/grpc proto/etcd service/execute service/feed edge/shared)
+module(DEPS base wire/errors wire/json port core/store core/feed core/users facet/etcd facet/rights
+            proto/resp proto/http proto/grpc proto/etcd service/execute service/feed edge/shared)

@@ -3,6 +3,7 @@
 
 #include "edge/http/calls.h"
 #include "port/sync.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge_http {
 namespace {
@@ -42,11 +43,12 @@ resp::Request call_words(const Request& request, std::string_view service, std::
 }
 
 Response call_refusal(const edge::Answer& answer) {
-    const std::string_view text = answer.reply.text.view(), code = text.substr(0, text.find(' '));
-    Response response = code == "LIMIT" ? problem(429, text) : response_of(answer);
+    const std::string_view text = answer.reply.text.view(), code = errors::code_word(text);
+    const bool is_limited = errors::is(text, errors::Limit);
+    Response response = is_limited ? problem(429, text) : response_of(answer);
     response.headers.append("Asterias-Error: ").append(code).append("\r\n");
     constexpr std::string_view kWait = "Try again in ";
-    if (const size_t at = text.find(kWait); code == "LIMIT" && at != text.npos) {
+    if (const size_t at = text.find(kWait); is_limited && at != text.npos) {
         std::string_view rest = text.substr(at + kWait.size());
         response.headers.append("Retry-After: ").append(http::cut(rest, " ")).append("\r\n");
     }

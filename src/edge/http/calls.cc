@@ -7,10 +7,10 @@
 
 #include "base/hash.h"
 #include "core/store/reply/map.h"
-#include "core/store/well_formed.h"
 #include "edge/shared/rows.h"
 #include "port/sync.h"
 #include "service/execute/fingerprint.h"
+#include "wire/errors/kinds.h"
 #include "wire/json/json.h"
 #include "wire/json/writer.h"
 
@@ -22,25 +22,31 @@ using Kind = kv::Reply::Kind;
 constexpr size_t kIdempotencyKeyMax = 256;  // idempotency-key-bytes-max
 
 int status_of(std::string_view error) {
-    static constexpr std::pair<std::string_view, int> kStatus[] = {
-        {"NOPERM ", 403},       {"WRONGTYPE ", 409},   {"BUSYKEY ", 409},
-        {"UNBLOCKED ", 409},    {"COMPACTED ", 410},   {"REUSED ", 422},
-        {"TRYAGAIN ", 503},     {"CLUSTERDOWN ", 503}, {"LOADING ", 503},
-        {"UNKNOWN ", 504},      {"OOM ", 507},         {"ERR value is longer ", 413},
-        {"THROTTLED ", 429},    {"FENCED ", 409},      {"WRONGMODE ", 409},
-        {"NOLEASE ", 410},      {"NOCLAIM ", 410},     {"NOMEMBER ", 410},
-        {"BACKLOG ", 429},      {"EXISTS ", 409},      {"LOOP ", 409},
-        {"NOTFOUND ", 404},     {"LOCKED ", 423},      {"FULL ", 429},
-        {"COORDINATION ", 422}, {"CONFLICT ", 409},    {"NORESULT ", 502},
-    };
-    for (const char* limit : {"(queue-message-bytes-max)", "(topic-batch-bytes-max)",
-                              "(ap-value-bytes-max)", "(ap-command-bytes-max)"})
-        if (error.ends_with(limit)) return 413;
-    if (error.starts_with("ERR the batch is larger than ")) return 413;
-    if (error.starts_with(kv::kInternalError)) return 500;
-    for (const auto& [start, status] : kStatus)
-        if (error.starts_with(start)) return status;
-    return 400;
+    const errors::Kind kind = errors::classify(error, {errors::ValueTooLarge, errors::Internal});
+    // A script may return a code word without a sentence.
+    if (kind != errors::ValueTooLarge && !error.contains(' ')) return 400;
+    // clang-format off
+    switch (kind) {
+        using enum errors::Kind;
+        case NoPerm:                                   return 403;
+        case NotFound:                                 return 404;
+        case WrongType: case BusyKey: case Unblocked:
+        case Fenced: case WrongMode: case Exists:
+        case Loop: case Conflict:                      return 409;
+        case Compacted: case NoLease: case NoClaim:
+        case NoMember:                                 return 410;
+        case ValueTooLarge:                            return 413;
+        case Reused: case Coordination:                return 422;
+        case Locked:                                   return 423;
+        case Throttled: case Backlog: case Full:       return 429;
+        case Internal:                                 return 500;
+        case NoResult:                                 return 502;
+        case TryAgain: case ClusterDown: case Loading: return 503;
+        case Unknown:                                  return 504;
+        case OutOfMemory:                              return 507;
+        default:                                       return 400;
+    }
+    // clang-format on
 }
 
 template <typename Test>

@@ -3,6 +3,7 @@
 #include "edge/http/calls.h"
 #include "edge/http/members.h"
 #include "proto/http/percent.h"
+#include "wire/errors/kinds.h"
 #include "wire/json/document.h"
 
 namespace asterias::edge_http {
@@ -73,7 +74,7 @@ Response flow_response_of(const std::string& operation, const json::Value& given
     const kv::Reply& reply = answer.reply;
     if (answer.failed()) {
         Response refusal = response_of(answer);
-        const std::string_view code = reply.text.view().substr(0, reply.text.view().find(' '));
+        const std::string_view code = errors::code_word(reply.text.view());
         refusal.headers.append("Asterias-Error: ").append(code) += "\r\n";
         return refusal;
     }

@@ -1,4 +1,4 @@
-module(DEPS base wire/json wire/admin port core/dial core/store proto/resp proto/http
+module(DEPS base wire/errors wire/json wire/admin port core/dial core/store proto/resp proto/http
             service/execute edge/shared facet/topic_commands core/feed service/feed core/users
             facet/rights
        TEST_DEPS runtime/sim)

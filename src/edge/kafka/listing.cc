@@ -1,5 +1,7 @@
 #include "edge/kafka/listing.h"
 
+#include "wire/errors/kinds.h"
+
 namespace asterias::edge_kafka {
 
 Fault fault_of(const Result<edge::TopicPtr>& result, Code invalid) {
@@ -16,7 +18,7 @@ Fault fault_of(const Result<edge::TopicPtr>& result, Code invalid) {
         case Errc::Limit:
             return with(Code::PolicyViolation);
         default:
-            return with(text.starts_with("ERR ") || text.starts_with("OOM ")
+            return with(errors::is(text, errors::Err, errors::OutOfMemory)
                             ? Code::UnknownServerError
                             : Code::RequestTimedOut);
     }

@@ -1,6 +1,7 @@
 #include "edge/kafka/store.h"
 
 #include "edge/shared/gateway.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
 
@@ -8,12 +9,19 @@ kafka::Fault fault_of(const kv::Reply& reply) {
     using kafka::Code;
     if (reply.kind != kv::Reply::Kind::Error)
         return {Code::RequestTimedOut, "the leader has sent a reply that this node cannot read"};
-    const bool is_full = edge::is_error(reply, "OOM") || edge::is_error(reply, execute::kDiskFull);
-    return {is_unknown(reply)     ? Code::RequestTimedOut
-            : is_full             ? Code::KafkaStorageError
-            : is_temporary(reply) ? Code::NotLeaderOrFollower
-                                  : Code::UnknownServerError,
-            reply.text.str()};
+    switch (errors::classify(reply, {errors::DiskFull})) {
+        case errors::Unknown:
+            return {Code::RequestTimedOut, reply.text.str()};
+        case errors::OutOfMemory:
+        case errors::DiskFull:
+            return {Code::KafkaStorageError, reply.text.str()};
+        case errors::TryAgain:
+        case errors::ClusterDown:
+        case errors::Loading:  // ends with the restore of the keyspace
+            return {Code::NotLeaderOrFollower, reply.text.str()};
+        default:
+            return {Code::UnknownServerError, reply.text.str()};
+    }
 }
 
 Store::Sent::Sent(Store& store, std::vector<kv::Command> commands, execute::StreamId stream)

@@ -5,18 +5,10 @@
 #include <set>
 
 #include "edge/shared/context.h"
-#include "edge/shared/retry.h"
 #include "port/sync.h"
 #include "proto/kafka/errors.h"
 
 namespace asterias::edge_kafka {
-
-using edge::is_unknown;
-
-// Nothing was done, and the client should try again. LOADING ends with the restore of a keyspace.
-inline bool is_temporary(const kv::Reply& reply) {
-    return edge::is_passing(reply) || edge::is_error(reply, "LOADING");
-}
 
 // The error of a reply that is not the expected answer, for a partition or a topic.
 kafka::Fault fault_of(const kv::Reply& reply);

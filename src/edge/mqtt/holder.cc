@@ -6,6 +6,7 @@
 #include "edge/shared/gateway.h"
 #include "edge/shared/retry.h"
 #include "proto/mqtt/topic.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge_mqtt {
 namespace {
@@ -186,8 +187,7 @@ void Holder::send_orders(mqtt::Call call) {
             const bool fits = report && report->outcomes.size() <= lease_->orders.steps.size();
             return fits ? on_report(*report) : lose("this node cannot read the leader's reply");
         }
-        const std::string_view error = reply.text.view();
-        if (call == mqtt::Call::Orders && (error.starts_with("OOM") || error == execute::kDiskFull))
+        if (call == mqtt::Call::Orders && errors::is(reply, errors::OutOfMemory, errors::DiskFull))
             return send_orders(mqtt::Call::FrugalOrders);
         lease_->write_again.start(kRetryPause, [this, call] { send_orders(call); });
     });

@@ -1,9 +1,9 @@
 #include "edge/resp/refusals.h"
 
 #include <algorithm>
-#include <array>
 
 #include "edge/resp/client.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge_resp {
 
@@ -11,8 +11,6 @@ using resp::CommandId;
 
 namespace {
 
-constexpr std::array<std::string_view, 5> kRepeated = {"TRYAGAIN ", "CLUSTERDOWN ", "LOADING ",
-                                                       "READONLY ", "MASTERDOWN "};
 constexpr Duration kSilence = milliseconds(5);
 // A connection that is never silent is shared by many callers, and each checks its own reply.
 constexpr Duration kPipelineMost = seconds(1);
@@ -29,8 +27,8 @@ bool writes(const resp::CommandSpec* spec) {
 }
 
 bool is_repeated(const kv::Reply& reply) {
-    const auto begins = [&](auto code) { return reply.text.view().starts_with(code); };
-    return reply.kind == kv::Reply::Kind::Error && std::ranges::any_of(kRepeated, begins);
+    return reply.kind == kv::Reply::Kind::Error &&
+           errors::is_repeated_by_clients(reply.text.view());
 }
 
 bool waits_for_turn(const Slot& slot) { return slot.pending && slot.pending->waits_for_turn(); }

@@ -1,28 +1,16 @@
-// edge/shared/retry.h: which errors are worth another try, and when a pump makes it.
+// edge/shared/retry.h: when background work tries again after an error.
 // Threading: pure functions and a value.
 #pragma once
 
 #include <algorithm>
 #include <optional>
-#include <string_view>
 
 #include "base/time.h"
 #include "core/store/command.h"
 
 namespace asterias::edge {
 
-inline bool is_error(const kv::Reply& reply, std::string_view word = "") {
-    return reply.kind == kv::Reply::Kind::Error && reply.text.view().starts_with(word);
-}
-// Nothing was done, and another try may succeed.
-inline bool is_passing(std::string_view error) {
-    return error.starts_with("TRYAGAIN") || error.starts_with("CLUSTERDOWN");
-}
-inline bool is_passing(const kv::Reply& reply) {
-    return is_error(reply) && is_passing(reply.text.view());
-}
-// The write may have taken effect.
-inline bool is_unknown(const kv::Reply& reply) { return is_error(reply, "UNKNOWN"); }
+inline bool is_error(const kv::Reply& reply) { return reply.kind == kv::Reply::Kind::Error; }
 
 // Failures in a row of work that never gives up.
 class Trouble {

@@ -1,14 +1,14 @@
 #include "edge/kafka/coordinator/asking.h"
 
 #include "edge/kafka/listing.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
 
 Code coordinator_code(Exchange& exchange, const kv::Reply& reply) {
     using consumer::Refusal;
-    if (const std::string_view text = reply.text.view();
-        text.starts_with("ERR ") && text.contains("-max)"))
-        exchange.parts.report_refusal(exchange.line->peer, text.substr(text.find(' ') + 1));
+    if (errors::is(reply, errors::OverLimit))
+        exchange.parts.report_refusal(exchange.line->peer, errors::sentence(reply.text.view()));
     switch (consumer::refusal_in(reply)) {
         case Refusal::InvalidGroup:
             return Code::InvalidGroupId;
@@ -55,7 +55,8 @@ Code coordinator_code(Exchange& exchange, const kv::Reply& reply) {
         case Refusal::Other:
             break;
     }
-    if (is_temporary(reply) || is_unknown(reply)) return Code::CoordinatorNotAvailable;
+    if (errors::is(reply, errors::TryAgain, errors::ClusterDown, errors::Loading, errors::Unknown))
+        return Code::CoordinatorNotAvailable;
     exchange.parts.report_refusal(exchange.line->peer, reply.text.view());
     return Code::UnknownServerError;
 }

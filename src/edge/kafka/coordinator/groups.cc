@@ -2,6 +2,7 @@
 #include "edge/kafka/coordinator/asking.h"
 #include "edge/kafka/coordinator/handlers.h"
 #include "proto/kafka/operations.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
 namespace {
@@ -115,7 +116,7 @@ port::Task<> serve_delete_groups(Exchange& exchange) {
             code = code_in(coded_result<consumer::Delete>(exchange, reply));
             if (consumer::refusal_in(reply) == consumer::Refusal::HasMembers)
                 code = Code::NonEmptyGroup;
-            if (is_unknown(reply)) code = Code::RequestTimedOut;
+            if (errors::is(reply, errors::Unknown)) code = Code::RequestTimedOut;
         }
         exchange.out.text(name).code(code);
     }

@@ -1,6 +1,7 @@
 // OffsetCommit, TxnOffsetCommit and OffsetFetch.
 #include "edge/kafka/coordinator/asking.h"
 #include "edge/kafka/coordinator/handlers.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
 namespace {
@@ -71,8 +72,9 @@ port::Task<> commit_all(Exchange& exchange, consumer::CommitLater call,
                                       ? consumer::command_of(call.commit)
                                       : consumer::command_of(call);
             const kv::Reply reply = co_await exchange.run(std::move(command));
-            code = is_unknown(reply) ? Code::RequestTimedOut
-                                     : code_in(coded_result<consumer::Commit>(exchange, reply));
+            code = errors::is(reply, errors::Unknown)
+                       ? Code::RequestTimedOut
+                       : code_in(coded_result<consumer::Commit>(exchange, reply));
         }
         for (const auto& [offset, place] : part)
             *place = code;

@@ -1,12 +1,12 @@
 #include "edge/shared/commands/services.h"
 
 #include "edge/shared/gateway.h"
-#include "edge/shared/retry.h"
 #include "facet/names/claims.h"
 #include "facet/names/search.h"
 #include "facet/rights/check.h"
 #include "facet/route/requests.h"
 #include "service/names/view.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge {
 namespace {
@@ -100,7 +100,7 @@ void NameSearch::refresh() {
         if (error.empty()) {
             self->deadline_.cancel();
             self->take_turn();
-        } else if (is_passing(error)) {
+        } else if (errors::is_passing(error)) {
             self->retry_.start(kRefreshAgain, [self] { self->refresh(); });
         } else {
             self->finish(error_of(error));

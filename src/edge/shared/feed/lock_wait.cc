@@ -1,9 +1,9 @@
 #include "edge/shared/feed/lock_wait.h"
 
 #include "edge/shared/gateway.h"
-#include "edge/shared/retry.h"
 #include "facet/lock/requests.h"
 #include "service/feed/channel.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge {
 namespace {
@@ -68,7 +68,7 @@ void LockWait::look() {
 
 bool LockWait::take(kv::Reply& reply, const execute::Listing*) {
     const State was = std::exchange(state_, State::Resting);
-    const bool failed = was != State::First && was != State::GivingUp && is_passing(reply);
+    const bool failed = was != State::First && was != State::GivingUp && errors::is_passing(reply);
     const bool is_nil = reply.kind == kv::Reply::Kind::Nil;
     const bool is_over =
         was == State::GivingUp || client_.ending || (ended_by_ && !waiting_.give_up);
@@ -77,7 +77,8 @@ bool LockWait::take(kv::Reply& reply, const execute::Listing*) {
         if ((is_nil || failed) && waiting_.give_up && was != State::GivingUp)
             reply = kv::Reply::error(kStillQueued);
         // A give-up that has failed leaves the claim, which "nothing was done" would hide.
-        if (was == State::GivingUp && is_passing(reply)) reply = kv::Reply::error(kStillQueued);
+        if (was == State::GivingUp && errors::is_passing(reply))
+            reply = kv::Reply::error(kStillQueued);
         if (was == State::Resting) restarted = gateway_.now();
         leave();
         return true;

@@ -1,5 +1,6 @@
 #include "edge/shared/feed/pages.h"
 
+#include "wire/errors/kinds.h"
 #include "wire/json/writer.h"
 
 namespace asterias::edge {
@@ -23,9 +24,9 @@ std::string json_of_event(const kv::Reply& event) {
 std::optional<std::string> reason_of_gap(const kv::Reply& reply) {
     const std::string_view error = reply.kind == kv::Reply::Kind::Error ? reply.text.view() : "";
     if (error == kForeignCursor) return "the cursor is from another cluster, as after a restore";
-    if (!error.starts_with("COMPACTED")) return std::nullopt;
-    const size_t begin = error.find(' ') + 1;
-    return std::string(error.substr(begin, error.find(". ") - begin));
+    if (!errors::is(error, errors::Compacted)) return std::nullopt;
+    const std::string_view reason = errors::sentence(error);
+    return std::string(reason.substr(0, reason.find(". ")));
 }
 
 std::string json_of_gap(std::string_view reason) {

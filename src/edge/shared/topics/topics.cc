@@ -6,6 +6,7 @@
 #include "edge/shared/gateway.h"
 #include "facet/consumer/calls.h"
 #include "facet/topic_commands/sources.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge {
 namespace {
@@ -15,9 +16,10 @@ constexpr int kChangeTries = 8;
 constexpr uint64_t kFirstTopicStream = uint64_t{1} << 62;  // those of clients count from 1
 
 Error error_in_reply(std::string_view text) {
-    if (text.starts_with("UNKNOWN ")) return {Errc::Timeout, std::string(text)};
-    if (text.starts_with("NOTFOUND ")) return {Errc::NotFound, std::string(text)};
-    return {text.contains("(topics-max)") ? Errc::Limit : Errc::Unavailable, std::string(text)};
+    if (errors::is(text, errors::Unknown)) return {Errc::Timeout, std::string(text)};
+    if (errors::is(text, errors::NotFound)) return {Errc::NotFound, std::string(text)};
+    return {errors::is(text, errors::TooManyTopics) ? Errc::Limit : Errc::Unavailable,
+            std::string(text)};
 }
 
 template <typename Answer>
