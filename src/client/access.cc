@@ -6,6 +6,7 @@
 #include "client/endpoints.h"
 #include "client/login.h"
 #include "wire/admin/status.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -64,7 +65,7 @@ std::expected<RespClient, int> RedisDoors::enter(bool quiet) {
         const port::Address& address = addresses_[at_];
         auto client = RespClient::connect(address, kEntryTime, access_);
         if (!client && client.error().code == Errc::Conflict)
-            return refuse(client.error().context.starts_with("TRYAGAIN") ? kFailed : kRefused,
+            return refuse(errors::is(client.error().context, errors::TryAgain) ? kFailed : kRefused,
                           address.describe() + ": " + client.error().context);
         auto there =
             client ? client->call({"PING"}) : Result<resp::Value>(std::unexpect, client.error());
@@ -77,7 +78,7 @@ std::expected<RespClient, int> RedisDoors::enter(bool quiet) {
             client->set_timeout(kAnswerTime);
             return std::move(*client);
         }
-        if (there && there->text.view().starts_with("NOAUTH")) {
+        if (there && errors::is(*there, errors::NoAuth)) {
             if (quiet || !access_.password.empty()) return refuse(kRefused, kPasswordWays);
             access_ = login_with_password().value_or(access_);
             if (access_.password.empty()) return refuse(kRefused, kPasswordWays);
@@ -113,10 +114,9 @@ void RedisDoors::visit_all() {
 }
 
 int exit_code_of(const resp::Value& error) {
-    const std::string_view text = error.text.view();
-    for (const char* passing : {"CLUSTERDOWN", "TRYAGAIN", "UNKNOWN", "LOADING"})
-        if (text.starts_with(passing)) return kFailed;
-    return kRefused;
+    const bool may_pass = errors::is(error.text.view(), errors::ClusterDown, errors::TryAgain,
+                                     errors::Unknown, errors::Loading);
+    return may_pass ? kFailed : kRefused;
 }
 
 }  // namespace asterias::app

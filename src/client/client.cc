@@ -15,6 +15,7 @@
 #include "client/http_exchange.h"
 #include "client/login.h"
 #include "runtime/epoll/system.h"
+#include "wire/errors/kinds.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {
@@ -155,10 +156,10 @@ Result<resp::Value> RespClient::answer() {
 
 namespace {
 
-// The code of the protocol with which a node refuses a request, or an empty text.
-std::string denial_code(const HttpAnswer& answer) {
-    if (answer.code != 401 && answer.code != 403) return "";
-    return json::parse_or_null(answer.body).string("code");
+// The kind of error with which a node refuses a request, or None.
+errors::Kind denial_in(const HttpAnswer& answer) {
+    if (answer.code != 401 && answer.code != 403) return errors::None;
+    return errors::classify(json::parse_or_null(answer.body).string("code"));
 }
 
 }  // namespace
@@ -187,7 +188,7 @@ Result<HttpAnswer> http_ask(const port::Address& address, const std::string& met
     };
     if (is_of_service()) return answer;
     // A proxy may need the name. A node refuses names that it does not know, to stop web pages.
-    if (answer && denial_code(*answer) == "NOPERM" && !runtime::numeric_address(address)) {
+    if (answer && denial_in(*answer) == errors::NoPerm && !runtime::numeric_address(address)) {
         request.headers[0] = "Host: " + TRY(resolve(address)).front().to_address().describe();
         auto again = http_exchange(request);
         const bool from_proxy =
@@ -209,8 +210,8 @@ const std::string* HttpAnswer::header(std::string_view name) const {
 }
 
 bool denies_access(const HttpAnswer& answer) {
-    const std::string word = denial_code(answer);
-    return word == "NOAUTH" || word == "WRONGPASS" || word == "NOPERM";
+    const errors::Kind kind = denial_in(answer);
+    return kind == errors::NoAuth || kind == errors::WrongPass || kind == errors::NoPerm;
 }
 
 Result<std::string> http_get(const port::Address& address, const std::string& path,

@@ -1,6 +1,7 @@
 #include "client/endpoints.h"
 
 #include "client/login.h"
+#include "wire/errors/kinds.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {
@@ -27,7 +28,7 @@ Result<Endpoint> ask_redis_port(const port::Address& address) {
     const Access anonymous{.tls = TRY(login()).tls};
     auto client = TRY(RespClient::connect(address, kEndpointTime, anonymous));
     auto replies = TRY(client.call_all(questions));
-    if (replies[0].is_error() && replies[0].text.view().starts_with("NOAUTH")) {
+    if (errors::is(replies[0], errors::NoAuth)) {
         const Access access = TRY(login_with_password());
         if (access.password.empty()) return fail(Errc::Conflict, kPasswordWays);
         client = TRY(RespClient::connect(address, kEndpointTime, access));

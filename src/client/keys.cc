@@ -2,6 +2,8 @@
 
 #include <cstring>
 
+#include "wire/errors/kinds.h"
+
 namespace asterias::app {
 namespace {
 
@@ -90,7 +92,7 @@ std::expected<KeyScan::Page, int> KeyScan::with_values(const std::vector<resp::V
         if (!answers) return std::unexpected(answers.error());
         for (size_t i = 0; i < answers->size(); ++i) {
             const resp::Value& value = (*answers)[i];
-            if (value.is_error() && value.text.view().starts_with("WRONGTYPE ")) {
+            if (errors::is(value, errors::WrongType)) {
                 page.emplace_back(commands[i][1], std::string(kNoString));
                 continue;
             }

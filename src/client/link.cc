@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "client/console/version.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -23,17 +24,27 @@ bool is_interrupt_pending() {
 
 Error error_in_reply(const resp::Value& reply) {
     const std::string text = reply.text.str();
-    const std::string word = text.substr(0, text.find(' '));
-    const std::string sentence = text.substr(std::min(text.size(), word.size() + 1));
-    if (word == "NOTFOUND") return {Errc::NotFound, sentence};
-    if (word == "NOLEASE" || word == "COMPACTED") return {Errc::NotFound, text};
-    if (word == "EXISTS") return {Errc::AlreadyExists, sentence};
-    if (word == "UNKNOWN") return {Errc::Timeout, text};
-    if (word == "CORRUPT") return {Errc::Corrupt, sentence};
-    if (word == "CONFLICT") return {Errc::Conflict, sentence};
-    if (word == "ERR" && !text.contains("upgrade finalize"))
-        return {Errc::InvalidArgument, sentence};
-    return {exit_code_of(reply) == kFailed ? Errc::Unavailable : Errc::Conflict, text};
+    const std::string sentence(errors::sentence(text));
+    switch (errors::classify(text)) {
+        case errors::NotFound:
+            return {Errc::NotFound, sentence};
+        case errors::NoLease:
+        case errors::Compacted:
+            return {Errc::NotFound, text};
+        case errors::Exists:
+            return {Errc::AlreadyExists, sentence};
+        case errors::Unknown:
+            return {Errc::Timeout, text};
+        case errors::Corrupt:
+            return {Errc::Corrupt, sentence};
+        case errors::Conflict:
+            return {Errc::Conflict, sentence};
+        case errors::Err:
+            if (errors::is(text, errors::NotFinalized)) return {Errc::Conflict, text};
+            return {Errc::InvalidArgument, sentence};
+        default:
+            return {exit_code_of(reply) == kFailed ? Errc::Unavailable : Errc::Conflict, text};
+    }
 }
 
 int exit_code_of(const Error& error) {

@@ -1,3 +1,3 @@
-module(COLD DEPS base wire/json wire/admin port proto/resp proto/http runtime/epoll
+module(COLD DEPS base wire/errors wire/json wire/admin port proto/resp proto/http runtime/epoll
             client/tls client/console
        HEAVY ${CMAKE_DL_LIBS})

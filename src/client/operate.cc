@@ -10,6 +10,7 @@
 #include "client/endpoints.h"
 #include "client/login.h"
 #include "wire/admin/status.h"
+#include "wire/errors/kinds.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {
@@ -167,7 +168,7 @@ std::string error_in(const HttpAnswer& answer) {
     const json::Value body = json::parse_or_null(answer.body);
     std::string why = body.string("error");
     if (why.empty()) why = body.string("detail");
-    if (why.starts_with("NOAUTH")) return kPasswordWays;
+    if (errors::is(why, errors::NoAuth)) return kPasswordWays;
     return why.empty() ? "the node answered with status " + std::to_string(answer.code) : why;
 }
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "wire/errors/kinds.h"
+
 namespace asterias::app {
 namespace {
 
@@ -76,7 +78,7 @@ bool Probe::read_once() {
         const bool tls = !answer && !answered_ && !access_.tls;
         failed((answer ? answer->text.str() : answer.error().context) +
                (tls ? " (if the port uses TLS, add --tls-ca FILE)" : ""));
-        return !answer || !answer->text.view().starts_with("NOAUTH");
+        return !answer || !errors::is(*answer, errors::NoAuth);
     }
     std::lock_guard lock(mutex_);
     trouble_.clear();

@@ -15,6 +15,7 @@
 #include "app/cli/hold_link.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -151,8 +152,8 @@ private:
             auto answer = lease_ ? std::nullopt : grant();
             const Duration wait = has_told ? std::min(kAskWait, end - uptime()) : Duration();
             if (lease_) answer = link_.ask(request(wait), kAskWait + seconds(5));
-            if (answer && answer->is_error() && answer->text.view().starts_with("NO") &&
-                !answer->text.view().starts_with("NOPERM")) {
+            if (answer && errors::is(*answer, errors::NoLease, errors::NoClaim, errors::NoMember,
+                                     errors::NotFound, errors::NoKeyspace, errors::NoAuth)) {
                 lease_.reset();
                 continue;
             }

@@ -12,6 +12,7 @@
 #include "client/console/text.h"
 #include "client/keys.h"
 #include "client/reply_map.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -89,7 +90,7 @@ private:
         if (polls_) return {};
         const auto page = ask_feed();
         if (!page) return std::unexpected(page.error());
-        polls_ = page->is_error() && page->text.view().starts_with("ERR");
+        polls_ = errors::is(*page, errors::Err);
         if (page->is_error() && !polls_) return link_.refused(*page);
         if (!polls_) cursor_ = text_in(*page, "cursor");
         return {};
@@ -118,7 +119,7 @@ private:
         const auto page = ask_feed();
         if (!page) return std::unexpected(page.error());
         if (page->is_error()) {
-            if (!page->text.view().starts_with("COMPACTED")) return link_.refused(*page);
+            if (!errors::is(*page, errors::Compacted)) return link_.refused(*page);
             caller_.tell("some changes were missed, so the keys are read again");
             cursor_.clear();
             return {};

@@ -1,5 +1,5 @@
-module(DEPS base wire/json wire/admin port core/catalogue core/trust core/users proto/http
-            runtime/epoll engine/rocks service/node/identity
+module(DEPS base wire/errors wire/json wire/admin port core/catalogue core/trust core/users
+            proto/http runtime/epoll engine/rocks service/node/identity
             service/node/shard service/cluster service/node edge/shared edge/all edge/delivery
             edge/capture edge/job runtime/sandbox edge/proxy edge/kafka edge/http edge/web
             edge/dashboard client/console client app/config app/admin wire core/catalogue

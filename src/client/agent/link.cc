@@ -6,6 +6,7 @@
 
 #include "client/console/version.h"
 #include "runtime/agent/sockets.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -64,9 +65,9 @@ std::expected<AgentAnswer, int> ask_agent(const AgentAccess& access, const Calle
     if (!reply) return refuse(kFailed, reply.error().context + ". The command may have run");
     const std::string text = reply->text.str();
     if (!reply->is_error()) return AgentAnswer{text, json::parse_or_null(text)};
-    return refuse(text.starts_with(error_word(Errc::InvalidArgument)) ? kUsage
-                  : text.starts_with(error_word(Errc::Limit))         ? kRefused
-                                                                      : kFailed,
+    return refuse(errors::is(text, errors::Err)       ? kUsage
+                  : errors::is(text, errors::Refused) ? kRefused
+                                                      : kFailed,
                   text.substr(text.find(' ') + 1));
 }
 

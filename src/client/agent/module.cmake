@@ -1,1 +1,2 @@
-module(COLD DEPS base wire/json proto/resp runtime/epoll runtime/agent client client/console)
+module(COLD DEPS base wire/errors wire/json proto/resp runtime/epoll runtime/agent client
+                 client/console)

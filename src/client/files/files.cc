@@ -5,6 +5,7 @@
 #include "client/console/text.h"
 #include "client/files/local_file.h"
 #include "client/reply_map.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -24,7 +25,7 @@ Result<resp::Value> FileClient::ask(RespClient::Command command) {
     auto reply = link_.ask(std::move(command));
     if (reply || path.empty()) return reply;
     std::string& text = reply.error().context;
-    if (text.starts_with("there is no such bucket")) text += ", with asterias file bucket create";
+    if (errors::is(text, errors::NoBucket)) text += ", with asterias file bucket create";
     text = cut(shown(path), 200) + ": " + text;
     return reply;
 }

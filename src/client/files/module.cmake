@@ -1,1 +1,1 @@
-module(COLD DEPS base proto/resp client/console client HEAVY OpenSSL::Crypto)
+module(COLD DEPS base wire/errors proto/resp client/console client HEAVY OpenSSL::Crypto)

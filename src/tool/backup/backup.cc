@@ -18,6 +18,7 @@
 #include "tool/backup/backup_directory.h"
 #include "tool/backup/backup_wal.h"
 #include "tool/transfer/transfer_report.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -123,7 +124,8 @@ private:
         const std::string& name = keyspace.settings.name;
         // The others are needed most when one keyspace has lost its majority.
         const bool own =
-            why.code == Errc::NotFound || why.code == Errc::AlreadyExists || is_cluster_down(why);
+            why.code == Errc::NotFound || why.code == Errc::AlreadyExists ||
+            (why.code == Errc::Timeout && errors::is(why.context, errors::ClusterDown));
         if (!own || name == "default")
             return fail(why.code, "keyspace " + name + ": " + why.context);
         caller_.tell("keyspace " + name + " is left out: " + why.context);

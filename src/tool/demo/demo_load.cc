@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "base/text.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -13,11 +14,8 @@ using SteadyClock = std::chrono::steady_clock;
 
 // Will asking again help? Every other error is the last word.
 bool passes(std::string_view error) {
-    if (error.starts_with("ERR max number of clients")) return true;  // of this node, just now
-    for (const std::string_view code :
-         {"UNKNOWN", "CLUSTERDOWN", "TRYAGAIN", "SKIPPED", "LOADING", "BUSY"})
-        if (error == code || error.starts_with(std::string(code) + " ")) return true;
-    return false;
+    return errors::is(error, errors::TooManyClients, errors::Unknown, errors::ClusterDown,
+                      errors::TryAgain, errors::Skipped, errors::Loading, errors::Busy);
 }
 
 // Asks its node; without an answer the next one the same again, until it has one.
@@ -42,7 +40,7 @@ public:
             const std::string text = value->text.str();
             if (!value->is_error() || !passes(text))
                 progress_.stop("the word " + shown(word) + " was answered with: " + text);
-            if (text.starts_with("UNKNOWN")) progress_.unknown.fetch_add(1);
+            if (errors::is(text, errors::Unknown)) progress_.unknown.fetch_add(1);
         }
         return false;
     }

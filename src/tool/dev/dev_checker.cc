@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "wire/errors/kinds.h"
+
 namespace asterias::app {
 namespace {
 
@@ -17,7 +19,7 @@ constexpr size_t kPage = 2000;
 Fate fate_of(const Result<resp::Value>& answer) {
     if (!answer) return Fate::Unknown;
     if (!answer->is_error()) return Fate::Acknowledged;
-    return answer->text.view().starts_with("UNKNOWN") ? Fate::Unknown : Fate::Refused;
+    return errors::is(*answer, errors::Unknown) ? Fate::Unknown : Fate::Refused;
 }
 
 Result<std::vector<std::string>> read_list(RespClient& client, const std::string& key) {

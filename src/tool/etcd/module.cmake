@@ -1,1 +1,2 @@
-module(COLD DEPS base wire/json port proto/grpc proto/etcd client client/console tool/transfer)
+module(COLD DEPS base wire/errors wire/json port proto/grpc proto/etcd client client/console
+                 tool/transfer)

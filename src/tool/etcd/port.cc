@@ -4,6 +4,7 @@
 
 #include "client/console/text.h"
 #include "client/http_exchange.h"
+#include "wire/errors/kinds.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {
@@ -61,11 +62,11 @@ Result<std::string> EtcdPort::ask_json(std::string_view route, const std::string
                                            std::to_string(answer.code) + ")");
         const bool may_pass = answer.code == 503 || error == etcd::kTooManyRequests.text;
         if (may_pass && std::chrono::steady_clock::now() < end) continue;
-        const Errc code = may_pass                                    ? Errc::Unavailable
-                          : error == etcd::kLeaseNotFound.text        ? Errc::NotFound
-                          : error == etcd::kLeaseExists.text          ? Errc::AlreadyExists
-                          : error.contains("etcd-response-bytes-max") ? Errc::Limit
-                                                                      : Errc::Conflict;
+        const Errc code = may_pass                                          ? Errc::Unavailable
+                          : error == etcd::kLeaseNotFound.text              ? Errc::NotFound
+                          : error == etcd::kLeaseExists.text                ? Errc::AlreadyExists
+                          : errors::is(error, errors::EtcdResponseTooLarge) ? Errc::Limit
+                                                                            : Errc::Conflict;
         return fail(code, name() + " refused: " + shown(error));
     }
 }

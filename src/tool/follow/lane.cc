@@ -4,6 +4,7 @@
 
 #include "client/console/text.h"
 #include "facet/keys/operations.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app::follow {
 namespace {
@@ -13,17 +14,10 @@ using Commands = std::vector<Link::Command>;
 // An importer that was killed may have left a transaction under way.
 constexpr int kTakeOverAttempts = 5;
 
-bool contains_any(std::string_view text, std::initializer_list<std::string_view> parts) {
-    return std::ranges::any_of(parts,
-                               [text](std::string_view part) { return text.contains(part); });
-}
-
 // The command is too large, or its key has expired here. Its result can be stored all the same.
 bool is_cured_by_a_copy(std::string_view error) {
-    return contains_any(
-        error, {"(effects-", "(reply-bytes-max", "(keys-max", "transaction-bytes-max",
-                "(sort-bytes-max", "(bitop-bytes-max", "must be in the keyspace", "no such key",
-                "NOGROUP", "index out of range", "key to exist"});
+    return errors::is(error, errors::WorkTooLarge, errors::ReplyTooLarge, errors::OtherKeyspace,
+                      errors::MissingOperand);
 }
 
 // The place nearest to the middle that is not within a transaction of Redis, or else the middle.
@@ -167,7 +161,7 @@ Result<> Lane::commit(std::span<const Step> steps, const Bookmark& resume) {
     const Outcome outcome = TRY(transact(steps, std::move(next)));
     if (outcome.is_outdated) return outdated(key_);
     if (outcome.error.empty()) return {};
-    if (outcome.error.starts_with("CROSSKEYSPACE"))
+    if (errors::is(outcome.error, errors::CrossKeyspace))
         return fail(
             Errc::Conflict,
             "a keyspace was created meanwhile. Repeat the command, which copies all keys of "

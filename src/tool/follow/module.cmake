@@ -1,2 +1,2 @@
-module(COLD DEPS base wire wire/json wire/rdb port proto/psync proto/resp core/store core/catalogue
-       facet/hash facet/keys facet/all client client/console tool/transfer tool/rdb)
+module(COLD DEPS base wire wire/errors wire/json wire/rdb port proto/psync proto/resp core/store
+       core/catalogue facet/hash facet/keys facet/all client client/console tool/transfer tool/rdb)

@@ -3,6 +3,7 @@
 #include "client/console/text.h"
 #include "tool/follow/snapshot.h"
 #include "tool/follow/source_dump.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app::follow {
 namespace {
@@ -125,7 +126,7 @@ Result<> Relay::perform_alone(const Plan& plan) {
     if (plan.kind == Plan::Kind::Refused)
         return stopped_at(link.cluster(), plan.name, "", plan.reason);
     const auto reply = TRY(link.ask(plan.words));
-    if (!reply.is_error() || reply.text.view().ends_with("Library not found")) return {};
+    if (!reply.is_error() || errors::is(reply, errors::NoLibrary)) return {};
     return stopped_at(link.cluster(), plan.name, "", reply.text.str());
 }
 

@@ -3,6 +3,7 @@
 #include "client/console/text.h"
 #include "tool/rdb/import.h"
 #include "tool/transfer/transfer_report.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app::follow {
 namespace {
@@ -85,7 +86,7 @@ Result<> Replication::greet(const Bookmark& from) {
                                 resumes ? std::to_string(from.offset + 1) : "-1"}));
     answer_ = TRY(psync::parse_answer(answer_line_));
     answer_line_.erase(0, 1);
-    if (answer_.kind == NotYet || answer_line_.starts_with("NOAUTH"))
+    if (answer_.kind == NotYet || errors::is(answer_line_, errors::NoAuth))
         return source_.refused(answer_line_);
     if (answer_.kind != Continues) return {};
     if (!resumes) return fail(Errc::Corrupt, "Redis sends writes where a snapshot was asked for");

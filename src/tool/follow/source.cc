@@ -7,6 +7,7 @@
 #include "client/login.h"
 #include "proto/psync/handshake.h"
 #include "tool/transfer/transfer_link.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app::follow {
 namespace {
@@ -78,7 +79,7 @@ std::unexpected<Error> Source::refused(std::string_view reply) const {
     const auto answer = psync::parse_answer("-" + std::string(reply));
     if (answer->kind == psync::Answer::Kind::NotYet) return lost(shown(reply));
     std::string text = "Redis at " + name() + " refused: " + shown(reply);
-    if (reply.starts_with("NOAUTH") || reply.starts_with("WRONGPASS"))
+    if (errors::is(reply, errors::NoAuth, errors::WrongPass))
         text +=
             "\nSet ASTERIAS_SOURCE_PASSWORD, or use --source-password-file FILE. Name a user as "
             "redis://USER@HOST:PORT.";
@@ -105,7 +106,7 @@ Result<> Source::enter() {
     if (!reply)
         return lost(reply.error().context +
                     (access_.tls ? "" : " (if it uses TLS, use rediss://)"));
-    if (reply->is_error() && !reply->text.view().starts_with("NOPERM"))
+    if (reply->is_error() && !errors::is(*reply, errors::NoPerm))
         return refused(reply->text.view());
     client->set_timeout(kSourceSilenceMost);
     client_ = std::move(*client);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <random>
 
+#include "wire/errors/kinds.h"
 #include "wire/rdb/format.h"
 
 namespace asterias::app::follow {
@@ -31,8 +32,8 @@ uint64_t Target::layout() const {
 
 Result<std::string> Target::take_over() {
     for (const std::string& name : link_.cluster().keyspaces)
-        if (needs_coordination(
-                TRY(link_.ask_all({{"MULTI"}, {"EXISTS", name + ":"}, {"EXEC"}}, 3)).front()))
+        if (errors::is(TRY(link_.ask_all({{"MULTI"}, {"EXISTS", name + ":"}, {"EXEC"}}, 3)).front(),
+                       errors::Coordination))
             return fail(Errc::Conflict,
                         "keyspace " + name +
                             " has the mode ap, and --follow needs transactions in every keyspace. "
@@ -58,7 +59,7 @@ Result<std::vector<KeyName>> Target::scan(uint64_t database, std::optional<std::
     link_.select(database);
     const auto page = TRY(link_.ask({"SCAN", *cursor, "COUNT", "1000"}));
     std::vector<KeyName> names;
-    if (is_lost_cursor(page)) {
+    if (errors::is(page, errors::LostCursor)) {
         cursor = "0";
         return names;
     }

@@ -8,6 +8,7 @@
 #include "client/console/version.h"
 #include "facet/job/requests.h"
 #include "runtime/epoll/tls/certificates.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -106,8 +107,7 @@ JobClient::Outcome<resp::Value> JobClient::explained(Result<resp::Value> reply) 
     std::string& text = reply.error().context;
     int code = exit_code_of(reply.error());
     if (code == kFailed) text += "; asterias ps will show what became of the job";
-    if (code == kUsage && (text.contains("cannot run") || text.contains("job-programs-max")))
-        code = kRefused;
+    if (code == kUsage && errors::is(text, errors::JobRefused)) code = kRefused;
     return std::unexpected(caller_.fail(code, text));
 }
 

@@ -1,2 +1,2 @@
-module(COLD DEPS base wire wire/json wire/admin proto/resp facet/job runtime/epoll
+module(COLD DEPS base wire wire/errors wire/json wire/admin proto/resp facet/job runtime/epoll
                  client client/console)

@@ -1,1 +1,1 @@
-module(DEPS base wire/json proto/resp client/console client client/files HEAVY z zstd)
+module(DEPS base wire/errors wire/json proto/resp client/console client client/files HEAVY z zstd)

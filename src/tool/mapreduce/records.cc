@@ -5,6 +5,7 @@
 #include "client/link.h"
 #include "client/reply_map.h"
 #include "tool/mapreduce/input.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::mapreduce {
 namespace {
@@ -66,7 +67,8 @@ private:
         for (const resp::Value& key : keys)
             command.push_back(key.text.str());
         const auto values = link_.ask(std::move(command));
-        if (!values && keys.size() > 1 && values.error().context.contains("reply-bytes-max")) {
+        if (!values && keys.size() > 1 &&
+            errors::is(values.error().context, errors::ReplyTooLarge)) {
             at_once_ = 1;
             return {};
         }
@@ -143,7 +145,7 @@ Result<resp::Value> ask_about(const Location& input, const char* command,
     auto reply = app::RetryingLink(*context.doors).ask({command, input.name});
     if (reply) return reply;
     Error& error = reply.error();
-    if (error.context.starts_with("there is no such keyspace")) error.code = Errc::NotFound;
+    if (errors::is(error.context, errors::NoSuchKeyspace)) error.code = Errc::NotFound;
     error.context.insert(0, "the input " + app::shown(input.text()) + ": ");
     return reply;
 }

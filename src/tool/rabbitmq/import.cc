@@ -12,6 +12,7 @@
 #include "tool/rabbitmq/definitions.h"
 #include "tool/transfer/transfer_link.h"
 #include "tool/transfer/transfer_report.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -49,12 +50,12 @@ Result<> send_batch(Link& link, const std::vector<BrokerEntry*>& batch, Tally& t
         commands.push_back(std::move(entry->command));
     const auto replies = TRY(link.ask_all(std::move(commands)));
     for (size_t i = 0; i < batch.size(); ++i) {
-        const std::string text = replies[i].text.str(), code = text.substr(0, text.find(' '));
         if (!replies[i].is_error())
             ++(replies[i].integer ? tally.created[batch[i]->kind] : tally.existing);
-        else if ((code == "ERR" || code == "NOTFOUND" || code == "LOCKED" || code == "NOPERM") &&
-                 !text.contains("upgrade finalize"))
-            batch[i]->reason = text.substr(code.size() + 1);
+        else if (errors::is(replies[i], errors::Err, errors::NotFound, errors::Locked,
+                            errors::NoPerm) &&
+                 !errors::is(replies[i], errors::NotFinalized))
+            batch[i]->reason = errors::sentence(replies[i].text.view());
         else
             return refusal(replies[i]);
     }

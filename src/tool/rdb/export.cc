@@ -8,6 +8,7 @@
 #include "tool/rdb/export_names.h"
 #include "tool/rdb/transfer_fetch.h"
 #include "tool/transfer/transfer_report.h"
+#include "wire/errors/kinds.h"
 #include "wire/rdb/output.h"
 
 namespace asterias::app {
@@ -121,7 +122,7 @@ Result<uint64_t> Export::list(SortedNames& names) {
         const uint64_t before = count;
         for (std::string cursor = "0";;) {
             const auto page = TRY(link_.ask({"SCAN", cursor, "COUNT", "5000"}));
-            if (is_lost_cursor(page)) {
+            if (errors::is(page, errors::LostCursor)) {
                 cursor.assign(1, '0');
                 count = before;
                 continue;
@@ -248,8 +249,7 @@ Result<Parts> Export::write_parts(const std::string& key, const Fetched& found, 
 // An earlier version has no functions, and refuses the command.
 Result<> Export::write_libraries() {
     const auto stored = TRY(link_.ask({"FUNCTION", "LIST", "WITHCODE"}));
-    if (stored.is_error() && !stored.text.view().contains("not supported") &&
-        !stored.text.view().contains("upgrade finalize"))
+    if (stored.is_error() && !errors::is(stored, errors::NotSupported, errors::NotFinalized))
         return refusal(stored);
     for (const resp::Value& library : stored.items) {
         version_ = std::max(version_, rdb::kRedis7);

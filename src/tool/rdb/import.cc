@@ -15,6 +15,7 @@
 #include "tool/rdb/import_value.h"
 #include "tool/rdb/transfer_fetch.h"
 #include "tool/transfer/transfer_report.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -194,7 +195,7 @@ Result<> Import::take_value(const rdb::Key& key) {
         digest.add(element);
         bytes_ += element.name.size() + element.value.size();
         if (!reason && plan_.mode == Mode::Write) sent = value.add(element);
-        if (!sent && sent.error().context.contains(": COORDINATION ")) {
+        if (!sent && errors::is(sent.error().context, errors::QuotedCoordination)) {
             reason = kNotForRing;
             sent = {};
         }
@@ -253,12 +254,11 @@ Result<> Import::write(ImportedValue& value, Queued queued) {
 Result<> Import::flush() {
     const auto replies = TRY(link_.ask_all(std::exchange(commands_, {})));
     for (size_t i = 0; i < replies.size(); ++i) {
-        const std::string_view text = replies[i].text.view();
-        if (replies[i].is_null() || text.starts_with("BUSYKEY"))
+        if (replies[i].is_null() || errors::is(replies[i], errors::BusyKey))
             to_compare_.push_back(std::move(to_write_[i]));
-        else if (text.starts_with("ERR Bad data"))
+        else if (errors::is(replies[i], errors::BadDump))
             TRY(ledger_.add({database_, to_write_[i].key, "its value in the file is invalid"}));
-        else if (needs_coordination(replies[i]))
+        else if (errors::is(replies[i], errors::Coordination))
             TRY(ledger_.add({database_, to_write_[i].key, kNotForRing}));
         else if (replies[i].is_error())
             return refusal(replies[i]);

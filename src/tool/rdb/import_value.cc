@@ -4,6 +4,7 @@
 
 #include "client/console/text.h"
 #include "core/store/slot.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -140,7 +141,7 @@ Result<bool> ImportedValue::publish(bool replace) {
     if (TRY(link_.demand_once(std::move(deadline))).integer != 1) return disturbed(key_);
     const auto renamed = link_.demand_once({replace ? "RENAME" : "RENAMENX", name, key_.name});
     if (!renamed) {
-        const bool expired = key_.deadline_ms && renamed.error().context.ends_with("no such key");
+        const bool expired = key_.deadline_ms && errors::is(renamed.error().context, errors::NoKey);
         return expired ? Result<bool>(true) : std::unexpected(renamed.error());
     }
     if (replace || renamed->integer == 1) return true;

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "facet/stream/ids.h"
+#include "wire/errors/kinds.h"
 #include "wire/writer.h"
 
 namespace asterias::app {
@@ -60,9 +61,8 @@ private:
 
     // The reply has no items if the key or the group has gone.
     Result<resp::Value> checked(resp::Value reply) {
-        const std::string_view text = reply.text.view();
-        if (!reply.is_error() || text.starts_with("NOGROUP")) return reply;
-        if (!text.starts_with("WRONGTYPE") && text != "ERR no such key") return refusal(reply);
+        if (!reply.is_error() || errors::is(reply, errors::NoGroup)) return reply;
+        if (!errors::is(reply, errors::WrongType, errors::NoKey)) return refusal(reply);
         is_gone_ = true;
         return reply;
     }
@@ -76,7 +76,7 @@ private:
         uint64_t count = 16;
         for (std::optional<rdb::StreamId> from{std::in_place}; from;) {
             auto reply = TRY(link_.ask(command(kv::id_text(*from).str(), std::to_string(count))));
-            if (reply.is_error() && reply.text.view().starts_with("ERR ") && count > 1) {
+            if (errors::is(reply, errors::Err) && count > 1) {
                 count = 1;  // the page may be too large
                 continue;
             }

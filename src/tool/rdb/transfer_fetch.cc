@@ -4,6 +4,7 @@
 
 #include "core/collection/members.h"
 #include "tool/rdb/stream_fetch.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -20,9 +21,7 @@ constexpr int kDumpAttempts = 10;
 
 // A reply that would be too large has no code of its own. If an ERR has another cause, the smaller
 // read that follows meets that cause, too.
-bool may_be_too_large(const resp::Value& reply) {
-    return reply.is_error() && reply.text.view().starts_with("ERR ");
-}
+bool may_be_too_large(const resp::Value& reply) { return errors::is(reply, errors::Err); }
 
 // Reads something of each key together with its deadline. A keyspace of the mode `ap` has no
 // transactions, so there the two are read one after the other.
@@ -34,7 +33,7 @@ Result<std::vector<resp::Value>> read_with_deadlines(Link& link, const char* rea
         together.insert(together.end(), {{"MULTI"}, {read, key}, {"PEXPIRETIME", key}, {"EXEC"}});
     auto replies = TRY(link.ask_all(std::move(together), kReadWidth));
     for (size_t i = 0; i < keys.size(); ++i) {
-        if (!needs_coordination(replies[i])) continue;
+        if (!errors::is(replies[i], errors::Coordination)) continue;
         apart.push_back({read, keys[i]});
         apart.push_back({"PEXPIRETIME", keys[i]});
     }
@@ -42,7 +41,7 @@ Result<std::vector<resp::Value>> read_with_deadlines(Link& link, const char* rea
     const auto halves = TRY(link.ask_all(std::move(apart)));
     auto next = halves.begin();
     for (resp::Value& reply : replies) {
-        if (!needs_coordination(reply)) continue;
+        if (!errors::is(reply, errors::Coordination)) continue;
         if (next[1].is_error()) return refusal(next[1]);
         reply = {};
         reply.items.assign(next, next + 2);
@@ -111,7 +110,7 @@ public:
                 count_ = 1;
                 continue;
             }
-            if (reply.text.view().starts_with("WRONGTYPE")) return false;
+            if (errors::is(reply, errors::WrongType)) return false;
             if (reply.is_error() || (type_ != Type::List && reply.items.size() != 2))
                 return refusal(reply);
             auto page = type_ == Type::List ? list_page(reply) : scan_page(reply);
@@ -172,7 +171,7 @@ private:
         for (const auto& field : page)
             ask.emplace_back(field.name);
         const resp::Value reply = TRY(link_.ask(std::move(ask)));
-        if (reply.text.view().starts_with("WRONGTYPE")) return false;
+        if (errors::is(reply, errors::WrongType)) return false;
         if (reply.items.size() != page.size()) return refusal(reply);
         constexpr int64_t kNone = -1, kGone = -2;
         for (size_t i = 0; i < page.size(); ++i)
@@ -210,7 +209,7 @@ Result<> fetch(Link& link, std::span<const std::string> keys, const Take& take) 
 Result<Parts> fetch_in_parts(Link& link, const std::string& key, Type type,
                              const rdb::Visitor& visit) {
     const auto watched = TRY(link.ask({"WATCH", key}));
-    if (watched.is_error() && !needs_coordination(watched)) return refusal(watched);
+    if (watched.is_error() && !errors::is(watched, errors::Coordination)) return refusal(watched);
     const uint64_t lost = link.connections_lost();
     const bool whole = TRY(type == Type::Stream ? fetch_stream(link, key, visit)
                                                 : Pages(link, key, type).read(visit));

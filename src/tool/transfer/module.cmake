@@ -1,1 +1,1 @@
-module(COLD DEPS base wire/json wire wire/rdb client/console client)
+module(COLD DEPS base wire/errors wire/json wire wire/rdb client/console client)

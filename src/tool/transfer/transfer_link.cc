@@ -9,6 +9,7 @@
 #include "client/console/version.h"
 #include "client/endpoints.h"
 #include "tool/transfer/transfer_report.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -17,8 +18,8 @@ using Clock = std::chrono::steady_clock;
 constexpr Duration kBetweenAttempts = milliseconds(100);
 
 bool may_pass(const resp::Value& reply) {
-    return reply.is_error() && !is_lost_cursor(reply) &&
-           (exit_code_of(reply) == kFailed || reply.text.view().starts_with("SKIPPED"));
+    return reply.is_error() && !errors::is(reply, errors::LostCursor) &&
+           (exit_code_of(reply) == kFailed || errors::is(reply, errors::Skipped));
 }
 
 uint64_t number_at(const resp::Value& reply, size_t item) {
@@ -38,18 +39,6 @@ std::string_view info_field(std::string_view info, std::string_view name) {
     if (at == info.npos) return {};
     info.remove_prefix(at + name.size() + 2);
     return info.substr(0, info.find('\r'));
-}
-
-bool is_lost_cursor(const resp::Value& reply) {
-    return reply.is_error() && reply.text.view().ends_with("again with cursor 0");
-}
-
-bool needs_coordination(const resp::Value& reply) {
-    return reply.is_error() && reply.text.view().starts_with("COORDINATION ");
-}
-
-bool is_cluster_down(const Error& error) {
-    return error.code == Errc::Timeout && error.context.starts_with("CLUSTERDOWN ");
 }
 
 Link::Link(RedisDoors doors, std::optional<RespClient> client, const Caller& caller,
@@ -136,8 +125,7 @@ Result<std::vector<resp::Value>> Link::ask_all(std::vector<Command> commands, si
                     std::ranges::move(std::span(sent).subspan(i * width, width),
                                       std::back_inserter(commands));
                 } else {
-                    const bool is_aborted =
-                        own.back().is_error() && own.back().text.view().starts_with("EXECABORT");
+                    const bool is_aborted = errors::is(own.back(), errors::ExecAbort);
                     answers[groups[i]] =
                         std::move(is_aborted ? *std::ranges::find_if(own, &resp::Value::is_error)
                                              : own.back());

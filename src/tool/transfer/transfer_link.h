@@ -64,11 +64,5 @@ private:
 std::unexpected<Error> refusal(const resp::Value& reply);
 // The value of a field in a reply of INFO, or an empty text.
 std::string_view info_field(std::string_view info, std::string_view name);
-// The reply says that a SCAN must start again.
-bool is_lost_cursor(const resp::Value& reply);
-// The reply says that the mode of a keyspace does not allow the command.
-bool needs_coordination(const resp::Value& reply);
-// Whether a Link gave up on a command whose last reply had the code CLUSTERDOWN.
-bool is_cluster_down(const Error& error);
 
 }  // namespace asterias::app

@@ -5,6 +5,7 @@
 #include "facet/topic/calls.h"
 #include "facet/topic_commands/requests.h"
 #include "port/co_try.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::agent {
 namespace {
@@ -30,8 +31,7 @@ Result<kv::Command> command_in(const Words& words) {
 
 // A leader says these only if it has stored no success. Others, such as NOPERM, come before that.
 bool proves_absence(std::string_view refusal) {
-    return refusal.starts_with("FULL") || refusal.starts_with("NOTFOUND") ||
-           (refusal.starts_with("ERR ") && refusal.contains("(queue-definitions-max)")) ||
+    return errors::is(refusal, errors::Full, errors::NotFound, errors::TooManyQueues) ||
            refusal.ends_with(topic::describe(topic::Refusal::TooLarge)) ||
            refusal.ends_with(topic::describe(topic::Refusal::Keyless));
 }

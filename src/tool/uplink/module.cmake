@@ -1,5 +1,5 @@
 module(COLD
-       DEPS base wire wire/json port proto/resp proto/dns facet/all facet/names facet/topic
-            facet/topic_commands runtime/epoll service/agent service/names edge/shared edge/dns
-            client client/console
+       DEPS base wire wire/errors wire/json port proto/resp proto/dns facet/all facet/names
+            facet/topic facet/topic_commands runtime/epoll service/agent service/names edge/shared
+            edge/dns client client/console
        TEST_DEPS runtime/sim)

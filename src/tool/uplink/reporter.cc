@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "client/console/version.h"
 #include "port/co_try.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::agent {
 namespace {
@@ -105,8 +106,9 @@ port::Task<Result<void>> Reporter::send(std::vector<Words> commands) {
             // The lease has ended, or the member has moved here from a site that still holds it.
             sent_.erase(batch[i][2]);
             version_ = 0;
-            if (!why.starts_with("NOLEASE"))
-                outcome = fail(why.starts_with("NOPERM") ? Errc::Conflict : Errc::Unavailable, why);
+            if (!errors::is(why, errors::NoLease))
+                outcome =
+                    fail(errors::is(why, errors::NoPerm) ? Errc::Conflict : Errc::Unavailable, why);
         }
     }
     co_return outcome;

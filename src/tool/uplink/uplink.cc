@@ -4,6 +4,7 @@
 #include "client/console/version.h"
 #include "port/co_try.h"
 #include "runtime/epoll/shard.h"
+#include "wire/errors/kinds.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -66,7 +67,7 @@ port::Task<Result<resp::Value>> Servers::call(Words command) {
     auto replies = co_await call_all(std::move(one));
     resp::Value reply = std::move(CO_TRY(replies).front());
     if (!reply.is_error()) co_return reply;
-    if (app::exit_code_of(reply) == app::kRefused && !reply.text.view().starts_with("NOAUTH"))
+    if (app::exit_code_of(reply) == app::kRefused && !errors::is(reply, errors::NoAuth))
         co_return fail(Errc::Conflict, reply.text.str());
     pass_on();
     co_return fail(Errc::Unavailable, reply.text.str());

@@ -11,6 +11,7 @@
 #include "client/console/text.h"
 #include "proto/http/message.h"
 #include "proto/http/request.h"
+#include "wire/errors/kinds.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {
@@ -90,12 +91,12 @@ int may_have_run(const Caller& caller, const std::string& why) {
 int refused_by_node(const HttpAnswer& answer, const Caller& caller) {
     const std::string word = json::parse_or_null(answer.body).string("code");
     const std::string why = error_in(answer);
-    for (const char* passing : {"TRYAGAIN", "LIMIT", "CLUSTERDOWN", "LOADING"})
-        if (word.starts_with(passing)) return caller.fail(kUnreachable, why);
+    if (errors::is(word, errors::TryAgain, errors::Limit, errors::ClusterDown, errors::Loading))
+        return caller.fail(kUnreachable, why);
     // The answer to HEAD has no body.
     if (word.empty() && (answer.code == 429 || answer.code == 503))
         return caller.fail(kUnreachable, why + ": " + *answer.header("asterias-error"));
-    if (word.starts_with("UNKNOWN") || answer.code >= 500) return may_have_run(caller, why);
+    if (errors::is(word, errors::Unknown) || answer.code >= 500) return may_have_run(caller, why);
     return answer.code > 404 ? caller.fail(kRefused, why) : failed(answer, caller);
 }
 

@@ -14,6 +14,7 @@
 #include "app/cli/hold_link.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -195,7 +196,7 @@ int run_as_service(const ServiceRunOptions& options) {
     const auto answer = client->call(*words);
     if (!answer) return caller.fail(kFailed, answer.error().context);
     if (answer->is_error())
-        return caller.fail(answer->text.view().starts_with("ERR ") ? kUsage : exit_code_of(*answer),
+        return caller.fail(errors::is(*answer, errors::Err) ? kUsage : exit_code_of(*answer),
                            answer->text.str());
     Registration registration(caller, *doors, *words, duration_of(*options.instance.ttl_s));
     registration.report(

@@ -12,6 +12,7 @@
 #include "client/files/digest.h"
 #include "client/files/local_file.h"
 #include "client/files/progress.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -183,7 +184,7 @@ Result<> get_files(FileClient& client, const FileOptions& options) {
         return {};
     }
     auto found = client.info(path);
-    if (!found && found.error().context.ends_with("no such file"))
+    if (!found && errors::is(found.error().context, errors::NoFile))
         found.error().context += "; a folder needs --recursive";
     const FileInfo file = TRY(std::move(found));
     if (local == "-") {

@@ -11,6 +11,7 @@
 #include "client/console/text.h"
 #include "client/reply_map.h"
 #include "facet/topic_commands/requests.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -113,8 +114,7 @@ Replied RecordReader::next_page(uint64_t count, uint64_t wait_ms) {
     for (;;) {
         session_.client.set_timeout(milliseconds(wait_ms) + kBeyondReadWait);
         auto page = session_.client.call(words);
-        const bool passes = !page || page->text.view().starts_with("TRYAGAIN") ||
-                            page->text.view().starts_with("CLUSTERDOWN");
+        const bool passes = !page || errors::is_passing(*page);
         const auto now = std::chrono::steady_clock::now();
         if (!until) until = now + kFollowSilence;
         if (!passes || !session_.has("--follow") || now > *until)

@@ -3,6 +3,7 @@
 #include "app/server/users/files.h"
 #include "facet/rights/check.h"
 #include "port/sync.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
@@ -122,7 +123,7 @@ port::Task<Result<size_t>> UserKeeper::store(const users::Change& change) {
         return with_section(present, Section::Users, users::encode(after));
     };
     const auto stored = co_await access().change_catalogue(edit);
-    if (!stored && stored.error().context.starts_with("it is unknown"))
+    if (!stored && errors::is(stored.error().context, errors::ChangeInDoubt))
         co_return fail(Errc::Timeout,
                        "the change may or may not take effect; the list of users shows it");
     if (!stored) co_return std::unexpected(stored.error());
