@@ -1,5 +1,5 @@
-module(DEPS base wire wire/json port core/raft core/store core/catalogue core/recovery core/dial
-            facet/ap facet/chunk facet/file facet/job facet/queue edge/job
+module(DEPS base wire wire/errors wire/json port core/raft core/store core/catalogue core/recovery
+            core/dial facet/ap facet/chunk facet/file facet/job facet/queue edge/job
             service/ap service/execute proto/amqp proto/kafka proto/records proto/mqtt
             proto/dns proto/etcd proto/http proto/resp runtime/sim engine/mem service/rpc
             service/replica

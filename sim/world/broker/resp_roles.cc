@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::sim {
 namespace {
@@ -119,14 +120,14 @@ void QueueWorker::take_messages(const resp::Value& reply) {
 }
 
 void QueueWorker::take_error(Asked asked, std::string_view error) {
-    if (error.starts_with("UNKNOWN")) return;
+    if (errors::is(error, errors::Unknown)) return;
     const bool is_change = asked == Asked::Put || asked == Asked::Ack;
     if (is_change) books_.end_change(change_, BrokerHistory::Fate::Refused);
-    if (error.starts_with("NOLEASE") && (asked == Asked::Ack || asked == Asked::Nack))
+    if (errors::is(error, errors::NoLease) && (asked == Asked::Ack || asked == Asked::Nack))
         ++books_.sites["broker.late_ack"];
-    else if (error == "ERR no such key" && is_change && must_fail_)
+    else if (errors::is(error, errors::NoKey) && is_change && must_fail_)
         ++books_.sites["broker.taken_back"];
-    else if (!error.starts_with("TRYAGAIN") && !error.starts_with("CLUSTERDOWN"))
+    else if (!errors::is_passing(error))
         breaches_.push_back("a client of queues receives " + std::string(error));
 }
 

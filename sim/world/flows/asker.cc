@@ -1,5 +1,7 @@
 #include "sim/world/flows/asker.h"
 
+#include "wire/errors/kinds.h"
+
 namespace asterias::sim {
 
 void Asker::step() {
@@ -24,8 +26,8 @@ void Asker::step() {
 void Asker::take(const resp::Value& reply) {
     if (--owed_ > 0) return;
     const std::string_view error = reply.is_error() ? reply.text.view() : "";
-    const std::string_view code = error.substr(0, error.find(' '));
-    if (code == "TRYAGAIN" || code == "CLUSTERDOWN" || code == "UNKNOWN") return;
+    const std::string_view code = errors::code_word(error);
+    if (errors::is(error, errors::TryAgain, errors::ClusterDown, errors::Unknown)) return;
     const Question question = std::move(questions_.front());
     questions_.pop_front();
     if (!code.empty() && code != question.harmless)

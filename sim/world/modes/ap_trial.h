@@ -17,6 +17,7 @@
 
 #include "sim/world/modes/key_story.h"
 #include "sim/world/modes/trial.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::sim {
 
@@ -47,7 +48,9 @@ private:
     node::KeyspaceChange creation() const override { return {.mode = dial::Mode::Ap}; }
     void step() override;
     std::string conclude() override;
-    bool is_result(std::string_view error) const override { return error.starts_with("WRONGTYPE"); }
+    bool is_result(std::string_view error) const override {
+        return errors::is(error, errors::WrongType);
+    }
 
     void write(kv::Command command, dial::Choice choice, Answered answered);
     void increment();

@@ -9,6 +9,7 @@
 #include "sim/world/modes/ap_trial.h"
 #include "sim/world/modes/async_trial.h"
 #include "sim/world/modes/counter_trials.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::sim {
 namespace {
@@ -124,10 +125,9 @@ void Trial::ask(uint32_t machine, kv::Command command, std::optional<execute::Wi
             const std::string_view text = outcome.reply.text.view();
             const Fate fate = outcome.reply.kind != kv::Reply::Kind::Error || is_result(text)
                                   ? Fate::Done
-                              : text.starts_with("UNKNOWN") ? Fate::Unknown
-                                                            : Fate::Refused;
-            if (fate == Fate::Refused && !text.starts_with("CLUSTERDOWN") &&
-                !text.starts_with("TRYAGAIN"))
+                              : errors::is(text, errors::Unknown) ? Fate::Unknown
+                                                                  : Fate::Refused;
+            if (fate == Fate::Refused && !errors::is_passing(text))
                 breach(name_of(machine) + " has answered " + std::string(text));
             --*open;
             done_ += fate == Fate::Done;

@@ -1,5 +1,7 @@
 #include "sim/world/talkers/consumer.h"
 
+#include "wire/errors/kinds.h"
+
 namespace asterias::sim {
 namespace {
 
@@ -30,7 +32,7 @@ void Consumer::take(const resp::Value& page) {
     asks_ = false;
     if (has_failed_) return;
     if (page.is_error()) {
-        has_failed_ = !page.text.view().starts_with("CLUSTERDOWN");
+        has_failed_ = !errors::is(page.text.view(), errors::ClusterDown);
         if (has_failed_) breaches_.push_back("a consumer of the feed receives " + page.describe());
         return hang_up();
     }

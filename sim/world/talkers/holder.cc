@@ -4,6 +4,7 @@
 
 #include "core/recovery/record.h"
 #include "core/store/fence.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::sim {
 namespace {
@@ -99,11 +100,11 @@ void LockHolder::take_token(const std::string& token) {
 }
 
 void LockHolder::take_error(Asked asked, std::string_view error) {
-    if (error.starts_with("FENCED")) {
+    if (errors::is(error, errors::Fenced)) {
         ++(error == kv::kEarlierEra ? all_.fenced_by_era : all_.fenced);
         // It tries other lists for a while, which may lie in new groups.
         writes_left_ = std::min<uint64_t>(writes_left_, 40);
-    } else if (error.starts_with("NOLEASE") && asked != Asked::Release) {
+    } else if (errors::is(error, errors::NoLease) && asked != Asked::Release) {
         const bool is_recovered = recovered_before_grant_ < recoveries_in(*all_.catalogue());
         if (seen_.now() - renewed_at_ < kHolderLease / 10 * 9 && !is_recovered)
             breaches_.push_back("lease " + lease_ + " has ended before its time");
@@ -115,8 +116,8 @@ void LockHolder::take_error(Asked asked, std::string_view error) {
         is_paused_ = false;
         lease_.clear();
         token_.clear();
-    } else if (!error.starts_with("TRYAGAIN") && !error.starts_with("CLUSTERDOWN") &&
-               !error.starts_with("UNKNOWN") && !error.starts_with("NOCLAIM")) {
+    } else if (!errors::is(error, errors::TryAgain, errors::ClusterDown, errors::Unknown,
+                           errors::NoClaim)) {
         breaches_.push_back("the holder of a lock receives " + std::string(error));
     }
 }

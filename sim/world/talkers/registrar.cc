@@ -2,6 +2,7 @@
 
 #include "proto/dns/client.h"
 #include "runtime/sim/world.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::sim {
 namespace {
@@ -89,8 +90,7 @@ void Registrar::take(const resp::Value& reply) {
     const Asked asked = std::exchange(asked_, Asked::Nothing);
     if (reply.is_error()) {
         const std::string_view error = reply.text.view();
-        if (!error.starts_with("TRYAGAIN") && !error.starts_with("CLUSTERDOWN") &&
-            !error.starts_with("UNKNOWN"))
+        if (!errors::is(error, errors::TryAgain, errors::ClusterDown, errors::Unknown))
             breaches_.push_back("the service " + service_ + " receives " + std::string(error));
         return;
     }

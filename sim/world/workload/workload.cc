@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "sim/world/workload/transactions.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::sim {
 
@@ -391,9 +392,9 @@ namespace {
 using resp::ValueKind;
 
 Meaning meaning_of_error(const Op& op, std::string_view text) {
-    for (const std::string_view refusal : {"CLUSTERDOWN ", "TRYAGAIN ", "SKIPPED ", "EXECABORT "})
-        if (text.starts_with(refusal)) return CertainlyNot{};
-    if (text.starts_with("UNKNOWN ")) return PerhapsDone{};
+    if (errors::is(text, errors::ClusterDown, errors::TryAgain, errors::Skipped, errors::ExecAbort))
+        return CertainlyNot{};
+    if (errors::is(text, errors::Unknown)) return PerhapsDone{};
     if (reads_all(op) && text.starts_with("ERR to read all keys took too long"))
         return CertainlyNot{};
     if (op.kind == OpKind::Incr && (text.starts_with("ERR value is not an integer") ||
