@@ -59,6 +59,10 @@ NOISE = re.compile(
 # In a C++ literal: the name of a field with its colon.
 JSON_TEXT = re.compile(r'(^|"[\w{}%]*)":')
 JSON_HOME = "src/wire/json"
+ERROR_TABLES = pathlib.PurePosixPath("src/wire/errors/kinds.cc")
+# What searches a text, and the names under which the text of an error usually appears.
+SEARCH = r"(?:\.|->)(?:starts_with|ends_with|contains|r?find)\(\s*"
+ERROR_TEXT = r"(?:\b(?:error|context|why|refusal)|\btext\.(?:view|str)\(\))"
 DIRECTIVE = re.compile(r"^[ \t]*#(?:[^\n]*\\\n)*[^\n]*", re.M)
 SCOPE = re.compile(r"\b(namespace|class|struct|union|enum)\b|^\s*extern\b")
 CONTROL = re.compile(r"^\s*(\}?\s*else\b|if|for|while|switch|do|try|catch|case|default|return)\b")
@@ -66,6 +70,14 @@ CONTROL = re.compile(r"^\s*(\}?\s*else\b|if|for|while|switch|do|try|catch|case|d
 
 def blank(match):
     return re.sub(r"[^\n]", " ", match.group(0))
+
+
+def is_test_source(path: pathlib.PurePosixPath) -> bool:
+    return bool(re.search(r"_(test|fuzz)(_|$)", path.stem))
+
+
+def without_comments(text: str) -> str:
+    return NOISE.sub(lambda match: blank(match) if match[0][0] == "/" else match[0], text)
 
 
 def functions(text):
@@ -171,7 +183,7 @@ class Tidy:
                 )
 
     def check_json(self, path: pathlib.PurePosixPath, text: str) -> None:
-        if path.is_relative_to(JSON_HOME) or re.search(r"_(test|fuzz)(_|$)", path.stem):
+        if path.is_relative_to(JSON_HOME) or is_test_source(path):
             return
         for match in NOISE.finditer(text):
             literal = match.group(0)
@@ -223,7 +235,7 @@ class Tidy:
         counts = collections.Counter(
             path.parent
             for path in self.files
-            if path.suffix in (".h", ".cc") and not re.search(r"_(test|fuzz)(_|$)", path.stem)
+            if path.suffix in (".h", ".cc") and not is_test_source(path)
         )
         for folder, count in sorted(counts.items()):
             if count > FOLDER_FILES_MAX:
@@ -231,6 +243,46 @@ class Tidy:
                     folder,
                     1,
                     f"has {count} source files, over {FOLDER_FILES_MAX}. Split it by subject.",
+                )
+
+    def check_errors(self) -> None:
+        """Only wire/errors searches the text of an error, and only for phrases that are sent."""
+        if ERROR_TABLES not in self.files:
+            return
+        tables = (self.root / ERROR_TABLES).read_text()
+        words = "|".join(re.findall(r'\{"([A-Z]+)",', tables))
+        code = rf'"(?:{words})(?: [^"\n]*)?"'
+        searches = re.compile(
+            rf"{SEARCH}{code}"
+            rf'|{ERROR_TEXT}{SEARCH}"[^"\\\n]*[A-Za-z]'
+            rf"|(?:{ERROR_TEXT}|\b(?:code|word|text))\s*[!=]=\s*{code}"
+            rf'|"(?:{words}) ?",\s*"(?:{words}) ?"'
+        )
+        sent = []
+        for path in self.files:
+            if path.parts[0] != "src" or path.suffix not in (".h", ".cc"):
+                continue
+            if path.parent == ERROR_TABLES.parent or is_test_source(path):
+                continue
+            text = without_comments((self.root / path).read_text())
+            sent.append(re.sub(r'"\s+"', "", text))
+            for match in searches.finditer(text):
+                self.find(
+                    path,
+                    text.count("\n", 0, match.start()) + 1,
+                    "tests the text of an error. Use errors::is or errors::classify "
+                    "(wire/errors/kinds.h), and add a kind there if none fits.",
+                )
+        source = "\n".join(sent)
+        for row in re.finditer(r'\{\w+, (?:Start|End|Anywhere), "([^"]+)"', tables):
+            # The code word and the brackets around a limit may be added when the error is sent.
+            phrase = re.sub(rf"^(?:: )?(?:{words}) (?=.)", "", row[1]).strip("(): ")
+            if phrase not in source:
+                self.find(
+                    ERROR_TABLES,
+                    tables.count("\n", 0, row.start()) + 1,
+                    f"has the phrase `{row[1]}`, which no error contains. Restore the text of "
+                    "that error: released versions search for the phrase.",
                 )
 
     def check_architecture(self):
@@ -408,6 +460,7 @@ class Tidy:
                 self.check_links(path, text)
         self.check_readmes()
         self.check_folders()
+        self.check_errors()
         self.check_architecture()
         self.check_matrix()
         self.check_map()

@@ -34,6 +34,38 @@ class Tree(small_tree.SmallTree):
         return self.run_tidy().findings
 
 
+class Errors(Tree):
+    FILES = Tree.FILES | {
+        "src/wire/errors/kinds.cc": '{"ERR", Err},\n{"OOM", Oom},\n{Big, Start, "ERR too big"},\n',
+        "src/edge/sender.cc": 'auto x = "ERR too "\n    "big";\n',
+    }
+
+    def test_a_test_of_the_text_of_an_error_is_found(self):
+        for test in (
+            'line.starts_with("OOM")',
+            'line.starts_with(\n"ERR no such key")',
+            'reply.text.view().contains("disk is full")',
+            'stored.error().context.ends_with("no such file")',
+            'word == "OOM"',
+            'has(text, {"ERR ", "OOM "})',
+        ):
+            self.write("src/edge/t.cc", f"\nbool x = {test};\n")
+            self.assert_one("src/edge/t.cc:2 tests the text of an error")
+
+    def test_other_texts_comments_and_tests_may_be_searched(self):
+        self.write("src/edge/t_test.cc", 'bool x = error.starts_with("OOM");\n')
+        self.write(
+            "src/edge/t.cc",
+            '// error.contains("full")\n'
+            'bool x = line.starts_with("ERROR") || error == kDiskFull || error.find(". ");\n',
+        )
+        self.assert_clean()
+
+    def test_a_phrase_that_no_error_contains_is_found(self):
+        self.write("src/edge/sender.cc", 'auto x = "ERR too large";  // too big\n')
+        self.assert_one("src/wire/errors/kinds.cc:3 has the phrase `ERR too big`")
+
+
 class Text(Tree):
     def test_the_empty_tree_is_clean(self):
         self.assert_clean()
