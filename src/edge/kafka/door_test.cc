@@ -5,10 +5,9 @@
 
 #include "base/big_endian.h"
 #include "edge/kafka/parts.h"
-#include "edge/shared/gateway_test_bench.h"
+#include "edge/shared/door_test_bench.h"
 #include "facet/consumer/calls.h"
 #include "facet/topic/calls.h"
-#include "runtime/sim/test_support.h"
 
 namespace asterias::edge_kafka::door_test {
 namespace {
@@ -17,30 +16,13 @@ constexpr size_t kLarge = 30 * 1024 * 1024;
 constexpr size_t kHolders = kBuffersBytesMax / kLarge + 1;
 using kafka::Code;
 
-constexpr int kProduce = 0, kOffsetFetch = 9, kHeartbeat = 12, kDescribeGroups = 15,
-              kApiVersions = 18;
+constexpr int kProduce = 0, kOffsetCommit = 8, kOffsetFetch = 9, kHeartbeat = 12,
+              kDescribeGroups = 15, kApiVersions = 18;
 
 // Version 0, without a client ID.
 std::string request_of(int api, const std::string& body = "") {
     return big_endian(10 + body.size(), 4) + big_endian(api, 2) + std::string(8, '\0') + body;
 }
-
-struct Keeper : edge::Guard {
-    edge::DirectoryPtr users;  // without it, everybody has to log in
-    bool required() const override { return !users; }
-    bool knows(const std::string&) const override { return false; }
-    GiveUp check(port::Shard&, std::string, std::string, std::string password, Done done) override {
-        done(password == "secret" ? Verdict::Right : Verdict::Wrong);
-        return nullptr;
-    }
-    edge::DirectoryPtr directory() const override { return users; }
-};
-
-struct Lines : LogSink {
-    std::string all;
-    void write(LogLevel, std::string_view, std::string text) override { all += text + "\n"; }
-    bool enabled(LogLevel) const override { return true; }
-};
 
 // It takes what has arrived, and then waits until it is woken.
 struct Sipper : sim::Collector {
@@ -52,52 +34,19 @@ struct Sipper : sim::Collector {
     size_t bytes = 0;
 };
 
-struct KafkaDoorTest : testing::Test {
-    void open(edge::Guard* guard = nullptr) {
-        host = sim::boot_host(world, world.add_node("s", {}));
-        guest = sim::boot_host(world, world.add_node("c", {.authenticated = false}));
-        strategy = &host->own<edge::Played>();
-        edge::Options shared;
-        shared.guard = guard;
-        auto& gateway = host->own<std::unique_ptr<edge::Gateway>>(std::make_unique<edge::Gateway>(
-            host->shard(), *strategy, edge::About(), shared, host->own<Registry>(), Log(log, "t")));
-        Options options;
-        options.address = {"s", 9092};
-        door = host->own<std::unique_ptr<edge::Door>>(make_door(*gateway, options)).get();
-        ASSERT_TRUE(door->listen());
-    }
-    template <typename Client = sim::Collector>
-    Client& connect() {
-        auto& client = guest->own<Client>();
-        auto& result = guest->own<sim::DialResult>();
-        guest->scope().spawn(
-            "dial", sim::dial_into(guest->shard(), {"s", 9092}, "", seconds(1), client, result));
-        EXPECT_TRUE(world.run_until([&] { return result.done; }, seconds(1)));
-        return client;
-    }
-    void say(sim::Collector& client, std::string text, Duration wait = milliseconds(50)) {
-        guest->shard().post([&client, bytes = std::move(text)] {
-            if (!client.closed) client.connection->out().append(bytes);
-        });
-        world.run_for(wait);
-    }
+struct KafkaDoorTest : edge::DoorBench {
+    void open() { DoorBench::open(make_door); }
     // The client has sent all but the end of a large request.
     sim::Collector& hold() {
         sim::Collector& client = connect();
         say(client, big_endian(kLarge, 4) + std::string(kLarge - 1000, '\0'), seconds(1));
         return client;
     }
-
-    Keeper keeper;  // it outlives the world, as does the log
-    Lines log;
-    sim::World world{1};
-    sim::Host *host = nullptr, *guest = nullptr;
-    edge::Played* strategy = nullptr;
-    edge::Door* door = nullptr;
 };
 
 TEST_F(KafkaDoorTest, AClientThatDoesNotLogInIsClosedAlthoughItTalks) {
-    open(&keeper);
+    gateway_options.guard = &guard;
+    open();
     auto &stranger = connect(), &user = connect();
     say(user, request_of(17, big_endian(5, 2) + "PLAIN"));
     say(user, big_endian(11, 4) + std::string("\0bob\0secret", 11));
@@ -159,7 +108,7 @@ TEST_F(KafkaDoorTest, ClientsThatSipTheirResponsesGiveUpTheBudget) {
     while (sippers.size() < 3 * kHolders / 2) {
         say(*sippers.emplace_back(&connect<Sipper>()),
             request_of(kDescribeGroups, big_endian(1, 4) + big_endian(1, 2) + "g"));
-        host->shard().post([&] { strategy->answer(strategy->answered, reply); });
+        host->shard().post([&] { store.answer(store.answered, reply); });
         world.run_for(milliseconds(50));
     }
     for (Duration time{}; time < kStallTime + seconds(5); time += seconds(5)) {
@@ -174,11 +123,9 @@ TEST_F(KafkaDoorTest, ClientsThatSipTheirResponsesGiveUpTheBudget) {
 }
 
 TEST_F(KafkaDoorTest, TheRequestsOfAllConnectionsOfAUserKeepItsRate) {
-    users::Table table;
-    table.users["default"] = {
-        .serial = 1, .enabled = true, .no_password = true, .commands_per_second = 10};
-    keeper.users = std::make_shared<edge::Directory>(table, users::UserMap(), nullptr);
-    open(&keeper);
+    add_user("default",
+             {.serial = 1, .enabled = true, .no_password = true, .commands_per_second = 10});
+    open();
     const std::string request = request_of(kDescribeGroups, big_endian(0, 4));
     constexpr size_t kResponseBytes = 12;
     std::string fifty;
@@ -202,13 +149,8 @@ struct KafkaCodeTest : KafkaDoorTest {
     }
 
     Code code_at(size_t offset, const std::string& request, const kv::Reply& reply) {
-        auto& client = connect();
-        say(client, request);
-        while (strategy->answered < strategy->asked.size()) {
-            host->shard().post([&] { strategy->answer(strategy->answered, reply); });
-            world.run_for(milliseconds(50));
-        }
-        return static_cast<Code>(from_big_endian(client.received.substr(offset, 2)));
+        store.script = [reply](const kv::Command&) { return reply; };
+        return static_cast<Code>(from_big_endian(response_to(request).substr(offset, 2)));
     }
     Code of_produce(const kv::Reply& reply) {
         const records::BuildOptions numbered{.producer = {1, 0}, .base_sequence = 0};
@@ -238,6 +180,31 @@ TEST_F(KafkaCodeTest, AConsumerAsksTheSameNodeForItsOffsetsAgain) {
     request[7] = 2;  // the first version with a code for the whole request
     EXPECT_EQ(code_at(12, request, kv::Reply::error("TRYAGAIN the leader has changed")),
               Code::CoordinatorLoadInProgress);
+}
+
+// librdkafka takes a commit for successful unless all of its partitions fail.
+TEST_F(KafkaCodeTest, ALargeCommitWhoseSecondPartIsInDoubtFailsForAllPartitions) {
+    constexpr int32_t kPartitions = consumer::kOffsetsMax + 1;
+    open();
+    int parts = 0;
+    store.script = [&](const kv::Command& command) {
+        if (command.facet == kv::Facet::Topics)
+            return kv::Reply::bulk(members::encode(topic::Listing{1, {{"t", 1, kPartitions}}}));
+        return ++parts == 1 ? kv::Reply::bulk(members::encode(consumer::Done()))
+                            : kv::Reply::error(execute::kUnknown);
+    };
+    const std::string one_topic = big_endian(1, 4) + text("t") + big_endian(kPartitions, 4);
+    std::string offsets, codes;
+    for (int32_t index = 0; index < kPartitions; ++index) {
+        offsets += big_endian(index, 4) + big_endian(7, 8) + text("");
+        codes += big_endian(index, 4) + big_endian(std::to_underlying(Code::RequestTimedOut), 2);
+    }
+    std::string request = request_of(kOffsetCommit, text("g") + big_endian(1, 4) + text("m") +
+                                                        big_endian(0, 8) + one_topic + offsets);
+    request[7] = 2;  // the version
+    const std::string response = response_to(request, seconds(1));
+    EXPECT_EQ(parts, 2);
+    EXPECT_TRUE(response.ends_with(one_topic + codes));
 }
 
 TEST_F(KafkaCodeTest, ALowSequenceNumberIsNoSuccessAtALeaderOfAnEarlierVersion) {
