@@ -1,2 +1,3 @@
 module(DEPS base wire/errors wire/json port core/store core/feed core/users facet/etcd facet/rights
-            proto/resp proto/http proto/grpc proto/etcd service/execute service/feed edge/shared)
+            proto/resp proto/http proto/grpc proto/etcd service/execute service/feed edge/shared
+       TEST_DEPS runtime/sim)

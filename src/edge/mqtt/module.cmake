@@ -1,2 +1,3 @@
 module(DEPS base wire wire/errors wire/json port core/store core/feed core/users facet/mqtt
-            proto/resp proto/mqtt service/execute service/feed service/pubsub edge/shared)
+            proto/resp proto/mqtt service/execute service/feed service/pubsub edge/shared
+       TEST_DEPS runtime/sim)

@@ -1,0 +1,115 @@
+// What a client of etcd receives after each class of error of the store, and the door's time-outs.
+// The tests use the JSON routes, which share their calls and statuses with gRPC.
+#include "edge/etcd/door.h"
+
+#include <gtest/gtest.h>
+
+#include "edge/etcd/parts.h"
+#include "edge/shared/door_test_bench.h"
+
+namespace asterias::edge_etcd::door_test {
+namespace {
+
+using edge::is_http;
+
+std::string post(const std::string& route, const std::string& body) {
+    return "POST /v3/" + route +
+           " HTTP/1.1\r\nHost: s\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" +
+           body;
+}
+std::string put() { return post("kv/put", R"({"key":"aw=="})"); }
+
+struct EtcdDoorTest : edge::DoorBench {
+    // The store has revision 41 when the door announces itself.
+    void begin() {
+        store.script = [this](const kv::Command&) { return reply; };
+        open(make_door);
+        world.run_for(milliseconds(50));
+    }
+    // The store answers with `next` from now on.
+    std::string response_after(kv::Reply next, const std::string& request) {
+        reply = std::move(next);
+        return response_to(request);
+    }
+    std::string put_fails_with(std::string_view error) {
+        return response_after(kv::Reply::error(error), put());
+    }
+
+    kv::Reply reply = etcd::reply_of(etcd::Stepped{41});
+};
+
+// Clients decide by these texts whether they send a write again.
+TEST_F(EtcdDoorTest, AWriteThatWasNotDoneHasTheErrorOfEtcdForItsCause) {
+    begin();
+    EXPECT_TRUE(is_http(put_fails_with(execute::kClusterDown), 503, "etcdserver: no leader"));
+    EXPECT_TRUE(is_http(put_fails_with(execute::kTryAgain), 503, "etcdserver: leader changed"));
+    for (const auto busy : {execute::kBusy, execute::kBusyMemory, execute::kBusyLeader})
+        EXPECT_TRUE(is_http(put_fails_with(busy), 429, "etcdserver: too many requests")) << busy;
+}
+
+TEST_F(EtcdDoorTest, AnErrorThatEtcdLacksKeepsItsText) {
+    begin();
+    EXPECT_TRUE(is_http(put_fails_with(execute::kOverdue), 503, "asterias: nothing was done"));
+    EXPECT_TRUE(is_http(put_fails_with(execute::kTooLarge), 412, "asterias: nothing was done"));
+}
+
+TEST_F(EtcdDoorTest, AnUnknownOutcomeIsATimeOutAndIsNotRepeated) {
+    begin();
+    const size_t before = store.asked.size();
+    EXPECT_TRUE(is_http(put_fails_with(execute::kUnknown), 503, "etcdserver: request timed out"));
+    world.run_for(seconds(10));
+    EXPECT_EQ(store.asked.size(), before + 1);
+}
+
+TEST_F(EtcdDoorTest, AFullDiskOrQuotaIsExceededSpace) {
+    begin();
+    for (const std::string_view full : {execute::kDiskFull, edge::kQuotaError})
+        EXPECT_TRUE(is_http(put_fails_with(full), 429, "database space exceeded")) << full;
+}
+
+TEST_F(EtcdDoorTest, AWriteWithoutTheRightDoesNotReachTheStore) {
+    forbid_all_names();
+    begin();
+    const size_t before = store.asked.size();
+    EXPECT_TRUE(is_http(response_to(put()), 403, "etcdserver: permission denied"));
+    EXPECT_EQ(store.asked.size(), before);
+}
+
+// The first step has deleted keys, so "no leader" would wrongly say that nothing was done.
+TEST_F(EtcdDoorTest, ARevocationThatFailsHalfwayIsATimeOut) {
+    begin();
+    reply = etcd::reply_of(etcd::Stepped{42, etcd::encode(etcd::Revoked{.has_more = true})});
+    store.script = [this](const kv::Command&) {
+        return std::exchange(reply, kv::Reply::error(execute::kClusterDown));
+    };
+    EXPECT_TRUE(
+        is_http(response_to(post("lease/revoke", R"({"ID":7})")), 503, "request timed out"));
+}
+
+// The reply to a renewal has only the milliseconds that are left, and those that were granted.
+TEST_F(EtcdDoorTest, TheHeaderOfAKeepAliveHasTheRevisionOfTheStore) {
+    begin();
+    kv::Reply renewed = kv::Reply::list();
+    renewed.items.assign(2, kv::Reply::number(60'000));
+    const std::string keep_alive = post("lease/keepalive", R"({"ID":7})");
+    EXPECT_TRUE(is_http(response_after(renewed, keep_alive), 200, R"("revision":"41")"));
+    EXPECT_TRUE(is_http(response_after(etcd::reply_of(etcd::Stepped{42}), put()), 200));
+    const std::string response = response_after(renewed, keep_alive);
+    EXPECT_TRUE(is_http(response, 200, R"("revision":"42")"));
+    EXPECT_TRUE(is_http(response, 200, R"("TTL":"60")"));
+}
+
+TEST_F(EtcdDoorTest, AnUnfinishedRequestTimesOutButAnIdleConnectionStays) {
+    begin();
+    auto &idle = connect(), &slow = connect();
+    say(idle, put());
+    say(slow, put().substr(0, 20), kRequestTimeout - seconds(1));
+    EXPECT_EQ(door->connections(), 2u);
+    world.run_for(seconds(3));
+    EXPECT_TRUE(slow.ended || slow.closed);
+    world.run_for(10 * kRequestTimeout);
+    EXPECT_EQ(door->connections(), 1u);
+}
+
+}  // namespace
+}  // namespace asterias::edge_etcd::door_test

@@ -1,0 +1,83 @@
+// What a client of S3 receives after each class of error of the store, and the door's time-outs.
+#include "edge/s3/door.h"
+
+#include <gtest/gtest.h>
+
+#include "edge/shared/door_test_bench.h"
+
+namespace asterias::edge_s3::door_test {
+namespace {
+
+using edge::is_http;
+
+constexpr char kDelete[] = "DELETE /bucket/key HTTP/1.1\r\nHost: s\r\n\r\n";
+constexpr char kPut[] = "PUT /bucket/key HTTP/1.1\r\nHost: s\r\nContent-Length: 2\r\n\r\nab";
+
+struct S3DoorTest : edge::DoorBench {
+    void begin() { open(make_door, options); }
+    // The store answers with these errors in turn, and repeats the last one.
+    void fail_with(std::vector<std::string_view> errors) {
+        store.script = [errors, next = size_t{0}](const kv::Command&) mutable {
+            return kv::Reply::error(errors[std::min(next++, errors.size() - 1)]);
+        };
+    }
+
+    const edge_web::Options options{.names = "s"};
+};
+
+TEST_F(S3DoorTest, AWriteThatWasNotDoneIsRepeatedUntilTheCommandTimeout) {
+    begin();
+    fail_with({execute::kTryAgain, execute::kClusterDown});
+    auto& client = connect();
+    say(client, kDelete, gateway_options.command_timeout - seconds(1));
+    EXPECT_EQ(client.received, "");
+    EXPECT_GT(store.asked.size(), 2u);
+    world.run_for(seconds(1));
+    EXPECT_TRUE(is_http(client.received, 503, "<Code>ServiceUnavailable<"));
+}
+
+// A second deletion could remove an object that another client has stored in between.
+TEST_F(S3DoorTest, ADeletionInDoubtIsAnInternalErrorAndIsNotRepeated) {
+    begin();
+    fail_with({execute::kUnknown});
+    EXPECT_TRUE(is_http(response_to(kDelete, seconds(10)), 500, "<Code>InternalError<"));
+    EXPECT_EQ(store.asked.size(), 1u);
+}
+
+TEST_F(S3DoorTest, AFullDiskOrQuotaIsInsufficientStorageAtOnce) {
+    begin();
+    for (const std::string_view full : {execute::kDiskFull, edge::kQuotaError}) {
+        fail_with({full});
+        EXPECT_TRUE(is_http(response_to(kPut), 507, "<Code>InsufficientStorage<")) << full;
+    }
+}
+
+TEST_F(S3DoorTest, AWriteWithoutTheRightDoesNotReachTheStore) {
+    forbid_all_names();
+    begin();
+    EXPECT_TRUE(is_http(response_to(kPut), 403, "has no right"));
+    EXPECT_TRUE(is_http(response_to(kDelete), 403, "has no right"));
+    EXPECT_TRUE(store.asked.empty());
+}
+
+TEST_F(S3DoorTest, AnUnfinishedHeadTimesOut) {
+    begin();
+    auto& client = connect();
+    say(client, "PUT /bucket/key HTTP/1.1\r\n", options.request_timeout - seconds(1));
+    EXPECT_EQ(client.received, "");
+    world.run_for(seconds(3));
+    EXPECT_TRUE(is_http(client.received, 408, "<Code>RequestTimeout<"));
+}
+
+TEST_F(S3DoorTest, AnUploadThatStallsIsClosedAndStoresNothing) {
+    begin();
+    auto& client = connect();
+    say(client, std::string(kPut, std::strlen(kPut) - 1), options.idle_timeout - seconds(1));
+    EXPECT_FALSE(client.ended);
+    world.run_for(seconds(3));
+    EXPECT_TRUE(client.ended);
+    EXPECT_TRUE(store.asked.empty());
+}
+
+}  // namespace
+}  // namespace asterias::edge_s3::door_test
