@@ -1,12 +1,13 @@
 """Records, transactions and consumer groups of Kafka."""
 import logging
+import uuid
 from typing import Any
 
 import _kafka
 import pytest
 from _cluster import Cluster, Node
 from _tap import poll
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 from samples.sample import ITEMS, PATIENCE, Sample, patiently
 
@@ -37,15 +38,20 @@ def send(producer: Any, topic: str, value: str) -> None:
         raise ConnectionError(reports)
 
 
+def is_out_of_range(error: Any) -> bool:
+    return error is not None and error.code() == KafkaError._AUTO_OFFSET_RESET
+
+
 class Topics(KafkaSample):
     keyspaces = ("@topics", "@consumers")
 
     def __init__(self, cluster: Cluster, node: Node) -> None:
         super().__init__(cluster, node)
         self.producer: Any = None
+        self.follower: Any = None
 
     def prepare(self) -> None:
-        self.create("items", "payments")
+        self.create("items", "payments", "numbered")
 
     # A producer that has had a fatal error is replaced, as its application would do.
     def write(self, item: str) -> None:
@@ -57,6 +63,25 @@ class Topics(KafkaSample):
 
     def read(self) -> set[str]:
         return self.committed("items")
+
+    # The follower keeps its position over the event, and has to receive the next record.
+    def numbers(self) -> dict[str, int]:
+        if self.follower is None:
+            terms = {"group.id": "follower", "auto.offset.reset": "error"}
+            self.follower = Consumer(self.settings | terms | {"enable.auto.commit": False})
+            self.closing.callback(self.follower.close)
+            self.follower.assign([TopicPartition("numbered", 0, 0)])
+        value = uuid.uuid4().hex
+        send(Producer(self.settings), "numbered", value)
+
+        def received() -> Any:
+            message = self.follower.poll(0.1)
+            if message is None or message.value() != value.encode():
+                assert message is None or not is_out_of_range(message.error())
+                return None
+            return [message.offset()]
+
+        return {"offset": poll(received, PATIENCE, "the record")[0]}
 
     def hold(self, seconds: int) -> None:
         terms = {"transactional.id": "payer", "transaction.timeout.ms": 1000 * seconds}

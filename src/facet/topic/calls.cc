@@ -156,4 +156,32 @@ Result<Consumed> consume(const Fetched::Item& fetched, int64_t offset, size_t co
     return out;
 }
 
+int64_t Position::count(int64_t from, int64_t to) const {
+    int64_t all = std::max<int64_t>(to - from, 0);
+    for (const Gap& gap : gaps)
+        all -= std::max<int64_t>(std::min(to, gap.to) - std::max(from, gap.from), 0);
+    return all;
+}
+
+int64_t Position::back_from(int64_t to, int64_t wanted) const {
+    for (auto gap = gaps.rbegin(); gap != gaps.rend(); ++gap) {
+        if (gap->from >= to) continue;
+        const int64_t behind_gap = std::max<int64_t>(to - gap->to, 0);
+        if (wanted <= behind_gap) break;
+        wanted -= behind_gap;
+        to = gap->from;
+    }
+    return std::max(start, to - wanted);
+}
+
+template <>
+std::optional<Positions> read<Positions>(const kv::Reply& reply) {
+    if (reply.kind != kv::Reply::Kind::Bulk) return std::nullopt;
+    auto answer = members::decode<Positions>(reply.text);
+    if (answer)
+        for (size_t i = 0; i < std::min(answer->gaps.size(), answer->partitions.size()); ++i)
+            answer->partitions[i].gaps = std::move(answer->gaps[i]);
+    return answer;
+}
+
 }  // namespace asterias::topic

@@ -140,16 +140,32 @@ kv::Command command_of(kv::Facet group, const List& list);
 
 // The partitions of one group.
 
+// Offsets that no record has, because a restore or a recovery made the partition skip them.
+struct Gap {
+    int64_t from = 0, to = 0;
+    auto fields(this auto& self) { return std::tie(self.from, self.to); }
+};
+
 // Where a partition stands behind the call.
 struct Position {
     Refusal refusal = Refusal::None;
     int64_t start = -1;   // the first offset that can be fetched
     int64_t stable = -1;  // all transactions before it have ended
-    int64_t end = -1;     // the offset of the next record
+    int64_t end = -1;     // the offset behind the last record
     // Append: the base offset, and the time of the append if the topic stamps it. Look: the record
     // that was found. Else, and with a refusal, both are -1.
     int64_t offset = -1, timestamp = -1;
     uint64_t bytes = 0;  // of the stored batches
+    // Only from Look, in rising order. The last gap begins at `end` until a record follows it.
+    std::vector<Gap> gaps{};
+
+    // The offsets from `from` to before `to` that lie in no gap.
+    int64_t count(int64_t from, int64_t to) const;
+    // The offset from which there are `wanted` such offsets before `to`, but at least `start`.
+    int64_t back_from(int64_t to, int64_t wanted) const;
+    // No reader is at a later offset.
+    int64_t next() const { return gaps.empty() ? end : std::max(end, gaps.back().to); }
+
     auto fields(this auto& self) {
         return std::tie(self.refusal, self.start, self.stable, self.end, self.offset,
                         self.timestamp, self.bytes);
@@ -158,8 +174,13 @@ struct Position {
 // The answer to Append, Look, Open, End and Trim.
 struct Positions {
     std::vector<Position> partitions{};
-    auto fields(this auto& self) { return std::tie(self.partitions); }
+    // On the wire the gaps follow all positions, where earlier versions do not read them.
+    std::vector<std::vector<Gap>> gaps{};
+    auto fields(this auto& self) { return std::tie(self.partitions, self.gaps); }
 };
+// It moves the gaps into their positions.
+template <>
+std::optional<Positions> read<Positions>(const kv::Reply& reply);
 
 // A batch that repeats one of its producer's last five gets the offset of the first time.
 struct Append {

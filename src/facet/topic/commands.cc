@@ -55,7 +55,7 @@ Reply change_list(Logs& logs, const Change& change) {
 }
 
 // A leader does not learn the facet of a command. But only the list has a version.
-Topic topic_in(const Bytes& stored, const ListHead& head) {
+Topic topic_in(const Bytes& stored, const StoreHead& head) {
     if (head.version != 0) return members::decode<Topic>(stored).value();
     const Definition known = members::decode<Definition>(stored).value();
     return {known.name, known.id};
@@ -123,8 +123,9 @@ Reply define(Logs& logs, Definition wanted) {
         old ? old->earlier_producer
             : store.get_as<Number>(key_of(Table::Deleted, wanted.name)).value_or(Number{-1}).number;
     store.put(key_of(Table::Name, wanted.name), members::encode(wanted));
-    if (old)
-        for_each_log(store, wanted, [&store](Log& log, int32_t) {
+    if (old || store.head.jumped > 0)
+        for_each_log(store, wanted, [&](Log& log, int32_t index) {
+            if (!old || index >= old->partitions) log.head.jumped = store.head.jumped;  // it is new
             if (log.head.bytes > 0) log.wake_at(store.now_ms());
             log.finish();
         });

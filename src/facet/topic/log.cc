@@ -7,6 +7,7 @@ namespace {
 
 // A lease does not follow the wall clock, and a restore begins it anew. So none lasts longer.
 constexpr int64_t kTimerMsMost = 3'600'000, kTimerLateMs = 60'000;
+constexpr size_t kGapsKept = 16;
 
 std::string partition_prefix(Table table, uint64_t id, int32_t index) {
     return with_number(with_number(key_of(table), id), static_cast<uint64_t>(index), 2);
@@ -48,6 +49,17 @@ Position Log::position(Refusal refusal) const {
             .bytes = head.bytes};
 }
 
+// The two oldest gaps become one of the same total length, so only counts between them change.
+std::vector<Gap> Log::gaps() const {
+    std::vector<Gap> all = head.gaps;
+    if (next() > head.end) all.push_back({head.end, next()});
+    if (all.size() > kGapsKept) {
+        all[1].from -= all[0].to - all[0].from;
+        all.erase(all.begin());
+    }
+    return all;
+}
+
 std::vector<Entry> Log::entries(int64_t from, int64_t to, size_t limit) const {
     std::vector<Entry> found;
     for (const kv::Pair& pair : range(Part::Entry, from, to, limit)) {
@@ -74,6 +86,11 @@ bool Log::is_aborted(const Entry& entry) const {
 
 int64_t Log::add(Bytes batch, std::optional<int64_t> transaction) {
     const records::Head told = records::read_head(batch.view()).value();
+    if (next() > head.end) {
+        head.gaps = gaps();
+        head.end = next();
+    }
+    head.jumped = store_.head.jumped;
     const Entry entry{.last = head.end + told.last_offset_delta,
                       .last_delta = told.last_offset_delta,
                       .count = told.count,

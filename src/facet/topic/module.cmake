@@ -1,2 +1,2 @@
-module(DEPS base wire core/store core/collection proto/records
+module(DEPS base wire core/store core/collection core/recovery proto/records
        TEST_DEPS facet/all)

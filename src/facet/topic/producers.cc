@@ -105,14 +105,13 @@ Position append(Log& log, const Bytes& batch, bool has_keyless, bool may_overtak
     if (refusal != Refusal::None) return log.position(refusal);
 
     if (told.is_transactional && !state.transaction) {
-        state.transaction = log.head.end;
-        log.store().put(log.key(Part::Open, log.head.end),
-                        members::encode(Number{told.producer.id}));
-        if (log.head.open++ == 0) log.head.first_open = log.head.end;
+        state.transaction = log.next();
+        log.store().put(log.key(Part::Open, log.next()), members::encode(Number{told.producer.id}));
+        if (log.head.open++ == 0) log.head.first_open = log.next();
         log.wake_at(log.store().now_ms() + kSilenceMs);
     }
     if (state.batches.size() == kRememberedBatches) state.batches.erase(state.batches.begin());
-    state.batches.push_back({first, last, log.head.end});
+    state.batches.push_back({first, last, log.next()});
     producer.save();
     return store_batch(log, batch, state.transaction);
 }

@@ -101,7 +101,7 @@ Fetched fetch(Logs& logs, const Fetch& request) {
         const Log* log = logs.find(item.partition);
         out.position = log ? log->position() : Position{Refusal::UnknownPartition};
         if (!log) continue;
-        if (item.offset < log->head.start || item.offset > log->head.end) {
+        if (item.offset < log->head.start || item.offset > log->next()) {
             out.position.refusal = Refusal::OffsetOutOfRange;
             continue;
         }
@@ -132,7 +132,12 @@ Positions look(Logs& logs, const Look& request) {
         const Log* log = logs.find(item.partition);
         Position& out = answer.partitions.emplace_back(log ? log->position()
                                                            : Position{Refusal::UnknownPartition});
-        if (!log || item.at < 0) continue;
+        if (!log) continue;
+        if (std::vector<Gap> gaps = log->gaps(); !gaps.empty()) {
+            answer.gaps.resize(answer.partitions.size());
+            answer.gaps.back() = std::move(gaps);
+        }
+        if (item.at < 0) continue;
         if (search.is_spent())
             out.refusal = Refusal::TooMuchWork;
         else

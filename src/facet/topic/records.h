@@ -47,10 +47,11 @@ struct Number {
     auto fields(this auto& self) { return std::tie(self.number); }
 };
 
-// The content of the list's collection.
-struct ListHead {
-    uint64_t version = 0, topics = 0;
-    auto fields(this auto& self) { return std::tie(self.version, self.topics); }
+// The content of the collection.
+struct StoreHead {
+    uint64_t version = 0, topics = 0;  // of the list
+    int64_t jumped = 0;                // of a group of logs: the sum of all jumps (going_back.h)
+    auto fields(this auto& self) { return std::tie(self.version, self.topics, self.jumped); }
 };
 
 // A topic as a group of logs knows it, and the argument of Call::Define. One without partitions
@@ -178,6 +179,8 @@ struct Head {
     int64_t producers = 0, producers_due_ms = 0, producers_from = 0;
     std::optional<int64_t> highest_producer{}, forgotten_producer{};
     std::optional<Compaction> compaction{};
+    int64_t jumped = 0;  // the part of StoreHead::jumped that is not still to be skipped
+    std::vector<Gap> gaps{};
 
     int64_t stable() const { return open ? std::max(start, first_open) : end; }
     auto fields(this auto& self) {
@@ -185,7 +188,7 @@ struct Head {
                         self.open, self.first_open, self.block_batches, self.block_latest,
                         self.armed_ms, self.is_held_up, self.producers, self.producers_due_ms,
                         self.producers_from, self.highest_producer, self.forgotten_producer,
-                        self.compaction);
+                        self.compaction, self.jumped, self.gaps);
     }
 };
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "core/collection/facet_store.h"
+#include "facet/topic/going_back.h"
 #include "facet/topic/records.h"
 
 namespace asterias::topic {
@@ -10,7 +11,10 @@ namespace asterias::topic {
 class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& run)
-        : FacetStore(run), head(members::decode<ListHead>(stored_head()).value()) {}
+        : FacetStore(run), head(members::decode<StoreHead>(stored_head()).value()) {
+        if (exists())
+            head.jumped += jump_of_recoveries(run.stored(0)->version, run.context.revision);
+    }
     // Behind the last change. A command that has changed nothing writes nothing.
     void finish() {
         if (writes() > 0) store_head(members::encode(head));
@@ -18,7 +22,7 @@ public:
 
     int64_t now_ms() const { return run().context.now_ms; }
 
-    ListHead head;  // only the list uses it
+    StoreHead head;
 };
 
 }  // namespace asterias::topic

@@ -67,7 +67,7 @@ int64_t Place::offset_in(int32_t partition, const topic::Position& position, int
         case Kind::Offset:
             return number;
         case Kind::Last:
-            return std::max(position.start, end - number);
+            return position.back_from(end, number);
         case Kind::Time:
             return position.offset < 0 ? end : position.offset;
         case Kind::Earliest:

@@ -17,7 +17,7 @@
 #include "core/store/request_result.h"
 #include "facet/consumer/going_back.h"
 #include "facet/etcd/head.h"
-#include "facet/topic/restored.h"
+#include "facet/topic/going_back.h"
 #include "tool/backup/backup_cluster.h"
 #include "tool/backup/backup_directory.h"
 #include "tool/backup/backup_wal.h"
@@ -300,7 +300,7 @@ private:
     kv::Item as_loaded(const Part& part, kv::Facet facet, const kv::Item& saved) const {
         if (facet == kv::Facet::Etcd) return etcd::restored(saved, age_ms_);
         if (facet == kv::Facet::Consumers) return consumer::restored(saved, age_ms_);
-        return kv::is_log(facet) ? topic::restored(saved) : part.renamed(saved);
+        return kv::is_log(facet) ? topic::restored(saved, age_ms_) : part.renamed(saved);
     }
 
     // The files serve by now, and the restore can still be continued. A refusal, as of a quota,

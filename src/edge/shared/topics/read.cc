@@ -158,7 +158,7 @@ std::vector<TopicRead::Share> TopicRead::share_out(const Positions& positions) c
     std::vector<Share> shares;
     for (const auto& [partition, at] : positions) {
         const int64_t end = request_.reads_committed ? at.stable : at.end;
-        if (const int64_t unread = end - cursor_.at(partition); unread > 0)
+        if (const int64_t unread = at.count(cursor_.at(partition), end); unread > 0)
             shares.push_back({partition, static_cast<size_t>(unread)});
     }
     if (shares.empty()) return shares;

@@ -89,7 +89,7 @@ void TopicSteps::read_offsets(const std::vector<std::string>& groups,
 
 Result<> TopicSteps::check_offset(int32_t partition, int64_t offset,
                                   const topic::Position& at) const {
-    if (offset >= at.start && offset <= at.end) return {};
+    if (offset >= at.start && offset <= at.next()) return {};
     const std::string which = "partition " + std::to_string(partition) + " of '" + topic_->name;
     const std::string way_out =
         request_.command == resp::CommandId::TopicRead && !request_.group.empty()

@@ -13,9 +13,9 @@ Fields figures_of(const topic::Topic& topic, std::span<const topic::Position> pa
     int64_t records = 0, bytes = 0, appended = 0;
     for (const topic::Position& at : partitions) {
         if (at.refusal != topic::Refusal::None) continue;
-        records += at.end - at.start;
+        records += at.count(at.start, at.end);
         bytes += static_cast<int64_t>(at.bytes);
-        appended += at.end;
+        appended += at.count(0, at.end);
     }
     return Fields()
         .add("name", bulk_of(topic.name))
@@ -158,9 +158,9 @@ kv::Reply TopicSurvey::row_of(const consumer::GroupView& group, const Cursor& of
     int64_t lag = 0, missed = 0;
     for (const auto& [partition, offset] : offsets) {
         const topic::Position& at = positions_.at(partition);
-        const int64_t behind = std::max<int64_t>(at.end - std::max(offset, at.start), 0);
+        const int64_t behind = at.count(std::max(offset, at.start), at.end);
         lag += behind;
-        missed += std::max<int64_t>(at.start - offset, 0);
+        missed += at.count(offset, at.start);
         rows.items.push_back(Fields()
                                  .add("partition", partition)
                                  .add("offset", offset)

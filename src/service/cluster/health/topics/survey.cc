@@ -135,8 +135,8 @@ port::Task<Result<>> TopicSurveyor::read_lags(consumer::GroupView group) {
                 lags_.push_back({group.name, name, group.member_count});
             const topic::Position& at = known->second.partitions[static_cast<size_t>(index)];
             const int64_t first = std::max(one.offset, at.start);
-            lags_.back().lag += static_cast<uint64_t>(std::max(at.end, first) - first);
-            lags_.back().missed += static_cast<uint64_t>(first - one.offset);
+            lags_.back().lag += static_cast<uint64_t>(at.count(first, at.end));
+            lags_.back().missed += static_cast<uint64_t>(at.count(one.offset, first));
         }
         if (page->next.empty()) co_return Result<>();
         next.from = page->next;
@@ -170,9 +170,9 @@ TopicSurvey TopicSurveyor::take() {
         for (const topic::Position& at : one.partitions) {
             figures.lacks_partitions |= at.end < 0;
             if (at.end < 0) continue;
-            figures.records += static_cast<uint64_t>(at.end - at.start);
+            figures.records += static_cast<uint64_t>(at.count(at.start, at.end));
             figures.bytes += at.bytes;
-            figures.appended += static_cast<uint64_t>(at.end);
+            figures.appended += static_cast<uint64_t>(at.count(0, at.end));
         }
     }
     return survey;
