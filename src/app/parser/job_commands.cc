@@ -3,14 +3,25 @@
 
 #include "app/parser/parser.h"
 #include "tool/job/commands.h"
+#include "tool/sql/sql.h"
 
 namespace asterias::app {
 namespace {
 
+// The directory of a job of PostgreSQL is a replica of its databases.
+int run_guarded(const JobOptions& options) {
+    if (options.erases && !options.is_forced && options.name.starts_with("sql/"))
+        if (const int code =
+                sql::run(sql::check_erasure,
+                         {.access = options.access, .json = options.json, .name = options.name}))
+            return code;
+    return run_job_command(options);
+}
+
 CLI::App& add_job(Parser& parser, CLI::App& parent, const std::string& op, const char* what,
                   const std::string& footer) {
     auto* command = parent.add_subcommand(op.substr(op.find(' ') + 1), what)->footer(footer);
-    parser.on(*command, run_job_command, op);
+    parser.on(*command, run_guarded, op);
     return *command;
 }
 
@@ -115,6 +126,8 @@ void declare_job_commands(Parser& parser) {
     kill.add_flag("--erase", options.erases,
                   "Also delete the job's output, and its directories on all nodes; this works "
                   "for a job or cron entry that has ended, too");
+    kill.add_flag("--force", options.is_forced,
+                  "Also erase a replica of PostgreSQL while no other replica is the primary");
 
     CLI::App& cron = add_family(parser.app, "cron", "Start jobs on a schedule");
     CLI::App& entry = add_job(

@@ -15,7 +15,7 @@ struct JobOptions {
     std::vector<std::string> variables, secrets, inputs;  // as they were typed
     double grace_s = 10;
     bool detaches = false, follows = false, with_ended = false, is_at_once = false, json = false;
-    bool erases = false;
+    bool erases = false, is_forced = false;
 };
 // `run` returns the exit code of its program, or kFailed if that has none.
 int run_job_command(const JobOptions& options);

@@ -375,6 +375,23 @@ Outcome<> restart(Site& site, const Options& options) {
     return {};
 }
 
+// Only a primary that runs proves that it has every commit.
+Outcome<> check_erasure(Site& site, const Options& options) {
+    const Servers servers = TRY(site.servers());
+    for (const Server& server : servers.all()) {
+        const std::string prefix = prefix_of(server.name);
+        if (server.is_dropped() || !options.name.starts_with(prefix)) continue;
+        const Copy* primary = server.find(Role::Primary);
+        if (primary && prefix + std::to_string(primary->node) != options.name) continue;
+        return site.fail(app::kRefused,
+                         options.name + " may have the only replica of the last commits, since " +
+                             server.name +
+                             " has no primary on another node. See asterias sql list " +
+                             server.name + ". To delete its data anyway, add --force");
+    }
+    return {};
+}
+
 Outcome<> drop(Site& site, const Options& options) {
     const std::string& name = options.name;
     const bool only_backups = options.with_backups && check_name(name) &&

@@ -32,6 +32,8 @@ struct Options {
 class Site;
 using Operation = Outcome<>(Site& site, const Options& options);
 Operation create, restore, change, restart, drop;
+// `name` is that of a job. It refuses if that job may have commits that no other replica has.
+Operation check_erasure;
 Operation list, shell, reset_password, switch_over, back_up, set_outbox;
 
 // Returns the exit code.

@@ -9,6 +9,7 @@ import threading
 import psycopg
 import psycopg2
 import pytest
+from _cli import REFUSED
 from _cluster import Cluster, run
 from _programs import needs_sandbox
 from _secure import SecureCluster
@@ -60,6 +61,9 @@ def test_clients_work_and_no_commit_is_lost_with_the_primary():
         with Ledger(url, [node.sql for node in site.nodes]) as ledger:
             roles = site.whole()
             ledger.goes_on()
+            job = f"sql/shop/{roles['primary'].number}"
+            erasure = site.run("kill", job, "--erase", code=REFUSED)
+            assert "no primary on another node" in erasure.stderr
             roles["primary"].kill()
             ledger.goes_on()
             poll(lambda: "2 of its 3" in site.run("why", code=None).stdout, PATIENCE, "the finding")
