@@ -34,6 +34,11 @@ Result<std::string> checked_networks(std::string_view text) {
     return std::string(text.empty() ? "none" : text);
 }
 
+Result<std::string> checked_owners(std::string_view text) {
+    TRY(names::Owners::parse(text));
+    return std::string(text.empty() ? "none" : text);
+}
+
 Result<std::string> checked_broker_address(std::string_view text) {
     if (!text.empty()) TRY(edge_kafka::parse_advertised(text));
     return std::string(text);
@@ -145,6 +150,7 @@ const Row kRows[] = {
     {"HTTP port", "http-idle-timeout", Kind::Time, 100, 24 * kHour, "", kStart, "Time between two requests after which the connection is closed", AT(http.idle_timeout)},
 
     {"Services", "check-networks", Kind::Text, 0, 0, "", kLive, "Networks that health checks, calls and the proxy may reach, separated by commas, or none; auto means loopback if the node listens on loopback, and otherwise none", AT(node.check_networks), checked_networks},
+    {"Services", "address-owners", Kind::Text, 0, 0, "", kLive, "Entries NETWORK=NAME, separated by commas, or none; a restricted user may register an address of the network only if the user may call the service NAME", AT(node.address_owners), checked_owners},
     {"Services", "dns-zone", Kind::Text, 0, 0, "", kStart, "Domain under which the DNS port serves the names of services", AT(dns.zone), dns::normal_zone},
     {"Services", "dns-ttl", Kind::Time, 0, 24 * kHour, "", kStart, "Time for which a resolver may cache an answer, also a negative one, in whole seconds", AT(dns.ttl)},
     {"Services", "dns-udp-bytes-max", Kind::Bytes, 512, 16 * kKiB, "", kStart, "Maximum size of a response over UDP; a larger one is truncated, so that the client asks over TCP", AT(dns.udp_bytes_max)},

@@ -201,7 +201,7 @@ private:
     }
     void tune_node() {
         node_->tune(running_.settings.node.balance);
-        node_->allow_checks(running_.settings.node.check_networks);
+        node_->set_networks(running_.settings.node);
     }
     // An operator who salvages wants the directory as it is.
     node::RepairOptions take_repair_options() {

@@ -5,6 +5,7 @@
 #include <ranges>
 
 #include "base/text.h"
+#include "facet/names/path.h"
 
 namespace asterias::names {
 namespace {
@@ -43,6 +44,11 @@ bool append_groups(std::string_view text, bool is_last, std::string& raw) {
         raw += {static_cast<char>(*number >> 8), static_cast<char>(*number)};
     }
     return true;
+}
+
+std::string_view without_spaces(std::string_view text) {
+    text.remove_prefix(std::min(text.size(), text.find_first_not_of(' ')));
+    return text.substr(0, text.find_last_not_of(' ') + 1);
 }
 
 }  // namespace
@@ -103,22 +109,22 @@ std::string Ip::text() const {
     return text;
 }
 
-bool Networks::Range::has(const Ip& address) const {
+bool Network::has(const Ip& address) const {
     const size_t whole = bits / 8, rest = bits % 8;
     return address.is_v4() == first.is_v4() &&
            std::equal(first.bytes.begin(), first.bytes.begin() + whole, address.bytes.begin()) &&
            (rest == 0 || (first.bytes[whole] ^ address.bytes[whole]) >> (8 - rest) == 0);
 }
 
-std::optional<Networks::Range> Networks::range_of(std::string_view text) {
+std::optional<Network> Network::parse(std::string_view text) {
     const size_t slash = text.find('/');
     const auto first = Ip::parse(text.substr(0, slash));
     if (!first) return std::nullopt;
-    if (slash == text.npos) return Range{*first, 128};
+    if (slash == text.npos) return Network{*first, 128};
     const unsigned most = text.contains(':') ? 128 : 32;
     const auto bits = digits_of(text.substr(slash + 1), 10, most);
     if (!bits) return std::nullopt;
-    return Range{*first, 128 - most + *bits};
+    return Network{*first, 128 - most + *bits};
 }
 
 Result<Networks> Networks::parse(std::string_view text, bool is_on_loopback) {
@@ -126,10 +132,8 @@ Result<Networks> Networks::parse(std::string_view text, bool is_on_loopback) {
     Networks networks;
     if (text == "none") return networks;
     for (const auto part : std::views::split(text, ',')) {
-        std::string_view entry(part);
-        entry.remove_prefix(std::min(entry.size(), entry.find_first_not_of(' ')));
-        entry = entry.substr(0, entry.find_last_not_of(' ') + 1);
-        const auto range = range_of(entry);
+        const std::string_view entry = without_spaces(std::string_view(part));
+        const auto range = Network::parse(entry);
         if (!range)
             return fail(Errc::InvalidArgument,
                         "takes auto, none, or networks such as 10.0.0.0/8,fd00::/8, not '" +
@@ -141,15 +145,46 @@ Result<Networks> Networks::parse(std::string_view text, bool is_on_loopback) {
 
 bool Networks::allows(const Ip& address) const {
     // The last two are metadata services of clouds that are not link-local.
-    static const Range kGuarded[] = {*range_of("127.0.0.0/8"),   *range_of("169.254.0.0/16"),
-                                     *range_of("::1"),           *range_of("fe80::/10"),
-                                     *range_of("fd00:ec2::254"), *range_of("100.100.100.200")};
+    static const Network kGuarded[] = {
+        *Network::parse("127.0.0.0/8"),   *Network::parse("169.254.0.0/16"),
+        *Network::parse("::1"),           *Network::parse("fe80::/10"),
+        *Network::parse("fd00:ec2::254"), *Network::parse("100.100.100.200")};
     size_t bits_least = 0;
-    for (const Range& guarded : kGuarded)
+    for (const Network& guarded : kGuarded)
         if (guarded.has(address)) bits_least = guarded.bits;
-    return address.is_unicast() && std::ranges::any_of(ranges_, [&](const Range& range) {
+    return address.is_unicast() && std::ranges::any_of(ranges_, [&](const Network& range) {
                return range.bits >= bits_least && range.has(address);
            });
+}
+
+Result<Owners> Owners::parse(std::string_view text) {
+    Owners owners;
+    if (text == "none") return owners;
+    for (const auto part : std::views::split(text, ',')) {
+        const std::string_view entry = without_spaces(std::string_view(part));
+        const size_t sign = entry.find('=');
+        const auto network = Network::parse(without_spaces(entry.substr(0, sign)));
+        const std::string_view name =
+            sign == entry.npos ? "" : without_spaces(entry.substr(sign + 1));
+        if (!network || !is_name(name))
+            return fail(Errc::InvalidArgument,
+                        "takes none, or networks with the name of a service, such as "
+                        "10.0.1.0/24=shop/web,10.0.0.0/8=operators, not '" +
+                            without_controls(entry) + "'");
+        owners.entries_.emplace_back(*network, name);
+    }
+    return owners;
+}
+
+std::vector<std::string_view> Owners::of(const Ip& address) const {
+    std::vector<std::string_view> found;
+    size_t bits = 0;
+    for (const auto& [network, name] : entries_) {
+        if (network.bits < bits || !network.has(address)) continue;
+        if (std::exchange(bits, network.bits) < network.bits) found.clear();
+        found.emplace_back(name);
+    }
+    return found;
 }
 
 }  // namespace asterias::names

@@ -1,4 +1,4 @@
-// facet/names/address.h: numeric addresses, and the networks that health checks may reach.
+// facet/names/address.h: numeric addresses, and the settings that list networks.
 // An IPv4 address has one value however it was written, so a list cannot be passed by another
 // spelling. Reference: RFC 4291, RFC 5952. Threading: values.
 #pragma once
@@ -6,6 +6,7 @@
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "base/result.h"
@@ -32,6 +33,15 @@ struct Ip {
     std::string text() const;
 };
 
+struct Network {
+    Ip first;
+    size_t bits;  // of all 128
+
+    // Takes an address, or one with the length of its prefix.
+    static std::optional<Network> parse(std::string_view text);
+    bool has(const Ip& address) const;
+};
+
 // The setting check-networks.
 class Networks {
 public:
@@ -44,15 +54,20 @@ public:
     bool allows(const Ip& address) const;
 
 private:
-    struct Range {
-        Ip first;
-        size_t bits;  // of all 128
+    std::vector<Network> ranges_;
+};
 
-        bool has(const Ip& address) const;
-    };
-    static std::optional<Range> range_of(std::string_view text);
+// The setting address-owners.
+class Owners {
+public:
+    // Takes "none", or entries NETWORK=NAME with commas between them. Errors: InvalidArgument.
+    static Result<Owners> parse(std::string_view text);
 
-    std::vector<Range> ranges_;
+    // The names of the narrowest network that has the address. Empty if no network has it.
+    std::vector<std::string_view> of(const Ip& address) const;
+
+private:
+    std::vector<std::pair<Network, std::string>> entries_;
 };
 
 }  // namespace asterias::names

@@ -14,6 +14,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         if (line.empty()) continue;
         std::ignore = names::decode_entry(Bytes::copy(line));
         std::ignore = names::decode_page(Bytes::copy(line));
+        std::ignore = names::Networks::parse(line, false);
+        if (const auto owners = names::Owners::parse(line)) std::ignore = owners->of({});
         const auto call = static_cast<Call>(kFirst + uint8_t(line[0] - 'a') % kCalls);
         if (call >= Call::List) {
             bench.catch_up();

@@ -289,5 +289,18 @@ TEST(Networks, AWideEntryDoesNotReachTheMachineItselfOrLinkLocalAddresses) {
         EXPECT_FALSE(Networks::parse(wrong, false)) << wrong;
 }
 
+TEST(Owners, TheNarrowestNetworkDecides) {
+    using Names = std::vector<std::string_view>;
+    const Owners owners =
+        Owners::parse("10.0.1.0/24=shop/web, 10.0.0.0/8 = ops,10.0.1.0/24=pay,10.0.1.7=db").value();
+    const auto of = [&](const char* address) { return owners.of(Ip::parse(address).value()); };
+    EXPECT_EQ(of("10.0.1.9"), (Names{"shop/web", "pay"}));
+    EXPECT_EQ(of("::ffff:10.0.1.7"), Names{"db"});
+    EXPECT_EQ(of("10.9.0.1"), Names{"ops"});
+    EXPECT_EQ(of("192.168.0.1"), Names());
+    for (const char* wrong : {"10.0.0.0/8", "10.0.0.0/8=", "=shop", "10.0.0.0/8=Shop", "::1=a,"})
+        EXPECT_FALSE(Owners::parse(wrong)) << wrong;
+}
+
 }  // namespace
 }  // namespace asterias::names

@@ -22,6 +22,7 @@ struct Copy {
     uint64_t revision = 0;
     uint64_t epoch = 0;  // differs for each start of each node
     Networks check_networks{};
+    Owners address_owners{};
 };
 
 class SharedCopy {

@@ -48,8 +48,11 @@ void Keeper::tell(News news) {
         parts_.shard.submit(ShardId(i), [&to = views_[i], shared] { to.take(*shared); });
 }
 
-void Keeper::allow(Networks check_networks) {
-    copy_.write([&](Copy& copy) { copy.check_networks = std::move(check_networks); });
+void Keeper::allow(Networks check_networks, Owners address_owners) {
+    copy_.write([&](Copy& copy) {
+        copy.check_networks = std::move(check_networks);
+        copy.address_owners = std::move(address_owners);
+    });
 }
 
 void Keeper::close() {

@@ -17,7 +17,7 @@ public:
     View& view(ShardId shard) { return views_[shard.value]; }
     // As Follower::follow().
     void follow(GroupId group, uint64_t recoveries) { follower_.follow(group, recoveries); }
-    void allow(Networks check_networks);
+    void allow(Networks check_networks, Owners address_owners);
     std::vector<admin::Finding> findings() const;
     // Its tasks end within a second.
     void close();

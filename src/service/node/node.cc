@@ -195,7 +195,7 @@ void Node::open_names() {
                      log_.named("names"), identity().node, identity().incarnation.value,
                      options_.directory, options_.checks_running_max},
         shards_);
-    allow_checks(options_.check_networks);
+    set_networks(options_);
     cluster_->diagnoser().add_source([this] { return names_->findings(); });
     cluster_->roster().obstacle_to_removal = [this](NodeId node) {
         return names(ShardId(0)).read([node](const names::Copy& copy) {
@@ -206,12 +206,13 @@ void Node::open_names() {
 
 names::View& Node::names(ShardId shard) { return names_->view(shard); }
 
-void Node::allow_checks(std::string_view check_networks) {
+void Node::set_networks(const Options& now) {
     const std::string& host = options_.door_address.host;
     const auto own = names::Ip::parse(host);
     const bool is_on_loopback = host == "localhost" || (own && own->is_loopback());
     names_->allow(
-        names::Networks::parse(check_networks, is_on_loopback).value_or(names::Networks()));
+        names::Networks::parse(now.check_networks, is_on_loopback).value_or(names::Networks()),
+        names::Owners::parse(now.address_owners).value_or(names::Owners()));
 }
 
 void Node::set_certificate(Certificate certificate) {

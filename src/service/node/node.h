@@ -64,7 +64,7 @@ public:
     }
     // These three on shard 0, after a successful start().
     void tune(BalanceOptions balance);
-    void allow_checks(std::string_view check_networks);
+    void set_networks(const Options& now);
     ClusterServices& cluster() { return *cluster_; }
 
     // On shard 0, before start(): who answers for the cursors that doors of this node gave.

@@ -219,6 +219,13 @@ def try_addresses(site: Site) -> None:
     site.do("root", "SERVICE.REGISTER blog/given g1 ADDRESS PORT; SERVICE.LIST")
     site.do("blog", "SERVICE.REGISTER blog/given g1 ADDRESS PORT; SERVICE.DEREGISTER blog/given g1")
     site.do("blog", "SERVICE.LIST")
+    owners = "10.7.0.0/16=shop/pay,10.7.1.0/24=blog/web"
+    order(site.node, "config", "set", "address-owners", owners)
+    poll(lambda: site.do("root", "CONFIG GET address-owners")[1] != b"none", PATIENCE, "the owners")
+    assert code_of(site.ask("blog", "SERVICE.REGISTER blog/early e 10.7.0.1 80")) == "NOPERM"
+    for user, address in ("shop", "10.7.0.1"), ("blog", "10.7.1.1"), ("blog", "10.8.0.1"):
+        name = f"{user}/early e"
+        site.do(user, f"SERVICE.REGISTER {name} {address} 80; SERVICE.DEREGISTER {name}")
 
 
 def try_ids(site: Site) -> None:

@@ -19,6 +19,13 @@ constexpr std::string_view kNoCopy =
     "CLUSTERDOWN nothing was done: this node has no copy of the names yet. Ask another node, or "
     "run asterias why";
 
+constexpr std::string_view kForeignPlace =
+    " is the address of a service that this user may not call. Choose another port, or let an "
+    "administrator register it";
+constexpr std::string_view kForeignNetwork =
+    " is in a network of another application (address-owners). Register it from that address, or "
+    "let an administrator register it";
+
 resp::CommandId command_id_of(names::Call call) {
     if (call == names::Call::List) return resp::CommandId::ServiceList;
     return call == names::Call::Find ? resp::CommandId::ServiceFind : resp::CommandId::ServiceWatch;
@@ -212,18 +219,20 @@ bool comes_from(const Client& client, const names::Ip& address) {
 std::optional<std::string> admit_place(Client& client, const names::Instance& one) {
     const users::Rights* rules = client.user.restrictions();
     if (!rules || one.port == 0 || comes_from(client, one.address)) return std::nullopt;
-    const bool is_allowed = client.gateway.about.names->read([&](const names::Copy& copy) {
-        const auto holders = copy.directory.services_at(one.address, one.port);
-        return holders.empty() || std::ranges::any_of(holders, [rules](std::string_view name) {
-                   return rules->allows(users::Space::Key, users::kReadWrite, name);
-               });
+    const auto are_foreign = [rules](const auto& all) {
+        return !all.empty() && std::ranges::none_of(all, [rules](std::string_view name) {
+            return rules->allows(users::Space::Key, users::kReadWrite, name);
+        });
+    };
+    const auto why = client.gateway.about.names->read([&](const names::Copy& copy) {
+        if (are_foreign(copy.address_owners.of(one.address))) return kForeignNetwork;
+        return are_foreign(copy.directory.services_at(one.address, one.port)) ? kForeignPlace
+                                                                              : std::string_view();
     });
-    if (is_allowed) return std::nullopt;
+    if (why.empty()) return std::nullopt;
     const std::string place = port::Address{one.address.text(), one.port}.describe();
     client.logins().record_refusal(client.peer(), {"key", "toplevel", place, client.user.name});
-    return "NOPERM " + place +
-           " is the address of a service that this user may not call. Choose another port, or let "
-           "an administrator register it";
+    return "NOPERM " + place + std::string(why);
 }
 
 names::Reach reach_of(const User& user, std::string_view target) {

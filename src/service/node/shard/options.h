@@ -51,6 +51,7 @@ struct Options {
     BalanceOptions balance;
     RepairOptions repair;
     std::string check_networks = "auto";  // as names::Networks reads it
+    std::string address_owners = "none";  // as names::Owners reads it
     size_t checks_running_max = 1024;     // checks-running-max
     std::string damage;  // that the last start found in the journal or the engine, or empty
     Duration tick = milliseconds(20);
