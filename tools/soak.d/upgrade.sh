@@ -7,3 +7,4 @@ source tools/soak.d/shared.bash
 need_earlier_program
 export ASTERIAS="$ROOT/build/release/asterias" TEST_BUILD="$ROOT/build/release"
 /usr/bin/python3 tests/_rolling_upgrade.py "$ASTERIAS_EARLIER"
+/usr/bin/python3 -u bench/soak/sql_upgrade.py "$ASTERIAS_EARLIER"
