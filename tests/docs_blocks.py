@@ -55,6 +55,8 @@ from _tap import Claims, Failure, expect, poll
 
 SECONDS_MAX = 240  # of one command: only a hang meets it
 UNTIL_SECONDS_MAX = 30
+# Most sessions have three nodes. Together they must not delay a command beyond its timeout of 5 s.
+SESSIONS_AT_ONCE = 6
 PORTS = (*range(2379, 2382), *range(6379, 6384), *range(8079, 8085), *range(7400, 7405))
 PORTS += (7500, 7501, 7502)
 PORTS += (5672, 5673, 5674, 8000, 8001, 8002, 8600, 8601, 8602, 9092, 9093, 9094)
@@ -407,7 +409,7 @@ def main():
     each = len(PORTS)
     ports = free_ports(each * len(sessions))  # of all at once, so that no two have the same
     runs = [ports[i : i + each] for i in range(0, len(ports), each)]
-    with concurrent.futures.ThreadPoolExecutor(len(sessions)) as pool:
+    with concurrent.futures.ThreadPoolExecutor(SESSIONS_AT_ONCE) as pool:
         for results in pool.map(run_session, sessions, runs):
             for text, error in results:
                 with claims.claim(text):
