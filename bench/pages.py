@@ -5,6 +5,7 @@ the description of the run, and `<!-- end -->` ends either. Every table is repla
 page never mixes two runs. A row of the README's figures is replaced by the row of the same name.
 The chart has the rows that aims.py names, under the headings of the page.
 """
+import decimal
 import os
 import pathlib
 import platform
@@ -49,9 +50,23 @@ def line_of(cells: list[str]) -> str:
     return "| " + " | ".join(cell.strip() for cell in cells) + " |"
 
 
+def rounded(row: list[str]) -> list[str]:
+    """The row with two significant digits, because runs on a shared host support no more."""
+    digits = decimal.Context(prec=2, rounding=decimal.ROUND_HALF_UP)
+
+    def number(found: re.Match[str]) -> str:
+        return f"{digits.create_decimal(found[0].replace(',', '')):,f}"
+
+    return [row[0], *(re.sub(r"\d+(?:,\d{3})*(?:\.\d+)?", number, cell) for cell in row[1:])]
+
+
 def with_aim(group: str, row: list[str]) -> list[str]:
     mark = mark_of(group, row[0])
-    return [*row, mark.aim_text() if mark else ""]
+    if not mark or mark.aim is None:
+        return [*rounded(row), ""]
+    ratio = mark.aim if row[3] == "-" else float(row[3])
+    is_missed = ratio > mark.aim if mark.is_cost else ratio < mark.aim
+    return [*rounded(row), mark.aim_text() + (", missed" if is_missed else "")]
 
 
 def bars_of(page: str, groups: dict[str, Rows]) -> dict[str, list[chart.Bar]]:
@@ -74,7 +89,7 @@ def write_pages(root: pathlib.Path, run: str, groups: dict[str, Rows]) -> None:
         table = "\n".join(lines) if rows else "This run did not measure these rows."
         return f"<!-- {found[1]} -->\n{run if found[1] == 'machine' else table}\n<!-- end -->"
 
-    by_name = {row[0]: row for rows in groups.values() for row in rows}
+    by_name = {row[0]: rounded(row) for rows in groups.values() for row in rows}
 
     def figure(found: re.Match[str]) -> str:
         return line_of(by_name.get(found[1], [found[1], "not measured", "-", "-"]))
