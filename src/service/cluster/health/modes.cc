@@ -141,10 +141,10 @@ private:
                 g.stopped ? FindingCode::OnlyReplicaStopped : FindingCode::OnlyReplicaDamaged,
                 what + ". No other node has its keys",
                 "Before anything else, stop this node and back up its directory. Then see "
-                "docs/operate/recover.md, A copy of an ap keyspace is damaged.");
+                "docs/operate/recover.md, A replica of an ap keyspace is damaged.");
         say(g.stopped ? FindingCode::ReplicaStopped : FindingCode::ReplicaDamaged, what,
             "The other owners serve its keys. To rebuild the replica, see docs/operate/recover.md, "
-            "A copy of an ap keyspace is damaged. Keep the directory of this node, since it may "
+            "A replica of an ap keyspace is damaged. Keep the directory of this node, since it may "
             "hold other data that no other node has.");
     }
 
