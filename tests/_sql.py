@@ -159,6 +159,11 @@ class Ledger:
             "commits",
         )
 
+    def pause_since(self, first):
+        """The longest time between two commits, from the commit with this count on."""
+        times = sorted(done for _, _, done in self.acknowledged[first - 1 :])
+        return max(after - before for before, after in zip(times, times[1:]))
+
     def check(self, client):
         """No acknowledged commit is lost, and the queue `paid` has each stored number once."""
         poll(lambda: ask(self.url, "select count(*) from outbox") == [0], PATIENCE, "the outbox")

@@ -16,11 +16,6 @@ PAUSE_SECONDS_MOST, BEYOND_TTL_SECONDS = 35, 30
 TIMELINE = "select left(pg_walfile_name(pg_current_wal_lsn()), 8) || pg_postmaster_start_time()"
 
 
-def pause_since(ledger: Ledger, first: int) -> float:
-    times = sorted(done for _, _, done in ledger.acknowledged[first - 1 :])
-    return float(max(after - before for before, after in zip(times, times[1:])))
-
-
 def lose_our_leader(site: Site, network: _sandbox.Network, ledger: Ledger) -> None:
     before = ask(ledger.url, TIMELINE)
     for how in "killed", "stopped", "cut off":
@@ -32,7 +27,7 @@ def lose_our_leader(site: Site, network: _sandbox.Network, ledger: Ledger) -> No
             time.sleep(BEYOND_TTL_SECONDS)
             ledger.goes_on()
         assert ask(ledger.url, TIMELINE) == before, "the primary has changed"
-        pause = pause_since(ledger, first)
+        pause = ledger.pause_since(first)
         print(f"figure: our leader {how} with a standby: no failover, pause {pause:.1f} s")
 
 
@@ -57,7 +52,7 @@ def main() -> None:
                 with lost(site, network, primary, how):
                     ledger.goes_on()
                 assert site.whole()["primary"] is not primary
-                pauses.append(pause_since(ledger, first))
+                pauses.append(ledger.pause_since(first))
                 print(f"figure: primary {how}: writes paused for {pauses[-1]:.1f} s")
         with site.nodes[0].resp_client() as client:
             ledger.check(client)

@@ -11,7 +11,6 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
 from _cluster import ASTERIAS, Cluster, run  # noqa: E402
 from _sql import PATIENCE, Ledger, Site  # noqa: E402
-from sql_failovers import pause_since  # noqa: E402
 
 
 def create_with(program: str, site: Site) -> str:
@@ -45,7 +44,7 @@ def main(earlier: str) -> None:
             ledger.goes_on()
         with site.nodes[0].resp_client(PATIENCE) as client:
             ledger.check(client)
-    pause = pause_since(ledger, 1)
+    pause = ledger.pause_since(1)
     print(f"figure: {len(ledger.acknowledged)} commits of PostgreSQL, longest pause {pause:.1f} s")
 
 

@@ -226,6 +226,8 @@ def try_addresses(site: Site) -> None:
     for user, address in ("shop", "10.7.0.1"), ("blog", "10.7.1.1"), ("blog", "10.8.0.1"):
         name = f"{user}/early e"
         site.do(user, f"SERVICE.REGISTER {name} {address} 80; SERVICE.DEREGISTER {name}")
+    order(site.node, "config", "unset", "address-owners")  # every user can read the settings
+    poll(lambda: site.do("root", "CONFIG GET address-owners")[1] == b"none", PATIENCE, "no owners")
 
 
 def try_ids(site: Site) -> None:
