@@ -23,8 +23,8 @@ constexpr std::string_view kStartThem =
 constexpr std::string_view kAskAgain = "Run asterias why again in a second.";
 constexpr const char* kReadOut =
     "Stop this node, back up its directory, and start it with --salvage (docs/operate/recover.md, "
-    "The only replica is damaged). It then serves the keys that can be read, and stops at the first "
-    "one that cannot.";
+    "The only replica is damaged). It then serves the keys that can be read, and stops at the "
+    "first one that cannot.";
 
 std::string name_of(NodeId node) { return "node " + to_string(node); }
 
