@@ -32,7 +32,8 @@ public:
         std::vector<admin::Finding> all;
         for (const auto& [name, delivery] : running_) {
             if (delivery.workers.empty())
-                all.push_back({NodeId(gateway_.about.node),
+                all.push_back({admin::FindingCode::DeliveryStalled,
+                               NodeId(gateway_.about.node),
                                {},
                                {},
                                "the delivery " + name + " has a rule that this node cannot read",
