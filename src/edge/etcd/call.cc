@@ -154,12 +154,13 @@ bool Call::take_request() {
     return message && *message;
 }
 
-// Watches go on after the last request of their stream.
+// Watches go on after the last request of their stream. Patroni ignores the cancellation of a
+// watch, and reads its keys again only when the response ends.
 void Call::conclude_input() {
     if (reader_.held_bytes() > 0 || (started_ == 0 && !is_stream() && !is_json_))
         return fail({Code::InvalidArgument, "the request is incomplete"});
     if (started_ == 0 && !is_stream()) return start(Bytes::literal("{}"));
-    if (running_ == 0 && !watches_) finish({});
+    if (running_ == 0 && (!watches_ || (is_json_ && watches_->has_lost_all()))) finish({});
 }
 
 void Call::start(const Bytes& message) {

@@ -60,6 +60,8 @@ public:
     // Together, the pieces are one whole response in the encoding of the client.
     void answer_in_pieces(std::deque<Bytes> pieces);
     void answer_page(int status, std::string_view type, std::string_view text);
+    // The last watch of the stream was cancelled because its revision is gone.
+    void on_watches_lost() { pump(); }
     // Ends the call, unless it has ended.
     void fail(const Status& status);
 

@@ -118,6 +118,8 @@ void WatchStream::end_compacted(Watch& watch, int64_t compacted, std::string_vie
              .compact_revision = compacted,
              .cancel_reason = {Bytes::literal(reason)}});
     erase(watch);
+    has_lost_one_ = true;
+    if (watches_.empty()) call_.on_watches_lost();
 }
 
 bool WatchStream::send_events(const Watch& watch, std::span<const etcd::Change* const> changes,

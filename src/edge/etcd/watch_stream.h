@@ -20,6 +20,7 @@ public:
     void take(const etcd::WatchRequest& request);
     void on_room();
     void review_rights();
+    bool has_lost_all() const { return has_lost_one_ && watches_.empty(); }
 
     // For Watches. Only end_compacted() removes a watch.
     // Returns false, and sends nothing, if the client has to read first.
@@ -42,6 +43,7 @@ private:
     Watches& all_;
     std::map<int64_t, Watch> watches_;
     std::vector<int64_t> blocked_;
+    bool has_lost_one_ = false;  // by end_compacted()
     int64_t next_id_ = 0;
     int64_t told_ = 0;  // the highest revision of an event or a notice of progress
     std::optional<int64_t> progress_wanted_;
