@@ -168,7 +168,7 @@ Result<Owners> Owners::parse(std::string_view text) {
             sign == entry.npos ? "" : without_spaces(entry.substr(sign + 1));
         if (!network || !is_name(name))
             return fail(Errc::InvalidArgument,
-                        "takes none, or networks with the name of a service, such as "
+                        "takes none, or networks with the lower-case name of a service, such as "
                         "10.0.1.0/24=shop/web,10.0.0.0/8=operators, not '" +
                             without_controls(entry) + "'");
         owners.entries_.emplace_back(*network, name);

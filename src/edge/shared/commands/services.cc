@@ -23,8 +23,7 @@ constexpr std::string_view kForeignPlace =
     " is the address of a service that this user may not call. Choose another port, or let an "
     "administrator register it";
 constexpr std::string_view kForeignNetwork =
-    " is in a network of another application (address-owners). Register it from that address, or "
-    "let an administrator register it";
+    " is in a network of another application (address-owners). Let an administrator register it";
 
 resp::CommandId command_id_of(names::Call call) {
     if (call == names::Call::List) return resp::CommandId::ServiceList;
