@@ -2,6 +2,8 @@
 // A recovery writes no record, but it moves the index of the log far ahead.
 #pragma once
 
+#include <algorithm>
+
 #include "core/recovery/plan.h"
 #include "core/store/record.h"
 
@@ -15,6 +17,11 @@ inline int64_t jumps_between(kv::Revision stored, kv::Revision now) {
     };
     const int64_t passed = multiples(now) - multiples(stored);
     return passed >= 2 ? passed : 0;
+}
+
+// The time by which a restore raises numbers: from the year 2026 on, and at most about 60 years.
+inline int64_t clock_ms_for_jumps(int64_t now_ms) {
+    return std::clamp<int64_t>(now_ms - 1'767'225'600'000, 0, 2'000'000'000'000);
 }
 
 }  // namespace asterias::recovery

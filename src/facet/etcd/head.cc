@@ -39,7 +39,7 @@ void follow_recoveries(Head& head, kv::Revision stored, kv::Revision now) {
         jump(head, passed * (kRevisionJump / 2));
 }
 
-kv::Item restored(kv::Item item, int64_t age_ms) {
+kv::Item restored(kv::Item item, int64_t age_ms, int64_t now_ms) {
     if (item.space != kv::Space::Data || item.key.size() < 2) return item;
     if (item.database() == kv::kLeaseDatabase) return kv::with_expired_lease(std::move(item));
     auto record = kv::decode_record(item.value);
@@ -47,8 +47,9 @@ kv::Item restored(kv::Item item, int64_t age_ms) {
     if (!kv::spread_id(*record).empty()) {
         auto head = read_head(wire::Reader(record->value.suffix(kv::kCollectionHeadBytes)));
         if (!head) return item;
-        jump(*head, kRevisionJump + std::clamp<int64_t>(age_ms, 0, kRevisionMost) *
-                                        (kRevisionsPerSecond / 1000));
+        const int64_t lost = kRevisionJump + std::clamp<int64_t>(age_ms, 0, kRevisionMost) *
+                                                 (kRevisionsPerSecond / 1000);
+        jump(*head, std::max(lost, recovery::clock_ms_for_jumps(now_ms) - head->revision));
         wire::Writer out;
         write_head(out.raw(record->value.view().substr(0, kv::kCollectionHeadBytes)), *head);
         record->value = out.take();

@@ -14,7 +14,8 @@ namespace asterias::etcd {
 
 inline constexpr int64_t kRevisionJump = 1'000'000'000;
 // A restore adds so many for each second of the backup's age. So a second restore of one backup
-// also jumps over what was written after the first.
+// also jumps over what was written after the first. The revision also reaches at least one for each
+// millisecond of the clock, which passes an earlier restore of another backup.
 inline constexpr int64_t kRevisionsPerSecond = 10'000;
 
 struct Head {
@@ -38,6 +39,6 @@ std::optional<Head> read_head(wire::Reader in);
 void follow_recoveries(Head& head, kv::Revision stored, kv::Revision now);
 // Returns an item of a backup of the store as a restore loads it: the revision has jumped, and the
 // time of each lease is up. An item that cannot be decoded stays as it is.
-kv::Item restored(kv::Item item, int64_t age_ms);
+kv::Item restored(kv::Item item, int64_t age_ms, int64_t now_ms);
 
 }  // namespace asterias::etcd

@@ -3,22 +3,19 @@
 #include "core/collection/collection.h"
 #include "core/recovery/jumps.h"
 #include "core/store/lease.h"
-#include "facet/topic/records.h"
 
 namespace asterias::topic {
 namespace {
 
-// The jump grows with the age of the backup faster than a partition can take records. So a second
-// restore of one backup also passes the offsets that followed the first.
 constexpr int64_t kOffsetsPerMs = 1000;
-constexpr int64_t kAgeMsMost = 1'000'000'000'000;  // a wrong clock must not use up the offsets
 
-kv::Item with_jump(kv::Item item, int64_t age_ms) {
+kv::Item with_jump(kv::Item item, int64_t now_ms) {
     auto record = kv::decode_record(item.value);
     if (!record || kv::spread_id(*record).empty()) return item;
     auto head = members::decode<StoreHead>(record->value.suffix(kv::kCollectionHeadBytes));
     if (!head) return item;
-    head->jumped += kOffsetJump + std::clamp<int64_t>(age_ms, 0, kAgeMsMost) * kOffsetsPerMs;
+    head->jumped += kOffsetJump;
+    head->floor = kOffsetsPerMs * recovery::clock_ms_for_jumps(now_ms);
     wire::Writer out;
     members::write_member(out.raw(record->value.view().substr(0, kv::kCollectionHeadBytes)), *head);
     record->value = out.take();
@@ -41,15 +38,17 @@ kv::Item with_fenced_transaction(kv::Item item) {
 
 }  // namespace
 
-kv::Item restored(kv::Item item, int64_t age_ms) {
+kv::Item restored(kv::Item item, int64_t now_ms) {
     if (item.space == kv::Space::Elements) return with_fenced_transaction(std::move(item));
     const bool is_head = item.space == kv::Space::Data && item.key.size() >= 2 &&
                          item.database() != kv::kLeaseDatabase;
-    return is_head ? with_jump(std::move(item), age_ms) : item;
+    return is_head ? with_jump(std::move(item), now_ms) : item;
 }
 
-int64_t jump_of_recoveries(kv::Revision stored, kv::Revision now) {
-    return recovery::jumps_between(stored, now) * (kOffsetJump / 2);
+void follow_recoveries(StoreHead& head, kv::Revision stored, kv::Revision now) {
+    const int64_t jump = recovery::jumps_between(stored, now) * (kOffsetJump / 2);
+    head.jumped += jump;
+    if (head.floor > 0) head.floor += jump;
 }
 
 }  // namespace asterias::topic

@@ -14,12 +14,12 @@ protected:
 
     int64_t append() { return bench.append({keyed("k", "v")}).offset; }
     void recover() { bench.stores[bench.group].index += 2 * recovery::kIndexJump; }
-    void restore(kv::Store saved, int64_t age_ms) {
+    void restore(kv::Store saved, int64_t now_ms) {
         for (auto& [key, value] : saved.state)
             if (!kv::is_element(key.view())) {
                 kv::Item item = kv::item_of(key, value).value();
                 item.value = value;  // the collection keeps its ID here
-                value = restored(item, age_ms).value;
+                value = restored(item, now_ms).value;
             }
         bench.stores[bench.group].state = saved.state;
     }
@@ -31,7 +31,7 @@ TEST_F(GoingBack, AConsumerOfLostRecordsReceivesTheNextRecord) {
     append();
     const kv::Store saved = bench.stores[bench.group];
     int64_t offset = append() + 1;
-    restore(saved, 0);
+    restore(saved, 0);  // the clock is wrong
     EXPECT_EQ(bench.fetch(offset).position.refusal, Refusal::None);
     EXPECT_EQ(bench.look().end, 1);
     EXPECT_EQ(append(), 1 + kOffsetJump);
@@ -40,13 +40,19 @@ TEST_F(GoingBack, AConsumerOfLostRecordsReceivesTheNextRecord) {
     EXPECT_EQ(bench.fetch(offset + 1).position.refusal, Refusal::OffsetOutOfRange);
 }
 
-TEST_F(GoingBack, ASecondRestoreOfAnEmptyPartitionPassesTheOffsetsOfTheFirst) {
-    const kv::Store saved = bench.stores[bench.group];
-    restore(saved, 1000);
-    const int64_t first = append();
-    EXPECT_GE(first, kOffsetJump);
-    restore(saved, 1001);
-    EXPECT_GT(append(), first);
+TEST_F(GoingBack, EachRestorePassesTheOffsetsOfAllEarlierOnes) {
+    int64_t now_ms = 1'800'000'000'000, last = 0;
+    std::vector<kv::Store> backups{bench.stores[bench.group]};  // the partition is empty
+    for (const size_t backup : {0, 1, 2, 0, 3, 1}) {
+        restore(backups[backup], ++now_ms);
+        EXPECT_LT(last, append());
+        last = append();
+        backups.push_back(bench.stores[bench.group]);
+    }
+    restore(backups[0], ++now_ms);
+    const int64_t lost = bench.look().next();
+    recover();
+    EXPECT_EQ(append(), lost + kOffsetJump);
 }
 
 TEST_F(GoingBack, ATopicThatIsCreatedLaterBeginsAtZero) {

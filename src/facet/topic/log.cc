@@ -49,6 +49,12 @@ Position Log::position(Refusal refusal) const {
             .bytes = head.bytes};
 }
 
+int64_t Log::next() const {
+    const int64_t jump = store_.head.jumped - head.jumped;
+    if (jump <= 0) return head.end;
+    return store_.head.floor > head.end ? store_.head.floor : head.end + jump;
+}
+
 // The two oldest gaps become one of the same total length, so only counts between them change.
 std::vector<Gap> Log::gaps() const {
     std::vector<Gap> all = head.gaps;

@@ -25,9 +25,7 @@ public:
     const Policy& policy() const { return topic_.policy; }
     Position position(Refusal refusal = Refusal::None) const;
     // The offset of the next record. It is behind the end after a jump (going_back.h).
-    int64_t next() const {
-        return head.end + std::max<int64_t>(store_.head.jumped - head.jumped, 0);
-    }
+    int64_t next() const;
     // They include the gap before next().
     std::vector<Gap> gaps() const;
     bool has_moved() const { return head.end != end_before_ || head.stable() != stable_before_; }

@@ -51,7 +51,10 @@ struct Number {
 struct StoreHead {
     uint64_t version = 0, topics = 0;  // of the list
     int64_t jumped = 0;                // of a group of logs: the sum of all jumps (going_back.h)
-    auto fields(this auto& self) { return std::tie(self.version, self.topics, self.jumped); }
+    int64_t floor = 0;                 // no jump ends below this offset
+    auto fields(this auto& self) {
+        return std::tie(self.version, self.topics, self.jumped, self.floor);
+    }
 };
 
 // A topic as a group of logs knows it, and the argument of Call::Define. One without partitions

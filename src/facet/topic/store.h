@@ -12,8 +12,7 @@ class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& run)
         : FacetStore(run), head(members::decode<StoreHead>(stored_head()).value()) {
-        if (exists())
-            head.jumped += jump_of_recoveries(run.stored(0)->version, run.context.revision);
+        if (exists()) follow_recoveries(head, run.stored(0)->version, run.context.revision);
     }
     // Behind the last change. A command that has changed nothing writes nothing.
     void finish() {

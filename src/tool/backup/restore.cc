@@ -239,7 +239,8 @@ public:
     }
 
     Result<> run(const archive::Manifest& manifest) {
-        age_ms_ = cluster_.link().now_ms() - static_cast<int64_t>(manifest.began_ms);
+        now_ms_ = cluster_.link().now_ms();
+        age_ms_ = now_ms_ - static_cast<int64_t>(manifest.began_ms);
         if (!is_sealed()) {
             uint64_t items = 0;
             for (Part& part : parts_) {
@@ -298,9 +299,9 @@ private:
 
     // Clients may know later states of a facet than the saved one.
     kv::Item as_loaded(const Part& part, kv::Facet facet, const kv::Item& saved) const {
-        if (facet == kv::Facet::Etcd) return etcd::restored(saved, age_ms_);
+        if (facet == kv::Facet::Etcd) return etcd::restored(saved, age_ms_, now_ms_);
         if (facet == kv::Facet::Consumers) return consumer::restored(saved, age_ms_);
-        return kv::is_log(facet) ? topic::restored(saved, age_ms_) : part.renamed(saved);
+        return kv::is_log(facet) ? topic::restored(saved, now_ms_) : part.renamed(saved);
     }
 
     // The files serve by now, and the restore can still be continued. A refusal, as of a quota,
@@ -541,6 +542,7 @@ private:
     BackupCluster& cluster_;
     BackupDirectory& directory_;
     std::vector<Part> parts_;
+    int64_t now_ms_ = 0;
     int64_t age_ms_ = 0;  // of the backup
     Pace pace_{options_.restore_rate};
     uint64_t items_done_ = 0, keys_done_ = 0;

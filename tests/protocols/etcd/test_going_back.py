@@ -4,6 +4,7 @@ import re
 
 import pytest
 from _cli import asterias
+from _clock import WallClock
 from _cluster import kill_together, run
 from _etcd import ALL_KEYS, PATIENCE, WITH_PORT, Refused, Routes, b64, serving
 from _locks import lease
@@ -34,6 +35,7 @@ def assert_is_told(routes, seen):
     stream = routes.watch({"create_request": ALL_KEYS | {"start_revision": seen + 1}})
     assert stream.next()["created"]
     assert int(stream.next().get("compact_revision", 0)) > seen
+    assert stream.response.read() == b"", "Patroni notices only the end of the response"
     with pytest.raises(Refused, match="compacted"):
         routes.keys(revision=seen)
     listed = int(routes.ask("kv/range", ALL_KEYS)["header"]["revision"])
@@ -85,6 +87,28 @@ def test_each_restore_jumps_over_the_revisions_that_clients_have_seen(cluster, s
         assert early.next().get("canceled")
         assert_has_ended(routes, granted)
         assert_is_told(routes, seen)
+
+
+@one_node
+def test_a_restore_passes_the_earlier_restore_of_an_older_backup(cluster, saved, tmp_path):
+    node, (_, _, seen), clock = cluster.nodes[0], saved, WallClock(tmp_path)
+    node.kill()
+    node.prefix = clock.prefix()
+    node.start()
+    cluster.wait_ready()
+
+    def on_day(day, *words):
+        clock.set(2_000_000_000 + day * 86_400)
+        asterias(node, *words)
+
+    on_day(0, "backup", tmp_path / "older")
+    on_day(5, "backup", tmp_path / "newer")
+    routes = serving(node.etcd)
+    for day, backup in (6, "older"), (7, "newer"):
+        cluster.keyspace("drop", "@etcd", "--force")
+        on_day(day, "restore", tmp_path / backup, "--keyspace", "@etcd")
+        before, seen = seen, int(routes.ask("kv/range", ALL_KEYS)["header"]["revision"])
+        assert seen > before
 
 
 @one_node
