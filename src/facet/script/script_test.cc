@@ -22,6 +22,7 @@ protected:
     std::string eval(const std::string& script) { return say({"EVAL", script, "0"}); }
     std::string transaction(const std::vector<Words>& commands) {
         std::vector<Command> batch;
+        batch.reserve(commands.size());
         for (const Words& words : commands)
             batch.push_back(command_of(words));
         return shown(store.run(Store::batch(std::move(batch))));
