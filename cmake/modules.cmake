@@ -141,6 +141,20 @@ function(module)
                "${name}|${dir}|${M_DEPS}|${M_TEST_DEPS}\n")
 endfunction()
 
+# Lets features add to a table without a change of the module that owns the table. Writes the header
+# `output`, which includes every file of other modules that matches `pattern` (below src/), and sets
+# `out` to the modules of these files.
+function(gather out pattern output)
+  file(GLOB files RELATIVE ${CMAKE_SOURCE_DIR}/src CONFIGURE_DEPENDS src/${pattern})
+  file(RELATIVE_PATH owner ${CMAKE_SOURCE_DIR}/src ${CMAKE_CURRENT_LIST_DIR})
+  list(FILTER files EXCLUDE REGEX "^${owner}/[^/]+$")
+  list(TRANSFORM files REPLACE "/[^/]+$" "" OUTPUT_VARIABLE modules)
+  list(TRANSFORM files REPLACE "(.+)" "#include \"\\1\"\n")
+  list(JOIN files "" text)
+  file(CONFIGURE OUTPUT ${GENERATED}/${output} CONTENT "${text}")
+  set(${out} ${modules} PARENT_SCOPE)
+endfunction()
+
 # Defines `function` of `header`, which returns the text of `file`, in the library `target`.
 function(embed_text target file header function)
   string(MAKE_C_IDENTIFIER ${file} name)

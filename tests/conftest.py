@@ -8,7 +8,7 @@ import threading
 import pytest
 from _cluster import Cluster
 
-pytest_plugins = ["harness.scripts", "harness.schedule", "harness.memory_disk"]
+pytest_plugins = ["harness.scripts", "harness.schedule", "harness.memory_disk", "harness.soak"]
 
 FAILED = pytest.StashKey[bool]()
 
