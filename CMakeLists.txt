@@ -3,7 +3,7 @@ project(asterias VERSION 0.3.0 LANGUAGES C CXX)
 
 option(ASTERIAS_MUTANTS "compile the planted bugs in (never in a shipped build)" OFF)
 option(ASTERIAS_FUZZ "build the libFuzzer targets" OFF)
-set(ASTERIAS_BATCH 8 CACHE STRING "how many source files compile as one unit")
+set(ASTERIAS_BATCH 16 CACHE STRING "how many source files compile as one unit")
 set(ASTERIAS_SANITIZE "" CACHE STRING "sanitizers, e.g. address,undefined")
 
 set(CMAKE_CXX_STANDARD 23)

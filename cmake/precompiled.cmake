@@ -1,8 +1,10 @@
 # The standard library's headers are a third of the time that a file takes to compile, so they are
 # compiled once: `precompiled` for the product, `precompiled_tests` with GoogleTest.
 set(standard_headers
-    <algorithm> <array> <atomic> <chrono> <coroutine> <deque> <expected> <functional> <map>
-    <memory> <optional> <set> <span> <string> <string_view> <unordered_map> <variant> <vector>)
+    <algorithm> <array> <atomic> <bitset> <charconv> <chrono> <cmath> <coroutine> <cstring> <deque>
+    <expected> <filesystem> <functional> <iterator> <list> <map> <memory> <mutex> <optional>
+    <ranges> <set> <source_location> <span> <string> <string_view> <thread> <unordered_map>
+    <unordered_set> <utility> <variant> <vector>)
 
 # A precompiled header names absolute paths, so it is never taken from the compiler cache, and the
 # cache knows it by a checksum of the headers that it was made from (CCACHE_PCH_EXTSUM).
@@ -36,6 +38,9 @@ endfunction()
 
 precompiled(precompiled ${standard_headers})
 set(COLD_OPTIONS -O1)
+if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo AND NOT ASTERIAS_SANITIZE AND NOT ASTERIAS_FUZZ)
+  list(APPEND COLD_OPTIONS -g0)  # a profile or a stack trace still names the functions
+endif()
 
 # The code of tests is long and runs once: optimising it takes longer than it saves.
 set(TEST_OPTIONS -O0)
