@@ -1,11 +1,16 @@
 """The fixtures of all Python tests, and the plugins of tests/harness."""
 import contextlib
 import os
+import pathlib
 import random
 import signal
 import threading
 
 import pytest
+
+# A failed `assert` in a helper shows its values only if this precedes the helper's import.
+pytest.register_assert_rewrite(*(path.stem for path in pathlib.Path(__file__).parent.glob("_*.py")))
+
 from _cluster import Cluster
 
 pytest_plugins = ["harness.scripts", "harness.schedule", "harness.memory_disk", "harness.soak"]

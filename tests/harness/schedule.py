@@ -1,33 +1,38 @@
-"""A plugin of pytest that starts the longest tests first, so that none runs alone at the end."""
+"""A plugin of pytest that decides which worker runs a test, and when.
+
+A file with the marker `long` starts first, so that it does not run alone at the end. The tests of
+a file with the marker `together` run in order on one worker, so that the fixtures of the module
+start once. All other tests are handed out singly.
+"""
 from typing import Any
 
 import pytest
 from xdist.scheduler import LoadScheduling  # type: ignore[import]
 
-# Files with a test of more than about 20 s, longest first. `./dev test` names the slowest tests.
-LONGEST_FIRST = """
-    demo.py dashboard.py backup.py full_disk.py damage_snapshot.py damaged_files.py backup_store.py
-    nodes.py command_line.py cli_words.py operators.py compat_data.py chaos.py cli_data.py
-    damage_matrix.py docs_blocks.py large_collections.py doors_tls.py bad_input.py
-    protocols/sql/test_postgres.py client_retries.py import_export.py lab.py
-    docs/test_first_screen.py cluster/test_released_facets.py
-""".split()
-
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    rank = {f"tests/{name}": at for at, name in enumerate(LONGEST_FIRST)}
-    items.sort(key=lambda item: rank.get(item.nodeid.partition("::")[0], len(rank)))
+    long_files = {item.path for item in items if item.get_closest_marker("long")}
+    items.sort(key=lambda item: item.path not in long_files)
 
 
 class OneAtATime(LoadScheduling):
-    """Hands out single tests. xdist's own batches would give all long tests to one worker.
+    """Replaces the batches of xdist, which would give all long tests to one worker.
 
     A worker holds two tests, because it starts a test only when it knows the next one.
     """
 
+    def file_of(self, test: int) -> str:
+        return str(self.collection[test]).partition("::")[0]
+
     def _send_tests(self, node: Any, num: int) -> None:
-        if len(self.node2pending[node]) < 2:
-            super()._send_tests(node, 1)
+        if not self.pending or len(self.node2pending[node]) >= 2:
+            return
+        file, count = self.file_of(self.pending[0]), 1
+        # This process receives the names of the tests without their markers.
+        if "pytest.mark.together" in (self.config.rootpath / file).read_text():
+            self.pending.sort(key=lambda test: self.file_of(test) != file)
+            count = sum(self.file_of(test) == file for test in self.pending)
+        super()._send_tests(node, count)
 
     def schedule(self) -> None:
         super().schedule()
