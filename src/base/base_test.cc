@@ -2,6 +2,7 @@
 
 #include "base/ascii.h"
 #include "base/awake.h"
+#include "base/backoff.h"
 #include "base/big_endian.h"
 #include "base/bytes.h"
 #include "base/chain.h"
@@ -216,6 +217,23 @@ TEST(AwakeClock, OnlyALookThatComesTooLateLeavesTimeOut) {
     EXPECT_EQ(count(seconds(30)), kLateMost);
     clock.set_interval({});
     EXPECT_EQ(count(seconds(1)), kLateMost);
+}
+
+TEST(Backoff, PausesDoubleUpToTheLimitAndStartAgainAfterAReset) {
+    Backoff backoff(seconds(1), seconds(5));
+    for (const int pause : {1, 2, 4, 5, 5})
+        EXPECT_EQ(backoff.next(), seconds(pause));
+    EXPECT_EQ(backoff.next_within(seconds(2)), seconds(2));
+    EXPECT_EQ(backoff.next(), seconds(4));
+    backoff.reset();
+    EXPECT_EQ(backoff.next(), seconds(1));
+}
+
+TEST(Backoff, JitterMovesAPauseByAtMostAHalf) {
+    Backoff backoff(Duration(100), Duration(200));
+    EXPECT_EQ(backoff.next_with_jitter(0), Duration(50));
+    EXPECT_EQ(backoff.next_with_jitter(199), Duration(299));
+    EXPECT_EQ(backoff.next_with_jitter(200), Duration(100));
 }
 
 TEST(Ascii, ANumberIsTheWholeTextAndFits) {

@@ -5,6 +5,7 @@
 #include <csignal>
 #include <thread>
 
+#include "base/backoff.h"
 #include "client/console/version.h"
 #include "wire/errors/kinds.h"
 
@@ -94,7 +95,7 @@ Result<std::vector<resp::Value>> RetryingLink::ask_all(
     const std::vector<RespClient::Command>& commands) {
     was_repeated_ = false;
     std::optional<std::chrono::steady_clock::time_point> until;
-    for (auto pause = kLinkPauseLeast;; pause = std::min(pause * 2, kLinkPauseMost)) {
+    for (Backoff backoff(kLinkPauseLeast, kLinkPauseMost);;) {
         auto replies = attempt(commands);
         const Errc why = replies ? Errc() : replies.error().code;
         if (replies || (why != Errc::Unavailable && why != Errc::Timeout)) return replies;
@@ -105,7 +106,7 @@ Result<std::vector<resp::Value>> RetryingLink::ask_all(
         if (!until) until = now + kLinkPatience;
         if (now > *until || is_interrupt_pending())
             return fail(was_repeated_ ? Errc::Timeout : why, replies.error().context);
-        std::this_thread::sleep_for(pause);
+        std::this_thread::sleep_for(backoff.next());
     }
 }
 

@@ -13,7 +13,6 @@ namespace {
 // Of one command. A larger one would hold up the other users of the leader's thread.
 constexpr size_t kStepsMax = 256, kCommandBytes = 512 * 1024;
 constexpr size_t kSmallMessages = 8, kSmallCommandBytes = 8 * 1024;  // these share a command
-constexpr Duration kFirstPause = milliseconds(20), kLongestPause = seconds(1);
 constexpr Duration kLongestPauseOfRetry = milliseconds(160), kRoomPause = milliseconds(2);
 
 bool settles(Verb verb) { return verb >= Verb::Ack && verb <= Verb::Return; }
@@ -170,7 +169,7 @@ void Session::on_reply(const kv::Reply& reply) {
     if (is_growing()) set_blocked({});
     is_open_ = true;
     is_in_doubt_ = false;
-    pause_ = {};
+    backoff_.reset();
     reported_ = sent_received_;
     take_results(*report);
     command_.reset();
@@ -261,19 +260,18 @@ void Session::on_error(std::string_view error) {
         return flush_later();
     }
     if (is_full) set_blocked(error);
-    pause_ = std::clamp<Duration>(2 * pause_, kFirstPause,
-                                  is_full ? kLongestPause : kLongestPauseOfRetry);
+    const Duration pause = is_full ? backoff_.next() : backoff_.next_within(kLongestPauseOfRetry);
     // A client that has gone was not told that these messages are safe, and its claims must return.
     if (is_full && !listener_ &&
         (is_in_doubt_ || publishes(items_.front()) || items_.front().joined))
         fail({});
     else if (is_in_doubt_)
-        return retry_.start(pause_, [this] { send(); });
+        return retry_.start(pause, [this] { send(); });
     command_.reset();
     sent_steps_ = 0;
     is_in_doubt_ = false;
     was_rung_ = has_consumed_;
-    retry_.start(pause_, [this] { flush(); });
+    retry_.start(pause, [this] { flush(); });
 }
 
 }  // namespace asterias::edge_amqp

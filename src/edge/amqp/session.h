@@ -10,6 +10,7 @@
 
 #include <deque>
 
+#include "base/backoff.h"
 #include "edge/amqp/courier.h"
 
 namespace asterias::edge_amqp {
@@ -95,7 +96,7 @@ private:
     bool was_rung_ = false, has_consumed_ = false;
     bool is_blocked_ = false, will_close_ = false, is_closing_ = false, has_ended_ = false;
     bool will_flush_ = false;
-    Duration pause_{};  // before the next try
+    Backoff backoff_{milliseconds(20), seconds(1)};
     edge::Timer retry_;
     edge::Anchor<Session> anchor_{*this};
 };

@@ -2,9 +2,9 @@
 // Threading: pure functions and a value.
 #pragma once
 
-#include <algorithm>
 #include <optional>
 
+#include "base/backoff.h"
 #include "base/time.h"
 #include "core/store/command.h"
 
@@ -17,20 +17,18 @@ class Trouble {
 public:
     // Returns the pause before the next try.
     Duration add_failure(Instant now) {
-        pause_ = since_ ? std::min(2 * pause_, kLongestPause) : kFirstPause;
         since_ = since_.value_or(now);
-        return pause_;
+        return backoff_.next();
     }
-    void reset() { since_.reset(); }
+    void reset() { *this = {}; }
     bool exists() const { return since_.has_value(); }
     bool has_lasted(Instant now) const { return since_ && now - *since_ >= kReported; }
 
 private:
-    static constexpr Duration kFirstPause = milliseconds(50), kLongestPause = seconds(2);
     static constexpr Duration kReported = seconds(3);  // an election is over sooner
 
     std::optional<Instant> since_;
-    Duration pause_{};
+    Backoff backoff_{milliseconds(50), seconds(2)};
 };
 
 }  // namespace asterias::edge

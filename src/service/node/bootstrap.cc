@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/backoff.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/keyspaces/gossip.h"
 #include "service/cluster/membership/locator.h"
@@ -285,7 +286,8 @@ port::Task<Result<void>> Bootstrap::join() {
     log_.info("joining the cluster of " + options_.join.describe());
     const auto call = join_call();
     if (!call) co_return std::unexpected(call.error());
-    Duration timeout = options_.replace ? kJoinTimeoutMax : kJoinTimeout;
+    Backoff timeouts(options_.replace ? kJoinTimeoutMax : kJoinTimeout, kJoinTimeoutMax);
+    Duration timeout = timeouts.next();
     const std::vector<port::Address> joins = options_.joins();
     std::vector<std::string> told(joins.size());
     for (size_t turn = 0;; turn = (turn + 1) % joins.size()) {
@@ -313,7 +315,7 @@ port::Task<Result<void>> Bootstrap::join() {
         if (code == Errc::Corrupt || code == Errc::Unsupported || code == Errc::Timeout ||
             code == Errc::Closed)
             why += "; check that " + to.describe() + " is the --peer-port of a node";
-        if (code == Errc::Timeout) timeout = std::min(2 * timeout, kJoinTimeoutMax);
+        if (code == Errc::Timeout) timeout = timeouts.next();
         // Once, not at every attempt.
         if (std::exchange(told[turn], why) != why)
             log_.warn("not joined yet, still trying: " + why);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/backoff.h"
 #include "base/mutant.h"
 #include "service/rpc/hello.h"
 #include "service/rpc/relay.h"
@@ -477,7 +478,7 @@ std::string Endpoint::key_of(LinkId link) const {
 
 port::Task<> Endpoint::keep_connected(NodeId node, Lane lane) {
     Outgoing& slot = *outgoing_[{node, lane}];
-    Duration backoff = options_.reconnect_min;
+    Backoff backoff(options_.reconnect_min, options_.reconnect_max);
     while (!scope_.stop_requested() && addresses_.contains(node)) {
         NodeId dialed = node;
         if (lane == Lane::Relay) {
@@ -505,18 +506,14 @@ port::Task<> Endpoint::keep_connected(NodeId node, Lane lane) {
             if (scope_.stop_requested()) co_return;
             // One that ended at once is as good as none: who is refused does not come back at the
             // pace of the network.
-            if (shard_.clock().now() - began > options_.reconnect_max)
-                backoff = options_.reconnect_min;
+            if (shard_.clock().now() - began > options_.reconnect_max) backoff.reset();
         }
         // Jitter, so that peers of a restarted node do not come back in one wave.
-        const auto jitter = Duration(
-            static_cast<int64_t>(shard_.entropy().next() % static_cast<uint64_t>(backoff.count())));
+        const Duration pause = backoff.next_with_jitter(shard_.entropy().next());
         slot.backing_off = true;
-        const port::TimerId timer =
-            shard_.timers().after(backoff / 2 + jitter, [&slot] { slot.try_now(); });
+        const port::TimerId timer = shard_.timers().after(pause, [&slot] { slot.try_now(); });
         co_await slot.retry.wait();
         shard_.timers().cancel(timer);
-        backoff = std::min(backoff * 2, options_.reconnect_max);
     }
 }
 

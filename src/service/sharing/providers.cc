@@ -5,7 +5,6 @@
 namespace asterias::sharing {
 namespace {
 constexpr size_t kUntriedMax = 256;
-constexpr Duration kLookPauseMax = seconds(4);
 }  // namespace
 
 void Providers::Found::add(const peer::Members& more) {
@@ -24,8 +23,7 @@ std::optional<NodeId> Providers::next() {
     }
     has_tried_all_ = found_->has_looked;
     if (found_->is_looking || context_.now() < look_due_) return std::nullopt;
-    look_due_ = context_.now() + pause_;
-    pause_ = std::min(2 * pause_, kLookPauseMax);
+    look_due_ = context_.now() + backoff_.next();
     found_->is_looking = true;
     context_.dht.find_providers(position_, [found = found_](const dht::Outcome& outcome) {
         found->is_looking = false;

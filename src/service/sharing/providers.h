@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 
+#include "base/backoff.h"
 #include "service/sharing/context.h"
 
 namespace asterias::sharing {
@@ -31,7 +32,7 @@ private:
     uint64_t position_;
     std::shared_ptr<Found> found_ = std::make_shared<Found>();  // a look-up may outlive this object
     Instant look_due_{};
-    Duration pause_ = milliseconds(250);
+    Backoff backoff_{milliseconds(250), seconds(4)};
     bool has_tried_all_ = false;
 };
 

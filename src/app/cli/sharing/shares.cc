@@ -7,6 +7,7 @@
 
 #include "app/cli/file/commands.h"
 #include "app/cli/sharing/commands.h"
+#include "base/backoff.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/files/progress.h"
@@ -52,7 +53,7 @@ std::expected<AgentAnswer, int> follow_transfer(const ShareOptions& options, con
     ProgressLine line(options.quiet);
     auto answer = ask_agent(options.agent, caller, words);
     const std::string id = answer ? answer->value.string("id") : "";
-    for (milliseconds pause(5); answer; pause = std::min(2 * pause, milliseconds(100))) {
+    for (Backoff backoff(milliseconds(5), milliseconds(100)); answer;) {
         const json::Value& file = answer->value;
         const bool is_other = !id.empty() && file.string("id") != id;
         if (is_other || file.has("error")) {
@@ -67,7 +68,7 @@ std::expected<AgentAnswer, int> follow_transfer(const ShareOptions& options, con
         }
         if (file.boolean("ready")) break;
         line.show(progress_text(file));
-        std::this_thread::sleep_for(pause);
+        std::this_thread::sleep_for(backoff.next());
         answer = ask_agent(options.agent, caller, {"shares", words[1]});
     }
     return answer;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/backoff.h"
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge {
@@ -24,7 +25,7 @@ struct Files::Sending {
     Replied replied;
     std::move_only_function<bool()> is_wanted;
     Instant deadline;
-    Duration pause = kFirstPause;
+    Backoff backoff{kFirstPause, kLongestPause};
     bool is_in_doubt = false;
 
     bool is_bulk() const { return manner == Manner::Bulk || manner == Manner::BulkWrite; }
@@ -102,10 +103,9 @@ void Files::on_reply(std::unique_ptr<Sending> sending, kv::Reply reply) {
     const auto why = is_error || is_refusal ? file::failure_in(reply).why : Invalid;
     const bool may_repeat =
         why == Unavailable || (why == Unknown && sending->manner != Manner::Plain);
-    if (may_repeat && gateway_.now() + sending->pause < sending->deadline) {
+    const Duration pause = sending->backoff.next();
+    if (may_repeat && gateway_.now() + pause < sending->deadline) {
         sending->is_in_doubt |= why == Unknown;
-        const Duration pause = sending->pause;
-        sending->pause = std::min(2 * pause, kLongestPause);
         shard().timers().after(pause, [self = anchor_.weak(), own = std::move(sending)]() mutable {
             if (!self.get()) return;
             if (!own->is_bulk()) return self.get()->attempt(std::move(own));

@@ -1,5 +1,6 @@
 #include "service/cluster/repair/copy_reader.h"
 
+#include "base/backoff.h"
 #include "service/cluster/home_shard.h"
 #include "service/cluster/repair/verdict.h"
 
@@ -40,7 +41,7 @@ port::Task<Result<Stop>> stop_at_position(NodeShard& home, ScrubRequest request)
     port::Clock& clock = home.shard().clock();
     const Instant deadline = clock.now() + kReachTime;
     std::optional<LogIndex> at;
-    for (Duration rest = kFirstLook;; rest = std::min(2 * rest, kLastLook)) {
+    for (Backoff backoff(kFirstLook, kLastLook);;) {
         auto health = health_of(home, request);
         if (!health) co_return std::unexpected(health.error());
         // A damaged leader still names the position for the others.
@@ -70,7 +71,7 @@ port::Task<Result<Stop>> stop_at_position(NodeShard& home, ScrubRequest request)
             co_return fail(Errc::Unavailable, passed ? "it has passed the log position"
                                                      : "it is behind the other replicas");
         }
-        co_await port::sleep(home.shard(), rest);
+        co_await port::sleep(home.shard(), backoff.next());
     }
 }
 

@@ -9,7 +9,6 @@ namespace asterias::node {
 namespace {
 
 constexpr Duration kWatchPause = seconds(1);
-constexpr Duration kHealPauseLeast = seconds(1), kHealPauseMax = seconds(60);
 constexpr int kHealingPart = 5;  // of the time, at most, is spent on attempts that fail
 
 Finding finding_of(const Repair& repair, const catalogue::Catalogue& known, WallTime now) {
@@ -80,8 +79,8 @@ port::Task<> Repairs::watch() {
             if (!due || access_.closing() || renewing_) continue;
             const Instant began = access_.now();
             co_await heal(copy.first);
-            attempt.pause = std::clamp(2 * attempt.pause, kHealPauseLeast, kHealPauseMax);
-            attempt.next = access_.now() + attempt.pause + (access_.now() - began) * kHealingPart;
+            const Duration pause = attempt.backoff.next();
+            attempt.next = access_.now() + pause + (access_.now() - began) * kHealingPart;
             attempt.doubted = has_doubt();
         }
     }

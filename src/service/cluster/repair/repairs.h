@@ -7,6 +7,7 @@
 // Threading: shard 0.
 #pragma once
 
+#include "base/backoff.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/repair/copy_reader.h"
 #include "service/cluster/repair/mender.h"
@@ -41,7 +42,7 @@ public:
 private:
     struct Attempt {
         Instant next;
-        Duration pause{};
+        Backoff backoff{seconds(1), seconds(60)};
         bool doubted = false;  // the ledger had a doubt about the group after the last one
     };
     port::Task<> watch();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/backoff.h"
 #include "service/cluster/calls.h"
 
 namespace asterias::node {
@@ -11,7 +12,7 @@ using trust::Stage;
 using trust::Trust;
 
 constexpr Duration kTrustAnswerTime = seconds(2);
-constexpr Duration kFetchPauseLeast = milliseconds(25), kFetchPauseMost = seconds(1);
+constexpr Duration kFetchPauseLeast = milliseconds(50), kFetchPauseMost = seconds(1);
 constexpr size_t kTokenChecksMax = 8;  // join-checks-max: so that strangers leave room for calls
 constexpr std::string_view kMakeKey = "key";
 
@@ -59,7 +60,7 @@ void TrustKeeper::follow_catalogue() {
 
 port::Task<> TrustKeeper::fetch_authority() {
     std::string told;
-    for (Duration pause = kFetchPauseLeast; !access_.closing();) {
+    for (Backoff backoff(kFetchPauseLeast, kFetchPauseMost); !access_.closing();) {
         const CataloguePtr known = access_.catalogue();
         const Trust trust = trust::trust_of(*known);
         const auto lacks = [&] {
@@ -70,10 +71,11 @@ port::Task<> TrustKeeper::fetch_authority() {
             if (lacks() && !access_.closing() && member.node != access_.self())
                 if (const auto got = co_await fetch_from(member, trust.authority); !got)
                     why = "node " + to_string(member.node) + ": " + got.error().context;
-        pause = lacks() ? std::min(2 * pause, kFetchPauseMost) : kFetchPauseLeast;
+        if (!lacks()) backoff.reset();
+        const Duration pause = lacks() ? backoff.next() : seconds(60);
         if (pause == kFetchPauseMost && std::exchange(told, why) != why)
             log_.warn("the key of the authority is still missing; " + why);
-        co_await access_.pause(lacks() ? pause : seconds(60), known->generation);
+        co_await access_.pause(pause, known->generation);
     }
 }
 

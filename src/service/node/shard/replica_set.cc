@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/backoff.h"
 #include "base/mutant.h"
 #include "core/store/facet.h"
 #include "port/disk_pace.h"
@@ -559,10 +560,9 @@ port::Task<Result<void>> ReplicaSet::record_and_open(GroupId group, ReplicaId se
     }
     auto recovered = replica::Replica::born(*journal_, group, self);
     const journal::BatchId batch = journal_->current_batch();
-    for (Duration pause = kSoon; persisted_ < batch;
-         pause = std::min(2 * pause, context_.options.tick)) {
+    for (Backoff backoff(kSoon, context_.options.tick); persisted_ < batch;) {
         if (context_.closing) co_return fail(Errc::Closed, "the node is stopping");
-        co_await port::sleep(shard_, pause);
+        co_await port::sleep(shard_, backoff.next());
     }
     if (auto noted = co_await note_held(group, self); !noted) {
         co_await port::sleep(shard_,

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "base/backoff.h"
 #include "base/mutant.h"
 #include "core/catalogue/changes.h"
 #include "port/sync.h"
@@ -109,10 +110,9 @@ void Applier::hurry() {
 }
 
 port::Task<> Applier::poll() {
-    for (Duration rest = kFirstPoll;
-         writing_ && !group_.scope.stop_requested() && !group_.stopped();
-         rest = std::min(2 * rest, kLastPoll)) {
-        co_await port::sleep(group_.parts.shard, rest);
+    Backoff backoff(kFirstPoll, kLastPoll);
+    while (writing_ && !group_.scope.stop_requested() && !group_.stopped()) {
+        co_await port::sleep(group_.parts.shard, backoff.next());
         if (writing_ && writing_->is_done()) break;
     }
     polls_ = false;
