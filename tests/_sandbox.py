@@ -41,10 +41,14 @@ def namespaces():
     return unshare
 
 
+def is_inside():
+    return os.environ.get(MARK) == "inside"
+
+
 def enter():
-    """Comes back in the sandbox only. The process that was called waits for it and ends with its
-    exit code. Raises Unavailable outside of it."""
-    if os.environ.get(MARK) != "inside":
+    """Starts this program again in new namespaces, and returns only there. The first process ends
+    with the exit code of the second, or raises Unavailable. Tests use the marker `namespaces`."""
+    if not is_inside():
         command = [*namespaces(), sys.executable, *sys.argv]
         environment = dict(os.environ, **{MARK: "inside"})
         inside = subprocess.Popen(command, env=environment)

@@ -5,6 +5,7 @@ import pathlib
 import random
 import signal
 import threading
+import uuid
 
 import pytest
 
@@ -13,9 +14,13 @@ pytest.register_assert_rewrite(*(path.stem for path in pathlib.Path(__file__).pa
 
 from _cluster import Cluster
 
-pytest_plugins = ["harness.scripts", "harness.schedule", "harness.memory_disk", "harness.soak"]
-
-FAILED = pytest.StashKey[bool]()
+pytest_plugins = [
+    "harness.memory_disk",
+    "harness.namespaces",
+    "harness.schedule",
+    "harness.scripts",
+    "harness.soak",
+]
 
 
 def pytest_configure():
@@ -24,29 +29,36 @@ def pytest_configure():
         signal.signal(signal.SIGTERM, signal.default_int_handler)
 
 
-@pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item):
-    if (yield).get_result().failed:
-        item.stash[FAILED] = True
+@pytest.fixture(scope="module", autouse=True)
+def no_process_outlives_a_failure(request):
+    """After a failure, kills the processes that the file has left. They inherit a unique mark."""
+    failures = request.session.testsfailed
+    mark = os.environ["TEST_OWNER"] = uuid.uuid4().hex
+    yield
+    if request.session.testsfailed > failures:
+        for process in pathlib.Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                if f"TEST_OWNER={mark}".encode() in (process / "environ").read_bytes():
+                    os.kill(int(process.name), signal.SIGKILL)
 
 
-@pytest.fixture
-def start_cluster(request):
-    """A function that starts a Cluster with the given arguments and returns it once it serves.
+def starter(request):
+    """Yields a function that starts a cluster and returns it once it serves. The function takes
+    the arguments of Cluster, or a Cluster that the test has prepared.
 
-    The nodes end with the test. If the test failed, their data and logs stay. A node that ended
-    by itself fails the test, unless the test has collected it with kill() or terminate().
+    The nodes end with the fixture. If a test failed, their data and logs stay. A node that ended
+    by itself is a failure, unless the test has collected it with kill() or terminate().
     """
-    clusters = []
+    clusters, failures = [], request.session.testsfailed
 
-    def start(**arguments):
-        clusters.append(Cluster(**arguments).__enter__())
+    def start(prepared=None, **arguments):
+        clusters.append((prepared or Cluster(**arguments)).__enter__())
         return clusters[-1]
 
     yield start
     failed = True
     try:
-        if not request.node.stash.get(FAILED, False):
+        if request.session.testsfailed == failures:
             for started in clusters:
                 started.expect_alive()
             failed = False
@@ -55,24 +67,39 @@ def start_cluster(request):
             started.__exit__(AssertionError if failed else None)
 
 
-@pytest.fixture
-def cluster(request, start_cluster):
-    """A new cluster of three nodes, or what `@pytest.mark.cluster(nodes=1, ...)` asks for."""
+def marked_arguments(request):
     marker = request.node.get_closest_marker("cluster")
-    return start_cluster(**(marker.kwargs if marker else {}))
+    return marker.kwargs if marker else {}
+
+
+@pytest.fixture
+def start_cluster(request):
+    """A function that starts a cluster for this test."""
+    yield from starter(request)
 
 
 @pytest.fixture(scope="module")
-def start_node():
+def start_shared(request):
+    """A function that starts a cluster for all tests of a file."""
+    yield from starter(request)
+
+
+@pytest.fixture
+def cluster(request, start_cluster):
+    """A new cluster of three nodes, or what `@pytest.mark.cluster(nodes=1, ...)` asks for."""
+    return start_cluster(**marked_arguments(request))
+
+
+@pytest.fixture(scope="module")
+def shared_cluster(request, start_shared):
+    """One cluster for all tests of a file, with the arguments of the file's marker `cluster`."""
+    return start_shared(**marked_arguments(request))
+
+
+@pytest.fixture(scope="module")
+def start_node(start_shared):
     """A function that starts a cluster of one for all tests of a file, and returns its node."""
-    with contextlib.ExitStack() as stack:
-
-        def start(**arguments):
-            started = stack.enter_context(Cluster(nodes=1, **arguments))
-            stack.callback(started.expect_alive)
-            return started.nodes[0]
-
-        yield start
+    return lambda **arguments: start_shared(nodes=1, **arguments).nodes[0]
 
 
 @pytest.fixture

@@ -18,6 +18,8 @@ from _released import RELEASES, Released, content, differences
 from _tap import poll
 from paho.mqtt import publish, subscribe
 
+pytestmark = pytest.mark.long
+
 PATIENCE = 120
 DATABASE = 13  # the releases have no keys in it
 

@@ -8,6 +8,8 @@ import pytest
 from _cluster import ASTERIAS, ROOT
 from _sandbox import Unavailable, namespaces
 
+pytestmark = pytest.mark.long
+
 # For each row: what shows its effect, through another node where the client can choose one, and a
 # part of that output. None stands for the last line of the row.
 EFFECTS = {

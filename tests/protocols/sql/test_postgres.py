@@ -16,7 +16,7 @@ from _secure import SecureCluster
 from _sql import PATIENCE, Ledger, Site, ask, at
 from _tap import poll
 
-pytestmark = needs_sandbox
+pytestmark = [needs_sandbox, pytest.mark.long]
 
 DJANGO = """
 import sys, django, psycopg2.extensions

@@ -1,0 +1,28 @@
+"""A real redis-server, with which tests compare Asterias."""
+import contextlib
+import socket
+import subprocess
+import tempfile
+
+from _cluster import HOST, free_ports
+from _tap import poll
+
+
+@contextlib.contextmanager
+def redis_server(*options):
+    """Runs a server that saves nothing by itself, and yields its address."""
+    (port,) = free_ports(1)
+    with tempfile.TemporaryDirectory() as directory:
+        words = ["--bind", HOST, "--port", port, "--save", "", "--dir", directory, *options]
+        command = ["redis-server", *map(str, words)]
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as server:
+            try:
+                poll(lambda: listens(port), 30, "redis-server")
+                yield HOST, port
+            finally:
+                server.kill()
+
+
+def listens(port):
+    with socket.socket() as probe:
+        return probe.connect_ex((HOST, port)) == 0
