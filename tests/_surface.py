@@ -1,20 +1,14 @@
-#!/usr/bin/python3
-"""What programs and scripts written against a released version rely on is still there: commands and
-flags of the command line, settings, Redis commands, HTTP pages with the fields of their JSON, and
-metrics. New things may come, and nothing that is listed may go.
+"""The names that users of a release rely on: commands, flags, settings, Redis commands, HTTP pages
+with their JSON fields, and metrics. This writes those of $ASTERIAS for tests/released:
 
-    compat_surface.py                       compares with every list in tests/released
-    compat_surface.py write LIST.json       lists what the program at hand has ($ASTERIAS)
+    /usr/bin/python3 tests/_surface.py > LIST.json
 """
 import json
 import re
-import sys
-import urllib.error
 
 from _cluster import Cluster, fetch, run
-from _released import FOLDER, ask_all
-from _resp import Error
-from _tap import Claims, expect
+from _http import Http
+from _resp import Error, attempt
 
 PAGES = (
     "/livez /readyz /health /metrics /status /v1/why /v1/nodes /v1/keyspace /v1/replica "
@@ -23,7 +17,7 @@ PAGES = (
 
 
 def command_line():
-    """Names of commands and flags, each behind the commands that lead to it."""
+    """Returns each command, and each flag behind its command."""
     found = set()
     for command in json.loads(run("help", "--json").stdout)["commands"]:
         path = command["path"]
@@ -35,81 +29,50 @@ def command_line():
 
 
 def redis_commands(node):
-    """Names of the commands that are served. Each is sent alone, and only if it needs an argument:
-    the answer is an error of usage, and nothing happens."""
-    served = set()
+    """Yields the served commands. One that needs arguments is tried without, so nothing runs."""
     with node.resp_client() as client:
-        names = [
-            name.decode().lower() for name in client.call("COMMAND", "LIST") if b"|" not in name
-        ]
+        names = [one.decode().lower() for one in client.call("COMMAND", "LIST") if b"|" not in one]
         rows = client.call("COMMAND", "INFO", *names)
     for name, row in zip(names, rows):
         if row and abs(row[1]) > 1:
             with node.resp_client() as client:
-                (answer,) = ask_all(client, [(name,)])
-            if isinstance(answer, Error) and "not supported" in str(answer):
+                reply = attempt(client, name)
+            if isinstance(reply, Error) and "not supported" in str(reply):
                 continue
-        served.add(name)
-    return served
+        yield name
 
 
-def fields(value, path):
-    """Paths of all fields of a JSON text."""
+def fields(value, path=""):
+    """Returns the paths of all fields of a JSON value."""
     if isinstance(value, dict):
-        return {
-            found
-            for name, inner in value.items()
-            for found in {f"{path}.{name}"} | fields(inner, f"{path}.{name}")
-        }
+        named = {f"{path}.{name}": inner for name, inner in value.items()}
+        return set(named).union(*(fields(inner, name) for name, inner in named.items()))
     if isinstance(value, list):
         return {found for inner in value for found in fields(inner, path + "[]")}
     return set()
 
 
 def pages(node):
-    found = set()
     for page in PAGES:
-        try:
-            text = fetch(node.http, page, 10)
-        except urllib.error.HTTPError as error:
-            if error.code != 404:
-                found.add(page)
-            continue
-        found.add(page)
-        if text.startswith("{"):
-            found |= fields(json.loads(text), page)
-    return found
+        answer = Http(node).ask("GET", page)
+        if answer.status != 404:
+            yield page
+        if answer.status == 200 and answer.body.startswith(b"{"):
+            yield from fields(json.loads(answer.body), page)
 
 
-def surface(node):
+def surface(cluster):
+    node = cluster.nodes[0]
     return {
         "command line": command_line(),
         "settings": set(json.loads(run("config", "--json").stdout)["settings"]),
-        "redis commands": redis_commands(node),
-        "http": pages(node),
+        "redis commands": set(redis_commands(node)),
+        # Only a leader lists its peers in /status.
+        "http": {name for each in (cluster.leader(), *cluster.nodes) for name in pages(each)},
         "metrics": set(re.findall(r"^# TYPE (\S+)", fetch(node.http, "/metrics"), re.M)),
     }
 
 
-def main():
-    claims = Claims()
-    with Cluster() as cluster:
-        # Only a leader lists its peers in /status, so all nodes are asked for their pages.
-        now = surface(cluster.nodes[0])
-        for node in (cluster.leader(), *cluster.nodes):
-            now["http"] |= pages(node)
-        if sys.argv[1:2] == ["write"]:
-            with open(sys.argv[2], "w", encoding="utf-8") as file:
-                json.dump({part: sorted(names) for part, names in now.items()}, file, indent=1)
-                file.write("\n")
-            return
-        for path in sorted(FOLDER.glob("surface-*.json")):
-            for part, names in json.loads(path.read_text()).items():
-                with claims.claim(f"{path.stem}: {part}: all {len(names)} are there"):
-                    gone = [name for name in names if name not in now[part]]
-                    expect(not gone, f"{len(gone)} are gone: {', '.join(gone)}")
-    claims.end()
-
-
 if __name__ == "__main__":
-    main()
+    with Cluster() as running:
+        print(json.dumps(surface(running), default=sorted, indent=1))

@@ -70,3 +70,10 @@ def test_the_readme_has_a_measured_row_for_each_replaced_system():
     for system, rows in shown:
         assert rows, system
         assert [row for row in rows.splitlines() if f"\n{row}" not in page] == []
+
+
+def test_each_figure_of_the_readme_is_in_the_page_of_measurements():
+    section = (ROOT / "README.md").read_text().partition("## Figures")[2].partition("## ")[0]
+    rows = [row.rstrip("| ") for row in section.splitlines() if re.search(r"\|.*\d.*\|", row)]
+    page = (ROOT / "docs/performance.md").read_text()
+    assert rows and [row for row in rows if f"\n{row} |" not in page] == []

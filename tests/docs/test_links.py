@@ -1,20 +1,14 @@
-#!/usr/bin/python3
-"""Every relative link of every Markdown file that git knows leads to a file that is there, and each
-`#anchor` to a heading of that file, named by GitHub's rules. Starts no server.
+"""Every relative link in Markdown leads to a file that exists, and each `#anchor` to a heading.
 
-Headings begin with `#`. Links are `[text](target)` or `[name]: target`; those in code do not count.
+These tests need no built program. Headings begin with `#`, and get their anchors by GitHub's rules.
+Links are `[text](target)` or `[name]: target`. Links in code do not count.
 """
 import pathlib
 import posixpath
 import re
-import sys
 import urllib.parse
 
-from _tap import Claims, equal, expect
-
-ROOT = pathlib.Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(ROOT / "tools"))
-
+from _cluster import ROOT
 from tidy import tracked_files
 
 FENCE = re.compile(r"^[ >]*(```+|~~~+).*?(?:^[ >]*\1|\Z)", re.M | re.S)
@@ -56,7 +50,7 @@ def anchors(text):
 
 
 def broken(pages, files):
-    """Yields a text for each link that leads nowhere. pages: {path: text}; files: all paths."""
+    """Yields a text for each link that leads nowhere. `pages` maps paths to their text."""
     there = {str(place) for path in files for place in (path, *path.parents)}
     for path, text in pages.items():
         for line, target in links(text):
@@ -72,8 +66,7 @@ def broken(pages, files):
                 yield f"{path}:{line} links to {target}: {place} has no such heading"
 
 
-def broken_links_are_found():
-    """a link to a missing file or heading is found, one in code is ignored"""
+def test_a_broken_link_is_found_unless_it_stands_in_code():
     pages = {
         "a.md": "# A\n[`b`](d/b.md#set-a_b-and-c--d) [up](d) [web](https://e.org/x.md#y)\n"
         "```\n[x](in-a-fence.md)\n```\n`[x](in-code.md)` [lost\nfile](d/c.md)\n[r]: gone.md\n",
@@ -83,36 +76,12 @@ def broken_links_are_found():
     found = [text.split(":")[:2] for text in broken(pages, map(pathlib.PurePosixPath, pages))]
     wanted = [("a.md", 7, "d/c.md"), ("a.md", 8, "gone.md")]
     wanted += [("d/b.md", 7, target) for target in ("#two-2", "#three", "../a.md#A", "../../a.md")]
-    equal(found, [[path, f"{line} links to {target}"] for path, line, target in wanted])
+    assert found == [[path, f"{line} links to {target}"] for path, line, target in wanted]
 
 
-def every_link_leads_somewhere():
-    """every relative link in Markdown leads to a file and a heading that exist"""
+def test_every_link_leads_to_a_file_and_a_heading():
     files = tracked_files(ROOT)
-    pages = {str(p): (ROOT / p).read_text(encoding="utf-8") for p in files if p.suffix == ".md"}
-    expect(any(True for text in pages.values() for _ in links(text)), "no page has a link")
-    found = list(broken(pages, files))
-    for text in found:
-        print(f"  {text}")
-    equal(len(found), 0, "broken links")
-
-
-def figures_stand_once():
-    """the figures of the README are those of docs/performance.md"""
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    told = readme.partition("## Figures")[2].partition("## ")[0]
-    rows = [row.rstrip("| ") for row in told.splitlines() if re.search(r"\|.*\d.*\|", row)]
-    measured = (ROOT / "docs/performance.md").read_text(encoding="utf-8")
-    expect(rows, "the README has no figures")
-    for row in rows:
-        expect(f"\n{row} |" in measured, f"docs/performance.md has no row {row}")
-
-
-def main():
-    claims = Claims()
-    claims.run([broken_links_are_found, every_link_leads_somewhere, figures_stand_once])
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+    pages = {str(path): (ROOT / path).read_text() for path in files if path.suffix == ".md"}
+    assert list(links(pages["README.md"]))
+    found = "\n".join(broken(pages, files))
+    assert not found, found
