@@ -13,7 +13,7 @@ WebServer::WebServer(port::Shard& shard, const std::string& host, Prng prng)
 
 port::Consumed WebServer::Visit::on_data(const Bytes& available) {
     size_t at = 0;
-    const auto read = http::HeadReader().next(available, at, 4096);
+    const auto read = http::ServerConnection().read_head(available.view(), at, 4096);
     if (!read || !*read || available.size() < at + (*read)->length) return {};
     const http::Head& head = **read;
     const int status =

@@ -6,7 +6,7 @@
 #include "base/prng.h"
 #include "port/net.h"
 #include "port/shard.h"
-#include "proto/http/request.h"
+#include "proto/http/server.h"
 
 namespace asterias::sim {
 

@@ -1,8 +1,6 @@
 #include "edge/http/session.h"
 
 #include <algorithm>
-#include <array>
-#include <charconv>
 
 #include "edge/shared/users/sight.h"
 #include "wire/json/json.h"
@@ -61,28 +59,29 @@ Response as_own(Response refusal, std::string_view path) {
 
 }  // namespace
 
-void DoorParts::write(Chain& out, const Response& response, const http::Head& asked, bool closes) {
+void DoorParts::write(Chain& out, http::ServerConnection& http, const Response& response) {
     if (const int64_t now = shard.clock().wall().millis() / 1000; now != date_second) {
         date_second = now;
-        date = "\r\nDate: " + http::date_of(now) + "\r\n";
+        date = http::date_of(now);
     }
-    const auto put = [this](const auto&... texts) { (head.append(std::string_view(texts)), ...); };
     head.clear();
-    put("HTTP/1.1 ", std::to_string(response.code), " ", http::reason_of(response.code), date);
-    if (!response.stream && !response.omits_body)
-        put("Content-Length: ", std::to_string(response.body.size()), "\r\n");
-    if (response.stream && !asked.old_version) put("Transfer-Encoding: chunked\r\n");
-    if (!response.type.empty()) put("Content-Type: ", response.type, "\r\n");
-    put(response.headers, "Cache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n");
-    closes ? put("Connection: close\r\n\r\n") : put("Connection: keep-alive\r\n\r\n");
-    out.append(head);
-    if (std::string_view(asked.method) != "HEAD" && response.code != 304) out.append(response.body);
+    http::put_status(head, response.code, http::reason_of(response.code));
+    http::put_header(head, "Date", date);
+    if (!response.type.empty()) http::put_header(head, "Content-Type", response.type);
+    head += response.headers;
+    head += "Cache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n";
+    const bool has_length = !response.stream && !response.omits_body;
+    http.begin_response(out, head, response.code,
+                        has_length ? std::optional<uint64_t>(response.body.size()) : std::nullopt);
+    http.send(out, response.body);
 }
 
 void DoorParts::turn_away(port::Connection& connection) {
     const Response refusal =
         problem(503, "TRYAGAIN all connections of this node are in use (http-connections-max)");
-    write(connection.out(), as_own(refusal, ""), {}, true);
+    http::ServerConnection http;
+    http.close();
+    write(connection.out(), http, as_own(refusal, ""));
     connection.close_after_flush();
 }
 
@@ -119,25 +118,23 @@ port::Consumed Session::on_data(const Bytes& available) {
 }
 
 bool Session::read_head(const Bytes& input, size_t& at) {
-    auto head = head_.next(input, at, door_.options.head_bytes_max);
+    const bool was_in_head = http_.is_in_head();
+    auto head = http_.read_head(input.view(), at, door_.options.head_bytes_max);
     if (!head) {
-        refuse(problem(head.error().code, head.error().why));
+        reject(problem(head.error().code, head.error().why));
         return true;
     }
     if (!*head) {
-        // An empty line after a request does not begin the next one.
-        if (at < input.size() && !std::exchange(in_head_, true)) expect_rest();
+        if (http_.is_in_head() && !was_in_head) expect_rest();
         return false;
     }
-    in_head_ = false;
     static_cast<http::Head&>(request_) = std::move(**head);
     request_.peer = connection_->peer();
     request_.encrypted = encrypted_;
     request_.user = {.is_guest = true};
     enter(Stage::Working);
     if (const auto refusal = route())
-        request_.has_body() || refusal->code == 405 ? refuse(*refusal)
-                                                    : answer(as_own(*refusal, request_.path));
+        refusal->code == 405 ? reject_and_close(*refusal) : reject(*refusal);
     else if (door_.gate.needs_user(request_, route_->rule))
         door_.scope.spawn("http.user", authenticate());
     else
@@ -168,8 +165,7 @@ std::optional<Response> Session::route() {
 port::Task<> Session::authenticate() {
     auto refusal = co_await door_.gate.authenticate(request_, route_->rule);
     if (!refusal) refusal = door_.gate.seat(request_, seat_);
-    if (!refusal) co_return admit();
-    request_.has_body() ? refuse(*refusal) : answer(as_own(*refusal, request_.path));
+    refusal ? reject(*refusal) : admit();
 }
 
 // A handler that runs still answers: the gateway ends its commands itself.
@@ -184,23 +180,21 @@ void Session::admit() {
     is_admitted_ = true;
     if (!request_.has_body()) return door_.scope.spawn("http.request", handle());
     if (closing_) return end();
-    body_ = {request_, door_.options.body_bytes_max};
     enter(Stage::Body);
     size_t at = 0;
     if (read_body({}, at)) return;  // its length is refused
-    if (!request_.old_version && request_.header("expect"))
-        connection_->out().append("HTTP/1.1 100 Continue\r\n\r\n");
+    http_.send_continue(connection_->out());
 }
 
 bool Session::read_body(const Bytes& input, size_t& at) {
-    auto body = body_.next(input, at);
-    const size_t held = body && *body ? (*body)->size() : body_.held_bytes();
+    auto body = http_.read_body(input.view(), at, door_.options.body_bytes_max);
+    const size_t held = body && *body ? (*body)->size() : http_.held_bytes();
     if (held / kBodyStepBytes > body_bytes_ / kBodyStepBytes) expect_rest();
     charge(door_.body_bytes, body_bytes_, held);
     if (held > kSmallBytes && door_.body_bytes > std::max(door_.options.buffers_bytes_max, held))
         body = std::unexpected(http::Refusal{503, kNoMemory});
     if (!body) {
-        refuse(problem(body.error().code, body.error().why));
+        reject_and_close(problem(body.error().code, body.error().why));
         return true;
     }
     if (!*body) return false;
@@ -223,18 +217,19 @@ port::Task<> Session::handle() {
     answer(response);
 }
 
-// For a request that was not read to its end, so that the start of the next one is unknown.
-void Session::refuse(const Response& response) {
-    closing_ = true;
-    body_ = {};
-    answer(as_own(response, request_.path));
+void Session::reject(const Response& refusal) { answer(as_own(refusal, request_.path)); }
+
+void Session::reject_and_close(const Response& refusal) {
+    http_.close();
+    reject(refusal);
 }
 
 void Session::answer(const Response& response) {
     if (lost_) return end();
     const bool streams = response.stream && request_.method == "GET" && !closing_;
-    closing_ = closing_ || !request_.keep_alive || response.stream;
-    door_.write(connection_->out(), response, request_, closing_);
+    if (closing_ || response.stream) http_.close();
+    door_.write(connection_->out(), http_, response);
+    closing_ = http_.closes();
     charge(door_.body_bytes, body_bytes_, 0);
     request_.body = {};
     if (streams) {
@@ -243,7 +238,6 @@ void Session::answer(const Response& response) {
             Request kept;  // only a little, because a stream may last for long
             kept.peer = request_.peer;
             kept.user = request_.user;
-            kept.old_version = request_.old_version;
             kept.method = request_.method;
             request_ = std::move(kept);
             review();  // the rights may have changed since the first page was read
@@ -253,6 +247,7 @@ void Session::answer(const Response& response) {
             if (stage_ == Stage::Streaming) send_event(visible_events(text, request_.user));
         });
     }
+    http_.end_response(connection_->out());
     request_ = {};
     is_admitted_ = false;
     seat_.leave();
@@ -268,13 +263,7 @@ void Session::send_event(const Bytes& text) {
     if (unsent > kViewerUnsentMax ||
         (unsent > kSmallBytes && door_.unread_bytes > door_.options.buffers_bytes_max))
         return end();
-    Chain& out = connection_->out();
-    if (request_.old_version) return out.append(text);
-    std::array<char, 16> size{};
-    out.append({size.data(), std::to_chars(size.begin(), size.end(), text.size(), 16).ptr});
-    out.append("\r\n");
-    out.append(text);
-    out.append("\r\n");
+    http_.send(connection_->out(), text);
 }
 
 // A connection reports progress only around its high mark, so the session looks for itself.
@@ -308,7 +297,7 @@ void Session::enter(Stage stage) {
 
 void Session::expect_rest() {
     timer_.start(door_.options.request_timeout, [this] {
-        refuse(problem(408, "the request did not arrive within http-request-timeout"));
+        reject_and_close(problem(408, "the request did not arrive within http-request-timeout"));
     });
 }
 
@@ -316,7 +305,7 @@ void Session::finish() {
     closing_ = true;
     if (request_.give_up) request_.give_up();
     if (stage_ == Stage::Working || stage_ == Stage::Sending || stage_ == Stage::Ended) return;
-    if (stage_ == Stage::Streaming && !request_.old_version) connection_->out().append("0\r\n\r\n");
+    if (stage_ == Stage::Streaming) http_.end_response(connection_->out());
     connection_->close_after_flush();
     end();
 }

@@ -6,6 +6,7 @@
 #include "edge/http/events.h"
 #include "edge/http/gate.h"
 #include "port/scope.h"
+#include "proto/http/server.h"
 
 namespace asterias::edge_http {
 
@@ -47,7 +48,8 @@ private:
     port::Task<> authenticate();
     void admit();
     port::Task<> handle();
-    void refuse(const Response& response);
+    void reject(const Response& refusal);
+    void reject_and_close(const Response& refusal);
     void answer(const Response& response);
     size_t unsent() const override { return connection_->unsent(); }
     void send_event(const Bytes& text) override;
@@ -61,12 +63,10 @@ private:
     const std::unique_ptr<port::Connection> connection_;
     const bool encrypted_;
     Stage stage_ = Stage::Head;
-    bool in_head_ = false;  // a part of it has arrived
     bool closing_ = false, lost_ = false;
     bool is_admitted_ = false;  // the present request, so it has its user
     edge::Seat seat_;
-    http::HeadReader head_;
-    http::BodyReader body_;
+    http::ServerConnection http_{http::ServerConnection::KeepAlive::ToAllClients};
     Request request_;
     const Route* route_ = nullptr;
     size_t body_bytes_ = 0, unread_bytes_ = 0;  // charged to the door
@@ -85,12 +85,13 @@ struct DoorParts {
     std::deque<Route> routes{};
     size_t body_bytes = 0, unread_bytes = 0;
     int64_t date_second = -1;
-    std::string date{}, head{};  // the line for that second; the buffer of write()
+    std::string date{}, head{};  // the text for that second; the buffer of write()
     std::map<uint64_t, Session> sessions{};
     port::Scope scope{shard};
 
     const Route* find(std::string_view path) const;
-    void write(Chain& out, const Response& response, const http::Head& asked, bool closes);
+    // Writes the head and the body. The caller ends the response.
+    void write(Chain& out, http::ServerConnection& http, const Response& response);
     // Answers a connection for which the door has no room.
     void turn_away(port::Connection& connection);
 };

@@ -50,7 +50,7 @@ private:
     void charge(size_t bytes);
     void end(std::optional<kv::Reply> reply);
 
-    void on_head(const http::Message& response, std::string_view, bool) override;
+    void on_head(const http::Message& response, std::string_view) override;
     void on_piece(const Bytes& piece) override;
     void on_end() override;
     void on_failure(const Refusal& refusal) override { end(edge::error_of(refusal.text)); }
@@ -129,7 +129,7 @@ void Call::send() {
                      .is_once = call_.is_once});
 }
 
-void Call::on_head(const http::Message& response, std::string_view, bool) {
+void Call::on_head(const http::Message& response, std::string_view) {
     reply_.items = {kv::Reply::number(response.status), kv::Reply::list()};
     auto& headers = reply_.items[1].items;
     for (const http::Field& field : response.fields)

@@ -118,7 +118,7 @@ void Exchange::use(std::unique_ptr<Link> link) {
         stage_ = Stage::Tunnel;
         target_->service->judge(call_, false, parts_.now());
         wait(target_->policy.idle_timeout);
-        return receiver_.on_head({}, {}, true);
+        return receiver_.on_head({}, {});
     }
     stage_ = Stage::Head;
     was_sent_ = true;
@@ -129,11 +129,10 @@ void Exchange::use(std::unique_ptr<Link> link) {
                                     call_.member->port};
         put_header(head, "Host", address.describe());
     }
-    head += "Asterias-Timeout: ";
-    put_number(head, static_cast<uint64_t>(std::max<int64_t>(
-                         (std::min(due_, deadline_) - parts_.now()) / milliseconds(1), 1)));
+    const int64_t left_ms = (std::min(due_, deadline_) - parts_.now()) / milliseconds(1);
+    put_header(head, "Asterias-Timeout", static_cast<uint64_t>(std::max<int64_t>(left_ms, 1)));
     Chain& out = link_->connection->out();
-    out.append(std::string_view(head.append("\r\n\r\n")));
+    out.append(std::string_view(head.append("\r\n")));
     head.resize(size);
     out.append(std::string_view(kept_));
     out.append(body_);
@@ -154,11 +153,7 @@ void Exchange::put(std::string_view framing) {
 // Requires: is_full() was false in this turn.
 void Exchange::send(const Bytes& piece) {
     if (piece.empty()) return;
-    if (is_chunked_) {
-        parts_.buffer.clear();
-        put_number(parts_.buffer, piece.size(), 16);
-        put(parts_.buffer.append("\r\n"));
-    }
+    if (is_chunked_) put(http::chunk_line(piece.size()));
     pass_on(link_->connection->out(), piece);
     keep(piece.view());
     if (is_chunked_) put("\r\n");
@@ -226,7 +221,7 @@ void Exchange::take_head(const http::Message& response, std::string_view text) {
                              .is_answer = true}))
         return;
     target_->service->judge(call_, has_failed, parts_.now());
-    const bool has_body = !is_head_ && status != 204 && status != 304 && response.length != 0;
+    const bool has_body = !is_head_ && http::has_body(status) && response.length != 0;
     const bool is_framed = response.chunked || response.length;
     idle_time_ = has_body && !is_framed ? Duration() : idle_time_of(response);
     pieces_ = has_body ? http::BodyPieces(response.chunked,
@@ -235,7 +230,7 @@ void Exchange::take_head(const http::Message& response, std::string_view text) {
     stage_ = status == 101 ? Stage::Tunnel : Stage::Body;
     if (status == 101) has_request_ended_ = false;
     wait(target_->policy.idle_timeout);
-    receiver_.on_head(response, text, has_body);
+    receiver_.on_head(response, text);
 }
 
 bool Exchange::read_body(const Bytes& input, size_t& at) {

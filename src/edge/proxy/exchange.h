@@ -16,7 +16,7 @@ namespace asterias::edge_proxy {
 class Receiver {
 public:
     // The views last for this call. Status 101, or a connection of a TCP route, begins a tunnel.
-    virtual void on_head(const http::Message& response, std::string_view text, bool has_body) = 0;
+    virtual void on_head(const http::Message& response, std::string_view text) = 0;
     virtual void on_piece(const Bytes& piece) = 0;
     // The instance has closed its half of a tunnel.
     virtual void on_half_closed() {}

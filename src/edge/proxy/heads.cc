@@ -1,8 +1,6 @@
 #include "edge/proxy/heads.h"
 
 #include <algorithm>
-#include <array>
-#include <charconv>
 #include <set>
 
 #include "wire/json/writer.h"
@@ -45,18 +43,7 @@ void put_added(std::string& out, const route::HeaderRules& rules) {
         put_header(out, name, value);
 }
 
-void put_status(std::string& out, int status, std::string_view reason) {
-    out += "HTTP/1.1 ";
-    put_number(out, static_cast<uint64_t>(status));
-    out.append(" ").append(reason).append("\r\n");
-}
-
 }  // namespace
-
-void put_number(std::string& out, uint64_t number, int base) {
-    std::array<char, 20> digits{};
-    out.append(digits.data(), std::to_chars(digits.begin(), digits.end(), number, base).ptr);
-}
 
 void drop_own_headers(http::Message& request) {
     if (!request.has_options) return;
@@ -99,11 +86,7 @@ bool write_request(std::string& out, const http::Message& request, std::string_v
     put_header(out, "Via", kVia);
     if (forwarding.upgrades) out += "Connection: Upgrade\r\nUpgrade: websocket\r\n";
     if (request.chunked) out += "Transfer-Encoding: chunked\r\n";
-    if (request.length) {
-        out += "Content-Length: ";
-        put_number(out, *request.length);
-        out += "\r\n";
-    }
+    if (request.length) put_header(out, "Content-Length", *request.length);
     return (!forwarding.host.empty() && !is_among("host", rules.removed)) ||
            std::ranges::any_of(rules.added,
                                [](auto& one) { return http::is_named(one.first, "host"); });
@@ -116,7 +99,7 @@ bool is_passed_on(const http::Message& response, const http::Field& field) {
 
 void write_response(std::string& out, const http::Message& response,
                     const route::HeaderRules& rules) {
-    put_status(out, response.status, response.reason);
+    http::put_status(out, response.status, response.reason);
     for (const http::Field& field : response.fields)
         if (is_passed_on(response, field) && !is_among(field.name, rules.removed))
             put_header(out, field.name, field.value);
@@ -134,7 +117,7 @@ std::string body_of(const Refusal& refusal) {
 }
 
 void write_refusal(std::string& out, const Refusal& refusal) {
-    put_status(out, refusal.status, http::reason_of(refusal.status));
+    http::put_status(out, refusal.status, http::reason_of(refusal.status));
     out += "Content-Type: application/problem+json\r\nCache-Control: no-store\r\n";
     put_header(out, "Asterias-Error", refusal.cause);
     if (refusal.retry_after > Duration())

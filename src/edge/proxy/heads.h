@@ -5,9 +5,11 @@
 
 #include "edge/proxy/refusal.h"
 #include "facet/route/rules.h"
-#include "proto/http/request.h"
+#include "proto/http/server.h"
 
 namespace asterias::edge_proxy {
+
+using http::put_header;
 
 // What the proxy tells a service about a request. The client's own claims are dropped.
 struct Forwarding {
@@ -36,11 +38,6 @@ void write_response(std::string& out, const http::Message& response,
 std::string body_of(const Refusal& refusal);
 // As write_response().
 void write_refusal(std::string& out, const Refusal& refusal);
-
-void put_number(std::string& out, uint64_t number, int base = 10);
-inline void put_header(std::string& out, std::string_view name, std::string_view value) {
-    out.append(name).append(": ").append(value).append("\r\n");
-}
 
 // A request that has passed the proxy so often is in a loop.
 bool is_looping(const http::Message& request);

@@ -68,8 +68,9 @@ struct Parts {
 };
 
 // A small piece is copied, because it would keep a whole read buffer alive.
+inline bool is_worth_sharing(const Bytes& piece) { return piece.size() >= Chain::kChunkBytes; }
 inline void pass_on(Chain& out, const Bytes& piece) {
-    piece.size() < Chain::kChunkBytes ? out.append(piece.view()) : out.append(piece);
+    is_worth_sharing(piece) ? out.append(piece) : out.append(piece.view());
 }
 
 // "10.0.0.7" or "fd00::7".

@@ -33,11 +33,9 @@ http::Message message_of(int status, const http::Pairs& headers) {
 Passage::Passage(Parts& parts, Outlet& outlet, Client client)
     : exchange(parts, *this), parts_(parts), outlet_(outlet), client_(std::move(client)) {}
 
-std::optional<http::Refusal> Passage::read(std::string_view head) {
+std::optional<http::Refusal> Passage::read(http::ServerConnection& http, std::string_view head) {
     text_ = head;
-    auto wrong = http::parse_request(text_, request_);
-    is_head_ = !wrong && request_.method == "HEAD";
-    if (wrong) return wrong;
+    if (const auto wrong = http.parse_head(text_, request_)) return wrong;
     if (!std::ranges::all_of(request_.fields, http::is_header_value, &http::Field::value))
         return http::Refusal{400, "a header has a control character"};
     upgrades_ = !has_body() && wants_websocket(request_);
@@ -163,9 +161,10 @@ void Passage::run_before() {
     for (const http::Field& field : request_.fields)
         if (http::is_framing(field.known)) put_header(head, field.name, field.value);
     head.resize(head.size() - 2);
+    const bool was_head = request_.method == "HEAD";
     text_ = std::move(head);
     // Only the client decides whether the answer has a body.
-    if (http::parse_request(text_, request_) || (request_.method == "HEAD" && !is_head_))
+    if (http::parse_request(text_, request_) || (request_.method == "HEAD" && !was_head))
         return refuse(
             {500, "hook", "ERR nothing was done: a hook of the route has left no valid request"});
     request_.has_options = false;
@@ -228,10 +227,9 @@ void Passage::answer_with(const route::Hooked& seen) {
 
 // Requires: the buffer has the head.
 void Passage::answer_whole(int status, const Bytes& body) {
-    const bool is_empty = status == 204 || status == 304, has_body = !is_head_ && !is_empty;
-    outlet_.begin_answer(
-        {parts_.buffer, status, is_empty ? std::nullopt : std::optional(body.size()), has_body});
-    if (has_body) outlet_.send_piece(body);
+    const std::optional<uint64_t> length = body.size();
+    outlet_.begin_answer(parts_.buffer, status, http::has_body(status) ? length : std::nullopt);
+    outlet_.send_piece(body);
     cancel();
     outlet_.end_answer();
 }
@@ -248,16 +246,15 @@ void Passage::answer_from(const Stored& stored) {
         response.status = 304;
         response.reason = http::reason_of(304);
     }
-    const bool has_body = !is_head_ && response.status != 204 && response.status != 304;
-    if (!pass_head(response, has_body)) return;
-    if (has_body) outlet_.send_piece(stored.body);
+    if (!pass_head(response)) return;
+    outlet_.send_piece(stored.body);
     cancel();
     outlet_.end_answer();
 }
 
 // Returns false if a hook has ended the request.
-bool Passage::pass_head(const http::Message& response, bool has_body) {
-    const auto is_bare = [](int status) { return status == 101 || status == 204 || status == 304; };
+bool Passage::pass_head(const http::Message& response) {
+    const auto is_bare = [](int status) { return status == 101 || !http::has_body(status); };
     int status = response.status;
     parts_.buffer.clear();
     if (route_->after_hook && status != 101) {
@@ -278,20 +275,19 @@ bool Passage::pass_head(const http::Message& response, bool has_body) {
         write_response(parts_.buffer, response, route_->response_headers);
     }
     has_answered_ = true;
-    outlet_.begin_answer({parts_.buffer, status, is_bare(status) ? std::nullopt : response.length,
-                          has_body && !is_head_});
+    outlet_.begin_answer(parts_.buffer, status, is_bare(status) ? std::nullopt : response.length);
     return true;
 }
 
-void Passage::on_head(const http::Message& response, std::string_view text, bool has_body) {
+void Passage::on_head(const http::Message& response, std::string_view text) {
     if (reuse_) reuse_->take_head(request_, response, text);
-    pass_head(response, has_body);
+    pass_head(response);
 }
 
 // A slow client must not hold up those that wait for the same response.
 void Passage::on_piece(const Bytes& piece) {
     const bool is_kept = reuse_ && reuse_->take_piece(piece);
-    if (!is_head_ && !outlet_.send_piece(piece) && !is_kept) exchange.pause(true);
+    if (!outlet_.send_piece(piece) && !is_kept) exchange.pause(true);
 }
 
 void Passage::on_end() {
@@ -317,7 +313,6 @@ void Passage::cancel() {
 }
 
 void Passage::release() {
-    is_head_ = false;
     reuse_.reset();
     route_.reset();
 }

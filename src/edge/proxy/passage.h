@@ -7,6 +7,7 @@
 #include "edge/proxy/exchange.h"
 #include "edge/proxy/login.h"
 #include "edge/proxy/reuse.h"
+#include "proto/http/server.h"
 
 namespace asterias::edge_proxy {
 
@@ -14,13 +15,7 @@ namespace asterias::edge_proxy {
 class Outlet {
 public:
     // `head` has the status line and the headers without the framing, and may be appended to.
-    struct Answer {
-        std::string& head;
-        int status;
-        std::optional<uint64_t> length;
-        bool has_body;
-    };
-    virtual void begin_answer(Answer answer) = 0;
+    virtual void begin_answer(std::string& head, int status, std::optional<uint64_t> length) = 0;
     // Returns false if the client has to read before it takes more. Passage::resume() follows.
     virtual bool send_piece(const Bytes& piece) = 0;
     virtual void end_answer() = 0;
@@ -45,8 +40,7 @@ public:
     Passage(Parts& parts, Outlet& outlet, Client client);
 
     // Parses a head. If that succeeds, begin() follows.
-    std::optional<http::Refusal> read(std::string_view head);
-    const http::Message& request() const { return request_; }
+    std::optional<http::Refusal> read(http::ServerConnection& http, std::string_view head);
     bool has_body() const { return request_.chunked || request_.length > 0; }
     void begin();
     void refuse(const Refusal& refusal);
@@ -74,9 +68,9 @@ private:
     void answer_with(const route::Hooked& seen);
     void answer_whole(int status, const Bytes& body);
     void answer_from(const Stored& stored);
-    bool pass_head(const http::Message& response, bool has_body);
+    bool pass_head(const http::Message& response);
 
-    void on_head(const http::Message& response, std::string_view text, bool has_body) override;
+    void on_head(const http::Message& response, std::string_view text) override;
     void on_piece(const Bytes& piece) override;
     void on_half_closed() override { outlet_.end_tunnel_output(); }
     void on_room() override { outlet_.read_on(); }
@@ -93,7 +87,7 @@ private:
     std::string_view prefix_;    // that the route has taken off
     Instant deadline_{};
     uint64_t serial_ = 0;  // of the request
-    bool has_answered_ = false, is_head_ = false, upgrades_ = false;
+    bool has_answered_ = false, upgrades_ = false;
     std::unique_ptr<Login> login_;
     std::unique_ptr<Reuse> reuse_;
     edge::Anchor<Passage> anchor_{*this};

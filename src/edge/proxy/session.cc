@@ -1,7 +1,5 @@
 #include "edge/proxy/session.h"
 
-#include "edge/proxy/heads.h"
-
 namespace asterias::edge_proxy {
 namespace {
 
@@ -32,7 +30,7 @@ port::Consumed Session::on_data(const Bytes& available) {
     size_t at = 0;
     while (at < available.size()) {
         const bool takes_body =
-            (stage_ == Stage::Tunnel || (stage_ == Stage::Working && !body_.is_done())) &&
+            (stage_ == Stage::Tunnel || (stage_ == Stage::Working && !http_.has_read_body())) &&
             !passage_.exchange.is_full();
         if (stage_ != Stage::Head && !takes_body) {
             if (stage_ != Stage::Ended) connection_->pause_reading(true);
@@ -44,25 +42,21 @@ port::Consumed Session::on_data(const Bytes& available) {
 }
 
 bool Session::read_head(const Bytes& input, size_t& at) {
-    const auto text = scanner_.next(input.view(), at, kHeadBytesMax);
+    const bool was_in_head = http_.is_in_head();
+    const auto text = http_.scan_head(input.view(), at, kHeadBytesMax);
     if (text && !*text) {
-        if (at < input.size() && !std::exchange(is_in_head_, true))
+        if (http_.is_in_head() && !was_in_head)
             timer_.set(parts_.now() + parts_.options.request_timeout);
         return false;
     }
-    is_in_head_ = is_shrunk_ = false;
+    is_shrunk_ = false;
     stage_ = Stage::Working;
     timer_.clear();
-    if (const auto wrong = text ? passage_.read(**text) : text.error()) {
+    if (const auto wrong = text ? passage_.read(http_, **text) : text.error()) {
         parts_.board.unrouted.add();
         reject(*wrong);
         return true;
     }
-    const http::Message& request = passage_.request();
-    body_ = {request.chunked, request.length.value_or(0)};
-    is_old_ = request.old_version;
-    is_closing_ = is_closing_ || !request.keep_alive;
-    expects_continue_ = !body_.is_done() && !is_old_ && request.header("expect");
     passage_.begin();
     return true;
 }
@@ -72,21 +66,21 @@ bool Session::read_body(const Bytes& input, size_t& at) {
         passage_.exchange.send(input.suffix(std::exchange(at, input.size())));
         return true;
     }
-    const auto piece = body_.next(input.view(), at);
+    const auto piece = http_.read_piece(input.view(), at);
     if (!piece) {
         reject(piece.error());
         return true;
     }
     if (!*piece) return false;
     passage_.exchange.send(input.slice(at - (*piece)->size(), (*piece)->size()));
-    if (body_.is_done()) passage_.exchange.end_request();
+    if (http_.has_read_body()) passage_.exchange.end_request();
     return true;
 }
 
 // The start of the next request is unknown.
 void Session::reject(const http::Refusal& refusal) {
-    is_closing_ = true;
-    if (is_answering_) return break_off();
+    http_.close();
+    if (http_.is_responding()) return break_off();
     const std::string_view why =
         refusal.code == 431
             ? "the head is longer than proxy-head-bytes-max, or has too many headers "
@@ -96,55 +90,35 @@ void Session::reject(const http::Refusal& refusal) {
 }
 
 void Session::read_on() {
-    if (std::exchange(expects_continue_, false) && !is_answering_)
-        connection_->out().append("HTTP/1.1 100 Continue\r\n\r\n");
+    if (!http_.has_read_body()) http_.send_continue(connection_->out());
     connection_->pause_reading(false);
 }
 
-void Session::begin_answer(Answer answer) {
-    std::string& head = answer.head;
-    is_answering_ = true;
-    if (answer.status == 101) {
-        stage_ = Stage::Tunnel;
-        connection_->out().append(
-            std::string_view(head.append("Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n")));
-        is_closing_ = true;
-        if (has_client_ended_) passage_.exchange.end_request();
-        return connection_->pause_reading(false);
-    }
-    const bool is_unframed = answer.has_body && !answer.length;
-    is_chunking_ = is_unframed && !is_old_;
-    is_closing_ = is_closing_ || !body_.is_done() || (is_unframed && is_old_);
-    if (answer.length) {
-        head += "Content-Length: ";
-        put_number(head, *answer.length);
-        head += "\r\n";
-    }
-    if (is_chunking_) head += "Transfer-Encoding: chunked\r\n";
-    head += is_closing_ ? "Connection: close\r\n\r\n"
-            : is_old_   ? "Connection: keep-alive\r\n\r\n"
-                        : "\r\n";
-    connection_->out().append(std::string_view(head));
+void Session::begin_answer(std::string& head, int status, std::optional<uint64_t> length) {
+    if (status != 101) return http_.begin_response(connection_->out(), head, status, length);
+    stage_ = Stage::Tunnel;
+    connection_->out().append(head.append("Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n"));
+    http_.close();
+    if (has_client_ended_) passage_.exchange.end_request();
+    connection_->pause_reading(false);
 }
 
 bool Session::send_piece(const Bytes& piece) {
     if (piece.empty()) return true;
     Chain& out = connection_->out();
-    if (is_chunking_) {
-        parts_.buffer.clear();
-        put_number(parts_.buffer, piece.size(), 16);
-        out.append(std::string_view(parts_.buffer.append("\r\n")));
-    }
-    pass_on(out, piece);
-    if (is_chunking_) out.append("\r\n");
+    if (stage_ == Stage::Tunnel)
+        pass_on(out, piece);
+    else if (!http_.sends_body())
+        return true;
+    else
+        is_worth_sharing(piece) ? http_.send(out, piece) : http_.send(out, piece.view());
     if (connection_->unsent() <= kWindowBytes) return true;
     connection_->drain_to(kWindowBytes / 2);
     return false;
 }
 
 void Session::end_answer() {
-    if (std::exchange(is_chunking_, false)) connection_->out().append("0\r\n\r\n");
-    is_answering_ = false;
+    http_.end_response(connection_->out());
     stage_ = Stage::Sending;
     go_on();
 }
@@ -152,21 +126,21 @@ void Session::end_answer() {
 // The client sees that the body is shorter than its framing says.
 void Session::break_off() {
     passage_.cancel();
-    is_closing_ = true;
+    http_.close();
     stage_ = Stage::Sending;
     go_on();
 }
 
 // The runtime gives a closed connection only seconds, so a slow client has to read all before.
 void Session::go_on() {
-    const size_t mark = is_closing_ ? 0 : kWindowBytes / 2;
+    const size_t mark = http_.closes() ? 0 : kWindowBytes / 2;
     last_unsent_ = connection_->unsent();
     if (last_unsent_ > mark) {
         connection_->drain_to(mark);
         return timer_.set(parts_.now() + parts_.options.idle_timeout);
     }
     passage_.release();
-    if (is_closing_) {
+    if (http_.closes()) {
         connection_->close_after_flush();
         return end();
     }
@@ -186,11 +160,11 @@ void Session::on_drained() {
 void Session::on_end_of_stream() {
     has_client_ended_ = true;
     if (stage_ == Stage::Tunnel) return passage_.exchange.end_request();
-    stage_ == Stage::Working && !body_.is_done() ? break_off() : finish();
+    stage_ == Stage::Working && !http_.has_read_body() ? break_off() : finish();
 }
 
 void Session::finish() {
-    is_closing_ = true;
+    http_.close();
     if (stage_ == Stage::Head || stage_ == Stage::Tunnel) break_off();
 }
 
@@ -201,7 +175,7 @@ void Session::review() {
 void Session::on_time() {
     if (stage_ == Stage::Sending) return connection_->unsent() < last_unsent_ ? go_on() : end();
     if (stage_ != Stage::Head) return;
-    if (is_in_head_) {
+    if (http_.is_in_head()) {
         stage_ = Stage::Working;
         return reject({408, "the head of the request did not arrive within http-request-timeout"});
     }

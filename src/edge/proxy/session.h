@@ -35,7 +35,7 @@ private:
     bool read_body(const Bytes& input, size_t& at);
     void reject(const http::Refusal& refusal);
 
-    void begin_answer(Answer answer) override;
+    void begin_answer(std::string& head, int status, std::optional<uint64_t> length) override;
     bool send_piece(const Bytes& piece) override;
     void end_answer() override;
     void break_off() override;
@@ -51,14 +51,10 @@ private:
     const std::unique_ptr<port::Connection> connection_;
     Passage passage_;
     Stage stage_ = Stage::Head;
-    http::HeadScanner scanner_;
-    http::BodyPieces body_;
+    http::ServerConnection http_;
     Deadline timer_;
     size_t last_unsent_ = 0;
-    bool is_in_head_ = false, is_shrunk_ = true;
-    bool is_closing_ = false, has_client_ended_ = false;
-    bool is_old_ = false, expects_continue_ = false;
-    bool is_answering_ = false, is_chunking_ = false;
+    bool is_shrunk_ = true, has_client_ended_ = false;
 };
 
 }  // namespace asterias::edge_proxy

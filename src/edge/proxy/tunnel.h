@@ -21,7 +21,7 @@ private:
     void on_closed(const Error&) override { end(); }
     void on_drained() override;
 
-    void on_head(const http::Message&, std::string_view, bool) override { on_room(); }
+    void on_head(const http::Message&, std::string_view) override { on_room(); }
     void on_piece(const Bytes& piece) override;
     void on_half_closed() override { connection_->end_output(); }
     void on_room() override { connection_->pause_reading(false); }

@@ -48,15 +48,11 @@ port::Consumed Connection::on_data(const Bytes& available) {
 
 void Connection::take_head(const Bytes& available, size_t& at) {
     if (!std::exchange(has_partial_head_, true)) since_ = now();
-    auto head = heads_.next(available, at, parts_.options.head_bytes_max);
+    auto head = http_.read_head(available.view(), at, parts_.options.head_bytes_max);
     if (!head) return refuse(head.error());
     if (!*head) return;
     has_partial_head_ = false;
     request_.head = std::move(**head);
-    request_.framing = {request_.head.chunked, request_.head.length};
-    request_.expects = !request_.head.old_version &&
-                       http::is_named(request_.head.header("expect").value_or(""), "100-continue");
-    is_last_ = !request_.head.keep_alive;
     parts_.requests.add();
     if (!is_encrypted_ && !parts_.options.takes_plain(is_on_loopback(peer_)))
         return refuse({403, "this port needs TLS: use https:// in the address of the endpoint"});
@@ -66,14 +62,14 @@ void Connection::take_head(const Bytes& available, size_t& at) {
 
 void Connection::take_body(const Bytes& available, size_t& at) {
     Request& r = request_;
-    const auto has_room = [&r] {
-        return r.is_read && !r.broken && !r.framing.is_done() && r.ahead_bytes < kAheadBytes &&
+    const auto has_room = [&] {
+        return r.is_read && !r.broken && !http_.has_read_body() && r.ahead_bytes < kAheadBytes &&
                r.pieces.size() < kAheadPieces;
     };
     const size_t first = at;
     while (at < available.size() && has_room()) {
         const size_t before = at;
-        const auto piece = r.framing.next(available.view(), at);
+        const auto piece = http_.read_piece(available.view(), at);
         if (!piece) r.broken = Error{Errc::Corrupt, std::string(piece.error().why)};
         if (!piece || !*piece) break;
         r.ahead_bytes += at - before;
@@ -92,11 +88,11 @@ void Connection::on_end_of_stream() {
 
 port::Task<Result<Bytes>> Connection::read() {
     Request& r = request_;
-    if (!std::exchange(r.is_read, true) && r.expects && !r.has_begun && !has_ended_)
-        socket_->out().append("HTTP/1.1 100 Continue\r\n\r\n");
+    r.is_read = true;
+    if (!has_ended_) http_.send_continue(socket_->out());
     while (r.pieces.empty() && !has_ended_) {
         if (r.broken) co_return std::unexpected(*r.broken);
-        if (r.framing.is_done()) co_return Bytes();
+        if (http_.has_read_body()) co_return Bytes();
         if (has_input_ended_) co_return fail(Errc::Closed, "the body ends before its length");
         r.ahead_bytes = 0;
         socket_->pause_reading(false);
@@ -111,46 +107,41 @@ port::Task<Result<Bytes>> Connection::read() {
 // --- output --------------------------------------------------------------------------------------
 
 void Connection::begin(int status, const http::Pairs& fields, uint64_t length) {
-    Request& r = request_;
-    CHECK(!std::exchange(r.has_begun, true), "a handler responds once");
-    const bool has_no_length = status == 204 || status == 304;
-    r.drops_output = has_no_length || r.head.method == "HEAD";
-    r.unwritten = r.drops_output ? 0 : length;
-    is_last_ |= !r.framing.is_done() || (r.expects && !r.is_read);
+    CHECK(!http_.is_responding(), "a handler responds once");
     if (status >= 500 && status != 501) parts_.failures.add();
     if (has_ended_) return;
-    std::string text = "HTTP/1.1 " + std::to_string(status) + " ";
-    text.append(http::reason_of(status)).append("\r\nDate: ");
-    text += http::date_of(parts_.shard.clock().wall().millis() / 1000);
-    if (!has_no_length) text.append("\r\nContent-Length: ").append(std::to_string(length));
-    if (is_last_ || r.head.old_version)
-        text.append("\r\nConnection: ").append(is_last_ ? "close" : "keep-alive");
+    // Some clients of S3 misread the next response if "100 Continue" is left out for an empty body.
+    if (http_.expects_continue()) http_.close();
+    std::string head;
+    http::put_status(head, status, http::reason_of(status));
+    http::put_header(head, "Date", http::date_of(parts_.shard.clock().wall().millis() / 1000));
     for (const auto& [name, value] : fields)
         if (http::is_token(name) && http::is_header_value(value))
-            text.append("\r\n").append(name).append(": ").append(value);
-    socket_->out().append(text.append("\r\n\r\n"));
+            http::put_header(head, name, value);
+    http_.begin_response(socket_->out(), head, status,
+                         http::has_body(status) ? std::optional(length) : std::nullopt);
 }
 
 port::Task<bool> Connection::write(Bytes piece) {
-    CHECK(request_.has_begun, "the head of a response comes first");
-    if (has_ended_ || request_.drops_output) co_return !has_ended_;
-    CHECK(piece.size() <= request_.unwritten, "a handler writes what it has announced");
-    request_.unwritten -= piece.size();
+    if (has_ended_) co_return false;
+    CHECK(http_.is_responding(), "the head of a response comes first");
+    if (!http_.sends_body()) co_return true;
+    CHECK(piece.size() <= http_.unwritten(), "a handler writes what it has announced");
     parts_.sent_bytes.add(piece.size());
-    socket_->out().append(piece);
+    http_.send(socket_->out(), piece);
     co_await wait_for_room(port::kLowOutputMark);
     co_return !has_ended_;
 }
 
 void Connection::respond(int status, const http::Pairs& fields, std::string_view body) {
     begin(status, fields, body.size());
-    if (has_ended_ || std::exchange(request_.unwritten, 0) == 0) return;
+    if (has_ended_ || !http_.sends_body()) return;
     parts_.sent_bytes.add(body.size());
-    socket_->out().append(body);
+    http_.send(socket_->out(), body);
 }
 
 void Connection::refuse(http::Refusal refusal) {
-    is_last_ = true;
+    http_.close();
     parts_.handler->refuse(*this, refusal.code, refusal.why);
     end();
 }
@@ -159,13 +150,13 @@ void Connection::refuse(http::Refusal refusal) {
 
 port::Task<> Connection::run() {
     co_await parts_.handler->serve(*this);
-    if (!request_.has_begun || request_.unwritten > 0) is_last_ = true;
+    if (!has_ended_) http_.end_response(socket_->out());
     // The runtime sends the rest of a closed connection only for a short time.
-    co_await wait_for_room(is_last_ || has_input_ended_ ? 0 : port::kLowOutputMark);
+    co_await wait_for_room(http_.closes() || has_input_ended_ ? 0 : port::kLowOutputMark);
     is_serving_ = false;
     request_ = {};
     if (has_ended_) co_return destroy_();
-    if (is_last_ || has_input_ended_) co_return end();
+    if (http_.closes() || has_input_ended_) co_return end();
     since_ = now();
     socket_->pause_reading(false);
 }
@@ -226,7 +217,7 @@ void Connection::tick() {
 }
 
 void Connection::wind_up() {
-    is_last_ = true;
+    http_.close();
     if (!is_serving_) end();
 }
 

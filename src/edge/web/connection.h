@@ -2,7 +2,7 @@
 // request.
 // 1. A request begins when the response before it has been written, and most of that is sent.
 // 2. The body is read only after the handler has asked for it, and at most kAheadBytes ahead.
-// 3. A response that begins before the whole body has come closes the connection.
+// The other rules are those of http::ServerConnection.
 // Threading: one shard.
 #pragma once
 
@@ -13,6 +13,7 @@
 #include "edge/web/exchange.h"
 #include "edge/web/options.h"
 #include "port/scope.h"
+#include "proto/http/server.h"
 
 namespace asterias::edge_web {
 
@@ -49,14 +50,12 @@ private:
     // The state of one request.
     struct Request {
         http::Head head;
-        http::BodyPieces framing;
         std::deque<Bytes> pieces;
         size_t ahead_bytes = 0;  // received for `pieces`, with their framing
         std::optional<Error> broken;
         std::optional<edge::User> user;
         Duration patience{};
-        uint64_t unwritten = 0;
-        bool expects = false, is_read = false, has_begun = false, drops_output = false;
+        bool is_read = false;
     };
 
     port::Consumed on_data(const Bytes& available) override;
@@ -89,7 +88,7 @@ private:
     const port::PeerIdentity peer_;
     const bool is_encrypted_;
     const std::function<void()> destroy_;
-    http::HeadReader heads_;
+    http::ServerConnection http_;
     Request request_;
     edge::Seat seat_;
     port::Signal progress_;
@@ -97,7 +96,7 @@ private:
     Instant since_;  // the last progress, or the first byte of a head
     size_t last_unsent_ = 0;
     bool has_partial_head_ = false, is_serving_ = false, waits_for_client_ = false;
-    bool has_input_ended_ = false, is_last_ = false, has_ended_ = false;
+    bool has_input_ended_ = false, has_ended_ = false;
 };
 
 }  // namespace asterias::edge_web

@@ -47,7 +47,7 @@ std::optional<Refusal> read_version(std::string_view version, Message& to) {
 std::optional<Refusal> read_fields(std::string_view text, Message& to) {
     to.fields.clear();
     to.length.reset();
-    to.chunked = to.has_options = false;
+    to.chunked = to.has_options = to.expects_continue = false;
     size_t lengths = 0;
     bool closes = false, stays = !to.old_version;
     while (!text.empty()) {
@@ -73,6 +73,8 @@ std::optional<Refusal> read_fields(std::string_view text, Message& to) {
             if (to.old_version || !is_named(value, "chunked"))
                 return Refusal{400, "the only Transfer-Encoding is chunked, with HTTP/1.1"};
             to.chunked = true;
+        } else if (known == Known::Expect) {
+            to.expects_continue |= has_item(value, "100-continue");
         }
     }
     to.keep_alive = stays && !closes;

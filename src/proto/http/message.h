@@ -56,6 +56,7 @@ struct Message {
     bool old_version = false;  // HTTP/1.0
     bool keep_alive = true;
     bool has_options = false;  // Connection may name other headers
+    bool expects_continue = false;
 
     // The first field of this name, which is given in lower case.
     std::optional<std::string_view> header(std::string_view name) const;
@@ -82,6 +83,9 @@ private:
 // These take what a HeadScanner has returned, and keep the memory of `to`.
 std::optional<Refusal> parse_request(std::string_view head, Message& to);
 std::optional<Refusal> parse_response(std::string_view head, Message& to);
+
+// Whether a response with this status can have a body.
+inline bool has_body(int status) { return status != 204 && status != 304; }
 
 // Takes the framing off a body, a piece at a time. Trailers are dropped.
 class BodyPieces {

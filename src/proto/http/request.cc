@@ -40,13 +40,7 @@ std::optional<std::string_view> Head::header(std::string_view name) const {
     return std::nullopt;
 }
 
-Parsed<Head> HeadReader::next(const Bytes& input, size_t& at, size_t bytes_max) {
-    const auto text = scanner_.next(input.view(), at, bytes_max);
-    if (!text) return std::unexpected(text.error());
-    if (!*text) return std::nullopt;
-    Message message;
-    message.fields.reserve(8);
-    if (const auto refusal = parse_request(**text, message)) return std::unexpected(*refusal);
+Head head_of(const Message& message) {
     Head head;
     head.method = message.method;
     head.target = message.target;
@@ -59,18 +53,6 @@ Parsed<Head> HeadReader::next(const Bytes& input, size_t& at, size_t bytes_max) 
     for (const Field& field : message.fields)
         add_field(head.fields, lower(field.name), field.value);
     return head;
-}
-
-Parsed<Bytes> BodyReader::next(const Bytes& input, size_t& at) {
-    while (!pieces_.is_done()) {
-        if (pieces_.announced() > bytes_max_ - body_.size())
-            return std::unexpected(Refusal{413, "the body is longer than http-body-bytes-max"});
-        const auto piece = pieces_.next(input.view(), at);
-        if (!piece) return std::unexpected(piece.error());
-        if (!*piece) return std::nullopt;
-        body_.append(**piece);
-    }
-    return body_.take();
 }
 
 std::string lower(std::string_view text) { return lower_case(text); }

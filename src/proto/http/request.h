@@ -1,8 +1,5 @@
-// proto/http/request.h: reads the requests of HTTP/1.1 and 1.0. Reference: RFC 9112.
-// 1. The result does not depend on how the input was cut into pieces.
-// 2. Memory grows with the bytes received, never with a length that was announced.
-// 3. A request whose end is ambiguous is refused. After a Refusal the caller closes the connection.
-// Threading: one owner.
+// proto/http/request.h: the head of a request that owns its text, and the parts of a target.
+// Threading: pure functions and values. Reference: RFC 9110.
 #pragma once
 
 #include <optional>
@@ -32,30 +29,7 @@ struct Head {
     bool changes() const { return method != "GET" && method != "HEAD"; }
 };
 
-// Both readers start at input[at], and move `at` behind what they have consumed. Empty lines before
-// a request are consumed.
-class HeadReader {
-public:
-    Parsed<Head> next(const Bytes& input, size_t& at, size_t bytes_max);
-
-private:
-    HeadScanner scanner_;
-};
-
-class BodyReader {
-public:
-    BodyReader() = default;
-    BodyReader(const Head& head, size_t bytes_max)
-        : pieces_(head.chunked, head.length), bytes_max_(bytes_max) {}
-
-    Parsed<Bytes> next(const Bytes& input, size_t& at);
-    size_t held_bytes() const { return body_.size(); }
-
-private:
-    BodyPieces pieces_;
-    size_t bytes_max_ = 0;
-    BytesBuilder body_;
-};
+Head head_of(const Message& message);
 
 std::string lower(std::string_view text);
 // The items of a list with commas, trimmed, without the empty ones.

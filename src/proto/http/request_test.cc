@@ -35,7 +35,7 @@ TEST(HttpRequest, BlanksMayStandOnlyBeforeTheExtensionOfAChunk) {
 TEST(HttpRequest, TheLinesOfAListAreOneField) {
     const std::string text = kPut + "If-Match: a\r\nOther: x\r\nif-match: b\r\n\r\n";
     size_t at = 0;
-    const auto head = HeadReader().next(Bytes::copy(text), at, text.size());
+    const auto head = ServerConnection().read_head(text, at, text.size());
     ASSERT_TRUE(head && *head);
     EXPECT_EQ((*head)->header("if-match"), "a, b");
 }
@@ -66,6 +66,46 @@ TEST(HttpRequest, ALongBodyIsRefusedBeforeItArrives) {
     expect_read(kPut + "Content-Length: 101\r\n\r\n", "PUT / 413");
     expect_read(kChunked + "1\r\na\r\n64\r\n", "PUT / 413");
     expect_read(kChunked + "1\r\na\r\nffffffffffffffff\r\n", "PUT / 413");
+}
+
+// What a server writes that reads only the head of `request`, and answers with the body "ab".
+std::string response_to(const std::string& request, int status, std::optional<uint64_t> length) {
+    ServerConnection connection;
+    Chain out;
+    std::string head;
+    size_t at = 0;
+    EXPECT_TRUE(connection.read_head(request + "\r\n", at, 100).value());
+    connection.send_continue(out);
+    connection.begin_response(out, head, status, length);
+    connection.send(out, std::string_view("ab"));
+    connection.end_response(out);
+    return out.flatten().str() + (connection.closes() ? "<closed>" : "");
+}
+
+TEST(HttpServer, TheFramingOfAResponseFitsItsRequest) {
+    const std::string old = "GET / HTTP/1.0\r\nConnection: keep-alive\r\n";
+    EXPECT_EQ(response_to(kPut, 200, 2), "Content-Length: 2\r\n\r\nab");
+    EXPECT_EQ(response_to(kPut, 200, {}), "Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n0\r\n\r\n");
+    EXPECT_EQ(response_to(kPut, 304, {}), "\r\n");
+    EXPECT_EQ(response_to("HEAD / HTTP/1.1\r\nHost: h\r\n", 200, 2), "Content-Length: 2\r\n\r\n");
+    EXPECT_EQ(response_to(old, 200, 2), "Content-Length: 2\r\nConnection: keep-alive\r\n\r\nab");
+    EXPECT_EQ(response_to(old, 200, {}), "Connection: close\r\n\r\nab<closed>");
+}
+
+TEST(HttpServer, AnUnreadBodyOrAShortResponseClosesTheConnection) {
+    EXPECT_EQ(response_to(kPut + "Content-Length: 1\r\n", 403, 2),
+              "Content-Length: 2\r\nConnection: close\r\n\r\nab<closed>");
+    EXPECT_EQ(response_to(kPut, 200, 3), "Content-Length: 3\r\n\r\nab<closed>");
+}
+
+TEST(HttpServer, NoRequestIsReadAfterTheLastOne) {
+    expect_read(kPut + "Connection: close\r\n\r\n" + kPut + "\r\n", "PUT / [];");
+}
+
+TEST(HttpServer, OnlyAClientOfHttp11ReceivesContinue) {
+    const std::string expect = "Expect: 100-Continue\r\n";
+    EXPECT_TRUE(response_to(kPut + expect, 200, 2).starts_with("HTTP/1.1 100 Continue\r\n\r\n"));
+    EXPECT_FALSE(response_to("PUT / HTTP/1.0\r\n" + expect, 200, 2).contains("Continue"));
 }
 
 }  // namespace

@@ -2,13 +2,14 @@
 #pragma once
 
 #include "base/result.h"
+#include "proto/http/server.h"
 #include "proto/s3/payload.h"
 
 namespace asterias::s3 {
 
 // Moves `at` behind the head.
 inline Checked<Request> request_in(std::string_view text, size_t& at, const Hosts& hosts = {}) {
-    const auto head = http::HeadReader().next(Bytes::literal(text), at, 16'384);
+    const auto head = http::ServerConnection().read_head(text, at, 16'384);
     if (!head || !*head) return invalid("no head");
     return read_request(**head, hosts);
 }

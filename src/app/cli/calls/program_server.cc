@@ -7,7 +7,7 @@
 
 #include "app/cli/guarded_program.h"
 #include "app/cli/hold_link.h"
-#include "proto/http/request.h"
+#include "proto/http/server.h"
 #include "runtime/epoll/system.h"
 
 namespace asterias::app {
@@ -60,12 +60,9 @@ public:
         : server_(server), socket_(std::move(socket)), deadline_(uptime() + kVisitPatience) {}
 
     void run() {
-        http::HeadReader reader;
-        const auto head = read([&] { return reader.next(input_, at_, kVisitHeadBytesMax); });
+        const auto head = read([&] { return http_.read_head(input_, at_, kVisitHeadBytesMax); });
         if (!head) return respond(refusal_with(head.error().code, head.error().why));
-        if (!*head) return;
-        sends_body_ = (*head)->method != "HEAD";
-        serve(**head);
+        if (*head) serve(**head);
     }
 
 private:
@@ -84,10 +81,9 @@ private:
     }
 
     ProgramResponse run_program(const http::Head& head) {
-        if (head.has_body() && http::lower(head.header("expect").value_or("")) == "100-continue")
-            send("HTTP/1.1 100 Continue\r\n\r\n");
-        http::BodyReader reader(head, kProgramBodyBytesMax);
-        const auto body = read([&] { return reader.next(input_, at_); });
+        if (head.has_body()) http_.send_continue(output_);
+        flush();
+        const auto body = read([&] { return http_.read_body(input_, at_, kProgramBodyBytesMax); });
         if (!body)
             return refusal_with(body.error().code,
                                 body.error().code == 413 ? kBodyTooLong : body.error().why);
@@ -105,8 +101,7 @@ private:
             if (!parsed || *parsed) return parsed;
             const std::string more = receive();
             if (more.empty()) return parsed;
-            input_ = Bytes::copy(std::string(input_.view().substr(at_)) + more);
-            at_ = 0;
+            input_.erase(0, std::exchange(at_, 0)).append(more);
         }
     }
 
@@ -124,25 +119,27 @@ private:
         return {part, static_cast<size_t>(std::max<ssize_t>(n, 0))};
     }
 
-    void send(std::string_view rest) const {
-        while (!rest.empty()) {
+    void flush() {
+        for (std::string_view rest; output_.front({&rest, 1}) > 0;) {
             const ssize_t n = ::send(socket_.number(), rest.data(), rest.size(), MSG_NOSIGNAL);
             if (n < 0 && (errno != EAGAIN || !await(POLLOUT))) return;
-            rest.remove_prefix(static_cast<size_t>(std::max<ssize_t>(n, 0)));
+            output_.consume(static_cast<size_t>(std::max<ssize_t>(n, 0)));
         }
     }
 
     void respond(const ProgramResponse& response) {
         deadline_ = uptime() + kVisitPatience;
-        std::string text = "HTTP/1.1 " + std::to_string(response.status) + " " +
-                           std::string(http::reason_of(response.status)) +
-                           "\r\nConnection: close\r\nX-Content-Type-Options: nosniff\r\n";
+        std::string head;
+        http::put_status(head, response.status, http::reason_of(response.status));
+        http::put_header(head, "X-Content-Type-Options", "nosniff");
         if (response.exit_code)
-            text += "Exit-Code: " + std::to_string(*response.exit_code) + "\r\n";
-        text +=
-            "Content-Type: " + (response.exit_code ? server_.options_.content_type : "text/plain");
-        text += "\r\nContent-Length: " + std::to_string(response.body.size()) + "\r\n\r\n";
-        send(sends_body_ ? text + response.body : text);
+            http::put_header(head, "Exit-Code", std::to_string(*response.exit_code));
+        http::put_header(head, "Content-Type",
+                         response.exit_code ? server_.options_.content_type : "text/plain");
+        http_.close();
+        http_.begin_response(output_, head, response.status, response.body.size());
+        http_.send(output_, response.body);
+        flush();
         // Closing with unread input would reset the connection, and could discard the response.
         ::shutdown(socket_.number(), SHUT_WR);
         for (deadline_ = uptime() + kVisitLinger; !is_read_ && !receive().empty();) {
@@ -152,9 +149,11 @@ private:
     ProgramServer& server_;
     const Descriptor socket_;
     Duration deadline_;  // an uptime()
-    Bytes input_;
+    http::ServerConnection http_;
+    std::string input_;
     size_t at_ = 0;
-    bool sends_body_ = true, is_read_ = false;
+    Chain output_;
+    bool is_read_ = false;
 };
 
 Result<port::Address> ProgramServer::listen(const port::Address& address) {
