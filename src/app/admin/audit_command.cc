@@ -40,7 +40,7 @@ AdminReply list_events(const AdminTarget& target, const Arguments& arguments) {
         reply.events.push_back({event.first.millis(), kind_of(event), event.actor.user,
                                 event.actor.address, std::string(event.actor.door), event.what,
                                 event.detail, event.count, event.last.millis(),
-                                target.cluster.access().self().value});
+                                target.access.self().value});
     co_return to_json(reply);
 }
 

@@ -10,6 +10,7 @@
 
 #include "app/admin/arguments.h"
 #include "base/time.h"
+#include "port/co_try.h"
 #include "port/task.h"
 #include "wire/admin/fields.h"
 
@@ -21,8 +22,9 @@ class Guard;
 struct User;
 }  // namespace asterias::edge
 namespace asterias::node {
+class ClusterAccess;
 class ClusterServices;
-}
+}  // namespace asterias::node
 
 namespace asterias::app {
 
@@ -56,6 +58,7 @@ struct Parameter {
 // What a handler works on.
 struct AdminTarget {
     node::ClusterServices& cluster;
+    node::ClusterAccess& access;
     const config::Loaded& settings;  // with which the node runs now
     edge::Guard& guard;
     std::string user{}, address{};  // of the client

@@ -13,7 +13,7 @@ namespace {
 constexpr Duration kSettingsAnswerTime = seconds(4);
 
 AdminReply list_settings(const AdminTarget& target, const Arguments& arguments) {
-    node::ClusterAccess& access = target.cluster.access();
+    node::ClusterAccess& access = target.access;
     if (const uint64_t wanted = arguments.number("generation").value_or(0))
         co_await access.pause(node::ClusterAccess::kAsk, wanted - 1);
     co_return to_json(admin::Settings{access.catalogue()->generation, target.settings.cluster,
@@ -23,7 +23,7 @@ AdminReply list_settings(const AdminTarget& target, const Arguments& arguments) 
 AdminReply change_setting(const AdminTarget& target, const Arguments& arguments) {
     const auto value =
         arguments.op() == "set" ? std::optional(arguments.text("value")) : std::nullopt;
-    const auto stored = co_await target.cluster.access().change_catalogue(
+    const auto stored = co_await target.access.change_catalogue(
         [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
             return with_settings(now, TRY(config::changed(now.settings, arguments.text("name"),
                                                           value, users::has_stored_users(now))));

@@ -11,7 +11,6 @@
 #include "core/dial/words.h"
 #include "core/feed/history.h"
 #include "proto/resp/arguments.h"
-#include "service/cluster/keyspaces/locks.h"
 #include "service/cluster/services.h"
 
 namespace asterias::app {
@@ -180,8 +179,8 @@ AdminReply plan_keyspace(const AdminTarget& target, const Arguments& arguments) 
 AdminReply note_restore(const AdminTarget& target, const Arguments& arguments) {
     const auto saved = arguments.number("after");
     if (!saved) co_return std::unexpected(saved.error());
-    const auto era = co_await node::begin_restored_era(target.cluster.access(), *saved,
-                                                       arguments.text("keyspace"));
+    const auto era =
+        co_await target.cluster.keyspaces().begin_restored_era(*saved, arguments.text("keyspace"));
     if (!era) co_return std::unexpected(era.error());
     co_return json::Object().add("era", *era);
 }

@@ -2,5 +2,5 @@ module(COLD
        DEPS base wire/json wire/admin port core/catalogue core/dial core/feed core/users
             proto/resp runtime/epoll service/node/identity
             service/cluster client/console client client/tls app/config facet/rights
-            proto/http proto/mqtt facet/topic edge/shared
+            proto/http edge/shared
        HEAVY fmt::fmt)

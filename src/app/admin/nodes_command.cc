@@ -7,7 +7,7 @@ namespace asterias::app {
 namespace {
 
 AdminReply answer_nodes(const AdminTarget& target, const Arguments&) {
-    co_return to_json(co_await node::http_endpoints(target.cluster.access()));
+    co_return to_json(co_await node::http_endpoints(target.access));
 }
 
 }  // namespace

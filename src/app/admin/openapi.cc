@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "app/admin/table.h"
-
 namespace asterias::app {
 namespace {
 
@@ -116,13 +114,6 @@ json::Object openapi_path(const AdminCommand& command) {
         if (!operations.empty()) path.add(changes ? "post" : "get", method_of(command, operations));
     }
     return path;
-}
-
-std::map<std::string, std::string> admin_openapi_paths() {
-    std::map<std::string, std::string> paths;
-    for (const AdminCommand& command : admin_commands())
-        paths[command.path()] = paths[command.admin_path()] = openapi_path(command).text();
-    return paths;
 }
 
 }  // namespace asterias::app

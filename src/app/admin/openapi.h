@@ -7,7 +7,5 @@ namespace asterias::app {
 
 // The Path Item of /v1/NAME and /v1/admin/NAME.
 json::Object openapi_path(const AdminCommand& command);
-// The Path Items of all commands, by path.
-std::map<std::string, std::string> admin_openapi_paths();
 
 }  // namespace asterias::app

@@ -44,7 +44,7 @@ AdminReply answer_replica(const AdminTarget& target, const Arguments& arguments)
     const auto change = replica_change_of(arguments);
     if (!change) co_return std::unexpected(change.error());
     node::ReplicaChanger& replicas = target.cluster.replicas();
-    const auto partitions = partitions_of(*target.cluster.access().catalogue(), change->keyspace);
+    const auto partitions = partitions_of(*target.access.catalogue(), change->keyspace);
     if (change->what != node::ReplicaChange::What::List) {
         if (!partitions.empty() && !arguments.flag("own_group"))
             co_return fail(Errc::Conflict,

@@ -11,7 +11,7 @@ namespace {
 constexpr size_t kGroupsShown = 12;
 
 AdminReply answer_status(const AdminTarget& target, const Arguments&) {
-    co_return to_json(co_await node::node_status(target.cluster.access()));
+    co_return to_json(co_await node::node_status(target.access));
 }
 
 void print_members(const admin::NodeStatus& status) {

@@ -9,8 +9,7 @@ namespace asterias::app {
 namespace {
 
 AdminReply answer_transactions(const AdminTarget& target, const Arguments&) {
-    co_return json_or_error(
-        co_await node::list_transactions(target.cluster.access(), target.may_read));
+    co_return json_or_error(co_await node::list_transactions(target.access, target.may_read));
 }
 
 void print_transactions(const json::Value& reply, const Arguments&) {

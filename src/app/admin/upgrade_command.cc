@@ -9,8 +9,8 @@ namespace asterias::app {
 namespace {
 
 AdminReply answer_upgrade(const AdminTarget& target, const Arguments& arguments) {
-    co_return json_or_error(co_await node::upgrade(
-        target.cluster.access(), arguments.op() == "finalize", target.cluster.log()));
+    co_return json_or_error(
+        co_await node::upgrade(target.access, arguments.op() == "finalize", target.cluster.log()));
 }
 
 void print_versions(const json::Value& reply, const Arguments&) {

@@ -103,7 +103,7 @@ Result<int64_t> seconds_of(const std::string& text) {
 Result<std::string> make_token(const AdminTarget& target, const Arguments& arguments,
                                users::Token& token) {
     token.id = runtime::random_digits(edge::kTokenIdDigits);
-    token.created = target.cluster.access().shard().clock().wall().millis() / 1000;
+    token.created = target.access.shard().clock().wall().millis() / 1000;
     if (arguments.has("expires"))
         token.expires = token.created + TRY(seconds_of(arguments.text("expires")));
     if (arguments.op() == "key") {
@@ -130,7 +130,7 @@ AdminReply change_users(const AdminTarget& target, const Arguments& arguments) {
         reply.token = *text;
         reply.token_id = token.id;
     }
-    port::Shard& shard = target.cluster.access().shard();
+    port::Shard& shard = target.access.shard();
     port::OneShot<Result<size_t>> changed(shard);
     target.guard.change(shard, {target.user, target.address, "http"}, std::move(*change),
                         [&changed](Result<size_t> result) { changed.set(std::move(result)); });

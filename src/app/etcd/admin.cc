@@ -2,16 +2,14 @@
 #include <cstdio>
 
 #include "app/admin/command.h"
-#include "app/admin/printer.h"
 #include "client/console/text.h"
-#include "service/cluster/health/etcd.h"
-#include "service/cluster/services.h"
+#include "service/etcd/status.h"
 
 namespace asterias::app {
 namespace {
 
 AdminReply answer_etcd_status(const AdminTarget& target, const Arguments&) {
-    co_return json_or_error(co_await node::etcd_status(target.cluster.access()));
+    co_return json_or_error(co_await node::etcd_status(target.access));
 }
 
 void print_etcd_status(const json::Value& reply, const Arguments&) {

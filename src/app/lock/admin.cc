@@ -1,22 +1,20 @@
-// asterias lock list, describe, revoke and reset. `lock run` is in app/cli.
+// asterias lock list, describe, revoke and reset.
 #include <cstdio>
 
 #include "app/admin/command.h"
-#include "app/admin/printer.h"
 #include "client/console/text.h"
-#include "service/cluster/keyspaces/locks.h"
-#include "service/cluster/services.h"
+#include "service/lock/operations.h"
 
 namespace asterias::app {
 namespace {
 
 AdminReply answer_locks(const AdminTarget& target, const Arguments& arguments) {
-    node::ClusterAccess& access = target.cluster.access();
+    node::ClusterAccess& access = target.access;
     if (arguments.has("name") && !target.may_read(arguments.text("name")))
         co_return fail(Errc::NotFound, "this user has no right to read a lock of this name");
     if (arguments.has("name"))
         co_return json_or_error(co_await node::describe_lock(access, arguments.text("name")));
-    // The client goes on behind the last name, so a page with `more` must have one.
+    // The client continues after the last name, so a page with `more` must not be empty.
     for (std::string after = arguments.text("after");;) {
         auto page = co_await node::list_locks(access, arguments.text("prefix"), after);
         if (!page || page->locks.empty()) co_return json_or_error(page);
@@ -29,13 +27,13 @@ AdminReply answer_locks(const AdminTarget& target, const Arguments& arguments) {
 AdminReply answer_lock_revoke(const AdminTarget& target, const Arguments& arguments) {
     const auto name = arguments.required("name");
     if (!name) co_return std::unexpected(name.error());
-    const auto revoked = co_await node::revoke_holders(target.cluster.access(), *name);
+    const auto revoked = co_await node::revoke_holders(target.access, *name);
     if (!revoked) co_return std::unexpected(revoked.error());
     co_return json::Object().add("revoked", *revoked);
 }
 
 AdminReply answer_lock_reset(const AdminTarget& target, const Arguments&) {
-    const auto era = co_await node::begin_era(target.cluster.access());
+    const auto era = co_await node::begin_era(target.access);
     if (!era) co_return std::unexpected(era.error());
     co_return json::Object().add("era", *era);
 }

@@ -1,6 +1,4 @@
 // asterias mqtt: sessions, retained messages and feeds.
-#include "app/admin/command.h"
-
 #include <cstdio>
 
 #include "app/admin/invocation.h"
@@ -9,8 +7,7 @@
 #include "edge/shared/users/sight.h"
 #include "facet/topic/settings.h"
 #include "proto/mqtt/topic.h"
-#include "service/cluster/health/mqtt/survey.h"
-#include "service/cluster/services.h"
+#include "service/mqtt/operations.h"
 
 namespace asterias::app {
 namespace {
@@ -36,9 +33,9 @@ template <mqtt::Survey::Kind Kind>
 AdminReply answer_mqtt(const AdminTarget& target, const Arguments& arguments) {
     const bool is_one = Kind == mqtt::Survey::Kind::OneSession;
     mqtt::Survey asked{Kind, arguments.text(is_one ? "client" : "prefix"), arguments.text("after")};
-    // The client goes on behind the last name, so a page with `more` must have one.
+    // The client continues after the last name, so a page with `more` must not be empty.
     while (true) {
-        auto survey = co_await node::survey_mqtt(target.cluster.access(), asked);
+        auto survey = co_await node::survey_mqtt(target.access, asked);
         if (!survey) co_return json_or_error(survey);
         if (!survey->sessions.empty()) asked.after = survey->sessions.back().client;
         if (!survey->retained.empty()) asked.after = survey->retained.back().topic;
@@ -75,7 +72,7 @@ Result<mqtt::Change> mqtt_change_in(const Arguments& arguments) {
 AdminReply answer_mqtt_change(const AdminTarget& target, const Arguments& arguments) {
     const auto change = mqtt_change_in(arguments);
     if (!change) co_return std::unexpected(change.error());
-    const auto changed = co_await node::change_mqtt(target.cluster.access(), *change);
+    const auto changed = co_await node::change_mqtt(target.access, *change);
     if (!changed) co_return std::unexpected(changed.error());
     co_return json::Object().add("changed", *changed);
 }

@@ -4,8 +4,8 @@
 
 #include <CLI/CLI.hpp>
 
+#include "app/admin/all/table.h"
 #include "app/admin/invocation.h"
-#include "app/admin/table.h"
 #include "app/parser/parser.h"
 
 namespace asterias::app {

@@ -1,6 +1,6 @@
 #include "app/server/gateways.h"
 
-#include "app/admin/openapi.h"
+#include "app/admin/all/table.h"
 #include "app/server/jobs.h"
 #include "app/server/layout.h"
 #include "app/server/process.h"

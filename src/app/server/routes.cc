@@ -2,12 +2,10 @@
 
 #include <algorithm>
 
-#include "app/admin/table.h"
+#include "app/admin/all/table.h"
 #include "edge/http/calls.h"
 #include "edge/http/pages.h"
 #include "service/cluster/health/probes.h"
-#include "service/cluster/health/queues.h"
-#include "service/cluster/health/topics/survey.h"
 #include "service/cluster/services.h"
 #include "service/node/node.h"
 
@@ -31,6 +29,14 @@ int status_of(Errc code) {
         default:
             return 503;
     }
+}
+
+// `request` outlives the result.
+node::MayRead read_rights(const Request& request) {
+    return [&request](std::string_view key) {
+        const users::Rights* rules = request.user.restrictions();
+        return !rules || rules->allows(users::Space::Key, users::kRead, key);
+    };
 }
 
 // Adds the secret parameters, which are the members of the body.
@@ -65,11 +71,7 @@ AdminReply dispatch(const AdminCommand& command, AdminTarget target, const Reque
 
 port::Task<edge_http::Response> respond(const AdminCommand& command, AdminTarget target, Rule rule,
                                         const Request& request) {
-    if (rule != Rule::Order)
-        target.may_read = [&request](std::string_view key) {
-            const users::Rights* rules = request.user.restrictions();
-            return !rules || rules->allows(users::Space::Key, users::kRead, key);
-        };
+    if (rule != Rule::Order) target.may_read = read_rights(request);
     auto reply = co_await dispatch(command, target, request);
     if (reply) co_return edge_http::json_response(std::move(*reply).text());
     const int code = status_of(reply.error().code);
@@ -93,40 +95,18 @@ port::Task<std::vector<edge_http::Check>> checks(port::Task<std::vector<node::Ch
     co_return told;
 }
 
-// Both arguments outlive the task. The page leaves out the queues that the user may not read.
-port::Task<edge_http::Response> queue_metrics(node::ClusterAccess& access, const Request& request) {
+// All arguments outlive the task.
+port::Task<edge_http::Response> feature_metrics(const node::Feature& feature,
+                                                node::ClusterAccess& access,
+                                                const Request& request) {
     if (auto refusal = edge_http::check_query(request, {"prefix"})) co_return std::move(*refusal);
     std::string prefix = request.query.empty() ? "" : request.query.begin()->second;
-    auto queues = co_await node::survey_queues(access, std::move(prefix));
-    if (!queues) co_return edge_http::problem(503, queues.error().context);
-    if (queues->size() > node::kQueuesSurveyedMax)
-        co_return edge_http::problem(400,
-                                     "ERR this page has at most 20000 queues (queue-survey-max); "
-                                     "ask for a part of them with ?prefix=");
-    if (const users::Rights* rules = request.user.restrictions())
-        std::erase_if(*queues, [rules](const node::QueueFigures& one) {
-            return !rules->allows(users::Space::Key, users::kRead, one.name);
-        });
+    const auto page = co_await feature.metrics(access, std::move(prefix), read_rights(request));
+    if (!page)
+        co_return edge_http::problem(page.error().code == Errc::Limit ? 400 : 503,
+                                     page.error().context);
     co_return edge_http::Response{200, "text/plain; version=0.0.4; charset=utf-8",
-                                  Bytes::copy(node::metrics_of_queues(*queues))};
-}
-
-// The same for topics and consumer groups.
-port::Task<edge_http::Response> topic_metrics(node::ClusterAccess& access, const Request& request) {
-    if (auto refusal = edge_http::check_query(request, {"prefix"})) co_return std::move(*refusal);
-    std::string prefix = request.query.empty() ? "" : request.query.begin()->second;
-    auto survey = co_await node::survey_topics(access, std::move(prefix));
-    if (!survey)
-        co_return edge_http::problem(survey.error().code == Errc::Limit ? 400 : 503,
-                                     survey.error().context);
-    const auto is_hidden = [rules = request.user.restrictions()](const std::string& name) {
-        return rules && !rules->allows(users::Space::Key, users::kRead, name);
-    };
-    std::erase_if(survey->topics, [&](const auto& one) { return is_hidden(one.name); });
-    std::erase_if(survey->lags,
-                  [&](const auto& one) { return is_hidden(one.topic) || is_hidden(one.group); });
-    co_return edge_http::Response{200, "text/plain; version=0.0.4; charset=utf-8",
-                                  Bytes::copy(node::metrics_of_topics(*survey))};
+                                  Bytes::copy(*page)};
 }
 
 }  // namespace
@@ -134,15 +114,17 @@ port::Task<edge_http::Response> topic_metrics(node::ClusterAccess& access, const
 void add_operator_routes(edge_http::Door& door, node::Node& node, const config::Loaded& running,
                          edge::Guard& guard, std::function<std::string()> metrics) {
     node::ClusterAccess& access = node.cluster().access();
-    const AdminTarget target{node.cluster(), running, guard};
+    const AdminTarget target{node.cluster(), access, running, guard};
     add_pages(door, {.metrics = std::move(metrics),
                      .status = [target] { return status_text(target); },
                      .live = [&access] { return checks(node::check_live(access)); },
                      .ready = [&access] { return checks(node::check_ready(access)); }});
-    door.add({"/metrics/queues", "GET", Rule::Operator,
-              [&access](Request& request) { return queue_metrics(access, request); }});
-    door.add({"/metrics/topics", "GET", Rule::Operator,
-              [&access](Request& request) { return topic_metrics(access, request); }});
+    for (const node::Feature& feature : access.features().all)
+        if (feature.metrics)
+            door.add({std::string(feature.metrics_path), "GET", Rule::Operator,
+                      [&feature, &access](Request& request) {
+                          return feature_metrics(feature, access, request);
+                      }});
     for (const AdminCommand& command : admin_commands()) {
         if (!command.page.empty()) continue;
         const auto add = [&](std::string path, Rule rule) {

@@ -3,7 +3,7 @@
 #include "facet/mqtt/messages.h"
 #include "facet/mqtt/sessions.h"
 #include "facet/mqtt/subscriptions.h"
-#include "wire/admin/mqtt.h"
+#include "facet/mqtt/survey.h"
 
 namespace asterias::mqtt {
 namespace {

@@ -1,4 +1,4 @@
-// wire/admin/mqtt.h: the reply of `asterias mqtt`. It has no payloads.
+// facet/mqtt/survey.h: the reply of `asterias mqtt`. It has no payloads.
 #pragma once
 
 #include "wire/admin/fields.h"

@@ -5,6 +5,7 @@
 #include "core/recovery/record.h"
 #include "service/cluster/home_shard.h"
 #include "service/node/identity/keyspaces.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::node {
 namespace {
@@ -55,6 +56,17 @@ Result<GroupId> ClusterAccess::group_named(const std::string& keyspace) const {
     }
     return fail(Errc::NotFound,
                 "there is no keyspace '" + keyspace + "'. The keyspaces are " + names);
+}
+
+GroupId ClusterAccess::group_of(kv::Facet facet) const {
+    const CataloguePtr known = catalogue();
+    const catalogue::Keyspace* own = known->find(kv::row_of(facet).keyspace);
+    return own ? own->group() : GroupId();
+}
+
+bool ClusterAccess::lacks_leader(kv::Facet facet) const {
+    const GroupId group = group_of(facet);
+    return group && !first().router().known_leader_of(group);
 }
 
 void ClusterAccess::close() {
@@ -151,6 +163,16 @@ port::Task<std::vector<Result<Bytes>>> ClusterAccess::call_all(
     co_return answers;
 }
 
+port::Task<std::map<NodeId, Bytes>> ClusterAccess::call_reachable(std::string_view name,
+                                                                  Bytes payload, Duration within) {
+    const auto members = co_await reachable();
+    const auto answers = co_await call_all(members, name, std::move(payload), within);
+    std::map<NodeId, Bytes> answered;
+    for (size_t i = 0; i < members.size(); ++i)
+        if (answers[i]) answered[members[i].node] = *answers[i];
+    co_return answered;
+}
+
 port::Task<std::optional<execute::Outcome>> ClusterAccess::ask(GroupId group, kv::Command command,
                                                                Duration within,
                                                                execute::StreamId stream) {
@@ -182,6 +204,16 @@ port::Task<std::vector<execute::Outcome>> ClusterAccess::ask_all(Questions quest
     waiters_.erase(entry);
     if (waiter->answered < questions.size()) co_return std::vector<execute::Outcome>();
     co_return std::move(waiter->outcomes);
+}
+
+port::Task<Result<kv::Reply>> ClusterAccess::ask_facet(kv::Command command, Duration within) {
+    const GroupId group = group_of(command.facet);
+    if (!group) co_return kv::Reply::nil();
+    auto outcome = co_await ask(group, std::move(command), within);
+    if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
+    if (outcome->reply.kind != kv::Reply::Kind::Error) co_return std::move(outcome->reply);
+    const std::string text = outcome->reply.text.str();
+    co_return fail(errors::is(text, errors::Unknown) ? Errc::Timeout : Errc::Unavailable, text);
 }
 
 std::vector<catalogue::Birth> ClusterAccess::births(const catalogue::Catalogue& catalogue) const {

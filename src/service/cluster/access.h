@@ -8,6 +8,8 @@
 #include <optional>
 #include <vector>
 
+#include "port/co_try.h"
+#include "service/cluster/feature.h"
 #include "service/node/shard/node_shard.h"
 
 namespace asterias::node {
@@ -18,8 +20,13 @@ public:
 
     // The referenced objects outlive this. `scope` is closed before this is destroyed.
     ClusterAccess(port::Shard& shard, port::Scope& scope, const Identity& identity,
-                  const NodeShards& shards, NodeEvents& own_calls)
-        : shard_(shard), scope_(scope), identity_(identity), shards_(shards), own_(own_calls) {}
+                  const NodeShards& shards, NodeEvents& own_calls, Features features)
+        : shard_(shard),
+          scope_(scope),
+          identity_(identity),
+          shards_(shards),
+          own_(own_calls),
+          features_(std::move(features)) {}
 
     port::Shard& shard() const { return shard_; }
     port::Scope& scope() const { return scope_; }
@@ -28,15 +35,21 @@ public:
     const Identity& identity() const { return identity_; }
     NodeId self() const { return identity_.node; }
     NodeEvents& events() const { return own_; }
+    const Features& features() const { return features_; }
     const Options& options() const { return first().context().options; }
     port::Engine& engine() const { return first().context().engine; }
     port::Task<port::Engine*> engine_of(GroupId group);  // never null
     Instant now() const { return shard_.clock().now(); }
+    WallTime wall() const { return shard_.clock().wall(); }
     // As this node knows it. Keep the pointer across a suspension, not a reference into it.
     CataloguePtr catalogue() const { return first().known_catalogue(); }
 
     // Errors: NotFound, with the names of all keyspaces.
     Result<GroupId> group_named(const std::string& keyspace) const;
+    // Returns the group of the keyspace of a facet, or 0 if that keyspace does not exist.
+    GroupId group_of(kv::Facet facet) const;
+    // Returns true if that keyspace exists and this node knows no leader of it.
+    bool lacks_leader(kv::Facet facet) const;
 
     // From now on, questions and pauses end at once.
     void close();
@@ -57,6 +70,9 @@ public:
     port::Task<std::vector<Result<Bytes>>> call_all(std::vector<catalogue::Member> members,
                                                     std::string_view name, Bytes payload,
                                                     Duration within);
+    // Calls all reachable nodes at once, and returns the answers of those that have answered.
+    port::Task<std::map<NodeId, Bytes>> call_reachable(std::string_view name, Bytes payload,
+                                                       Duration within);
     // Notes that a node does not answer, and returns for how long it has not. An answer to call()
     // ends that. A connection proves less: it outlives a machine while nothing is sent.
     Duration miss(NodeId node) { return now() - missed_.try_emplace(node, now()).first->second; }
@@ -69,6 +85,11 @@ public:
     using Questions = std::vector<std::pair<GroupId, kv::Command>>;
     port::Task<std::vector<execute::Outcome>> ask_all(Questions questions, Duration within = kAsk,
                                                       execute::StreamId stream = {});
+
+    // Runs the command of a facet in the keyspace of that facet, and never creates the keyspace.
+    // The reply is nil if the keyspace does not exist. Errors: Closed; Timeout (the outcome is
+    // unknown) and Unavailable, with the text of the error reply.
+    port::Task<Result<kv::Reply>> ask_facet(kv::Command command, Duration within = kAsk);
 
     // The active nodes of that catalogue that are connected, for the founding of a group.
     std::vector<catalogue::Birth> births(const catalogue::Catalogue& catalogue) const;
@@ -97,6 +118,7 @@ private:
     const Identity& identity_;
     const NodeShards& shards_;
     NodeEvents& own_;
+    const Features features_;
     std::map<uint64_t, std::shared_ptr<Waiter>> waiters_;
     std::map<NodeId, Instant> missed_;
     uint64_t next_waiter_ = 0;

@@ -33,7 +33,6 @@ inline constexpr std::string_view kGroups = "groups";
 inline constexpr std::string_view kShares = "shares";
 inline constexpr std::string_view kUsage = "usage";
 inline constexpr std::string_view kModes = "modes";
-inline constexpr std::string_view kEtcd = "etcd";
 inline constexpr std::string_view kKafka = "kafka";
 inline constexpr std::string_view kTrust = "trust";
 inline constexpr std::string_view kAuthority = "authority";

@@ -1,6 +1,5 @@
 #include "service/cluster/services.h"
 
-#include "service/cluster/health/etcd.h"
 #include "service/cluster/health/mode_state.h"
 #include "wire/writer.h"
 
@@ -43,7 +42,11 @@ ClusterServices::ClusterServices(ClusterAccess& access, IdentityStore& identity,
       diagnoser_(access, surveyor_, balancer_, balance_, clocks_.clocks(), repairs_),
       trust_(access, log) {
     add_calls(calls);
-    calls.add(kEtcd, [&access, &registry](const Bytes&) { return answer_etcd(access, registry); });
+    for (const Feature& feature : access.features().all)
+        if (feature.answer)
+            calls.add(feature.call, [&access, &registry, answer = feature.answer](const Bytes&) {
+                return answer(access, registry);
+            });
     diagnoser_.add_source([this] { return usage_.findings(); });
     diagnoser_.add_source([this] { return mover_.findings(); });
 }

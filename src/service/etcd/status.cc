@@ -1,53 +1,25 @@
-#include "service/cluster/health/etcd.h"
+#include "service/etcd/status.h"
 
 #include <algorithm>
 
-#include "core/store/facet.h"
-#include "facet/etcd/status.h"
-#include "service/cluster/calls.h"
+#include "service/cluster/access.h"
 #include "service/cluster/home_shard.h"
 
 namespace asterias::node {
 namespace {
 
+constexpr std::string_view kEtcdCall = "etcd";
 constexpr Duration kEtcdAnswerTime = seconds(1);
-// A history is reported if it is larger than the present keys, and has reached one of these.
+// A history is reported if it is larger than the current keys, and has reached one of these sizes.
 constexpr uint64_t kLongHistoryBytes = uint64_t{1} << 30, kLongHistoryRevisions = 1'000'000;
 constexpr uint64_t kQuotaNearPercent = 80;
 
-const catalogue::Keyspace* keyspace_of_etcd(const catalogue::Catalogue& known) {
-    return known.find(kv::row_of(kv::Facet::Etcd).keyspace);
-}
-
 std::string in_mebibytes(uint64_t bytes) { return std::to_string(bytes >> 20) + " MiB"; }
 
-}  // namespace
-
-port::Task<Result<admin::EtcdStatus>> etcd_status(ClusterAccess& access) {
-    const CataloguePtr known = access.catalogue();
-    const catalogue::Keyspace* own = keyspace_of_etcd(*known);
-    if (!own) co_return admin::EtcdStatus();
-    kv::Command command = etcd::status_command();
-    const auto outcome = co_await access.ask(own->group(), std::move(command));
-    if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
-    auto status = etcd::status_in(outcome->reply);
-    if (!status) co_return status;
-    status->bytes_max = own->settings.bytes_max;
-    const auto members = co_await access.reachable();
-    const auto answers = co_await access.call_all(members, kEtcd, {}, kEtcdAnswerTime);
-    for (size_t i = 0; i < members.size(); ++i) {
-        if (!answers[i]) continue;
-        wire::Reader in(*answers[i]);
-        status->nodes.push_back({members[i].node.value, in.varint(), in.varint()});
-        status->counted_bytes = std::max(status->counted_bytes, in.varint());
-    }
-    std::ranges::sort(status->nodes, {}, &admin::EtcdStatus::Node::node);
-    co_return status;
-}
-
+// Answers with the connections and watches of this node, and the size that its replica counts.
 port::Task<Result<Bytes>> answer_etcd(ClusterAccess& access, Registry& registry) {
     std::vector<GroupId> groups;
-    if (const auto* own = keyspace_of_etcd(*access.catalogue())) groups.push_back(own->group());
+    if (const GroupId group = access.group_of(kv::Facet::Etcd)) groups.push_back(group);
     uint64_t counted = 0;
     co_await visit_replicas(access.first(), std::move(groups), [&counted](replica::Replica& held) {
         counted = held.status().bytes.value_or(0);
@@ -58,8 +30,31 @@ port::Task<Result<Bytes>> answer_etcd(ClusterAccess& access, Registry& registry)
     co_return out.varint(counted).take();
 }
 
-std::vector<admin::Finding> judge_etcd(const admin::EtcdStatus& status) {
-    std::vector<admin::Finding> found;
+port::Task<Result<Findings>> find_etcd_problems(ClusterAccess& access) {
+    const admin::EtcdStatus status = CO_TRY(co_await etcd_status(access));
+    co_return Findings{judge_etcd(status)};
+}
+
+}  // namespace
+
+port::Task<Result<admin::EtcdStatus>> etcd_status(ClusterAccess& access) {
+    const CataloguePtr known = access.catalogue();
+    const catalogue::Keyspace* own = known->find(kv::row_of(kv::Facet::Etcd).keyspace);
+    if (!own) co_return admin::EtcdStatus();
+    const kv::Reply reply = CO_TRY(co_await access.ask_facet(etcd::status_command()));
+    admin::EtcdStatus status = CO_TRY(etcd::status_in(reply));
+    status.bytes_max = own->settings.bytes_max;
+    const auto answers = co_await access.call_reachable(kEtcdCall, {}, kEtcdAnswerTime);
+    for (const auto& [node, answer] : answers) {
+        wire::Reader in(answer);
+        status.nodes.push_back({node.value, in.varint(), in.varint()});
+        status.counted_bytes = std::max(status.counted_bytes, in.varint());
+    }
+    co_return status;
+}
+
+std::vector<Finding> judge_etcd(const admin::EtcdStatus& status) {
+    std::vector<Finding> found;
     const std::string compact = "Run etcdctl compaction " + std::to_string(status.revision);
     const uint64_t kept = status.revision - status.compacted;
     const bool is_mostly_history =
@@ -67,7 +62,7 @@ std::vector<admin::Finding> judge_etcd(const admin::EtcdStatus& status) {
     if (is_mostly_history &&
         (status.history_bytes >= kLongHistoryBytes || kept >= kLongHistoryRevisions))
         found.emplace_back(
-            admin::FindingCode::EtcdHistoryLong,
+            FindingCode::EtcdHistoryLong,
             "etcd's store keeps " + std::to_string(kept) + " revisions with " +
                 in_mebibytes(status.history_bytes) + " of old values, in addition to " +
                 in_mebibytes(status.present_bytes) + " of current values" +
@@ -76,7 +71,7 @@ std::vector<admin::Finding> judge_etcd(const admin::EtcdStatus& status) {
     const uint64_t percent = status.bytes_max ? status.counted_bytes * 100 / status.bytes_max : 0;
     if (percent >= kQuotaNearPercent)
         found.emplace_back(
-            admin::FindingCode::EtcdNearlyFull,
+            FindingCode::EtcdNearlyFull,
             "etcd's store has reached " + std::to_string(percent) +
                 " % of its maximum size, at which puts are refused",
             (is_mostly_history ? compact : "Delete keys and run etcdctl compaction") +
@@ -84,18 +79,12 @@ std::vector<admin::Finding> judge_etcd(const admin::EtcdStatus& status) {
     return found;
 }
 
-port::Task<std::vector<admin::Finding>> find_etcd_troubles(ClusterAccess& access) {
-    std::vector<admin::Finding> found;
-    const CataloguePtr known = access.catalogue();
-    const catalogue::Keyspace* own = keyspace_of_etcd(*known);
-    if (!own || !access.first().router().known_leader_of(own->group())) co_return found;
-    if (const auto status = co_await etcd_status(access)) found = judge_etcd(*status);
-    for (admin::Finding& finding : found) {
-        finding.node = access.self();
-        finding.group = own->group();
-        finding.keyspace = own->name;
-    }
-    co_return found;
+Feature etcd_feature() {
+    return {.facet = kv::Facet::Etcd,
+            .find = find_etcd_problems,
+            .has_public_findings = true,
+            .call = kEtcdCall,
+            .answer = answer_etcd};
 }
 
 }  // namespace asterias::node

@@ -1,4 +1,4 @@
-#include "service/cluster/health/etcd.h"
+#include "service/etcd/status.h"
 
 #include <gtest/gtest.h>
 

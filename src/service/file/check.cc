@@ -1,77 +1,75 @@
-#include "service/cluster/repair/file_check.h"
+#include "service/file/check.h"
 
 #include "base/text.h"
 #include "facet/chunk/inventory.h"
 #include "facet/file/calls.h"
+#include "service/cluster/access.h"
 
 namespace asterias::node {
 namespace {
+
+constexpr size_t kBrokenFilesNamed = 10;
 
 class FileCheck {
 public:
     FileCheck(ClusterAccess& access, ComparePace pace) : access_(access), pace_(std::move(pace)) {}
 
-    port::Task<Result<BrokenFiles>> run() {
+    port::Task<Result<>> run() {
         for (file::ListBuckets next;;) {
-            const auto page = co_await ask_files(next);
-            if (!page) co_return std::unexpected(page.error());
-            for (const file::Bucket& bucket : page->buckets) {
-                if (const auto checked = co_await check_bucket(bucket.name); !checked)
-                    co_return std::unexpected(checked.error());
+            const auto page = CO_TRY(co_await ask_files(next));
+            for (const file::Bucket& bucket : page.buckets) {
+                CO_TRY(co_await check_bucket(bucket.name));
                 next.after = bucket.name;
             }
-            if (!page->has_more) co_return std::move(broken_);
+            if (!page.has_more) co_return Result<>();
         }
     }
 
+    std::optional<ContentFault> fault() const {
+        if (broken_ == 0) return std::nullopt;
+        return ContentFault{
+            (broken_ == 1 ? "1 file lacks" : std::to_string(broken_) + " files lack") +
+                " chunks, and cannot be read",
+            "Run asterias verify @files, which names them. Upload them again or delete them, "
+            "and run it once more.",
+            ": " + join_text(paths_, ", ") + (broken_ > paths_.size() ? " and others" : "")};
+    }
+
 private:
-    // The reply is nil if the keyspace does not exist.
     port::Task<Result<kv::Reply>> ask(kv::Command command) {
         if (pace_ && !pace_()) co_return fail(Errc::Cancelled, "the check was cancelled");
-        const CataloguePtr known = access_.catalogue();
-        const catalogue::Keyspace* own = known->find(kv::row_of(command.facet).keyspace);
-        if (!own) co_return kv::Reply::nil();
-        auto outcome = co_await access_.ask(own->group(), std::move(command));
-        if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
-        if (outcome->reply.kind == kv::Reply::Kind::Error)
-            co_return fail(Errc::Unavailable, own->name + " answers " + outcome->reply.text.str());
-        co_return std::move(outcome->reply);
+        const std::string keyspace(kv::row_of(command.facet).keyspace);
+        auto reply = co_await access_.ask_facet(std::move(command));
+        if (reply || reply.error().code == Errc::Closed) co_return reply;
+        co_return fail(Errc::Unavailable, keyspace + " answers " + reply.error().context);
     }
 
     // The answer is empty if the bucket or the file is gone.
-    template <typename Question>
-    port::Task<Result<typename Question::Answer>> ask_files(Question question) {
-        using Answer = typename Question::Answer;
-        const auto reply = co_await ask(file::command_of(question));
-        if (!reply) co_return std::unexpected(reply.error());
-        co_return file::read<Answer>(*reply).value_or(Answer());
+    template <typename Question, typename Answer = typename Question::Answer>
+    port::Task<Result<Answer>> ask_files(Question question) {
+        const kv::Reply reply = CO_TRY(co_await ask(file::command_of(question)));
+        co_return file::read<Answer>(reply).value_or(Answer());
     }
 
     port::Task<Result<>> check_bucket(std::string bucket) {
         for (file::List next{.bucket = bucket};;) {
-            const auto page = co_await ask_files(next);
-            if (!page) co_return std::unexpected(page.error());
-            for (const file::Entry& entry : page->entries) {
-                if (entry.bytes == 0) continue;
+            const auto page = CO_TRY(co_await ask_files(next));
+            for (const file::Entry& entry : page.entries) {
                 const file::Stat stat{{bucket, entry.key}};
-                if (const auto checked = co_await check_file(stat); !checked) co_return checked;
+                if (entry.bytes > 0) CO_TRY(co_await check_file(stat));
             }
-            if (!page->has_more) co_return Result<>();
-            next.after = page->last;
+            if (!page.has_more) co_return Result<>();
+            next.after = page.last;
         }
     }
 
     port::Task<Result<>> check_file(file::Stat stat) {
-        const auto object = co_await ask_files(stat);
-        if (!object) co_return std::unexpected(object.error());
-        const auto is_whole = co_await has_all_chunks(object->manifest.extents);
-        if (!is_whole) co_return std::unexpected(is_whole.error());
-        if (*is_whole) co_return Result<>();
-        const auto again = co_await ask_files(stat);
-        if (!again) co_return std::unexpected(again.error());
-        if (again->entry.version != object->entry.version) co_return Result<>();
-        if (broken_.count++ < kBrokenFilesNamed)
-            broken_.first.push_back(without_controls(stat.path.bucket + "/" + stat.path.key));
+        const auto object = CO_TRY(co_await ask_files(stat));
+        const bool is_whole = CO_TRY(co_await has_all_chunks(object.manifest.extents));
+        if (is_whole) co_return Result<>();
+        const auto again = CO_TRY(co_await ask_files(stat));
+        if (again.entry.version == object.entry.version && broken_++ < kBrokenFilesNamed)
+            paths_.push_back(without_controls(stat.path.bucket + "/" + stat.path.key));
         co_return Result<>();
     }
 
@@ -80,11 +78,10 @@ private:
             uint64_t bytes = 0;
             for (uint64_t i = 0; i < std::min(chunk::chunks_in(extent.bytes), chunk::kGroups);
                  ++i) {
-                const auto reply = co_await ask(chunk::weigh({extent.blob, i}));
-                if (!reply) co_return std::unexpected(reply.error());
-                if (reply->kind == kv::Reply::Kind::Bulk)
+                const kv::Reply reply = CO_TRY(co_await ask(chunk::weigh({extent.blob, i})));
+                if (reply.kind == kv::Reply::Kind::Bulk)
                     co_return fail(Errc::Unavailable, "a node runs an earlier version");
-                bytes += static_cast<uint64_t>(reply->integer);
+                bytes += static_cast<uint64_t>(reply.integer);
             }
             if (bytes != extent.bytes) co_return false;
         }
@@ -93,14 +90,19 @@ private:
 
     ClusterAccess& access_;
     const ComparePace pace_;
-    BrokenFiles broken_;
+    uint64_t broken_ = 0;
+    std::vector<std::string> paths_;  // of the first broken files, as BUCKET/KEY
 };
 
 }  // namespace
 
-port::Task<Result<BrokenFiles>> find_broken_files(ClusterAccess& access, ComparePace pace) {
+port::Task<Result<std::optional<ContentFault>>> find_broken_files(ClusterAccess& access,
+                                                                  ComparePace pace) {
     FileCheck check(access, std::move(pace));
-    co_return co_await check.run();
+    const Result<> checked = co_await check.run();
+    if (checked) co_return check.fault();
+    co_return fail(checked.error().code,
+                   "the chunks of the files could not be checked: " + checked.error().context);
 }
 
 }  // namespace asterias::node

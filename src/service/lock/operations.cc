@@ -1,10 +1,9 @@
-#include "service/cluster/keyspaces/locks.h"
+#include "service/lock/operations.h"
 
 #include "base/text.h"
-#include "core/store/fence.h"
 #include "core/store/reply/map.h"
 #include "facet/lock/requests.h"
-#include "wire/errors/kinds.h"
+#include "service/cluster/access.h"
 
 namespace asterias::node {
 namespace {
@@ -12,11 +11,7 @@ namespace {
 constexpr uint64_t kLongWaitMs = 10 * 60 * 1000;
 constexpr size_t kStuckShown = 5;
 
-const catalogue::Keyspace* keyspace_of_locks(const catalogue::Catalogue& known) {
-    return known.find(kv::row_of(kv::Facet::Locks).keyspace);
-}
-
-// Nil if there is no keyspace of locks.
+// The reply is nil if the keyspace does not exist.
 port::Task<Result<kv::Reply>> ask_locks(ClusterAccess& access, lock::Call call,
                                         std::vector<std::string> words) {
     kv::Command command = lock::command_of(call, {});
@@ -24,14 +19,7 @@ port::Task<Result<kv::Reply>> ask_locks(ClusterAccess& access, lock::Call call,
         command.values.push_back(Bytes::copy(word));
     if (const auto read = lock::read_request(command); !read)
         co_return fail(Errc::InvalidArgument, read.error().context.substr(sizeof "ERR"));
-    const CataloguePtr known = access.catalogue();
-    const catalogue::Keyspace* own = keyspace_of_locks(*known);
-    if (!own) co_return kv::Reply::nil();
-    auto outcome = co_await access.ask(own->group(), std::move(command));
-    if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
-    if (outcome->reply.kind != kv::Reply::Kind::Error) co_return std::move(outcome->reply);
-    const std::string text = outcome->reply.text.str();
-    co_return fail(errors::is(text, errors::Unknown) ? Errc::Timeout : Errc::Unavailable, text);
+    co_return co_await access.ask_facet(std::move(command));
 }
 
 admin::Lock lock_in(const kv::Reply& reply) {
@@ -53,24 +41,28 @@ admin::Lock lock_in(const kv::Reply& reply) {
             claims("waiters")};
 }
 
-// An era counts milliseconds, and no group makes 100 entries in each of them. The feed needs 16
-// more bits for the command, so the count begins in the year 2020.
-void raise_revisions(catalogue::Catalogue& known, std::string_view keyspace) {
-    constexpr uint64_t kFirstEra = 1'577'836'800'000, kEntriesPerMs = 100;
-    constexpr uint64_t kEntriesMost = uint64_t{1} << 46;
-    const uint64_t passed = std::max(era_of(known), kFirstEra) - kFirstEra;
-    const uint64_t entries = std::min(passed * kEntriesPerMs, kEntriesMost);
-    for (catalogue::Keyspace& k : known.keyspaces)
-        if (!k.is_of_facet() &&
-            (keyspace.empty() || known.find(k.owner_or_self())->name == keyspace))
-            k.entries_before = std::max(k.entries_before, entries);
-}
-
-// Candidates have a value, and are meant to wait.
+// The candidates of an election have a value, and are meant to wait.
 bool is_stuck(const admin::Lock& one) {
     return !one.holders.empty() && !one.waiters.empty() && one.mode != "barrier" &&
            one.waiters[0].value.empty() &&
            std::min(one.holders[0].age_ms, one.waiters[0].age_ms) >= kLongWaitMs;
+}
+
+// Only the first page of locks is examined.
+port::Task<Result<Findings>> find_stuck_locks(ClusterAccess& access) {
+    const admin::LockList list = CO_TRY(co_await list_locks(access, "", ""));
+    Findings found;
+    for (const admin::Lock& one : list.locks)
+        if (is_stuck(one) && found.all.size() < kStuckShown)
+            found.all.push_back(
+                Finding(FindingCode::LockHeldLong,
+                        "lock '" + without_controls(one.name) + "' has had the same holder for " +
+                            std::to_string(one.holders[0].age_ms / 60'000) + " minutes, and " +
+                            std::to_string(one.waiting) + " more clients wait for it",
+                        "Run asterias lock describe to see the holder. If the holder hangs, stop "
+                        "it, or run asterias lock revoke.")
+                    .about({one.name}));
+    co_return found;
 }
 
 }  // namespace
@@ -111,42 +103,6 @@ port::Task<Result<uint64_t>> begin_era(ClusterAccess& access) {
     co_return era_of(*next);
 }
 
-port::Task<Result<uint64_t>> begin_restored_era(ClusterAccess& access, uint64_t saved_era,
-                                                std::string keyspace) {
-    constexpr uint64_t kEraMost = kv::kTokenPartEnd / 4 * 3;
-    if (saved_era > kEraMost) co_return fail(Errc::InvalidArgument, "after: this is no era");
-    const auto next = co_await access.change_catalogue(
-        [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
-            const int64_t now_ms = access.shard().clock().wall().millis();
-            catalogue::Catalogue later = TRY(with_next_era(now, now_ms));
-            const auto by_clock = static_cast<uint64_t>(std::clamp<int64_t>(now_ms, 1, kEraMost));
-            set_era(later, std::max({era_of(later), saved_era + 1, by_clock}));
-            raise_revisions(later, keyspace);
-            return later;
-        });
-    if (!next) co_return std::unexpected(next.error());
-    co_return era_of(*next);
-}
-
-port::Task<std::vector<admin::Finding>> find_stuck_locks(ClusterAccess& access) {
-    std::vector<admin::Finding> found;
-    const CataloguePtr known = access.catalogue();
-    const catalogue::Keyspace* own = keyspace_of_locks(*known);
-    if (!own || !access.first().router().known_leader_of(own->group())) co_return found;
-    const auto list = co_await list_locks(access, "", "");
-    if (!list) co_return found;
-    for (const admin::Lock& one : list->locks) {
-        if (!is_stuck(one) || found.size() == kStuckShown) continue;
-        const std::string name = without_controls(one.name);
-        found.push_back({admin::FindingCode::LockHeldLong, access.self(), own->group(), own->name,
-                         "lock '" + name + "' has had the same holder for " +
-                             std::to_string(one.holders[0].age_ms / 60'000) + " minutes, and " +
-                             std::to_string(one.waiting) + " more clients wait for it",
-                         "Run asterias lock describe to see the holder. If the holder hangs, stop "
-                         "it, or run asterias lock revoke."});
-        found.back().names = {one.name};
-    }
-    co_return found;
-}
+Feature lock_feature() { return {.facet = kv::Facet::Locks, .find = find_stuck_locks}; }
 
 }  // namespace asterias::node

@@ -1,10 +1,32 @@
-// service/cluster/keyspaces/locks.h: what operators see of the locks and do to them. None of these
-// creates the keyspace of locks. Threading: shard 0; `access` outlives each task.
+// service/lock/operations.h: lists and revokes locks, semaphores, barriers and elections for an
+// operator. Threading: shard 0; `access` outlives the tasks.
 #pragma once
 
-#include "service/cluster/access.h"
-#include "wire/admin/findings.h"
-#include "wire/admin/locks.h"
+#include "service/cluster/feature.h"
+
+namespace asterias::admin {
+
+struct Lock {
+    struct Claim {
+        std::string label, mode, value;  // the label is that of its lease
+        std::string token;               // empty while it waits
+        uint64_t age_ms = 0;             // how long it has held the lock, or waited
+        JSON_FIELDS(label, mode, value, token, age_ms)
+    };
+    std::string name, mode;
+    uint64_t limit = 0;  // of a semaphore or barrier
+    uint64_t holding = 0, waiting = 0;
+    std::vector<Claim> holders{}, waiters{};  // the first ones; in a list only one of each
+    JSON_FIELDS(name, mode, limit, holding, waiting, holders, waiters)
+};
+
+struct LockList {
+    std::vector<Lock> locks{};
+    bool more = false;  // more locks follow the last name
+    JSON_FIELDS(locks, more)
+};
+
+}  // namespace asterias::admin
 
 namespace asterias::node {
 
@@ -13,16 +35,9 @@ port::Task<Result<admin::LockList>> list_locks(ClusterAccess& access, std::strin
                                                std::string after);
 // Errors: also NotFound.
 port::Task<Result<admin::Lock>> describe_lock(ClusterAccess& access, std::string name);
-// Ends the leases of its holders, and returns their number. Errors: also Timeout.
+// Ends the leases of the lock's holders, and returns their number. Errors: also Timeout.
 port::Task<Result<uint64_t>> revoke_holders(ClusterAccess& access, std::string name);
 // Ends all leases and tokens, and returns the new era. Errors: also Conflict.
 port::Task<Result<uint64_t>> begin_era(ClusterAccess& access);
-// The same for a restore. The backup may be of another cluster, so the new era is also later than
-// `saved_era` and than every era that a cluster has begun by this time. The revisions
-// that clients see of `keyspace`, or of all if it is empty, jump ahead with the era.
-port::Task<Result<uint64_t>> begin_restored_era(ClusterAccess& access, uint64_t saved_era,
-                                                std::string keyspace);
-// Locks that one holder keeps from others for long, among the first that are listed.
-port::Task<std::vector<admin::Finding>> find_stuck_locks(ClusterAccess& access);
 
 }  // namespace asterias::node

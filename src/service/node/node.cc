@@ -39,7 +39,7 @@ Node::Node(std::vector<port::Shard*> shards, Options options, EngineFactory engi
       bootstrap_(*shards_[0], static_cast<uint32_t>(shards_.size()), options_, identity_, registry,
                  log_),
       calls_(*scopes_[0]),
-      access_(*shards_[0], *scopes_[0], identity_.get(), members_, *this),
+      access_(*shards_[0], *scopes_[0], identity_.get(), members_, *this, gather_features()),
       cluster_(std::make_unique<ClusterServices>(access_, identity_, options_.balance, calls_,
                                                  registry, log_)),
       steps_changed_(*shards_[0]) {

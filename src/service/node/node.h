@@ -96,6 +96,7 @@ private:
     void on_claim(GroupId group) override;
     void on_keyspace_wanted(kv::Facet facet) override;
 
+    static Features gather_features();
     void open_names();
     port::Task<Result<void>> fit_journals(kv::Level level);
     port::Task<Result<void>> check_indexes();

@@ -1,4 +1,4 @@
-#include "service/cluster/health/queues.h"
+#include "service/queue/survey.h"
 
 #include <gtest/gtest.h>
 

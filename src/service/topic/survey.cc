@@ -1,22 +1,35 @@
-#include "service/cluster/health/topics/survey.h"
-
+// The findings and the metrics of the topics and their consumer groups.
 #include <set>
 
 #include "base/text.h"
 #include "facet/consumer/calls.h"
 #include "facet/topic/calls.h"
-#include "service/cluster/health/queues.h"
+#include "service/cluster/access.h"
 
 namespace asterias::node {
 namespace {
 
+constexpr size_t kTopicSurveyMax = 100'000;  // topic-survey-max
+// The findings are reused for a multiple of the time that their survey took, so surveys take a
+// constant share of the leaders.
 constexpr int kKeptPerSurveyTime = 20;
 constexpr Duration kKeptLongest = seconds(30);
 constexpr size_t kGroupsNamed = 3;  // in one finding
 
-const catalogue::Keyspace* keyspace_of_facet(const catalogue::Catalogue& known, kv::Facet facet) {
-    return known.find(kv::row_of(facet).keyspace);
-}
+struct TopicFigures {
+    std::string name;
+    uint64_t partitions = 0, records = 0, bytes = 0, appended = 0;
+    bool lacks_partitions = false;  // a keyspace of partitions does not know the topic
+};
+struct GroupLag {
+    std::string group, topic;
+    uint64_t members = 0, lag = 0;
+    uint64_t missed = 0;  // records that were deleted before the group read them
+};
+struct TopicSurvey {
+    std::vector<TopicFigures> topics;
+    std::vector<GroupLag> lags;
+};
 
 class TopicSurveyor {
 public:
@@ -26,7 +39,7 @@ public:
     port::Task<Result<>> read_partitions(kv::Facet group);
     port::Task<Result<>> read_groups();
     TopicSurvey take();
-    // The topics that have partitions and are not in the list. It is empty if a leader is missing.
+    // Returns the topics that have partitions but are not in the list, or none without a leader.
     port::Task<std::set<std::string>> find_unlisted();
 
 private:
@@ -50,16 +63,14 @@ private:
 
 template <typename Answer>
 port::Task<Result<Answer>> TopicSurveyor::ask(kv::Command command) {
-    const CataloguePtr known = access_.catalogue();
-    const catalogue::Keyspace* own = keyspace_of_facet(*known, command.facet);
-    if (!own) co_return Answer();
-    if (!access_.first().router().known_leader_of(own->group()))
-        co_return fail(Errc::Unavailable,
-                       "CLUSTERDOWN the keyspace " + own->name + " has no leader");
-    const auto outcome = co_await access_.ask(own->group(), std::move(command));
-    if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
-    auto answer = topic::read<Answer>(outcome->reply);
-    if (!answer) co_return fail(Errc::Unavailable, outcome->reply.text.str());
+    if (!access_.group_of(command.facet)) co_return Answer();
+    if (access_.lacks_leader(command.facet))
+        co_return fail(Errc::Unavailable, "CLUSTERDOWN the keyspace " +
+                                              std::string(kv::row_of(command.facet).keyspace) +
+                                              " has no leader");
+    const kv::Reply reply = CO_TRY(co_await access_.ask_facet(std::move(command)));
+    auto answer = topic::read<Answer>(reply);
+    if (!answer) co_return fail(Errc::Unavailable, reply.text.str());
     co_return std::move(*answer);
 }
 
@@ -187,13 +198,10 @@ std::string groups_that_missed(std::vector<GroupLag> lags, std::vector<std::stri
     });
     for (size_t i = 0; i < std::min(lags.size(), kGroupsNamed); ++i)
         names.insert(names.end(), {lags[i].group, lags[i].topic});
-    std::string text;
-    for (size_t i = 0; i < std::min(lags.size(), kGroupsNamed); ++i)
-        text += (i ? ", group '" : "group '") + without_controls(lags[i].group) + "' in " +
-                lags[i].topic + " (" + std::to_string(lags[i].missed) +
-                (lags[i].missed == 1 ? " record)" : " records)");
-    if (lags.size() <= kGroupsNamed) return text;
-    return text + " and " + std::to_string(lags.size() - kGroupsNamed) + " more";
+    return join_first(lags, kGroupsNamed, [](const GroupLag& one) {
+        return "group '" + without_controls(one.group) + "' in " + one.topic + " (" +
+               std::to_string(one.missed) + (one.missed == 1 ? " record)" : " records)");
+    });
 }
 
 std::vector<std::string> topics_that_lack(const Result<TopicSurvey>& survey) {
@@ -204,9 +212,9 @@ std::vector<std::string> topics_that_lack(const Result<TopicSurvey>& survey) {
     return names;
 }
 
-// Only a drop or a restore of the list leaves such topics. One that is deleted during a survey
-// seems to be among them, but not in the next survey. `access` outlives the task.
-port::Task<std::optional<admin::Finding>> finding_of_unlisted(ClusterAccess& access) {
+// Only a drop or a restore of the list leaves unlisted topics. A topic that is deleted during a
+// survey also seems unlisted, so only the topics that two surveys find are reported.
+port::Task<std::optional<Finding>> finding_of_unlisted(ClusterAccess& access) {
     TopicSurveyor surveyor(access);
     const std::set<std::string> first = co_await surveyor.find_unlisted();
     if (first.empty()) co_return std::nullopt;
@@ -219,8 +227,8 @@ port::Task<std::optional<admin::Finding>> finding_of_unlisted(ClusterAccess& acc
         " uses disk space, but is missing from the list of topics in the keyspace @topics";
     if (names.size() > 1)
         what += ". The same holds for " + std::to_string(names.size() - 1) + " more";
-    co_return admin::Finding{
-        admin::FindingCode::TopicOrphaned,
+    co_return Finding{
+        FindingCode::TopicOrphaned,
         access.self(),
         {},
         {},
@@ -232,34 +240,37 @@ port::Task<std::optional<admin::Finding>> finding_of_unlisted(ClusterAccess& acc
             name + ", which deletes the records for good."};
 }
 
-}  // namespace
-
+// Reads the topics whose names begin with `prefix`. Errors: Unavailable, Closed, Limit.
 port::Task<Result<TopicSurvey>> survey_topics(ClusterAccess& access, std::string prefix) {
     TopicSurveyor surveyor(access);
-    Result<> read = co_await surveyor.read_topics(std::move(prefix));
-    for (size_t group = 0; read && group < topic::kLogGroups; ++group)
-        read = co_await surveyor.read_partitions(topic::log_group(group));
-    if (read) read = co_await surveyor.read_groups();
-    if (!read) co_return std::unexpected(read.error());
+    CO_TRY(co_await surveyor.read_topics(std::move(prefix)));
+    for (size_t group = 0; group < topic::kLogGroups; ++group)
+        CO_TRY(co_await surveyor.read_partitions(topic::log_group(group)));
+    CO_TRY(co_await surveyor.read_groups());
     co_return surveyor.take();
 }
 
-std::string metrics_of_topics(const TopicSurvey& survey) {
+port::Task<Result<std::string>> topic_metrics(ClusterAccess& access, std::string prefix,
+                                              MayRead may_read) {
+    TopicSurvey survey = CO_TRY(co_await survey_topics(access, std::move(prefix)));
+    auto& [topics, lags] = survey;
+    std::erase_if(topics, [&](const TopicFigures& one) { return !may_read(one.name); });
+    std::erase_if(
+        lags, [&](const GroupLag& one) { return !may_read(one.topic) || !may_read(one.group); });
     std::string text;
     const auto add = [&text](const auto& rows, auto value, const std::string& metric,
                              const char* help) {
         const std::string name = "asterias_topic_" + metric;
-        text += "# HELP " + name + " " + help + "\n# TYPE " + name +
-                (name.ends_with("_total") ? " counter\n" : " gauge\n");
+        text += metric_header(name, help);
         for (const auto& row : rows) {
             if constexpr (requires { row.group; })
-                text += name + "{topic=" + label_of(row.topic) + ",group=" + label_of(row.group);
+                text += name + "{topic=" + metric_label(row.topic) +
+                        ",group=" + metric_label(row.group);
             else
-                text += name + "{topic=" + label_of(row.name);
+                text += name + "{topic=" + metric_label(row.name);
             text += "} " + std::to_string(row.*value) + "\n";
         }
     };
-    const auto& [topics, lags] = survey;
     add(topics, &TopicFigures::partitions, "partitions", "Partitions of the topic.");
     add(topics, &TopicFigures::records, "records", "Offsets from the first record to the end.");
     add(topics, &TopicFigures::bytes, "bytes", "Size of the stored batches.");
@@ -267,14 +278,10 @@ std::string metrics_of_topics(const TopicSurvey& survey) {
     add(lags, &GroupLag::members, "group_members", "Members of the group on the Kafka port.");
     add(lags, &GroupLag::lag, "group_lag", "Offsets behind those that the group has committed.");
     add(lags, &GroupLag::missed, "group_missed", "Offsets that were deleted before it read them.");
-    return text;
+    co_return text;
 }
 
-port::Task<std::vector<admin::Finding>> TopicTroubles::find(ClusterAccess& access) {
-    const CataloguePtr known = access.catalogue();
-    const catalogue::Keyspace* list = keyspace_of_facet(*known, kv::Facet::Topics);
-    const catalogue::Keyspace* own = keyspace_of_facet(*known, kv::Facet::Consumers);
-    if (access.now() < due_) co_return found_;
+port::Task<Result<Findings>> find_topic_problems(ClusterAccess& access) {
     const Instant began = access.now();
     const auto survey = co_await survey_topics(access, "");
     // A topic that is deleted during a survey seems to lack partitions, but not in the next one.
@@ -284,31 +291,40 @@ port::Task<std::vector<admin::Finding>> TopicTroubles::find(ClusterAccess& acces
         std::ranges::set_intersection(first, second, std::back_inserter(lacking));
     }
     auto unlisted = co_await finding_of_unlisted(access);
-    due_ = access.now() + std::min((access.now() - began) * kKeptPerSurveyTime, kKeptLongest);
-    found_.clear();
-    if (unlisted) found_.push_back(std::move(*unlisted));
-    if (list && !lacking.empty())
-        found_.push_back(
-            {admin::FindingCode::TopicPartitionsLost, access.self(), list->group(), list->name,
-             "the topic " + lacking[0] + " has lost partitions with a keyspace that was dropped" +
-                 (lacking.size() > 1
-                      ? ", and so have " + std::to_string(lacking.size() - 1) + " more"
-                      : ""),
-             "Run asterias topic describe " + lacking[0] +
-                 ", which names the keyspace. Deleting the topic also deletes the records of its "
-                 "other partitions for good, so first read and save those records. Then delete the "
-                 "topic and create it again."});
+    Findings found{{}, std::min((access.now() - began) * kKeptPerSurveyTime, kKeptLongest)};
+    if (unlisted) found.all.push_back(std::move(*unlisted));
+    if (const GroupId list = access.group_of(kv::Facet::Topics); list && !lacking.empty())
+        found.all.emplace_back(
+            FindingCode::TopicPartitionsLost, access.self(), list,
+            std::string(kv::row_of(kv::Facet::Topics).keyspace),
+            "the topic " + lacking[0] + " has lost partitions with a keyspace that was dropped" +
+                (lacking.size() > 1
+                     ? ", and so have " + std::to_string(lacking.size() - 1) + " more"
+                     : ""),
+            "Run asterias topic describe " + lacking[0] +
+                ", which names the keyspace. Deleting the topic also deletes the records of its "
+                "other partitions for good, so first read and save those records. Then delete the "
+                "topic and create it again.");
     std::vector<std::string> names;
-    if (const std::string named = survey && own ? groups_that_missed(survey->lags, names) : "";
+    if (const std::string named = survey ? groups_that_missed(survey->lags, names) : "";
         !named.empty())
-        found_.push_back(
-            admin::Finding{admin::FindingCode::TopicRecordsMissed, access.self(), own->group(),
-                           own->name, "records were deleted before they were read by " + named,
-                           "Run asterias topic reset TOPIC GROUP --to earliest, and keep records "
-                           "for longer with asterias topic alter TOPIC --retention TIME. If the "
-                           "group is no longer needed, run asterias topic forget TOPIC GROUP."}
+        found.all.push_back(
+            Finding(FindingCode::TopicRecordsMissed,
+                    "records were deleted before they were read by " + named,
+                    "Run asterias topic reset TOPIC GROUP --to earliest, and keep records "
+                    "for longer with asterias topic alter TOPIC --retention TIME. If the "
+                    "group is no longer needed, run asterias topic forget TOPIC GROUP.")
                 .about(names));
-    co_return found_;
+    co_return found;
+}
+
+}  // namespace
+
+Feature topic_feature() {
+    return {.facet = kv::Facet::Consumers,
+            .find = find_topic_problems,
+            .metrics_path = "/metrics/topics",
+            .metrics = topic_metrics};
 }
 
 }  // namespace asterias::node

@@ -4,9 +4,9 @@
 
 #include <gtest/gtest.h>
 
+#include "app/admin/all/table.h"
 #include "app/admin/openapi.h"
 #include "app/admin/printer.h"
-#include "app/admin/table.h"
 
 namespace asterias::app {
 namespace {

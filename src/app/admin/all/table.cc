@@ -1,34 +1,33 @@
-#include "app/admin/table.h"
+#include "app/admin/all/table.h"
+
+#include "app/admin/openapi.h"
 
 namespace asterias::app {
 
-// NAME_command.cc defines NAME_command().
-#define ADMIN_COMMANDS(ROW) \
-    ROW(config)             \
-    ROW(user)               \
-    ROW(audit)              \
-    ROW(status)             \
-    ROW(why)                \
-    ROW(node)               \
-    ROW(nodes)              \
-    ROW(replica)            \
-    ROW(verify)             \
-    ROW(keyspace)           \
-    ROW(transaction)        \
-    ROW(lock)               \
-    ROW(mqtt)               \
-    ROW(etcd)               \
-    ROW(recover)            \
-    ROW(secure)             \
-    ROW(upgrade)
-
-#define DECLARE_ROW(name) AdminCommand name##_command();
-ADMIN_COMMANDS(DECLARE_ROW)
+#define ADMIN_COMMAND(rank, function) AdminCommand function();
+#include "app/admin/all/gathered.def"
+#undef ADMIN_COMMAND
 
 const std::vector<AdminCommand>& admin_commands() {
-#define MAKE_ROW(name) name##_command(),
-    static const std::vector<AdminCommand> kCommands{ADMIN_COMMANDS(MAKE_ROW)};
+    static const std::vector<AdminCommand> kCommands = [] {
+        std::multimap<int, AdminCommand> by_rank;
+#define ADMIN_COMMAND(rank, function) by_rank.emplace(rank, function());
+#include "app/admin/all/gathered.def"
+#undef ADMIN_COMMAND
+        std::vector<AdminCommand> commands;
+        commands.reserve(by_rank.size());
+        for (auto& [rank, command] : by_rank)
+            commands.push_back(std::move(command));
+        return commands;
+    }();
     return kCommands;
+}
+
+std::map<std::string, std::string> admin_openapi_paths() {
+    std::map<std::string, std::string> paths;
+    for (const AdminCommand& command : admin_commands())
+        paths[command.path()] = paths[command.admin_path()] = openapi_path(command).text();
+    return paths;
 }
 
 }  // namespace asterias::app

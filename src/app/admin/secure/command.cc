@@ -49,7 +49,7 @@ port::Task<Result<void>> add_administrator(const AdminTarget& target, const Argu
     if (target.settings.settings.users.contains(*name))
         co_return fail(Errc::Conflict, "[users] has a user " + *name +
                                            " already. Choose another name with --admin");
-    const auto stored = co_await target.cluster.access().change_catalogue(
+    const auto stored = co_await target.access.change_catalogue(
         [&](const auto& now) { return with_administrator(now, *name, arguments.body); });
     if (!stored) co_return std::unexpected(stored.error());
     co_return Result<void>{};
@@ -68,7 +68,7 @@ AdminReply answer_secure(const AdminTarget& target, const Arguments& arguments) 
     if (op == "revoke") done = co_await keeper.revoke_tokens();
     if (!done) co_return std::unexpected(done.error());
     admin::Security state = co_await keeper.survey();
-    state.has_users = users::has_stored_users(*target.cluster.access().catalogue());
+    state.has_users = users::has_stored_users(*target.access.catalogue());
     co_return to_json(state);
 }
 

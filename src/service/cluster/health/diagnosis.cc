@@ -5,14 +5,8 @@
 
 #include "service/cluster/calls.h"
 #include "service/cluster/health/causes.h"
-#include "service/cluster/health/etcd.h"
-#include "service/cluster/health/files/survey.h"
-#include "service/cluster/health/flows.h"
-#include "service/cluster/health/jobs/programs.h"
 #include "service/cluster/health/modes.h"
-#include "service/cluster/health/mqtt/survey.h"
 #include "service/cluster/home_shard.h"
-#include "service/cluster/keyspaces/locks.h"
 #include "service/cluster/repair/repairs.h"
 
 namespace asterias::node {
@@ -59,10 +53,10 @@ port::Task<std::vector<Finding>> Diagnoser::own_findings(std::string keyspace) {
     const auto shards = co_await access_.status();
     const auto space = co_await access_.shard().disk().space(access_.options().directory);
     auto rings = co_await ring_states(access_.first());
-    auto found =
-        findings_of({access_.identity(), shards, *access_.catalogue(),
-                     space.value_or(port::Space{}), access_.shard().clock().wall(),
-                     access_.engine().cache_use(), clocks_, certificate_, std::move(rings)});
+    auto found = findings_of({access_.identity(), shards, *access_.catalogue(),
+                              space.value_or(port::Space{}), access_.shard().clock().wall(),
+                              access_.engine().cache_use(), clocks_, certificate_, std::move(rings),
+                              access_.features().quota_advice});
     found.insert(found.end(), balancer_.findings().begin(), balancer_.findings().end());
     for (const Source& source : sources_)
         for (Finding& finding : source()) {
@@ -77,6 +71,21 @@ port::Task<std::vector<Finding>> Diagnoser::own_findings(std::string keyspace) {
         return f.group && !is_part_of(f.keyspace, keyspace) && !(unit && unit->name == keyspace);
     });
     co_return found;
+}
+
+port::Task<std::vector<Finding>> Diagnoser::feature_findings(const Feature& feature) {
+    if (access_.lacks_leader(feature.facet)) co_return std::vector<Finding>();
+    if (access_.now() < cached_[feature.facet].until) co_return cached_[feature.facet].findings;
+    Findings found = (co_await feature.find(access_)).value_or(Findings());
+    for (Finding& finding : found.all) {
+        if (finding.node) continue;
+        finding.node = access_.self();
+        finding.group = access_.group_of(feature.facet);
+        finding.keyspace = kv::row_of(feature.facet).keyspace;
+    }
+    if (!feature.has_public_findings) found.all = admin::about_applications(std::move(found.all));
+    cached_[feature.facet] = {found.all, access_.now() + found.valid_for};
+    co_return std::move(found.all);
 }
 
 port::Task<Result<Bytes>> Diagnoser::answer(Bytes keyspace) {
@@ -132,6 +141,10 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
     admin::Diagnosis out{.node = access_.self().value, .nodes = others.size() + 1};
     std::vector<Finding> silent, reported = co_await own_findings(keyspace);
     out.findings = reported;
+    const auto add = [&](const std::vector<Finding>& found) {
+        reported.insert(reported.end(), found.begin(), found.end());
+        out.findings.insert(out.findings.end(), found.begin(), found.end());
+    };
     std::vector<catalogue::Member> answering{{access_.self()}};
     for (size_t i = 0; i < others.size(); ++i) {
         const NodeId node = others[i].node;
@@ -139,8 +152,7 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
                                       : std::unexpected(answers[i].error());
         if (found) {
             answering.push_back(others[i]);
-            reported.insert(reported.end(), found->begin(), found->end());
-            out.findings.insert(out.findings.end(), found->begin(), found->end());
+            add(*found);
             continue;
         }
         silent.push_back(finding_of_silent(others[i], found.error(), contact_with(shards, node),
@@ -148,29 +160,10 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
                                            access_.shard().clock().wall()));
         out.findings.push_back(silent.back());
     }
-    if (!silent.empty()) {
-        const auto copyless = co_await find_copyless(std::move(answering), keyspace);
-        reported.insert(reported.end(), copyless.begin(), copyless.end());
-        out.findings.insert(out.findings.end(), copyless.begin(), copyless.end());
-    }
-    const auto is_asked = [&](kv::Facet facet) {
-        return silent.empty() && (keyspace.empty() || kv::facet_of(keyspace) == facet);
-    };
-    const auto add = [&](const std::vector<Finding>& found) {
-        reported.insert(reported.end(), found.begin(), found.end());
-        out.findings.insert(out.findings.end(), found.begin(), found.end());
-    };
-    const auto add_private = [&add](std::vector<Finding> found) {
-        add(admin::about_applications(std::move(found)));
-    };
-    if (is_asked(kv::Facet::Locks)) add_private(co_await find_stuck_locks(access_));
-    if (is_asked(kv::Facet::Etcd)) add(co_await find_etcd_troubles(access_));
-    if (is_asked(kv::Facet::Queues)) add_private(co_await queue_troubles_.find(access_));
-    if (is_asked(kv::Facet::Mqtt)) add_private(co_await find_mqtt_troubles(access_));
-    if (is_asked(kv::Facet::Consumers)) add_private(co_await topic_troubles_.find(access_));
-    if (is_asked(kv::Facet::Files)) add(co_await find_file_troubles(access_));
-    if (is_asked(kv::Facet::Jobs)) add_private(co_await find_troubled_programs(access_));
-    if (is_asked(kv::Facet::Flows)) add_private(co_await find_stuck_flows(access_));
+    if (!silent.empty()) add(co_await find_copyless(std::move(answering), keyspace));
+    for (const Feature& feature : access_.features().all)
+        if (silent.empty() && (keyspace.empty() || kv::facet_of(keyspace) == feature.facet))
+            add(co_await feature_findings(feature));
     merge_unit_limits(reported, *access_.catalogue());
     merge_unit_limits(out.findings, *access_.catalogue());
     for (Finding& finding : out.findings)

@@ -3,8 +3,6 @@
 #pragma once
 
 #include "service/cluster/balancer/balancer.h"
-#include "service/cluster/health/queues.h"
-#include "service/cluster/health/topics/survey.h"
 
 namespace asterias::node {
 
@@ -35,6 +33,13 @@ public:
     port::Task<Result<Bytes>> answer_groups();
 
 private:
+    struct Cached {
+        std::vector<Finding> findings;
+        Instant until;
+    };
+
+    // `feature` outlives the task.
+    port::Task<std::vector<Finding>> feature_findings(const Feature& feature);
     port::Task<std::vector<Finding>> find_copyless(std::vector<catalogue::Member> answering,
                                                    std::string keyspace);
     port::Task<std::vector<Finding>> own_findings(std::string keyspace);
@@ -47,8 +52,7 @@ private:
     Repairs& repairs_;
     Certificate certificate_;
     std::vector<Source> sources_;
-    QueueTroubles queue_troubles_;
-    TopicTroubles topic_troubles_;
+    std::map<kv::Facet, Cached> cached_;
 };
 
 }  // namespace asterias::node

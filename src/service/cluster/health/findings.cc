@@ -5,7 +5,6 @@
 #include <cstdio>
 
 #include "core/catalogue/units.h"
-#include "core/store/facet.h"
 #include "service/cluster/health/modes.h"
 #include "service/cluster/membership/copies.h"
 #include "service/node/identity/keyspaces.h"
@@ -36,49 +35,14 @@ std::string list(const std::vector<NodeId>& nodes) {
 }
 
 // The keyspace of a facet has no keys that a user could delete, and evicts nothing.
-std::string way_below_quota(const catalogue::Catalogue& known, GroupId group) {
-    const std::string keyspace = keyspace_name(known, group);
-    const catalogue::Keyspace* own = known.of(group);
-    const std::string raise = ", or run asterias keyspace set " +
-                              (own ? limit_owner(known, *own).name : keyspace) +
-                              " with a larger --bytes-max.";
-    if (kv::facet_of(keyspace) == kv::Facet::Files || kv::is_chunks(kv::facet_of(keyspace)))
-        return "Downloads continue, and uploads are refused. Delete files" + raise;
-    switch (kv::facet_of(keyspace)) {
-        case kv::Facet::None:
-            break;
-        case kv::Facet::Locks:
-            return "Release locks and leases" + raise;
-        case kv::Facet::Etcd:
-            return "Delete keys and run etcdctl compaction" + raise;
-        case kv::Facet::Names:
-            return "Deregister instances" + raise;
-        case kv::Facet::Flows:
-            return "Existing runs continue, and new runs are refused. Delete runs that have ended" +
-                   raise;
-        case kv::Facet::Jobs:
-            return "Existing jobs continue, and new jobs are refused. Delete the jobs that have "
-                   "ended with JOB.DELETE" +
-                   raise;
-        case kv::Facet::Mqtt:
-            return "Subscribers continue, and publishers of QoS 1 and 2 are refused. Delete the "
-                   "unused sessions that asterias mqtt list shows" +
-                   raise;
-        case kv::Facet::Limits:
-            return "Meanwhile each node counts rate limits separately. Use limits with shorter "
-                   "periods" +
-                   raise;
-        case kv::Facet::Queues:
-            return "Consumers continue, and publishers are refused or blocked. Consume or purge "
-                   "the longest queues that asterias queue list shows" +
-                   raise;
-        case kv::Facet::Consumers:
-            return "Delete consumer groups that are no longer used" + raise;
-        default:
-            return "Consumers continue, and producers are refused. Delete topics or shorten their "
-                   "retention" +
-                   raise;
-    }
+std::string way_below_quota(const Scene& scene, GroupId group) {
+    const std::string keyspace = keyspace_name(scene.catalogue, group);
+    const catalogue::Keyspace* own = scene.catalogue.of(group);
+    for (const QuotaAdvice& advice : scene.quota_advice)
+        if (keyspace.substr(0, keyspace.find('.')) == advice.keyspace)
+            return std::string(advice.text) + ", or run asterias keyspace set " +
+                   (own ? limit_owner(scene.catalogue, *own).name : keyspace) +
+                   " with a larger --bytes-max.";
     return "Delete keys, or run asterias keyspace set with a larger --bytes-max, or with --evict.";
 }
 
@@ -103,7 +67,7 @@ public:
         if (g.over_quota)
             say(g.group, FindingCode::QuotaReached,
                 "writes are refused, because the keyspace has reached its maximum size",
-                way_below_quota(scene_.catalogue, g.group));
+                way_below_quota(scene_, g.group));
         if (g.in_doubt >= kDoubtedFrom)
             say(g.group, FindingCode::TransactionInDoubt,
                 "a transaction has been in doubt for " + std::to_string(g.in_doubt / seconds(1)) +

@@ -4,23 +4,22 @@
 #pragma once
 
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "port/disk.h"
 #include "port/engine.h"
 #include "service/ap/upkeep.h"
+#include "service/cluster/feature.h"
 #include "service/cluster/health/clocks.h"
 #include "service/node/identity/keyspaces.h"
 #include "service/node/shard/status.h"
-#include "wire/admin/findings.h"
 
 namespace asterias::node {
 
 inline constexpr Duration kSlowSync = milliseconds(500);
 
-using admin::Finding;
-using admin::FindingCode;
 using admin::Severity;
 
 // The one that the Redis port presents to its clients.
@@ -39,6 +38,7 @@ struct Scene {
     Clocks clocks{};
     Certificate certificate{};
     std::map<GroupId, ap::CopyState> rings{};  // of the copies on this node
+    std::span<const QuotaAdvice> quota_advice{};
 };
 
 // Of this node and its replicas, as it sees them; no judgement of nodes that it does not hear

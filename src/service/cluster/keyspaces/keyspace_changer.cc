@@ -9,6 +9,7 @@
 #include "core/dial/sentence.h"
 #include "core/dial/words.h"
 #include "core/feed/history.h"
+#include "core/store/fence.h"
 #include "service/cluster/health/mode_state.h"
 #include "service/cluster/membership/copies.h"
 
@@ -159,6 +160,19 @@ Result<admin::KeyspacePlan> plan_of(const Catalogue& now, const catalogue::Keysp
         plan.largest_move_bytes = std::max(plan.largest_move_bytes, bytes);
     }
     return plan;
+}
+
+// An era counts milliseconds, and no group makes 100 entries in each of them. The feed needs 16
+// more bits for the command, so the count begins in the year 2020.
+void raise_revisions(catalogue::Catalogue& known, std::string_view keyspace) {
+    constexpr uint64_t kFirstEra = 1'577'836'800'000, kEntriesPerMs = 100;
+    constexpr uint64_t kEntriesMost = uint64_t{1} << 46;
+    const uint64_t passed = std::max(era_of(known), kFirstEra) - kFirstEra;
+    const uint64_t entries = std::min(passed * kEntriesPerMs, kEntriesMost);
+    for (catalogue::Keyspace& k : known.keyspaces)
+        if (!k.is_of_facet() &&
+            (keyspace.empty() || known.find(k.owner_or_self())->name == keyspace))
+            k.entries_before = std::max(k.entries_before, entries);
 }
 
 }  // namespace
@@ -345,6 +359,22 @@ port::Task<Result<admin::KeyspacePlan>> KeyspaceChanger::plan(KeyspaceChange cha
     if (!next) co_return std::unexpected(next.error());
     const GroupUses uses = co_await usage_.read(now.find(change.name)->id);
     co_return plan_of(now, *next->find(change.name), uses);
+}
+
+port::Task<Result<uint64_t>> KeyspaceChanger::begin_restored_era(uint64_t saved_era,
+                                                                 std::string keyspace) {
+    constexpr uint64_t kEraMost = kv::kTokenPartEnd / 4 * 3;
+    if (saved_era > kEraMost) co_return fail(Errc::InvalidArgument, "after: this is no era");
+    const auto change = [&](const Catalogue& now) -> Result<Catalogue> {
+        const int64_t now_ms = access_.wall().millis();
+        Catalogue later = TRY(with_next_era(now, now_ms));
+        const auto by_clock = static_cast<uint64_t>(std::clamp<int64_t>(now_ms, 1, kEraMost));
+        set_era(later, std::max({era_of(later), saved_era + 1, by_clock}));
+        raise_revisions(later, keyspace);
+        return later;
+    };
+    const Catalogue next = CO_TRY(co_await access_.change_catalogue(change));
+    co_return era_of(next);
 }
 
 }  // namespace asterias::node

@@ -19,8 +19,6 @@ struct GroupUse {
     std::vector<replica::HotKey> hottest{};
 };
 using GroupUses = std::map<GroupId, GroupUse>;
-// Whether the client may see the name of that key. If this is empty, it sees none.
-using MayRead = std::function<bool(std::string_view key)>;
 
 class UsageReader {
 public:

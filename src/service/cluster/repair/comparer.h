@@ -9,9 +9,6 @@
 
 namespace asterias::node {
 
-// The bytes per second that each copy reads, or 0 for no limit. It is asked at least every second,
-// and without a value the comparison ends.
-using ComparePace = std::function<std::optional<uint64_t>()>;
 inline ComparePace steady_pace(uint64_t rate) {
     return [rate] { return rate; };
 }

@@ -29,12 +29,12 @@ Finding finding_of(const Repair& repair, const catalogue::Catalogue& known, Wall
     return finding;
 }
 
-Finding finding_of(const Doubt& doubt, const catalogue::Catalogue& known) {
-    // Only the check of the files blames no replica.
-    const FindingCode code =
-        doubt.replicas.empty() ? FindingCode::FileChunksMissing : FindingCode::DamageNotRepaired;
-    return {code,       doubt.node, doubt.group, keyspace_name(known, doubt.group),
-            doubt.what, doubt.next};
+Finding finding_of(const Doubt& doubt, const ClusterAccess& access) {
+    const std::string keyspace = keyspace_name(*access.catalogue(), doubt.group);
+    // Only the check of a feature blames no replica.
+    const Feature* feature = doubt.replicas.empty() ? access.features().of(keyspace) : nullptr;
+    const FindingCode code = feature ? feature->fault : FindingCode::DamageNotRepaired;
+    return {code, doubt.node, doubt.group, keyspace, doubt.what, doubt.next};
 }
 
 }  // namespace
@@ -152,13 +152,13 @@ port::Task<Result<void>> Repairs::renew(std::string damage) {
 port::Task<std::vector<admin::Finding>> Repairs::findings() {
     std::vector<Finding> found;
     const CataloguePtr known = access_.catalogue();
-    if (const Doubt* doubt = verifier_.own_doubt()) found.push_back(finding_of(*doubt, *known));
+    if (const Doubt* doubt = verifier_.own_doubt()) found.push_back(finding_of(*doubt, access_));
     if (co_await access_.leads_system()) {
         const WallTime now = access_.shard().clock().wall();
         Ledger ledger = ledger_of(*known);
         ledger.prune(*known, now);
         for (const Doubt& doubt : ledger.doubts)
-            found.push_back(finding_of(doubt, *known));
+            found.push_back(finding_of(doubt, access_));
         for (const Repair& repair : ledger.repairs)
             found.push_back(finding_of(repair, *known, now));
     }

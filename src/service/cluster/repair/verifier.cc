@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "service/cluster/health/modes.h"
-#include "service/cluster/repair/file_check.h"
 
 namespace asterias::node {
 namespace {
@@ -92,8 +91,8 @@ port::Task<Verifier::Verified> Verifier::verify(GroupId group, ComparePlan plan,
     Verified out{report_about(name, *found)};
     if (out.report.state == Report::kEqual) {
         if (group == kSystemGroup) own_doubt_.reset();
-        if (kv::facet_of(name) == kv::Facet::Files)
-            out.report = co_await check_files(group, plan.pace, out.report);
+        if (const Feature* feature = access_.features().of(name); feature && feature->verify)
+            out.report = co_await check_content(*feature, group, plan.pace, out.report);
         else
             co_await clear_doubt(group);
     }
@@ -131,32 +130,22 @@ port::Task<> Verifier::clear_doubt(GroupId group) {
     });
 }
 
-port::Task<Report> Verifier::check_files(GroupId group, ComparePace pace, Report report) {
-    const auto broken = co_await find_broken_files(access_, std::move(pace));
-    if (!broken) {
+port::Task<Report> Verifier::check_content(const Feature& feature, GroupId group, ComparePace pace,
+                                           Report report) {
+    const auto checked = co_await feature.verify(access_, std::move(pace));
+    if (!checked) {
         report.state = Report::kIncomplete;
-        report.what = "the chunks of the files could not be checked: " + broken.error().context;
+        report.what = checked.error().context;
         co_return report;
     }
-    if (broken->count == 0) {
+    const std::optional<ContentFault>& fault = *checked;
+    if (!fault) {
         co_await clear_doubt(group);
         co_return report;
     }
-    // Every user may read the doubt, so it names no file.
-    const Doubt doubt{
-        .group = group,
-        .node = access_.self(),
-        .what =
-            (broken->count == 1 ? "1 file lacks" : std::to_string(broken->count) + " files lack") +
-            " chunks, and cannot be read",
-        .next =
-            "Run asterias verify @files, which names them. Upload them again or delete them, "
-            "and run it once more."};
+    const Doubt doubt{group, access_.self(), {}, fault->what, fault->next};
     report.state = Report::kFaulty;
-    report.what = doubt.what;
-    for (const std::string& path : broken->first)
-        report.what += (&path == &broken->first.front() ? ": " : ", ") + path;
-    if (broken->count > broken->first.size()) report.what += " and others";
+    report.what = fault->what + fault->details;
     log_.error("keyspace " + report.keyspace + ": " + report.what);
     (void)co_await change_ledger(access_, [doubt](Ledger& ledger) -> Result<void> {
         ledger.add(doubt);

@@ -67,10 +67,11 @@ private:
     port::Task<Result<void>> order_repairs(Comparison found, bool own_copy);
     port::Task<Result<void>> move_system_lead(Comparison found);
     port::Task<> note_doubt(Comparison found, std::string what, std::string next);
-    // Adds the files without chunks to a report on equal copies, and keeps a doubt while there are
-    // some.
-    port::Task<admin::VerifiedKeyspace> check_files(GroupId group, ComparePace pace,
-                                                    admin::VerifiedKeyspace report);
+    // Lets a feature check the content of equal replicas, and keeps a doubt while it finds a fault.
+    // `feature` outlives the task.
+    port::Task<admin::VerifiedKeyspace> check_content(const Feature& feature, GroupId group,
+                                                      ComparePace pace,
+                                                      admin::VerifiedKeyspace report);
     port::Task<> clear_doubt(GroupId group);
     port::Task<> carry_out(std::shared_ptr<Run> run);
     port::Task<> look_at_repair(GroupId group, Verified* verified);

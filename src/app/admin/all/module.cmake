@@ -1,0 +1,2 @@
+gather(commands app/*/admin.def app/admin/all/gathered.def)
+module(COLD DEPS ${commands})

@@ -1,0 +1,1 @@
+module(COLD DEPS client/console app/admin service/lock)

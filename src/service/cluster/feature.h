@@ -1,0 +1,89 @@
+// service/cluster/feature.h: what a feature, such as the queues, adds for operators.
+//
+// The module service/NAME registers its feature with rows in its file feature.def:
+//   FEATURE(rank, function)        `Feature function()` describes the feature. `asterias why` lists
+//                                  the findings of features in the order of their ranks.
+//   QUOTA_ADVICE(keyspace, text)   The advice of `asterias why` when that keyspace is full.
+//
+// Threading: all functions of a feature run on shard 0, and their references outlive their tasks.
+#pragma once
+
+#include <functional>
+
+#include "base/metrics.h"
+#include "base/time.h"
+#include "core/store/facet.h"
+#include "port/task.h"
+#include "wire/admin/findings.h"
+
+namespace asterias::node {
+
+class ClusterAccess;
+
+using admin::Finding;
+using admin::FindingCode;
+
+// Returns whether the client may see this key or name. An empty function allows none.
+using MayRead = std::function<bool(std::string_view key)>;
+// Returns the bytes per second that a verification may read, or 0 for no limit. It is called at
+// least every second, and the verification ends when it returns nothing.
+using ComparePace = std::function<std::optional<uint64_t>()>;
+
+struct Findings {
+    // A finding without a node is attributed to this node and to the keyspace of the feature.
+    std::vector<Finding> all{};
+    // The findings are reused for this time, because the dashboard asks for them every second.
+    Duration valid_for{};
+};
+
+// A fault in the data that all replicas share, so that no comparison of replicas finds it.
+struct ContentFault {
+    std::string what, next;  // for `asterias why`, which every user may run
+    std::string details;     // `asterias verify` appends them to `what`
+};
+
+// Only `facet` and `find` are required.
+struct Feature {
+    // The main keyspace. `find` is not called while this keyspace exists and has no leader.
+    kv::Facet facet;
+    // Returns the findings for `asterias why`. After an error, `why` shows none of this feature.
+    port::Task<Result<Findings>> (*find)(ClusterAccess&);
+    // If false, a finding that lists no names is shown only to users who may read all names.
+    bool has_public_findings = false;
+
+    // A page in the text format of Prometheus. `metrics` leaves out the names that lack the prefix
+    // or that the client may not read. Errors: Limit (the page would be too long), Unavailable.
+    std::string_view metrics_path{};
+    port::Task<Result<std::string>> (*metrics)(ClusterAccess&, std::string prefix,
+                                               MayRead) = nullptr;
+
+    // `asterias verify` and the scrub call `verify` when the replicas of the keyspace are equal.
+    // `asterias why` then shows a fault under the code `fault`, until a later run finds none.
+    port::Task<Result<std::optional<ContentFault>>> (*verify)(ClusterAccess&,
+                                                              ComparePace) = nullptr;
+    FindingCode fault = FindingCode::DamageNotRepaired;
+
+    // A call between nodes (calls.h), and its handler.
+    std::string_view call{};
+    port::Task<Result<Bytes>> (*answer)(ClusterAccess&, Registry&) = nullptr;
+};
+
+struct QuotaAdvice {
+    std::string_view keyspace;  // "@files" also stands for "@files.1" and so on
+    std::string_view text;      // the way to raise the limit is appended
+};
+
+struct Features {
+    std::vector<Feature> all;
+    std::vector<QuotaAdvice> quota_advice;
+
+    // Returns the feature with this main keyspace, or nullptr.
+    const Feature* of(std::string_view keyspace) const;
+};
+
+// Returns the lines HELP and TYPE of a metric. A name that ends with _total is that of a counter.
+std::string metric_header(const std::string& name, std::string_view help);
+// Returns any name as the value of a label, with its quotes.
+std::string metric_label(std::string_view name);
+
+}  // namespace asterias::node

@@ -1,0 +1,1 @@
+module(COLD DEPS wire facet/etcd service/cluster)

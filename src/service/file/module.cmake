@@ -1,0 +1,1 @@
+module(COLD DEPS base facet/file facet/chunk service/cluster)

@@ -1,0 +1,1 @@
+module(COLD DEPS wire/json facet/job service/cluster)

@@ -1,0 +1,1 @@
+module(COLD DEPS base core/store facet/lock service/cluster)

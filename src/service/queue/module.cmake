@@ -1,0 +1,1 @@
+module(COLD DEPS base wire/admin facet/queue service/cluster)

@@ -1,0 +1,1 @@
+module(COLD DEPS base facet/topic facet/consumer service/cluster)
