@@ -4,4 +4,4 @@ module(DEPS base wire wire/errors wire/json port core/raft core/store core/catal
             proto/dns proto/etcd proto/http proto/resp runtime/sim engine/mem service/rpc
             service/replica
             service/node/identity service/node/shard service/cluster service/node edge/shared
-            edge/all sim/check sim/scenario)
+            edge/all edge/file sim/check sim/scenario)

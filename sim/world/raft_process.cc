@@ -9,6 +9,7 @@
 #include "core/catalogue/boundary.h"
 #include "core/store/indexes/key_counter.h"
 #include "core/store/record.h"
+#include "edge/file/files.h"
 #include "facet/ap/copy.h"
 #include "service/cluster/membership/leader_change.h"
 #include "service/replica/apply/state.h"
@@ -469,8 +470,9 @@ void RaftProcess::execute(execute::Request request, execute::Completion done) {
 }
 
 void RaftProcess::use_files(std::function<port::Task<>(edge::Files&)> task) {
-    birth_.shards[0]->post(
-        [this, make = std::move(task)] { scope_->spawn("sim.files", make(*gateways_[0]->files)); });
+    birth_.shards[0]->post([this, make = std::move(task)] {
+        scope_->spawn("sim.files", make(edge::files_of(*gateways_[0])));
+    });
 }
 
 void RaftProcess::divide_keyspace(std::string name, uint32_t partitions,

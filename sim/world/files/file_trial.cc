@@ -1,6 +1,6 @@
 #include "sim/world/files/file_trial.h"
 
-#include "edge/shared/files/download.h"
+#include "edge/file/download.h"
 #include "facet/chunk/calls.h"
 #include "facet/queue/orders.h"
 #include "wire/json/json.h"

@@ -4,7 +4,7 @@
 // 2. When all files are deleted at the end, no record and no chunk is left.
 #pragma once
 
-#include "edge/shared/files/upload.h"
+#include "edge/file/upload.h"
 #include "sim/world/files/ledger.h"
 #include "sim/world/modes/trial.h"
 

@@ -118,25 +118,17 @@ private:
                 ports(one.first, one.second, other.first, other.second);
             }
         if (s.gateway.cluster_port_offset) cluster_port();
-        if (s.sql.read_port != 0 && s.sql_port == 0)
+        if (s.sql.read_port != 0 && s.sql.address.port == 0)
             find({"sql-read-port", "sql-port"}, "sql-read-port needs sql-port; set that one, too");
     }
 
-    static constexpr size_t kNeededPorts = 3;
+    static constexpr size_t kNeededPorts = 3;  // they come first: resp-port, http-port, peer-port
     std::vector<std::pair<const char*, uint16_t>> all_ports() const {
-        const auto& s = settings_;
-        return {{"resp-port", s.resp_port},
-                {"http-port", s.http_port},
-                {"peer-port", s.peer_port},
-                {"etcd-port", s.etcd_port},
-                {"dns-port", s.dns_port},
-                {"amqp-port", s.amqp_port},
-                {"kafka-port", s.kafka_port},
-                {"proxy-port", s.proxy_port},
-                {"s3-port", s.s3_port},
-                {"sql-port", s.sql_port},
-                {"sql-read-port", s.sql.read_port},
-                {"mqtt-port", s.mqtt_port}};
+        std::vector<std::pair<const char*, uint16_t>> all;
+        for (const Row& row : rows())
+            if (std::string_view(row.name).ends_with("-port"))
+                all.emplace_back(row.name, port_of(row, settings_));
+        return all;
     }
 
     void cluster_port() {

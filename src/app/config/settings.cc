@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "app/config/nearest.h"
-#include "edge/job/door.h"
 #include "edge/shared/feed/notifications.h"
 #include "facet/names/address.h"
 #include "proto/dns/message.h"
@@ -78,16 +77,7 @@ const Row kRows[] = {
     {"Node", "resp-port", Kind::Number, 0, 65535, "", kStart, "Port for the Redis protocol", AT(resp_port)},
     {"Node", "http-port", Kind::Number, 0, 65535, "", kStart, "Port for the HTTP API, metrics, status, health checks and operator commands", AT(http_port)},
     {"Node", "peer-port", Kind::Number, 0, 65535, "", kStart, "Port for other nodes", AT(peer_port)},
-    {"Node", "etcd-port", Kind::Number, 0, 65535, "", kStart, "Port for the etcd API, usually 2379, or 0 for none", AT(etcd_port)},
-    {"Node", "dns-port", Kind::Number, 0, 65535, "", kStart, "Port for DNS over UDP and TCP, usually 8600, or 0 for none; every client can look up the names of services there, without a login", AT(dns_port)},
-    {"Node", "amqp-port", Kind::Number, 0, 65535, "", kStart, "Port for AMQP 0-9-1, which RabbitMQ clients use, usually 5672, or 0 for none", AT(amqp_port)},
-    {"Node", "mqtt-port", Kind::Number, 0, 65535, "", kStart, "Port for MQTT 3.1.1 and 5, usually 1883, or 0 for none", AT(mqtt_port)},
-    {"Node", "kafka-port", Kind::Number, 0, 65535, "", kStart, "Port for Kafka clients, usually 9092, or 0 for none", AT(kafka_port)},
-    {"Node", "s3-port", Kind::Number, 0, 65535, "", kStart, "Port for S3 and WebHDFS clients, usually 9000, or 0 for none", AT(s3_port)},
     {"Node", "s3-domain", Kind::Text, 0, 0, "", kStart, "Host names of the S3 port to which clients may prefix a bucket, as in BUCKET.s3.example.com, separated by commas; the certificates of a secured cluster include these names", AT(s3.domains), checked_domains},
-    {"Node", "sql-port", Kind::Number, 0, 65535, "", kStart, "Port that forwards connections to the PostgreSQL primaries of asterias sql, usually 5432, or 0 for none", AT(sql_port)},
-    {"Node", "sql-read-port", Kind::Number, 0, 65535, "", kStart, "Port that forwards connections to the PostgreSQL standbys, usually 5442, or 0 for none; needs sql-port", AT(sql.read_port)},
-    {"Node", "proxy-port", Kind::Number, 0, 65535, "", kStart, "Port of the reverse proxy, usually 8000, or 0 for none; without it the node opens no TCP routes either", AT(proxy_port)},
     {"Node", "advertise", Kind::Text, 0, 0, "", kStart, "Host name or address at which other nodes reach this node, if it differs from host; a name is resolved for each new connection", AT(advertise)},
     {"Node", "join", Kind::Text, 0, 0, "", kStart, "Nodes of the cluster to join, or to find again after addresses have changed, separated by commas: HOST, or HOST:PEER_PORT if the port is not 7400", AT(join)},
     {"Node", "join-token", Kind::Text, 0, 0, "", kStart, "Token from asterias init --secure or asterias secure token, with which a node with an empty directory joins a secured cluster; the value is never shown", AT(node.join_token), checked_token},
@@ -203,8 +193,30 @@ const Row kRows[] = {
     {"Between nodes", "rpc-silence-max", Kind::Time, 100, kHour, "", kStart, "Time without an answer after which a connection between nodes is closed", AT(node.rpc.silence_max)},
     {"Between nodes", "cut-links-file", Kind::Text, 0, 0, "", kStart, "For failure tests: file with the HOST:PEER_PORT of nodes that this node must not reach; asterias dev uses it to cut links", AT(cut_links_file)},
 };
+
+// The optional ports of the doors, each with its place among them.
+const std::pair<int, Row> kPortRows[] = {
+#define PORT(order, name, member, help) \
+    {order, {"Node", name "-port", Kind::Number, 0, 65535, "", kStart, help, AT(member)}},
+#include "edge/all/rows.def"
+};
 #undef AT
 // clang-format on
+
+// The optional ports follow peer-port. A setting of kRows in that place stays behind the port whose
+// name it shares, as s3-domain does behind s3-port.
+std::vector<Row> merged_rows() {
+    std::vector<Row> all(std::begin(kRows), std::end(kRows));
+    auto next = std::ranges::find(all, std::string_view("peer-port"), &Row::name) + 1;
+    const std::multimap<int, Row> ports(std::begin(kPortRows), std::end(kPortRows));
+    for (const auto& [order, row] : ports) {
+        next = all.insert(next, row) + 1;
+        const std::string_view name = row.name, prefix = name.substr(0, name.rfind('-') + 1);
+        while (std::string_view(next->name).starts_with(prefix))
+            ++next;
+    }
+    return all;
+}
 
 struct Unit {
     const char* name;
@@ -322,7 +334,10 @@ std::string shown(const Row& row, Number value) {
 
 }  // namespace
 
-std::span<const Row> rows() { return kRows; }
+std::span<const Row> rows() {
+    static const std::vector<Row> kAll = merged_rows();
+    return kAll;
+}
 
 std::string text_of_bytes(uint64_t bytes) { return number_text(Kind::Bytes, bytes); }
 
@@ -340,15 +355,19 @@ std::optional<uint64_t> millis_of(std::string_view text) {
     return value;
 }
 
+uint16_t port_of(const Row& row, const Settings& settings) {
+    return static_cast<uint16_t>(std::stoul(get(row, settings)));
+}
+
 const Row* find_row(std::string_view name) {
-    for (const Row& row : kRows)
+    for (const Row& row : rows())
         if (name == row.name) return &row;
     return nullptr;
 }
 
 std::string nearest(std::string_view name) {
     std::vector<std::string_view> names;
-    for (const Row& row : kRows)
+    for (const Row& row : rows())
         names.emplace_back(row.name);
     return std::string(nearest_of(name, names));
 }

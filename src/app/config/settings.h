@@ -31,17 +31,9 @@ struct Settings : edge::DoorSettings {
     uint16_t resp_port = 6379;
     uint16_t http_port = 8080;
     uint16_t peer_port = kUsualPeerPort;
-    uint16_t etcd_port = 0;   // 0: it is closed
-    uint16_t dns_port = 0;    // likewise
-    uint16_t amqp_port = 0;   // likewise
-    uint16_t mqtt_port = 0;   // likewise
-    uint16_t kafka_port = 0;  // likewise
-    uint16_t proxy_port = 0;  // likewise
-    uint16_t s3_port = 0;     // likewise
-    uint16_t sql_port = 0;    // likewise
-    std::string advertise;    // the host for other nodes, or empty for `host`
-    std::string join;         // HOST:PORT of the peer ports of nodes, with commas
-    uint16_t replace = 0;     // joining in the place of this node
+    std::string advertise;  // the host for other nodes, or empty for `host`
+    std::string join;       // HOST:PORT of the peer ports of nodes, with commas
+    uint16_t replace = 0;   // joining in the place of this node
     uint32_t shards = 1;
     std::string name;  // stands in log lines
     std::string log_level = "info";
@@ -114,5 +106,7 @@ std::string text_of_time(uint64_t millis);
 Result<void> set(const Row& row, Settings& settings, std::string_view text);
 // As set() would take it; a Text without value is empty.
 std::string get(const Row& row, const Settings& settings);
+// Requires: the row is a setting NAME-port.
+uint16_t port_of(const Row& row, const Settings& settings);
 
 }  // namespace asterias::config

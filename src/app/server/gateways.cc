@@ -5,9 +5,6 @@
 #include "app/server/layout.h"
 #include "app/server/process.h"
 #include "client/console/version.h"
-#include "edge/capture/door.h"
-#include "edge/delivery/door.h"
-#include "edge/kafka/coordinator/finisher.h"
 #include "edge/proxy/node/board.h"
 #include "edge/s3/door.h"
 #include "service/cluster/services.h"
@@ -29,16 +26,16 @@ port::Address broker_address(const config::Settings& settings) {
         edge_kafka::parse_advertised(settings.kafka.advertise)
             .value_or(
                 port::Address{settings.advertise.empty() ? settings.host : settings.advertise});
-    if (address.port == 0) address.port = settings.kafka_port;
+    if (address.port == 0) address.port = settings.kafka.address.port;
     return address;
 }
 
 // For INFO.
 std::string port_lines(const config::Settings& settings, bool needs_tls) {
     const std::pair<std::string, int> figures[] = {{"http_port", settings.http_port},
-                                                   {"s3_port", settings.s3_port},
-                                                   {"etcd_port", settings.etcd_port},
-                                                   {"sql_port", settings.sql_port},
+                                                   {"s3_port", settings.s3.address.port},
+                                                   {"etcd_port", settings.etcd.address.port},
+                                                   {"sql_port", settings.sql.address.port},
                                                    {"sql_read_port", settings.sql.read_port},
                                                    {"jobs", settings.jobs.is_on},
                                                    {"needs_tls", needs_tls}};
@@ -46,12 +43,6 @@ std::string port_lines(const config::Settings& settings, bool needs_tls) {
     for (const auto& [name, figure] : figures)
         lines += "asterias_" + name + ":" + std::to_string(figure) + "\r\n";
     return lines;
-}
-
-template <typename Door>
-std::vector<admin::Finding> findings_of(const std::unique_ptr<edge::Doors>& doors) {
-    const Door* door = doors ? doors->find<Door>() : nullptr;
-    return door ? admin::about_applications(door->findings()) : std::vector<admin::Finding>();
 }
 
 std::vector<KeyspaceId> partitions_of(const catalogue::Catalogue& known, std::string_view name) {
@@ -77,7 +68,7 @@ Gateways::Gateways(Parts parts)
         return admin::about_applications(
             board_->findings(NodeId(first->about.node), *first->about.names, first->now()));
     });
-    if (parts_.settings.kafka_port != 0)
+    if (parts_.settings.kafka.address.port != 0)
         parts_.node.calls().add(node::kKafka,
                                 [own = broker_address(parts_.settings)](const Bytes&) {
                                     return node::answer_at_once(Bytes::copy(own.describe()));
@@ -105,11 +96,10 @@ edge::Doors& Gateways::open(ShardId shard) {
                                               parts_.registry, parts_.log);
     doors = std::make_unique<edge::Doors>(*gateway, host(shard));
     if (shard != ShardId(0)) return *doors;
-    auto& diagnoser = parts_.node.cluster().diagnoser();
-    diagnoser.add_source([this] { return findings_of<edge_delivery::Door>(opened_[0].doors); });
-    diagnoser.add_source([this] { return findings_of<edge_capture::Door>(opened_[0].doors); });
-    diagnoser.add_source(
-        [this] { return findings_of<edge_kafka::FinisherDoor>(opened_[0].doors); });
+    parts_.node.cluster().diagnoser().add_source([this]() -> std::vector<admin::Finding> {
+        if (!opened_[0].doors) return {};
+        return admin::about_applications(opened_[0].doors->findings());
+    });
     return *doors;
 }
 
@@ -210,8 +200,7 @@ edge::DoorHost Gateways::host(ShardId shard) {
             return port::Address{settings.host, taken->second.port};
         const config::Row* row = config::find_row(std::string(name) + "-port");
         CHECK(row, "each door has a setting for its port");
-        const auto number = static_cast<uint16_t>(std::stoul(config::get(*row, settings)));
-        return port::Address{settings.host, number};
+        return port::Address{settings.host, config::port_of(*row, settings)};
     };
     host.listen = std::bind_front(&Gateways::listen, this, shard);
     host.descriptors = parts_.limits.resp + parts_.limits.http;

@@ -1,7 +1,6 @@
 #include "app/server/jobs.h"
 
 #include "app/config/memory.h"
-#include "edge/job/door.h"
 #include "runtime/epoll/system.h"
 #include "runtime/sandbox/launcher.h"
 

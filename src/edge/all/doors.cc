@@ -1,89 +1,91 @@
 #include "edge/all/doors.h"
 
-#include "edge/amqp/door.h"
-#include "edge/capture/door.h"
-#include "edge/collector/door.h"
-#include "edge/delivery/door.h"
-#include "edge/dns/door.h"
-#include "edge/etcd/door.h"
-#include "edge/flow/door.h"
-#include "edge/http/api.h"
-#include "edge/job/door.h"
-#include "edge/kafka/coordinator/finisher.h"
-#include "edge/kafka/door.h"
-#include "edge/mqtt/door.h"
-#include "edge/proxy/door.h"
-#include "edge/resp/door.h"
-#include "edge/shared/gateway.h"
-#include "edge/sql/door.h"
+#include <algorithm>
+
+#include "edge/shared/worker.h"
+
+namespace asterias {
+
+// clang-format off
+#define FEATURE(group, make, joins) \
+    namespace edge { std::unique_ptr<Feature> make(Gateway&); }
+#define DOOR(order, name, Type, kind) \
+    namespace edge_##name { std::unique_ptr<edge::Door> make_door(edge::Gateway&, Type); }
+#define WORKER(order, space, make) \
+    namespace space { std::unique_ptr<edge::Worker> make(edge::Gateway&); }
+#define WORKER_WITH_OPTIONS(order, space, make, member) \
+    namespace space { std::unique_ptr<edge::Worker> make(edge::Gateway&, Options); }
+#include "edge/all/rows.def"
+// clang-format on
+
+}  // namespace asterias
 
 namespace asterias::edge {
 namespace {
 
-enum class Port : uint8_t {
-    Always,
-    Optional,  // the door is not made while its port is 0
-    Extra,     // the door has work without its port, too
-    None,      // the door only runs commands, and has no setting NAME-port
-};
+enum class Port : uint8_t { Always, Optional, Extra };
 
-struct Row {
+struct DoorRow {
+    int order;
     std::string_view name;
-    std::unique_ptr<Door> (*make)(Gateway&, DoorOptions, const DoorHost&);
-    Port port = Port::Always;
+    Port port;
+    std::function<std::unique_ptr<Door>(DoorOptions)> make;
 };
 
-// For a door without settings of its own.
-template <auto Make>
-std::unique_ptr<Door> plain(Gateway& gateway, DoorOptions options, const DoorHost&) {
-    return Make(gateway, std::move(options));
-}
-
-template <auto Make, auto Member>
-std::unique_ptr<Door> with(Gateway& gateway, DoorOptions options, const DoorHost& host) {
-    auto own = host.settings.*Member;
-    static_cast<DoorOptions&>(own) = std::move(options);
-    return Make(gateway, std::move(own));
-}
-
-std::unique_ptr<Door> make_s3(Gateway& gateway, DoorOptions options, const DoorHost& host) {
-    CHECK(host.make_s3, "a host that opens the S3 port brings its door");
-    edge_web::Options own = host.settings.s3;
-    static_cast<DoorOptions&>(own) = std::move(options);
-    return host.make_s3(gateway, std::move(own));
-}
-
-// HTTP is the first, so that it answers health checks while the other doors drain.
-constexpr Row kDoors[] = {
-    {"http", with<edge_http::make_door, &DoorSettings::http>},
-    {"proxy", with<edge_proxy::make_door, &DoorSettings::proxy>, Port::Extra},
-    {"resp", plain<edge_resp::make_door>},
-    {"etcd", with<edge_etcd::make_door, &DoorSettings::etcd>, Port::Optional},
-    {"dns", with<edge_dns::make_door, &DoorSettings::dns>, Port::Optional},
-    {"amqp", plain<edge_amqp::make_door>, Port::Optional},
-    {"mqtt", plain<edge_mqtt::make_door>, Port::Optional},
-    {"kafka", with<edge_kafka::make_door, &DoorSettings::kafka>, Port::Optional},
-    {"s3", make_s3, Port::Optional},
-    {"sql", with<edge_sql::make_door, &DoorSettings::sql>, Port::Optional},
-    {"delivery", plain<edge_delivery::make_door>, Port::None},
-    {"capture", plain<edge_capture::make_door>, Port::None},
-    {"feeder", plain<edge_mqtt::make_feeder>, Port::None},
-    {"collector", plain<edge_collector::make_door>, Port::None},
-    {"flow", plain<edge_flow::make_door>, Port::None},
-    {"finisher", plain<edge_kafka::make_finisher>, Port::None},
-    {"job", with<edge_job::make_door, &DoorSettings::jobs>, Port::None},
+struct WorkerRow {
+    int order;
+    std::function<std::unique_ptr<Worker>()> make;
 };
+
+// The result completes the door's own options with the common ones, and creates the door.
+template <typename Own>
+auto door_maker(std::unique_ptr<Door> (*make)(Gateway&, Own), Gateway& gateway, const Own& own) {
+    return [make, &gateway, &own](DoorOptions common) {
+        CHECK(make, "a host that opens the port of a hosted door provides the door");
+        Own options = own;
+        static_cast<DoorOptions&>(options) = std::move(common);
+        return make(gateway, std::move(options));
+    };
+}
+
+std::vector<DoorRow> door_rows(Gateway& gateway, const DoorHost& host) {
+    std::vector<DoorRow> rows{
+#define DOOR(order, name, Type, kind) \
+    {order, #name, Port::kind, door_maker(edge_##name::make_door, gateway, host.settings.name)},
+#define HOSTED_DOOR(order, name, Type) \
+    {order, #name, Port::Optional, door_maker(host.make_##name, gateway, host.settings.name)},
+#include "edge/all/rows.def"
+    };
+    std::ranges::sort(rows, {}, &DoorRow::order);
+    return rows;
+}
+
+std::vector<WorkerRow> worker_rows(Gateway& gateway, const DoorSettings& settings) {
+    std::vector<WorkerRow> rows{
+#define WORKER(order, space, make) {order, [&] { return space::make(gateway); }},
+#define WORKER_WITH_OPTIONS(order, space, make, member) \
+    {order, [&] { return space::make(gateway, settings.member); }},
+#include "edge/all/rows.def"
+    };
+    std::ranges::sort(rows, {}, &WorkerRow::order);
+    return rows;
+}
 
 }  // namespace
 
 Doors::Doors(Gateway& gateway, DoorHost host)
     : gateway_(gateway), host_(std::move(host)), scope_(gateway.shard) {
-    for (const Row& row : kDoors) {
-        const auto address = row.port == Port::None ? port::Address() : host_.address(row.name);
+#define FEATURE(group, make, joins) gateway.feature(resp::CommandGroup::group, make);
+#include "edge/all/rows.def"
+    for (const DoorRow& row : door_rows(gateway, host_)) {
+        const port::Address address = host_.address(row.name);
         if (row.port == Port::Optional && address.port == 0) continue;
-        doors_.push_back({row.name, row.make(gateway, options_of(row.name, address), host_),
+        doors_.push_back({row.name, row.make(options_of(row.name, address)),
                           row.port == Port::Always || address.port != 0});
     }
+    if (gateway.shard.id() == ShardId(0))
+        for (const WorkerRow& row : worker_rows(gateway, host_.settings))
+            workers_.push_back(row.make());
     gateway.on_tuned = [this] {
         for (const Entry& entry : doors_)
             entry.door->tune();
@@ -127,7 +129,16 @@ std::expected<void, Doors::Failure> Doors::listen() {
     for (const Entry& entry : doors_)
         if (auto listening = entry.door->listen(); !listening)
             return std::unexpected(Failure{entry.name, listening.error()});
+    for (const auto& worker : workers_)
+        worker->start();
     return {};
+}
+
+std::vector<admin::Finding> Doors::findings() const {
+    std::vector<admin::Finding> all;
+    for (const auto& worker : workers_)
+        std::ranges::move(worker->findings(), std::back_inserter(all));
+    return all;
 }
 
 std::map<std::string_view, port::Address> Doors::addresses() const {
@@ -141,6 +152,10 @@ void Doors::close(port::Callback done) { scope_.spawn("doors.close", close_all(s
 
 port::Task<> Doors::close_all(port::Callback done) {
     gateway_.drain();
+    while (!workers_.empty()) {
+        co_await workers_.back()->close();
+        workers_.pop_back();
+    }
     while (!doors_.empty()) {
         co_await doors_.back().door->close();
         doors_.pop_back();

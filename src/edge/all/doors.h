@@ -1,5 +1,5 @@
-// edge/all/doors.h: the doors of one shard, made from the list of all doors in doors.cc. A real
-// node and a simulated one open the same doors. Threading: one shard.
+// edge/all/doors.h: adds the features of rows.def to the gateway of one shard, and runs its doors
+// and workers. A real node and a simulated one use the same rows. Threading: one shard.
 #pragma once
 
 #include <expected>
@@ -8,14 +8,16 @@
 
 #include "edge/all/settings.h"
 #include "port/scope.h"
+#include "wire/admin/findings.h"
 
 namespace asterias::edge {
 
 class Gateway;
+class Worker;
 
-// What the program around the doors decides.
+// What the program that hosts the doors provides.
 struct DoorHost {
-    // Of the door with this name. Its port is the setting NAME-port.
+    // Returns the address of the door with this name. Its port is the setting NAME-port.
     std::function<port::Address(std::string_view name)> address;
     // As DoorOptions::listen. `spare` is DoorOptions::descriptors of that door.
     std::function<Result<std::unique_ptr<port::Listener>>(const port::Address&, Acceptor,
@@ -30,7 +32,7 @@ struct DoorHost {
 class Doors {
 public:
     struct Failure {
-        std::string_view name;  // of the door
+        std::string_view name;  // the name of the door
         Error error;
     };
 
@@ -44,10 +46,14 @@ public:
             if (auto* door = dynamic_cast<Kind*>(entry.door.get())) return door;
         return nullptr;
     }
+    // Opens the ports, and then starts the workers.
     std::expected<void, Failure> listen();
-    // By the names of the doors that have a port. Requires: they listen.
+    // The problems that the workers report. Only the first shard has workers.
+    std::vector<admin::Finding> findings() const;
+    // Returns the address of each door that has a port. Requires: listen() has succeeded.
     std::map<std::string_view, port::Address> addresses() const;
-    // Drains the gateway, and closes the doors, the last one first. `done` may destroy this object.
+    // Drains the gateway, and closes the workers and doors in the reverse order of their start.
+    // `done` may destroy this object.
     void close(port::Callback done);
 
 private:
@@ -63,6 +69,7 @@ private:
 
     Gateway& gateway_;
     const DoorHost host_;
+    std::vector<std::unique_ptr<Worker>> workers_;
     std::vector<Entry> doors_;
     port::Scope scope_;
 };

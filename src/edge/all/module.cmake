@@ -1,4 +1,4 @@
-module(COLD DEPS base port edge/shared edge/resp edge/http edge/etcd edge/dns edge/amqp edge/flow
-            edge/mqtt
-            edge/proxy edge/delivery edge/capture edge/job edge/collector edge/kafka edge/web
-            edge/sql)
+gather(with_rows edge/*/rows.def edge/all/gathered.def)
+gather(with_options edge/*/options.h edge/all/gathered_options.h)
+list(REMOVE_ITEM with_rows edge/s3)  # a HOSTED_DOOR, which the simulator must not link
+module(COLD DEPS base wire/admin port proto/resp edge/shared ${with_rows} ${with_options})

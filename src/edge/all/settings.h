@@ -1,26 +1,16 @@
-// edge/all/settings.h: the settings that belong to single doors.
+// edge/all/settings.h: the options of each door and worker, under the name in its row.
 #pragma once
 
-#include "edge/dns/options.h"
-#include "edge/etcd/options.h"
-#include "edge/http/options.h"
-#include "edge/job/options.h"
-#include "edge/kafka/options.h"
-#include "edge/proxy/options.h"
-#include "edge/sql/options.h"
-#include "edge/web/options.h"
+#include "edge/all/gathered_options.h"  // the options.h of every module; see module.cmake
+#include "edge/shared/door.h"
 
 namespace asterias::edge {
 
 struct DoorSettings {
-    edge_http::Options http;
-    edge_etcd::Options etcd;
-    edge_dns::Options dns;
-    edge_job::Options jobs;
-    edge_kafka::Options kafka;
-    edge_proxy::Options proxy;
-    edge_web::Options s3;
-    edge_sql::Options sql;
+#define DOOR(order, name, Type, kind) Type name;
+#define HOSTED_DOOR(order, name, Type) Type name;
+#define WORKER_WITH_OPTIONS(order, space, make, member) space::Options member;
+#include "edge/all/rows.def"
 };
 
 }  // namespace asterias::edge

@@ -1,4 +1,4 @@
-#include "edge/shared/files/download.h"
+#include "edge/file/download.h"
 
 #include "facet/chunk/calls.h"
 #include "facet/file/chores.h"

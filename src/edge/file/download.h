@@ -1,4 +1,4 @@
-// edge/shared/files/download.h: reads a range of one object as a stream.
+// edge/file/download.h: reads a range of one object as a stream.
 //
 //     const file::Object object = CO_TRY(co_await files.ask(file::Stat{path}));
 //     Download download(files, object, {.offset = 0, .bytes = object.entry.bytes});
@@ -11,7 +11,7 @@
 // Threading: one shard.
 #pragma once
 
-#include "edge/shared/files/files.h"
+#include "edge/file/files.h"
 
 namespace asterias::edge {
 

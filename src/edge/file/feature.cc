@@ -1,15 +1,16 @@
-#include "edge/shared/file_commands/file_steps.h"
-
+// Runs the commands FILE.* on edge::Files.
 #include <algorithm>
 
-#include "edge/shared/files/download.h"
-#include "edge/shared/files/upload.h"
+#include "core/store/reply/map.h"
+#include "edge/file/download.h"
+#include "edge/file/upload.h"
 #include "edge/shared/gateway.h"
-#include "edge/shared/topics/steps.h"
 #include "facet/file_commands/requests.h"
 
 namespace asterias::edge {
 namespace {
+
+using kv::Fields;
 
 constexpr const char* kMediaTypeHeader = "content-type";
 
@@ -82,7 +83,7 @@ public:
     FileSteps(Client& client, file_commands::Request request, size_t bytes)
         : client_(client),
           gateway_(client.gateway),
-          files_(*gateway_.files),
+          files_(files_of(gateway_)),
           request_(std::move(request)) {
         charge(bytes);
     }
@@ -312,15 +313,31 @@ void FileSteps::list_buckets(const std::string& after) {
     }));
 }
 
+struct FileFeature final : Feature {
+    explicit FileFeature(Gateway& gateway) : files(gateway) {}
+
+    void start(Client& client, const resp::CommandSpec& spec, kv::Command&& command,
+               Show show) override {
+        if (spec.flags & resp::kWrite && (!command.request.client.empty() || !client.may_wait))
+            return client.refuse(
+                "ERR changes of files do not work with ASTERIAS.REQUEST or an Idempotency-Key");
+        client.begin(std::make_unique<FileSteps>(client, file_commands::request_in(command),
+                                                 execute::bytes_of(command)),
+                     show);
+    }
+
+    Files files;
+};
+
 }  // namespace
 
-void start_on_files(Client& client, const resp::CommandSpec& spec, const kv::Command& command) {
-    if (spec.flags & resp::kWrite && (!command.request.client.empty() || !client.may_wait))
-        return client.refuse(
-            "ERR changes of files do not work with ASTERIAS.REQUEST or an Idempotency-Key");
-    client.begin(std::make_unique<FileSteps>(client, file_commands::request_in(command),
-                                             execute::bytes_of(command)),
-                 Show::AsIs);
+std::unique_ptr<Feature> make_file_feature(Gateway& gateway) {
+    return std::make_unique<FileFeature>(gateway);
+}
+
+Files& files_of(Gateway& gateway) {
+    Feature& feature = gateway.feature(resp::CommandGroup::File, make_file_feature);
+    return static_cast<FileFeature&>(feature).files;
 }
 
 }  // namespace asterias::edge

@@ -1,4 +1,4 @@
-#include "edge/shared/files/files.h"
+#include "edge/file/files.h"
 
 #include <algorithm>
 

@@ -1,5 +1,5 @@
-// edge/shared/files/files.h: buckets and objects, as all doors of a gateway reach them
-// (Gateway::files). upload.h and download.h move the bytes.
+// edge/file/files.h: buckets and objects, as all doors of a gateway reach them.
+// upload.h and download.h move the bytes.
 //
 //     const file::Listing page = CO_TRY(co_await files.ask(file::List{.bucket = "logs"}));
 //     files.ask(file::Stat{path}).then([](file::Outcome<file::Object> found) { ... });
@@ -13,8 +13,8 @@
 #include <deque>
 #include <memory>
 
+#include "edge/file/pending.h"
 #include "edge/shared/context.h"
-#include "edge/shared/files/pending.h"
 
 namespace asterias::edge {
 
@@ -73,5 +73,7 @@ private:
     uint64_t streams_ = 0;
     Anchor<Files> anchor_{*this};
 };
+
+Files& files_of(Gateway& gateway);
 
 }  // namespace asterias::edge

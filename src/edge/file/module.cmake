@@ -1,1 +1,2 @@
-module(COLD DEPS base port facet/chunk facet/file facet/queue service/feed edge/shared)
+module(DEPS base port core/store facet/chunk facet/file facet/file_commands facet/queue edge/shared
+       TEST_DEPS runtime/sim)

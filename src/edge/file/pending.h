@@ -1,4 +1,4 @@
-// edge/shared/files/pending.h: an operation on files that has not begun yet. A coroutine awaits
+// edge/file/pending.h: an operation on files that has not begun yet. A coroutine awaits
 // it, and other code calls then().
 // 1. The callback runs at most once, and never inside then().
 // 2. It does not run if the gateway, or the Upload or Download that made it, is destroyed first.

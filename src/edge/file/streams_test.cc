@@ -1,8 +1,8 @@
 // Uploads and downloads against the real evaluation, with replies that the test loses or holds.
 #include <gtest/gtest.h>
 
-#include "edge/shared/files/download.h"
-#include "edge/shared/files/upload.h"
+#include "edge/file/download.h"
+#include "edge/file/upload.h"
 #include "edge/shared/gateway.h"
 #include "facet/file/file_test_bench.h"
 #include "runtime/sim/test_support.h"
@@ -33,9 +33,8 @@ struct FileGroups : execute::Strategy, file::Bench {
 struct FileStreams : testing::Test {
     FileStreams() {
         groups.shard = &host->shard();
-        files = host->own<Gateway>(host->shard(), groups, About(), Options(), registry,
-                                   Log(world.log(node), "t"))
-                    .files.get();
+        files = &files_of(host->own<Gateway>(host->shard(), groups, About(), Options(), registry,
+                                             Log(world.log(node), "t")));
         groups.ask(file::MakeBucket{"b"}).value();
     }
     void TearDown() override { EXPECT_EQ(files->held_chunks, 0u); }

@@ -1,4 +1,4 @@
-#include "edge/shared/files/upload.h"
+#include "edge/file/upload.h"
 
 #include "base/mutant.h"
 #include "facet/chunk/calls.h"

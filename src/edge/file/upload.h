@@ -1,6 +1,6 @@
-// edge/shared/files/upload.h: writes one object, or one part of a multipart upload, as a stream.
+// edge/file/upload.h: writes one object, or one part of a multipart upload, as a stream.
 //
-//     Upload upload(*gateway.files);
+//     Upload upload(files_of(gateway));
 //     while (...) CO_TRY(co_await upload.write(piece));
 //     const file::Entry entry = CO_TRY(co_await upload.finish(file::Commit{.path = path}));
 //
@@ -10,7 +10,7 @@
 // Threading: one shard.
 #pragma once
 
-#include "edge/shared/files/files.h"
+#include "edge/file/files.h"
 
 namespace asterias::edge {
 

@@ -2,11 +2,10 @@
 // 1. One exchange is under way at a time, and takes all that has come meanwhile.
 // 2. It begins one when the bell rings, when a task ends, and to renew its claims. So a worker
 //    without tasks has no timer, and one without the keyspace @flows sends nothing.
-#include "edge/flow/door.h"
+#include "edge/shared/worker.h"
 
 #include "edge/flow/runner.h"
 #include "edge/shared/drain.h"
-#include "service/feed/channel.h"
 
 namespace asterias::edge_flow {
 namespace {
@@ -22,20 +21,18 @@ size_t bytes_of(const flow::Report& report) {
     return report.result ? report.result->body.size() + 512 * report.result->headers.size() : 0;
 }
 
-class Worker final : public edge::Door, private feed::Listener {
+class FlowWorker final : public edge::BellWorker {
 public:
-    explicit Worker(edge::Gateway& gateway);
+    explicit FlowWorker(edge::Gateway& gateway);
 
-    Result<void> listen() override;
     port::Task<> close() override;
 
 private:
-    void on_event(KeyspaceId, const feed::Event&) override { want_tasks(); }
+    void on_bell() override { want_tasks(); }
     void on_open(KeyspaceId) override {
         is_first_ = true;
         want_tasks();
     }
-    void on_moved() override { on_open({}); }
 
     void want_tasks();
     size_t room() const;
@@ -48,8 +45,6 @@ private:
     void watch_claims();
     void drop_reports(size_t count);
 
-    edge::Gateway& gateway_;
-    std::optional<feed::Subscription> bell_;
     bool wants_tasks_ = false, is_first_ = true, is_exchanging_ = false, is_closing_ = false;
     bool looks_at_claims_ = false;
     std::map<flow::Claim, Instant> running_;  // with the time of the last renewal
@@ -60,12 +55,12 @@ private:
     edge::Timer again_{gateway_.shard}, renewal_{gateway_.shard};
     Gauge &running_gauge_, &stuck_gauge_;
     std::vector<Counter*> attempts_;  // by outcome
-    edge::Anchor<Worker> anchor_{*this};
+    edge::Anchor<FlowWorker> anchor_{*this};
 };
 
-Worker::Worker(edge::Gateway& gateway)
-    : gateway_(gateway),
-      runner_(gateway, std::bind_front(&Worker::on_ended, this)),
+FlowWorker::FlowWorker(edge::Gateway& gateway)
+    : BellWorker(gateway, kv::Facet::Flows, flow::kWorkBell),
+      runner_(gateway, std::bind_front(&FlowWorker::on_ended, this)),
       running_gauge_(gateway.registry.gauge("asterias_flow_running_steps",
                                             "Steps of flows that this node is running.")),
       stuck_gauge_(gateway.registry.gauge("asterias_flow_stuck_runs",
@@ -77,58 +72,46 @@ Worker::Worker(edge::Gateway& gateway)
             "outcome=\"" + std::string(outcome) + "\""));
 }
 
-Result<void> Worker::listen() {
-    if (gateway_.about.feed && gateway_.shard.id().value == 0)
-        bell_.emplace(
-            *gateway_.about.feed,
-            feed::Selection{.filter = {feed::Filter::Kind::Key, Bytes::literal(flow::kWorkBell)},
-                            .facet = kv::Facet::Flows},
-            static_cast<feed::Listener&>(*this));
-    return {};
-}
-
 // If a step is not reported in time, another worker receives it when its claim ends.
-port::Task<> Worker::close() {
+port::Task<> FlowWorker::close() {
     is_closing_ = true;
     co_await edge::drain_while(
         gateway_, [this] { return !running_.empty() || !reports_.empty() || is_exchanging_; });
-    bell_.reset();
 }
 
-void Worker::want_tasks() {
+void FlowWorker::want_tasks() {
     wants_tasks_ = true;
     exchange_soon();
 }
 
-size_t Worker::room() const {
+size_t FlowWorker::room() const {
     const size_t held = running_.size() + reports_.size();
     if (is_closing_ || held >= kTasksMax || runner_.held_bytes() + reports_bytes_ > kHeldBytesMost)
         return 0;
     return std::min(kTasksMax - held, kTasksOfExchange);
 }
 
-void Worker::exchange_soon() {
+void FlowWorker::exchange_soon() {
     if (std::exchange(is_exchanging_, true)) return;
     gateway_.shard.post([self = anchor_.weak()] {
         if (self.get()) self.get()->exchange();
     });
 }
 
-void Worker::add_renewals(flow::Exchange& exchange) {
+void FlowWorker::add_renewals(flow::Exchange& exchange) {
     if (!std::exchange(looks_at_claims_, false)) return;
     for (const auto& [claim, renewed] : running_)
         if (gateway_.now() - renewed >= kRenewalAge) exchange.renewals.push_back(claim);
 }
 
-void Worker::drop_reports(size_t count) {
+void FlowWorker::drop_reports(size_t count) {
     for (; count > 0; --count, reports_.pop_front())
         reports_bytes_ -= bytes_of(reports_.front());
 }
 
-// Only the command of a client may create the keyspace. Else a drop would be undone at once.
-void Worker::exchange() {
+void FlowWorker::exchange() {
     is_exchanging_ = false;
-    if (!bell_ || bell_->parts().empty()) {
+    if (!has_keyspace()) {
         stuck_gauge_.set(0);
         return drop_reports(reports_.size());
     }
@@ -138,7 +121,7 @@ void Worker::exchange() {
         bytes += bytes_of(next.reports.emplace_back(reports_[next.reports.size()]));
     add_renewals(next);
     // When the subscription opens again, it asks for tasks.
-    const bool asks = wants_tasks_ && next.room > 0 && bell_->is_open();
+    const bool asks = wants_tasks_ && next.room > 0 && is_subscribed();
     if (next.reports.empty() && next.renewals.empty() && !asks) return;
     is_exchanging_ = true;
     wants_tasks_ = is_first_ = false;
@@ -150,7 +133,7 @@ void Worker::exchange() {
                               });
 }
 
-void Worker::on_exchanged(const flow::Exchange& sent, Instant sent_at, const kv::Reply& reply) {
+void FlowWorker::on_exchanged(const flow::Exchange& sent, Instant sent_at, const kv::Reply& reply) {
     const auto given = reply.kind == kv::Reply::Kind::Bulk
                            ? members::decode<flow::Tasks>(reply.text)
                            : std::nullopt;
@@ -171,7 +154,7 @@ void Worker::on_exchanged(const flow::Exchange& sent, Instant sent_at, const kv:
 }
 
 // After a pause of this node, another worker may have the tasks, or may have compensated them.
-void Worker::begin(const flow::Tasks& given, Instant claimed_at) {
+void FlowWorker::begin(const flow::Tasks& given, Instant claimed_at) {
     if (gateway_.now() - claimed_at >= milliseconds(flow::kClaimMs)) return;
     if (definitions_.size() > kDefinitionsKept) definitions_.clear();
     for (const flow::Task& task : given.tasks) {
@@ -195,7 +178,7 @@ void Worker::begin(const flow::Tasks& given, Instant claimed_at) {
     if (!renewal_.running()) watch_claims();
 }
 
-void Worker::watch_claims() {
+void FlowWorker::watch_claims() {
     if (running_.empty()) return;
     renewal_.start(kRenewalLook, [this] {
         looks_at_claims_ = true;
@@ -204,7 +187,7 @@ void Worker::watch_claims() {
     });
 }
 
-void Worker::on_ended(flow::Report report, bool is_stored) {
+void FlowWorker::on_ended(flow::Report report, bool is_stored) {
     running_.erase(report.claim);
     running_gauge_.set(std::ssize(running_));
     attempts_[std::to_underlying(report.outcome)]->add();
@@ -214,8 +197,8 @@ void Worker::on_ended(flow::Report report, bool is_stored) {
 
 }  // namespace
 
-std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, edge::DoorOptions) {
-    return std::make_unique<Worker>(gateway);
+std::unique_ptr<edge::Worker> make_worker(edge::Gateway& gateway) {
+    return std::make_unique<FlowWorker>(gateway);
 }
 
 }  // namespace asterias::edge_flow

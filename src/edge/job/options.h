@@ -1,9 +1,13 @@
 // edge/job/options.h: the settings with which a node runs programs.
 #pragma once
 
+#include <functional>
+#include <memory>
+#include <string>
 #include <vector>
 
-#include "edge/shared/door.h"
+#include "base/result.h"
+#include "base/time.h"
 
 namespace asterias::port {
 class Launcher;
@@ -17,7 +21,7 @@ struct Membership {
     bool is_drained = false;      // this node
 };
 
-struct Options : edge::DoorOptions {
+struct Options {
     bool is_on = false;            // jobs
     uint64_t memory_bytes = 0;     // jobs-memory; 0: half of what the process may use
     uint32_t copies_max = 64;      // jobs-copies-max
@@ -31,5 +35,8 @@ struct Options : edge::DoorOptions {
     std::string host{};  // at which others reach the ports of programs
     std::function<Membership()> membership{};
 };
+
+// The paths of the setting jobs-paths, without slashes at their ends. Errors: InvalidArgument.
+Result<std::vector<std::string>> read_paths(std::string_view setting);
 
 }  // namespace asterias::edge_job

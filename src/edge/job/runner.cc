@@ -4,16 +4,13 @@
 // 3. The deadline of its copies counts from the sending of the last exchange that was answered.
 // 4. Their sandboxes freeze them at the deadline. The runner ends them when it has been awake for
 //    so long without an answer. So they go on if the whole cluster has stood still.
-#include "edge/job/door.h"
-
 #include <ranges>
 
 #include "base/mutant.h"
 #include "edge/job/held_copy.h"
 #include "edge/shared/awake_timer.h"
-#include "edge/shared/gateway.h"
+#include "edge/shared/worker.h"
 #include "port/sync.h"
-#include "service/feed/channel.h"
 
 namespace asterias::edge_job {
 namespace {
@@ -28,19 +25,18 @@ constexpr Duration kRunnerCloseLook = milliseconds(10);
 constexpr const char* kLostContact = "its node has lost contact with the cluster (jobs-lease)";
 const execute::StreamId kRunnerStream(UINT64_MAX - 800);  // those of clients count from 1
 
-class Runner final : public edge::Door, private feed::Listener {
+class Runner final : public edge::BellWorker {
 public:
     Runner(edge::Gateway& gateway, Options options);
 
-    Result<void> listen() override;
+    void start() override {
+        if (options_.membership) BellWorker::start();
+    }
     port::Task<> close() override;
 
 private:
-    void on_event(KeyspaceId, const feed::Event&) override { exchange_in({}); }
-    void on_open(KeyspaceId) override { exchange_in({}); }
-    void on_moved() override { exchange_in({}); }
+    void on_bell() override { exchange_in({}); }
 
-    bool has_store() const { return bell_ && !bell_->parts().empty(); }
     void exchange_in(Duration delay);
     void exchange();
     void add_reports(job::Exchange& exchange);
@@ -49,12 +45,10 @@ private:
     void end_copies_at(Instant deadline);
     void release_all_but(const std::set<uint64_t>& tickets);
 
-    edge::Gateway& gateway_;
     const Options options_;
     const job::Offer offer_;
     const uint64_t session_;
     uint64_t sequence_ = 0, last_served_ = 0;
-    std::optional<feed::Subscription> bell_;
     std::map<uint64_t, std::unique_ptr<HeldCopy>> copies_;  // by ticket
     bool is_exchanging_ = false, is_closing_ = false, has_left_ = false;
     std::optional<Instant> next_at_;
@@ -67,7 +61,7 @@ private:
 };
 
 Runner::Runner(edge::Gateway& gateway, Options options)
-    : gateway_(gateway),
+    : BellWorker(gateway, kv::Facet::Jobs, job::bell_of_node(gateway.about.node)),
       options_(std::move(options)),
       offer_{.runs_programs = options_.launcher != nullptr,
              .memory_bytes = options_.memory_bytes,
@@ -86,16 +80,6 @@ Runner::Runner(edge::Gateway& gateway, Options options)
           "asterias_job_failures_total",
           "Copies of jobs on this node that have ended with an exit code other than 0.")) {}
 
-Result<void> Runner::listen() {
-    if (!gateway_.about.feed || !options_.membership || gateway_.shard.id().value != 0) return {};
-    const Bytes bell = Bytes::copy(job::bell_of_node(gateway_.about.node));
-    bell_.emplace(
-        *gateway_.about.feed,
-        feed::Selection{.filter = {feed::Filter::Kind::Key, bell}, .facet = kv::Facet::Jobs},
-        static_cast<feed::Listener&>(*this));
-    return {};
-}
-
 // If the store does not hear of it in time, the copies move when the lease ends.
 port::Task<> Runner::close() {
     is_closing_ = true;
@@ -105,13 +89,12 @@ port::Task<> Runner::close() {
         copy->stop(grace, "its node was stopped");
     exchange_in({});
     const Instant last = gateway_.now() + grace + patience;
-    for (Instant end = last; offer_.runs_programs && has_store() && !has_left_;) {
+    for (Instant end = last; offer_.runs_programs && has_keyspace() && !has_left_;) {
         if (std::ranges::all_of(copies_, [](auto& held) { return held.second->has_ended(); }))
             end = std::min(end, gateway_.now() + patience);
         if (gateway_.now() >= end) break;
         co_await port::sleep(gateway_.shard, kRunnerCloseLook);
     }
-    bell_.reset();
 }
 
 void Runner::exchange_in(Duration delay) {
@@ -136,10 +119,9 @@ void Runner::add_reports(job::Exchange& exchange) {
     }
 }
 
-// Only the command of a client may create the keyspace. Else a drop would be undone at once.
 void Runner::exchange() {
     next_at_.reset();
-    if (!has_store()) return release_all_but({});
+    if (!has_keyspace()) return release_all_but({});
     if (has_left_) return;
     Membership membership = options_.membership();
     job::Exchange next{.node = gateway_.about.node,
@@ -228,7 +210,7 @@ void Runner::release_all_but(const std::set<uint64_t>& tickets) {
 
 }  // namespace
 
-std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
+std::unique_ptr<edge::Worker> make_runner(edge::Gateway& gateway, Options options) {
     return std::make_unique<Runner>(gateway, std::move(options));
 }
 

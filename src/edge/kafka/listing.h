@@ -1,9 +1,9 @@
-// edge/kafka/listing.h: the list of topics (edge/shared/topics), for coroutines.
+// edge/kafka/listing.h: the list of topics (edge/topic), for coroutines.
 #pragma once
 
 #include "edge/kafka/exchange.h"
 #include "edge/shared/gateway.h"
-#include "edge/shared/topics/topics.h"
+#include "edge/topic/topics.h"
 
 namespace asterias::edge_kafka {
 
@@ -16,7 +16,7 @@ port::Task<Result<T>> ask_topics(Parts& parts, Call call) {
         edge::Anchor<Asked> anchor{*this};
     } asked{Wait(parts.bells)};
     if (!asked.wait.has_ended())
-        call(*parts.gateway.topics, [weak = asked.anchor.weak()](Result<T> result) {
+        call(edge::topics_of(parts.gateway), [weak = asked.anchor.weak()](Result<T> result) {
             if (!weak.get()) return;
             weak.get()->result = std::move(result);
             weak.get()->wait.wake();

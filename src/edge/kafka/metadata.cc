@@ -60,7 +60,8 @@ port::Task<std::vector<Described>> describe_named(Exchange& exchange, std::vecto
     for (Described& one : all) {
         if (one.code != Code::None) continue;
         one.is_doubtful = !found;
-        one.topic = found ? (*found)[next++] : exchange.parts.gateway.topics->cached(one.name);
+        one.topic =
+            found ? (*found)[next++] : edge::topics_of(exchange.parts.gateway).cached(one.name);
         if (one.topic) continue;
         if (found && !may_create)
             one.code = Code::UnknownTopicOrPartition;
@@ -132,7 +133,8 @@ void write_topics(Exchange& exchange, const std::vector<Broker>& brokers,
     std::array<int32_t, topic::kLogGroups> leaders{};
     for (size_t i = 0; i < leaders.size(); ++i)
         leaders[i] =
-            Brokers::serving(brokers, exchange.parts.gateway.topics->leader_of(topic::log_group(i)))
+            Brokers::serving(brokers,
+                             edge::topics_of(exchange.parts.gateway).leader_of(topic::log_group(i)))
                 .id;
     kafka::Writer& out = exchange.out.count(all.size());
     for (const Described& one : all) {

@@ -1,5 +1,6 @@
-#include "edge/shared/feed/lock_wait.h"
-
+// Commands with WAIT on locks, elections and process groups. The store keeps the queue of waiters,
+// so the gateway only has to learn the outcome. It asks once when its subscription opens, and again
+// whenever the bell of the command rings.
 #include "edge/shared/gateway.h"
 #include "facet/lock/requests.h"
 #include "service/feed/channel.h"
@@ -8,7 +9,7 @@
 namespace asterias::edge {
 namespace {
 
-constexpr Duration kLookAgain = milliseconds(100);  // after a look that found no leader
+constexpr Duration kLookAgain = milliseconds(100);  // after a request that found no leader
 
 constexpr std::string_view kStillQueued =
     "UNKNOWN the wait has ended, but the lease keeps its place in the queue. "
@@ -124,13 +125,18 @@ bool LockWait::unblock(std::optional<kv::Reply> reply) {
     return true;
 }
 
+class LockFeature final : public Feature {
+    void start(Client& client, const resp::CommandSpec& spec, kv::Command&& command,
+               Show show) override {
+        auto waiting = client.may_block(spec, command) ? lock::waiting_of(command) : std::nullopt;
+        if (!waiting) return client.send(std::move(command), show);
+        client.begin(std::make_unique<LockWait>(client, std::move(command), std::move(*waiting)),
+                     show);
+    }
+};
+
 }  // namespace
 
-void wait_for_lock(Client& client, kv::Command command) {
-    auto waiting = lock::waiting_of(command);
-    if (!waiting) return client.send(std::move(command), Show::AsIs);
-    client.begin(std::make_unique<LockWait>(client, std::move(command), std::move(*waiting)),
-                 Show::AsIs);
-}
+std::unique_ptr<Feature> make_lock_feature(Gateway&) { return std::make_unique<LockFeature>(); }
 
 }  // namespace asterias::edge

@@ -1,4 +1,4 @@
-// edge/mqtt/door.h: the door for MQTT. The gateway outlives what these functions make.
+// edge/mqtt/door.h: the door for MQTT. The gateway outlives it.
 #pragma once
 
 #include "edge/shared/door.h"
@@ -10,7 +10,5 @@ class Gateway;
 namespace asterias::edge_mqtt {
 
 std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, edge::DoorOptions options);
-// A door without a port. On the node that leads @mqtt, it moves the messages of the feeds.
-std::unique_ptr<edge::Door> make_feeder(edge::Gateway& gateway, edge::DoorOptions options);
 
 }  // namespace asterias::edge_mqtt

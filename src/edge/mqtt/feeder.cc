@@ -1,8 +1,8 @@
+// The worker that moves the messages of MQTT feeds, while this node leads @mqtt.
 // One transaction puts the first messages of a feed into its queue or topic, and removes them from
 // the feed. It fails if they are no longer the first, so each is moved once, whichever nodes try.
-#include "edge/mqtt/door.h"
 #include "edge/mqtt/holder.h"
-#include "edge/shared/gateway.h"
+#include "edge/shared/worker.h"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_mqtt {
@@ -24,20 +24,10 @@ resp::Request request_for(const mqtt::Feed& feed, const mqtt::Message& message) 
     return request;
 }
 
-class Feeder final : public edge::Door, private feed::Listener {
+class Feeder final : public edge::BellWorker {
 public:
-    explicit Feeder(edge::Gateway& gateway) : gateway_(gateway), timer_(gateway.shard) {}
-
-    Result<void> listen() override {
-        if (gateway_.about.feed && gateway_.shard.id() == ShardId(0))
-            bell_.emplace(*gateway_.about.feed, bells_of(mqtt::kFeeder),
-                          static_cast<feed::Listener&>(*this));
-        return {};
-    }
-    port::Task<> close() override {
-        bell_.reset();
-        co_return;
-    }
+    explicit Feeder(edge::Gateway& gateway)
+        : BellWorker(gateway, bells_of(mqtt::kFeeder)), timer_(gateway.shard) {}
 
 private:
     struct Pump {
@@ -47,22 +37,17 @@ private:
         Instant rests_until{};
     };
 
-    void on_event(KeyspaceId, const feed::Event&) override { on_open({}); }
-    void on_moved() override { on_open({}); }
-    void on_open(KeyspaceId) override {
+    void on_bell() override {
         was_rung_ = true;
         for (auto& [session, pump] : pumps_)
             pump.has_more = true;
         timer_.start(Duration(), [this] { look(); });
     }
 
-    // Only a client or an operator may create the keyspace. Else a drop would be undone at once.
     void look() {
-        if (!bell_ || bell_->parts().empty() || is_reading_) return;
+        if (!has_keyspace() || is_reading_) return;
         if (was_rung_ || !pumps_.empty()) timer_.start(kLeadLook, [this] { look(); });
-        const bool leads =
-            gateway_.about.feed->leader_of(kv::Facet::Mqtt) == NodeId(gateway_.about.node);
-        if (!leads && !pumps_.empty()) return;
+        if (!leads() && !pumps_.empty()) return;
         mqtt::Fetch fetch{mqtt::kFeeder, version_};
         for (auto& [session, pump] : pumps_)
             if (!pump.is_moving && pump.rests_until <= gateway_.now() &&
@@ -121,7 +106,7 @@ private:
 
     void on_fed(mqtt::Change change, const kv::Reply& reply) {
         const auto found = pumps_.find(change.feed.session);
-        if (found == pumps_.end() || !bell_ || bell_->parts().empty()) return;
+        if (found == pumps_.end() || !has_keyspace()) return;
         Pump& pump = found->second;
         const bool has_failed = reply.kind == kv::Reply::Kind::Error;
         pump.is_moving = false;
@@ -137,8 +122,6 @@ private:
         errands_->run(command_of(mqtt::Call::Change, change), [](const kv::Reply&) {});
     }
 
-    edge::Gateway& gateway_;
-    std::optional<feed::Subscription> bell_;
     std::optional<Errands> errands_;
     uint64_t version_ = 0;
     std::map<uint64_t, Pump> pumps_;  // by session
@@ -149,7 +132,7 @@ private:
 
 }  // namespace
 
-std::unique_ptr<edge::Door> make_feeder(edge::Gateway& gateway, edge::DoorOptions) {
+std::unique_ptr<edge::Worker> make_feeder(edge::Gateway& gateway) {
     return std::make_unique<Feeder>(gateway);
 }
 

@@ -1,4 +1,4 @@
-#include "edge/shared/commands/services.h"
+#include "edge/names/feature.h"
 
 #include "edge/shared/gateway.h"
 #include "facet/names/claims.h"
@@ -245,15 +245,20 @@ names::Reach reach_of(const User& user, std::string_view target) {
     return has_all ? names::Reach::All : names::Reach::Target;
 }
 
-}  // namespace
+struct NamesFeature final : Feature {
+    void start(Client& client, const resp::CommandSpec&, kv::Command&& command, Show show) override;
 
-void start_on_names(Client& client, kv::Command command, Show show) {
+    StartOnProxy start_on_proxy;
+};
+
+void NamesFeature::start(Client& client, const resp::CommandSpec&, kv::Command&& command,
+                         Show show) {
     if (!client.gateway.about.names) return client.refuse("ERR this node keeps no names");
     const names::Call call = names::call_of(command);
     if (const auto own = static_cast<route::Call>(call);
         own == route::Call::Service || own == route::Call::Stats) {
-        if (!client.gateway.start_on_proxy) return client.refuse(kNotServing);
-        return client.gateway.start_on_proxy(client, std::move(command), show);
+        if (!start_on_proxy) return client.refuse(kNotServing);
+        return start_on_proxy(client, std::move(command), show);
     }
     if (call >= names::Call::List && call <= names::Call::Watch) {
         auto search = names::read_search(call, command.values);
@@ -270,6 +275,15 @@ void start_on_names(Client& client, kv::Command command, Show show) {
     if (call == names::Call::Link)
         command.number2 = std::to_underlying(reach_of(client.user, command.values[1].view()));
     client.send(std::move(command), show);
+}
+
+}  // namespace
+
+std::unique_ptr<Feature> make_names_feature(Gateway&) { return std::make_unique<NamesFeature>(); }
+
+void set_proxy(Gateway& gateway, StartOnProxy start) {
+    Feature& feature = gateway.feature(resp::CommandGroup::Service, make_names_feature);
+    static_cast<NamesFeature&>(feature).start_on_proxy = std::move(start);
 }
 
 }  // namespace asterias::edge

@@ -1,13 +1,15 @@
-// edge/shared/commands/services.h: the commands on services at the gateway. Changes go to the
-// leader. Searches and watches are answered from the copy of this node, which first catches up with
-// the leader unless the command has STALE or continues a watch.
+// edge/names/feature.h: the commands on services at the gateway. Changes go to the leader. The
+// node answers searches and watches from its own copy of the names. That copy first catches up with
+// the leader, unless the command has STALE or continues a watch.
+// Threading: one shard.
 #pragma once
 
-#include "edge/shared/client.h"
+#include "edge/shared/context.h"
 
 namespace asterias::edge {
 
-// Requires: the command is of kv::Facet::Names.
-void start_on_names(Client& client, kv::Command command, Show show);
+// The proxy of a shard runs SERVICE.CALL and PROXY.STATS. While it is unset, they are refused.
+using StartOnProxy = std::function<void(Client&, kv::Command, Show)>;
+void set_proxy(Gateway& gateway, StartOnProxy start);
 
 }  // namespace asterias::edge

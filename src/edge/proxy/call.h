@@ -6,7 +6,7 @@
 
 namespace asterias::edge_proxy {
 
-// As Gateway::start_on_proxy.
+// The door registers this function with edge::set_proxy().
 void start_command(Parts& parts, edge::Client& client, kv::Command command, edge::Show show);
 
 }  // namespace asterias::edge_proxy

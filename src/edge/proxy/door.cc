@@ -1,5 +1,6 @@
 #include "edge/proxy/door.h"
 
+#include "edge/names/feature.h"
 #include "edge/proxy/call.h"
 #include "edge/proxy/heads.h"
 #include "edge/proxy/session.h"
@@ -13,12 +14,9 @@ constexpr Duration kListenAgain = seconds(1), kRefreshAfter = milliseconds(1);
 class Door final : public edge::Door {
 public:
     Door(edge::Gateway& gateway, Options options) : parts_{gateway, std::move(options)} {
-        gateway.start_on_proxy = [this](edge::Client& client, kv::Command command,
-                                        edge::Show show) {
-            start_command(parts_, client, std::move(command), show);
-        };
+        edge::set_proxy(gateway, std::bind_front(start_command, std::ref(parts_)));
     }
-    ~Door() override { parts_.gateway.start_on_proxy = nullptr; }
+    ~Door() override { edge::set_proxy(parts_.gateway, nullptr); }
 
     Result<void> listen() override;
     port::Address address() const override { return listener_->address(); }
@@ -150,7 +148,7 @@ port::Task<> Door::close() {
         co_await done.wait();
         parts_.on_empty = nullptr;
     }
-    parts_.gateway.start_on_proxy = nullptr;
+    edge::set_proxy(parts_.gateway, nullptr);
     parts_.is_closed = true;
     parts_.guests.clear();
     co_await parts_.scope.close();

@@ -2,7 +2,7 @@
 // Threading: one shard.
 #pragma once
 
-#include "edge/shared/files/files.h"
+#include "edge/file/files.h"
 #include "edge/shared/users/logins.h"
 #include "edge/web/exchange.h"
 #include "proto/s3/xml.h"

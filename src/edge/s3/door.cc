@@ -94,7 +94,7 @@ void send_fault(edge_web::Exchange& exchange, const s3::Fault& fault) {
 class S3Handler final : public edge_web::Handler {
 public:
     S3Handler(edge::Gateway& gateway, const edge_web::Options& options)
-        : parts_{*gateway.files,
+        : parts_{edge::files_of(gateway),
                  {gateway.shard, gateway.options.guard, "s3"},
                  edge::WrongPasswordLog(gateway.log.named("s3"))},
           hosts_{options.domains, options.names + "," + options.advertised_host} {}

@@ -1,3 +1,3 @@
 module(DEPS base wire/json port core/users facet/file proto/http proto/resp proto/s3 edge/shared
-            edge/web edge/webhdfs
+            edge/file edge/web edge/webhdfs
        TEST_DEPS runtime/sim)

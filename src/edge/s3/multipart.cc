@@ -1,8 +1,8 @@
 // The operations of multipart uploads. The checksum of a part is stored as "crc32:TEXT".
 #include "base/ascii.h"
+#include "edge/file/download.h"
 #include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
-#include "edge/shared/files/download.h"
 #include "proto/s3/dates.h"
 #include "wire/json/json.h"
 

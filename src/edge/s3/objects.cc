@@ -1,8 +1,8 @@
 // The operations on whole objects.
 #include "base/ascii.h"
+#include "edge/file/download.h"
 #include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
-#include "edge/shared/files/download.h"
 #include "proto/s3/dates.h"
 
 namespace asterias::edge_s3 {

@@ -2,8 +2,8 @@
 // the tasks. Threading: one shard.
 #pragma once
 
+#include "edge/file/upload.h"
 #include "edge/s3/call.h"
-#include "edge/shared/files/upload.h"
 
 namespace asterias::edge_s3 {
 

@@ -5,13 +5,8 @@
 #include "core/store/fence.h"
 #include "edge/shared/bulk/commands.h"
 #include "edge/shared/commands/client_search.h"
-#include "edge/shared/commands/services.h"
 #include "edge/shared/feed/feed_command.h"
-#include "edge/shared/feed/lock_wait.h"
-#include "edge/shared/file_commands/file_steps.h"
 #include "edge/shared/gateway.h"
-#include "edge/shared/topics/routes.h"
-#include "edge/shared/topics/steps.h"
 #include "edge/shared/users/acl.h"
 #include "edge/shared/users/permits.h"
 #include "facet/stream/blocking.h"
@@ -30,6 +25,11 @@ struct Sent {
     uint32_t bytes : 31;
     uint32_t is_write : 1;
 };
+
+bool has_facet(const kv::Command& command) {
+    const auto is_of_facet = [](const kv::Command& one) { return one.facet != kv::Facet::None; };
+    return is_of_facet(command) || std::ranges::any_of(command.batch, is_of_facet);
+}
 
 }  // namespace
 
@@ -139,20 +139,13 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
     if ((spec.id == resp::CommandId::Restore || spec.id == resp::CommandId::AsteriasXMerge) &&
         !command.values.empty())
         spend(command.values[0].size());  // it was inflated here
-    // The first reply to a numbered request is final, so such a request cannot wait.
     if (identity) command.request = std::move(*identity);
     command.fence = std::move(fence);
-    if (command.facet == kv::Facet::Names) [[unlikely]]
-        return start_on_names(*this, std::move(command), show);
-    if (topic_commands::takes_steps(spec)) [[unlikely]]
-        return start_on_topics(*this, command);
-    if (spec.group == resp::CommandGroup::File) [[unlikely]]
-        return start_on_files(*this, spec, command);
-    if (!identity && spec.flags & resp::kBlocking && may_wait) {
-        if (command.facet == kv::Facet::Locks) return wait_for_lock(*this, std::move(command));
-        if (!spec.lists_streams() || kv::stream_timeout(command))
-            return wait_for(*this, spec, std::move(command));
-    }
+    if (Feature* feature = gateway.feature_of(spec)) [[unlikely]]
+        return feature->start(*this, spec, std::move(command), show);
+    if (may_block(spec, command) && command.facet == kv::Facet::None &&
+        (!spec.lists_streams() || kv::stream_timeout(command)))
+        return wait_for(*this, spec, std::move(command));
     send(std::move(command), show);
 }
 
@@ -240,8 +233,9 @@ void Client::execute(uint32_t tag, kv::Command&& command, size_t held, bool may_
         client.get()->consistency.on_outcome(sent.tag, sent.is_write, outcome);
         client.get()->on_outcome(sent.tag, std::move(outcome));
     };
-    if (gateway.topic_routes->takes(request)) [[unlikely]]
-        return gateway.topic_routes->execute(std::move(request), std::move(done));
+    if (has_facet(request.command) || gateway.held_streams > 0) [[unlikely]]
+        if (Feature* feature = gateway.interceptor_of(request))
+            return feature->intercept(std::move(request), std::move(done));
     gateway.script_sources.execute(std::move(request), std::move(done));
 }
 

@@ -75,6 +75,10 @@ public:
     // Starts a command that needs the store or other shards; its reply comes through one of the
     // methods below. Returns false, and does nothing, for any other command.
     bool start(const resp::CommandSpec& spec, const resp::Request& request);
+    // The first reply to a numbered request is final, so such a request cannot wait.
+    bool may_block(const resp::CommandSpec& spec, const kv::Command& command) const {
+        return spec.flags & resp::kBlocking && may_wait && command.request.client.empty();
+    }
     // Sends a command to the store, with the deadline of the gateway. on_outcome() receives `tag`
     // and the answer. The command and `held` further bytes are charged until then. A read is the
     // leader's, whatever was chosen, unless it `may_be_stale`.

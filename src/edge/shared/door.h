@@ -1,4 +1,5 @@
-// edge/shared/door.h: what every door is to the node that opens it. edge/all has the list of doors.
+// edge/shared/door.h: the server of one protocol, as the node that opens it sees it. The row DOOR
+// in the door's rows.def registers it (edge/all/rows.def).
 // Threading: a door belongs to one shard.
 #pragma once
 

@@ -1,4 +1,4 @@
-// edge/shared/drain.h: how a door that closes waits for its last work.
+// edge/shared/drain.h: lets a door or a worker that closes wait for its last work.
 #pragma once
 
 #include "edge/shared/context.h"

@@ -1,8 +1,6 @@
 #include "edge/shared/gateway.h"
 
 #include "edge/shared/caller.h"
-#include "edge/shared/files/files.h"
-#include "edge/shared/topics/routes.h"
 #include "edge/shared/users/permits.h"
 #include "proto/resp/errors.h"
 
@@ -54,10 +52,7 @@ Metrics::Metrics(Registry& registry)
 
 Gateway::Gateway(port::Shard& home, execute::Strategy& store, About node, Options settings,
                  Registry& figures, const Log& parent)
-    : Context{*this, home, store, std::move(node), settings, figures, parent},
-      topics(std::make_unique<Topics>(*this)),
-      topic_routes(std::make_unique<TopicRoutes>(*this)),
-      files(std::make_unique<Files>(*this)) {
+    : Context{*this, home, store, std::move(node), settings, figures, parent} {
     shard.add_turn_hook(port::TurnPhase::Work, *this);
     recorder.tune();
     notifications.tune();
@@ -126,6 +121,18 @@ uint64_t Gateway::new_client_id() {
 Client* Gateway::find(uint64_t id) const {
     const auto it = clients.find(id);
     return it == clients.end() ? nullptr : it->second;
+}
+
+Feature& Gateway::feature(resp::CommandGroup group, MakeFeature make) {
+    auto& slot = features_.at(std::to_underlying(group));
+    if (!slot) slot = make(*this);
+    return *slot;
+}
+
+Feature* Gateway::interceptor_of(const execute::Request& request) const {
+    for (const auto& one : features_)
+        if (one && one->intercepts(request)) return one.get();
+    return nullptr;
 }
 
 void Gateway::on_turn_end() {

@@ -5,6 +5,7 @@
 // Threading: one shard. It is destroyed after its doors.
 #pragma once
 
+#include <array>
 #include <list>
 #include <map>
 
@@ -15,6 +16,7 @@
 #include "edge/shared/commands/script_sources.h"
 #include "edge/shared/commands/stamps.h"
 #include "edge/shared/commands/waiting.h"
+#include "edge/shared/feature.h"
 #include "edge/shared/feed/notifications.h"
 #include "edge/shared/feed/readers.h"
 #include "edge/shared/feed/waiters.h"
@@ -23,9 +25,6 @@
 namespace asterias::edge {
 
 class Caller;
-class Files;
-class Topics;
-class TopicRoutes;
 
 class Gateway final : public Context, private port::TurnHook {
 public:
@@ -45,9 +44,16 @@ public:
     // Null if this shard has no such client.
     Client* find(uint64_t id) const;
 
+    // Returns the feature of this group of commands. The first call creates it with `make`.
+    Feature& feature(resp::CommandGroup group, MakeFeature make);
+    // Null for the commands of Redis, and for a feature that this gateway does not have.
+    Feature* feature_of(const resp::CommandSpec& spec) const {
+        return features_[std::to_underlying(spec.group)].get();
+    }
+    // Null if the request goes straight to the store.
+    Feature* interceptor_of(const execute::Request& request) const;
+
     std::function<void()> on_tuned;  // also after review_users()
-    // Starts SERVICE.CALL or PROXY.STATS. The proxy of this shard sets it.
-    std::function<void(Client&, kv::Command, Show)> start_on_proxy;
     Recorder recorder{*this};
     Info info{*this, recorder};
     CommandBudget command_budget{*this};
@@ -62,15 +68,15 @@ public:
     Monitors monitors{*this};
     Stamps stamps{shard};
     Cursors cursors{about.node, shard.id(), options.cursors_max, options.cursors_bytes_max};
-    const std::unique_ptr<Topics> topics;  // never null; see topics/topics.h
-    const std::unique_ptr<TopicRoutes> topic_routes;
-    const std::unique_ptr<Files> files;   // never null; see files/files.h
+    size_t held_streams = 0;  // streams whose requests a feature holds back, to keep their order
     std::map<uint64_t, Client*> clients;  // by id
 
 private:
     friend class Caller;
     void on_turn_end() override;
 
+    static constexpr size_t kGroups = std::to_underlying(resp::CommandGroup::Transactions) + 1;
+    std::array<std::unique_ptr<Feature>, kGroups> features_;
     std::list<Caller> calls_, ended_calls_;
     uint64_t last_client_ = 0;
     bool draining_ = false;

@@ -1,7 +1,4 @@
-module(DEPS base wire/errors port core/dial core/store facet/all facet/stream facet/lua facet/script
-            proto/http proto/resp
-            service/execute service/pubsub core/feed service/feed wire/json core/users facet/rights
-            facet/lock facet/queue facet/flow facet/job facet/names facet/route service/names
-            facet/topic facet/topic_commands facet/file_commands facet/consumer
-            proto/records facet/chunk facet/file wire/admin
+module(DEPS base wire/admin wire/errors wire/json port core/dial core/feed core/store core/users
+            facet/all facet/lua facet/rights facet/script facet/stream proto/http proto/resp
+            service/execute service/feed service/pubsub
        TEST_DEPS runtime/sim)

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <map>
 
-#include "facet/topic_commands/requests.h"
 #include "proto/resp/command_info.h"
 
 namespace asterias::edge {
@@ -55,10 +54,25 @@ bool needs_connection(const resp::CommandSpec& spec) {
     return spec.flags & resp::kNoScript && !(spec.flags & resp::kAdmin);
 }
 
+Joining joining_of(const resp::CommandSpec& spec) {
+    using enum CommandId;
+    const auto is_among = [&spec](std::initializer_list<CommandId> ids) {
+        return std::ranges::find(ids, spec.id) != ids.end();
+    };
+#define JOINS(...) \
+    if (is_among({__VA_ARGS__})) return {Joins::WithKeys};
+#define JOINS_ALONE(error, ...) \
+    if (is_among({__VA_ARGS__})) return {Joins::Alone, error};
+#include "edge/all/rows.def"
+#define FEATURE(of, make, rule) \
+    if (spec.group == resp::CommandGroup::of) return {Joins::rule};
+#include "edge/all/rows.def"
+    return {Joins::AsInRedis};
+}
+
 bool takes_fence(const resp::CommandSpec& spec) {
-    return spec.by == resp::CommandClass::Keyed && spec.group != resp::CommandGroup::Lock &&
-           spec.group != resp::CommandGroup::Service && !topic_commands::takes_steps(spec) &&
-           spec.group != resp::CommandGroup::File && spec.group != resp::CommandGroup::Job &&
+    const Joins joins = joining_of(spec).joins;
+    return spec.by == resp::CommandClass::Keyed && joins != Joins::Never && joins != Joins::Alone &&
            (spec.group != resp::CommandGroup::Scripting || spec.runs_script());
 }
 

@@ -25,6 +25,18 @@ bool changes_users(const resp::CommandSpec& spec);
 bool awaits_users(const resp::CommandSpec& spec);
 // It changes or uses the state of its connection, so it has no meaning in a Call.
 bool needs_connection(const resp::CommandSpec& spec);
+// Whether a command may be part of a transaction, by the rows of its feature (edge/all/rows.def).
+enum class Joins : uint8_t {
+    AsInRedis,  // the command belongs to no feature
+    Never,
+    WithKeys,  // if any command of the transaction is malformed, none takes effect
+    Alone,     // the same, but only with other commands of this kind, and without WATCH
+};
+struct Joining {
+    Joins joins;
+    std::string_view if_mixed{};  // for Alone: the error of a transaction that breaks the rule
+};
+Joining joining_of(const resp::CommandSpec& spec);
 // A fencing token can guard it, and ASTERIAS.WITH can give it a choice.
 bool takes_fence(const resp::CommandSpec& spec);
 inline constexpr std::string_view kTakesNoFence =

@@ -1,8 +1,8 @@
 // TOPIC.CREATE, ALTER, DELETE, TRIM, RESET and FORGET.
 #include "base/text.h"
 #include "edge/shared/gateway.h"
-#include "edge/shared/topics/routes.h"
-#include "edge/shared/topics/steps.h"
+#include "edge/topic/routes.h"
+#include "edge/topic/steps.h"
 
 namespace asterias::edge {
 namespace {

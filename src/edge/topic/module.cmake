@@ -1,2 +1,2 @@
-module(COLD DEPS base wire/admin port core/store proto/records facet/topic facet/topic_commands
-            service/feed edge/shared)
+module(DEPS base wire/admin wire/errors port core/store proto/records facet/consumer facet/topic
+            facet/topic_commands service/feed edge/shared)

@@ -2,7 +2,7 @@
 // that waits listens to the topic's bell in all groups of logs, since the topic may grow.
 #include "base/hash.h"
 #include "edge/shared/gateway.h"
-#include "edge/shared/topics/steps.h"
+#include "edge/topic/steps.h"
 
 namespace asterias::edge {
 namespace {

@@ -1,4 +1,4 @@
-#include "edge/shared/topics/routes.h"
+#include "edge/topic/routes.h"
 
 #include "base/hash.h"
 #include "edge/shared/gateway.h"
@@ -75,12 +75,14 @@ void TopicRoutes::execute(execute::Request request, execute::Completion done) {
     const bool is_behind = held_.contains(stream);
     if (!is_behind && is_cached(held)) return send(std::move(held));
     held_[stream].push_back(std::move(held));
-    if (!is_behind) ask(stream);
+    if (is_behind) return;
+    ++gateway_.held_streams;
+    ask(stream);
 }
 
 bool TopicRoutes::is_cached(Held& held) const {
     return std::ranges::all_of(held.parts, [this](Part& part) {
-        part.topic = gateway_.topics->cached(part.asked.name);
+        part.topic = topics_.cached(part.asked.name);
         return part.topic && part.asked.command == resp::CommandId::TopicAppend &&
                part.asked.partition.value_or(0) < part.topic->partitions;
     });
@@ -94,10 +96,9 @@ void TopicRoutes::ask(execute::StreamId stream) {
         for (const Part& part : held.parts)
             unique.insert(part.asked.name);
     const std::vector<std::string> names(unique.begin(), unique.end());
-    gateway_.topics->look_up(names,
-                             [this, stream, names, served = queue.size()](const auto& found) {
-                                 on_found(stream, served, names, found);
-                             });
+    topics_.look_up(names, [this, stream, names, served = queue.size()](const auto& found) {
+        on_found(stream, served, names, found);
+    });
 }
 
 void TopicRoutes::on_found(execute::StreamId stream, size_t served,
@@ -116,7 +117,9 @@ void TopicRoutes::on_found(execute::StreamId stream, size_t served,
     }
     for (; !queue.empty() && is_cached(queue.front()); queue.pop_front())
         send(std::move(queue.front()));
-    queue.empty() ? void(held_.erase(stream)) : ask(stream);
+    if (!queue.empty()) return ask(stream);
+    held_.erase(stream);
+    --gateway_.held_streams;
 }
 
 Result<kv::Command> TopicRoutes::append_of(Part& part, const kv::ClientRequest& identity) {

@@ -1,4 +1,4 @@
-// edge/shared/topics/routes.h: turns the words of TOPIC.APPEND and TOPIC.COMMIT, alone or in a
+// edge/topic/routes.h: turns the words of TOPIC.APPEND and TOPIC.COMMIT, alone or in a
 // transaction, into calls to the groups that hold the partition or the offsets.
 // 1. The commands of a connection go to the store in their order, also behind one that waits for
 //    the list of topics.
@@ -10,14 +10,14 @@
 
 #include <deque>
 
-#include "edge/shared/topics/topics.h"
+#include "edge/topic/topics.h"
 #include "facet/topic_commands/requests.h"
 
 namespace asterias::edge {
 
 class TopicRoutes {
 public:
-    explicit TopicRoutes(Gateway& gateway) : gateway_(gateway) {}
+    TopicRoutes(Gateway& gateway, Topics& topics) : gateway_(gateway), topics_(topics) {}
 
     // False if the request may go to the store as it is, and at once.
     bool takes(const execute::Request& request) const {
@@ -53,6 +53,7 @@ private:
     void refuse(execute::Completion done, std::string_view error);
 
     Gateway& gateway_;
+    Topics& topics_;
     std::map<execute::StreamId, std::deque<Held>> held_;  // each has a question under way
     uint64_t turn_ = 0;  // records without a key go to the partitions in turn
 };

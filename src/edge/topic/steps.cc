@@ -1,28 +1,14 @@
-#include "edge/shared/topics/steps.h"
+#include "edge/topic/steps.h"
 
 #include "edge/shared/gateway.h"
-#include "edge/shared/topics/routes.h"
+#include "edge/topic/routes.h"
 #include "facet/consumer/calls.h"
 
 namespace asterias::edge {
 
-void start_on_topics(Client& client, const kv::Command& command) {
-    using enum resp::CommandId;
-    topic_commands::Request request = topic_commands::request_in(command);
-    const resp::CommandId id = request.command;
-    const bool surveys = id == TopicList || id == TopicInfo || id == TopicGroups;
-    if (!surveys && id != TopicRead && (!command.request.client.empty() || !client.may_wait))
-        return client.refuse(
-            "ERR of the commands on topics, only TOPIC.APPEND and TOPIC.COMMIT work with "
-            "ASTERIAS.REQUEST or an Idempotency-Key");
-    if (!command.request.client.empty() || !client.may_wait) request.wait_ms.reset();
-    const auto make = id == TopicRead ? read_topic : surveys ? survey_topics : change_topic;
-    client.begin(make(client, std::move(request), execute::bytes_of(command)), Show::AsIs);
-}
-
 TopicSteps::TopicSteps(Client& client, topic_commands::Request request, size_t bytes)
     : client_(client),
-      topics_(*client.gateway.topics),
+      topics_(topics_of(client.gateway)),
       request_(std::move(request)),
       gateway_(client.gateway),
       bytes_(bytes) {

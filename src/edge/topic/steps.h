@@ -1,16 +1,13 @@
-// edge/shared/topics/steps.h: the commands TOPIC.* that need several answers of the store, and what
+// edge/topic/steps.h: the commands TOPIC.* that need several answers of the store, and what
 // they share. Each reads the topic from the leader of the list first. Threading: one shard.
 #pragma once
 
 #include "core/store/reply/map.h"
 #include "edge/shared/client.h"
-#include "edge/shared/topics/topics.h"
+#include "edge/topic/topics.h"
 #include "facet/topic_commands/requests.h"
 
 namespace asterias::edge {
-
-// Requires: topic_commands::takes_steps().
-void start_on_topics(Client& client, const kv::Command& command);
 
 using kv::Fields;
 

@@ -1,6 +1,6 @@
 // TOPIC.LIST, TOPIC.INFO and TOPIC.GROUPS.
 #include "edge/shared/gateway.h"
-#include "edge/shared/topics/steps.h"
+#include "edge/topic/steps.h"
 #include "facet/consumer/calls.h"
 
 namespace asterias::edge {

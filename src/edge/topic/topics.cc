@@ -1,4 +1,4 @@
-#include "edge/shared/topics/topics.h"
+#include "edge/topic/topics.h"
 
 #include <array>
 

@@ -1,4 +1,4 @@
-// edge/shared/topics/topics.h: the list of topics as all doors of a gateway read and change it.
+// edge/topic/topics.h: the list of topics as all doors of a gateway read and change it.
 // 1. A callback runs once, and never inside the call that takes it. It does not run if the gateway
 //    is destroyed first.
 // 2. The context of an error is a whole error reply. Unavailable means that nothing was done, and
@@ -86,6 +86,8 @@ private:
     uint64_t streams_ = 0;
     Anchor<Topics> anchor_{*this};
 };
+
+Topics& topics_of(Gateway& gateway);
 
 // The error for a topic that does not exist.
 Error no_topic(std::string_view name);

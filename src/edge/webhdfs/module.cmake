@@ -1,1 +1,2 @@
-module(DEPS base port wire/json core/users proto/http proto/resp facet/file edge/shared edge/web)
+module(DEPS base port wire/json core/users proto/http proto/resp facet/file edge/shared
+            edge/file edge/web)

@@ -1,7 +1,7 @@
 #include "edge/webhdfs/transfer.h"
 
-#include "edge/shared/files/download.h"
-#include "edge/shared/files/upload.h"
+#include "edge/file/download.h"
+#include "edge/file/upload.h"
 #include "proto/http/percent.h"
 #include "wire/json/writer.h"
 

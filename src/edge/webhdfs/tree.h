@@ -7,7 +7,7 @@
 // Threading: one shard. Each task is awaited at once, so its references outlive it.
 #pragma once
 
-#include "edge/shared/files/files.h"
+#include "edge/file/files.h"
 #include "edge/shared/gateway.h"
 #include "edge/webhdfs/request.h"
 
@@ -28,7 +28,7 @@ public:
     Tree(edge::Gateway& gateway, edge::User user, const port::PeerIdentity& peer)
         : gateway_(gateway), user_(std::move(user)), peer_(peer) {}
 
-    edge::Files& files() const { return *gateway_.files; }
+    edge::Files& files() const { return edge::files_of(gateway_); }
     // The audit log records a refusal.
     Answered<> require(Use use, const Place& place, Extent extent) const;
 

@@ -1,6 +1,6 @@
 // facet/file_commands/requests.h: the commands FILE.* as data. They translate to a call that only
 // carries their words. No leader runs that call, because the chunks of a file lie in several groups
-// (edge/shared/file_commands).
+// (edge/file).
 // Threading: pure functions.
 #pragma once
 

@@ -1,4 +1,4 @@
-// facet/route/delivery.h: the rule by which a queue or a feed calls a service. edge/delivery
+// facet/route/delivery.h: the rule by which a queue or a feed calls a service. edge/queue/delivery
 // carries it out, and docs/guide/calls.md describes its members.
 // Threading: values and pure functions.
 #pragma once

@@ -1,6 +1,6 @@
 // facet/topic_commands/requests.h: the commands TOPIC.* as data. They translate to a call that
 // only carries their words. No leader runs that call, because only a gateway can tell which groups
-// a topic lies in (edge/shared/topics).
+// a topic lies in (edge/topic).
 // Threading: pure functions.
 #pragma once
 

@@ -1,6 +1,8 @@
 // tool/dev/dev.h: asterias dev, a cluster on this machine.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -8,7 +10,9 @@
 
 namespace asterias::app {
 
+// A row DEV_PORT of edge/all/rows.def.
 struct OptionalDoor {
+    int order;
     const char *name, *label;
     uint16_t usual_port;
     const char* package;  // of Debian, with the client
@@ -17,27 +21,14 @@ struct OptionalDoor {
     std::string flag() const { return std::string("--") + name + "-port"; }
 };
 
-inline constexpr OptionalDoor kOptionalDoors[] = {
-    {"etcd", "etcd", 2379, "etcd-client", "etcdctl --endpoints {at} put hello world"},
-    {"amqp", "AMQP", 5672, "amqp-tools", "amqp-declare-queue --url amqp://{at} -d -q greetings"},
-    {"kafka", "Kafka", 9092, "kcat", "echo hello | kcat -b {at} -P -t greetings"},
-    {"mqtt", "MQTT", 1883, "mosquitto-clients",
-     "mosquitto_pub -h 127.0.0.1 -p {port} -t hello -m world -r"},
-    {"s3", "S3", 9000, "awscli",
-     "aws --endpoint-url http://{at} --no-sign-request s3 mb s3://hello\n"
-     "curl 'http://{at}/webhdfs/v1/?op=LISTSTATUS'"},
-    {"dns", "DNS", 8600, "bind9-dnsutils",
-     "{asterias} service register hello {http} --node {http}\n"
-     "dig @127.0.0.1 -p {port} +short hello.service.asterias. SRV"},
-    {"proxy", "Proxy", 8000, "",
-     "{asterias} service register hello {http} --node {http}\n"
-     "{asterias} route add hello --service hello --path /livez --node {http}\n"
-     "curl http://{at}/livez"},
-    {"sql", "SQL", 5432, "",
-     "# at port {port}; needs the packages bubblewrap postgresql patroni python3-etcd\n"
-     "url=$({asterias} sql create hello --node {http}) && psql \"$url\" -c 'select 1'"},
-    {"sql-read", "SQL read", 5442, "", "# the same databases, from standbys, at port {port}"},
-};
+inline constexpr auto kOptionalDoors = [] {
+    auto doors = std::to_array<OptionalDoor>({
+#define DEV_PORT(...) {__VA_ARGS__},
+#include "edge/all/rows.def"
+    });
+    std::ranges::sort(doors, {}, &OptionalDoor::order);
+    return doors;
+}();
 
 struct DevOptions {
     std::string program = "asterias";  // as it was called: the card's commands can be copied

@@ -1,4 +1,4 @@
-#include "edge/collector/chore.h"
+#include "edge/file/collector/chore.h"
 
 #include "edge/shared/gateway.h"
 
@@ -38,11 +38,11 @@ void Chore::end_round(Next next) {
 }
 
 void Chore::send(kv::Command command, edge::Files::Replied replied) {
-    gateway_.self.files->send(
-        std::move(command), edge::Files::Manner::Plain,
-        [self = anchor_.weak(), then = std::move(replied)](const kv::Reply& reply) mutable {
-            if (self.get()) then(reply);
-        });
+    edge::files_of(gateway_.self)
+        .send(std::move(command), edge::Files::Manner::Plain,
+              [self = anchor_.weak(), then = std::move(replied)](const kv::Reply& reply) mutable {
+                  if (self.get()) then(reply);
+              });
 }
 
 }  // namespace asterias::edge_collector

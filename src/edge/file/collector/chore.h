@@ -1,9 +1,9 @@
-// edge/collector/chore.h: one kind of work that @files lists. A round reads the list, and does some
-// of it. Rounds follow each other until one finds nothing, and the next begins with a wake().
+// edge/file/collector/chore.h: one kind of work that @files lists. A round reads the list, and does
+// some of it. Rounds follow each other until one finds nothing, and the next begins with a wake().
 // Threading: one shard.
 #pragma once
 
-#include "edge/shared/files/files.h"
+#include "edge/file/files.h"
 #include "facet/file/chores.h"
 
 namespace asterias::edge_collector {

@@ -1,10 +1,10 @@
-#include "edge/collector/door.h"
+// The worker that deletes the chunks of garbage, and puts the messages about new files into their
+// queues. It works while this node leads @files. Two nodes that both believe they lead do no harm.
+#include "edge/shared/worker.h"
 
-#include "edge/collector/chore.h"
-#include "edge/shared/gateway.h"
+#include "edge/file/collector/chore.h"
 #include "facet/chunk/calls.h"
 #include "facet/queue/orders.h"
-#include "service/feed/channel.h"
 
 namespace asterias::edge_collector {
 namespace {
@@ -72,7 +72,7 @@ private:
     Counter& collected_;
 };
 
-// Moves messages from the outboxes, one after the other, so that a full queue holds up no other.
+// Moves messages from the outboxes, one after the other, so a full queue delays no other one.
 class Courier final : public Chore {
 public:
     explicit Courier(edge::Context& gateway)
@@ -121,45 +121,24 @@ private:
     Counter& delivered_;
 };
 
-class Collector final : public edge::Door, private feed::Listener {
+class Collector final : public edge::BellWorker {
 public:
-    explicit Collector(edge::Gateway& gateway) : gateway_(gateway) {}
-
-    Result<void> listen() override {
-        if (!gateway_.about.feed || gateway_.shard.id() != ShardId(0)) return {};
-        chores_.push_back(std::make_unique<Sweep>(gateway_));
-        chores_.push_back(std::make_unique<Courier>(gateway_));
-        bell_.emplace(
-            *gateway_.about.feed,
-            feed::Selection{.filter = {feed::Filter::Kind::Key, Bytes::literal(file::kChoresBell)},
-                            .facet = kv::Facet::Files},
-            static_cast<feed::Listener&>(*this));
-        return {};
-    }
-
-    port::Task<> close() override {
-        bell_.reset();
-        chores_.clear();
-        co_return;
-    }
+    explicit Collector(edge::Gateway& gateway)
+        : BellWorker(gateway, kv::Facet::Files, file::kChoresBell) {}
 
 private:
-    void on_event(KeyspaceId, const feed::Event&) override { on_open({}); }
-    void on_moved() override { on_open({}); }
-    // The subscription opens again with each new leader.
-    void on_open(KeyspaceId) override {
-        for (const auto& chore : chores_)
-            chore->wake();
+    void on_bell() override {
+        sweep_.wake();
+        courier_.wake();
     }
 
-    edge::Gateway& gateway_;
-    std::vector<std::unique_ptr<Chore>> chores_;
-    std::optional<feed::Subscription> bell_;
+    Sweep sweep_{gateway_};
+    Courier courier_{gateway_};
 };
 
 }  // namespace
 
-std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, edge::DoorOptions) {
+std::unique_ptr<edge::Worker> make_collector(edge::Gateway& gateway) {
     return std::make_unique<Collector>(gateway);
 }
 

@@ -74,7 +74,8 @@ port::Task<Coded<Broker>> find_coordinator(Exchange& exchange) {
     const auto located = co_await consult(exchange, consumer::Locate());
     if (!located) co_return std::unexpected(located.error());
     const std::vector<Broker> all = co_await exchange.parts.brokers.list();
-    co_return Brokers::serving(all, exchange.parts.gateway.topics->leader_of(kv::Facet::Consumers));
+    co_return Brokers::serving(
+        all, edge::topics_of(exchange.parts.gateway).leader_of(kv::Facet::Consumers));
 }
 
 consumer::Sender read_sender(kafka::Reader& in, bool has_instance) {

@@ -4,9 +4,8 @@
 #include <set>
 
 #include "base/mutant.h"
-#include "edge/shared/gateway.h"
+#include "edge/shared/worker.h"
 #include "port/scope.h"
-#include "service/feed/channel.h"
 
 namespace asterias::edge_kafka {
 namespace {
@@ -47,20 +46,20 @@ port::Task<> abort_if_lost(Store& store, execute::StreamId stream, topic::Open o
     co_await store.run(std::move(end), stream);
 }
 
-class Finisher final : public FinisherDoor, private feed::Listener {
+class Finisher final : public edge::Worker, private feed::Listener {
 public:
     explicit Finisher(edge::Gateway& gateway)
         : gateway_(gateway), store_(gateway), scope_(gateway.shard) {}
 
-    Result<void> listen() override {
-        if (!gateway_.about.feed || gateway_.shard.id().value != 0) return {};
+    void start() override {
+        if (!gateway_.about.feed) return;
         using Kind = feed::Filter::Kind;
         subscribe(kv::Facet::Consumers, {Kind::Key, Bytes::literal(consumer::kDecidedBell)});
         for (size_t group = 0; group < topic::kLogGroups; ++group)
             subscribe(topic::log_group(group), {Kind::Prefix, Bytes::literal(topic::kSilenceBell)});
-        return {};
     }
 
+    // Names a transaction that cannot end while @consumers is missing.
     std::vector<admin::Finding> findings() const override {
         if (!stranded_ || has_coordinator() ||
             gateway_.now() - stranded_->heard > milliseconds(3 * topic::kSilenceMs))
@@ -166,7 +165,7 @@ port::Task<bool> finish_transaction(Store& store, execute::StreamId stream,
     co_return co_await mark_and_complete(store, stream, std::move(found->decisions[0]));
 }
 
-std::unique_ptr<edge::Door> make_finisher(edge::Gateway& gateway, edge::DoorOptions) {
+std::unique_ptr<edge::Worker> make_finisher(edge::Gateway& gateway) {
     return std::make_unique<Finisher>(gateway);
 }
 

@@ -2,17 +2,15 @@
 // 1. Markers are written first, and then the transaction is complete. Both steps may be repeated,
 //    by several nodes at once.
 // 2. The node that has asked for the decision does that. If it fails, or a timeout has decided,
-//    a bell calls all nodes, whether they have a Kafka port or not.
+//    a bell calls the worker of each node, whether it has a Kafka port or not.
 // 3. A transaction that a partition has open and the coordinator does not know is aborted. Only a
 //    drop or a restore of @consumers leaves one.
 // Threading: one shard.
 #pragma once
 
 #include "edge/kafka/store.h"
-#include "edge/shared/door.h"
 #include "facet/consumer/calls.h"
 #include "facet/topic/calls.h"
-#include "wire/admin/findings.h"
 
 namespace asterias::edge_kafka {
 
@@ -22,13 +20,5 @@ std::map<kv::Facet, std::vector<topic::Partition>> by_log_group(
 // Returns true if the ID has no decided transaction any more. The store outlives the task.
 port::Task<bool> finish_transaction(Store& store, execute::StreamId stream,
                                     std::string transactional_id);
-
-// A door without a port, which answers the bells.
-class FinisherDoor : public edge::Door {
-public:
-    // It names a transaction that cannot end while @consumers is missing.
-    virtual std::vector<admin::Finding> findings() const = 0;
-};
-std::unique_ptr<edge::Door> make_finisher(edge::Gateway& gateway, edge::DoorOptions options);
 
 }  // namespace asterias::edge_kafka

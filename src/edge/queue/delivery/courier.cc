@@ -1,4 +1,4 @@
-#include "edge/delivery/courier.h"
+#include "edge/queue/delivery/courier.h"
 
 #include <algorithm>
 #include <charconv>
@@ -163,7 +163,7 @@ void Courier::add_findings(std::vector<admin::Finding>& all) const {
                                      "waits, because " + rule_.service + " has no healthy instance",
                                      "Start the service. Run asterias service find " +
                                          rule_.service + " --all to see its instances."));
-    Worker::add_findings(all);
+    Mover::add_findings(all);
     if (failures_ >= kFailuresReported && parts_.gateway.now() - failed_at_ < kFailureRemembered)
         all.push_back(finding(
             admin::FindingCode::DeliveryFailing,

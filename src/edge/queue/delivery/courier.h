@@ -1,4 +1,4 @@
-// edge/delivery/courier.h: takes the messages of a queue, and calls a service with each.
+// edge/queue/delivery/courier.h: takes the messages of a queue, and calls a service with each.
 // 1. A message is acknowledged only after a status of 2xx, so it is delivered at least once.
 // 2. Every call for one message has the same Idempotency-Key, on whichever node.
 // 3. A message whose call was certainly not sent goes back without using up an attempt. No message
@@ -7,14 +7,14 @@
 
 #include <list>
 
-#include "edge/delivery/worker.h"
+#include "edge/queue/delivery/mover.h"
 #include "service/names/view.h"
 
 namespace asterias::edge_delivery {
 
-class Courier final : public Worker {
+class Courier final : public Mover {
 public:
-    using Worker::Worker;
+    using Mover::Mover;
 
     void start() override;
     void add_findings(std::vector<admin::Finding>& all) const override;

@@ -1,55 +1,47 @@
-#include "edge/delivery/door.h"
-
+// The worker that runs the deliveries. It starts and stops their couriers and feed pumps as the
+// rules change. When the node stops, the messages that it holds return to their queues with their
+// leases.
 #include <list>
 #include <map>
 
-#include "edge/delivery/courier.h"
-#include "edge/delivery/feed_pump.h"
+#include "edge/queue/delivery/courier.h"
+#include "edge/queue/delivery/feed_pump.h"
+#include "edge/shared/worker.h"
 
 namespace asterias::edge_delivery {
 namespace {
 
-class Deliveries final : public Door {
+class Deliveries final : public edge::Worker {
 public:
     explicit Deliveries(edge::Gateway& gateway)
         : gateway_(gateway), figures_(gateway.registry), look_(gateway.shard) {}
 
-    Result<void> listen() override {
-        if (gateway_.shard.id() == ShardId(0) && gateway_.about.names) follow_rules();
-        return {};
-    }
-
-    // The gateway takes no more commands by now, so what this node holds returns with its lease.
-    port::Task<> close() override {
-        watcher_.reset();
-        look_.cancel();
-        running_.clear();
-        leaving_.clear();
-        co_return;
+    void start() override {
+        if (gateway_.about.names) follow_rules();
     }
 
     std::vector<admin::Finding> findings() const override {
         std::vector<admin::Finding> all;
         for (const auto& [name, delivery] : running_) {
-            if (delivery.workers.empty())
+            if (delivery.movers.empty())
                 all.push_back({admin::FindingCode::DeliveryStalled,
                                NodeId(gateway_.about.node),
                                {},
                                {},
                                "the delivery " + name + " has a rule that this node cannot read",
                                "Upgrade this node, or store the rule again."});
-            for (const auto& worker : delivery.workers)
-                worker->add_findings(all);
+            for (const auto& mover : delivery.movers)
+                mover->add_findings(all);
         }
         return all;
     }
 
 private:
     using Text = std::shared_ptr<const std::string>;
-    using Workers = std::list<std::unique_ptr<Worker>>;
+    using Movers = std::list<std::unique_ptr<Mover>>;
     struct Running {
         Text text;
-        Workers workers;
+        Movers movers;
     };
 
     std::map<std::string, Text> read_rules() const {
@@ -74,43 +66,43 @@ private:
                 ++at;
                 continue;
             }
-            for (const auto& worker : at->second.workers)
-                worker->stop();
-            leaving_.splice(leaving_.end(), at->second.workers);
+            for (const auto& mover : at->second.movers)
+                mover->stop();
+            leaving_.splice(leaving_.end(), at->second.movers);
             at = running_.erase(at);
         }
         drop_ended();
         for (const auto& [name, text] : rules)
-            if (!running_.contains(name)) running_[name] = {text, start_workers(name, *text)};
+            if (!running_.contains(name)) running_[name] = {text, start_movers(name, *text)};
     }
 
-    Workers start_workers(const std::string& name, const std::string& text) {
+    Movers start_movers(const std::string& name, const std::string& text) {
         const auto rule = route::read_delivery(name, json::parse_or_null(text));
         if (!rule) return {};
-        const Worker::Parts parts{gateway_, figures_, name, *rule, [this] { drop_ended(); }};
-        Workers workers;
-        workers.push_back(std::make_unique<Courier>(parts));
-        if (rule->feed) workers.push_back(std::make_unique<FeedPump>(parts));
-        for (const auto& worker : workers)
-            worker->start();
-        return workers;
+        const Mover::Parts parts{gateway_, figures_, name, *rule, [this] { drop_ended(); }};
+        Movers movers;
+        movers.push_back(std::make_unique<Courier>(parts));
+        if (rule->feed) movers.push_back(std::make_unique<FeedPump>(parts));
+        for (const auto& mover : movers)
+            mover->start();
+        return movers;
     }
 
     void drop_ended() {
-        leaving_.remove_if([](const auto& worker) { return worker->has_ended(); });
+        leaving_.remove_if([](const auto& mover) { return mover->has_ended(); });
     }
 
     edge::Gateway& gateway_;
     Figures figures_;
     std::map<std::string, Running> running_;
-    Workers leaving_;  // their rule has changed, and they finish their calls
+    Movers leaving_;  // their rule has changed, and they finish their calls
     std::optional<names::View::Watcher> watcher_;
     edge::Timer look_;
 };
 
 }  // namespace
 
-std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, edge::DoorOptions) {
+std::unique_ptr<edge::Worker> make_deliveries(edge::Gateway& gateway) {
     return std::make_unique<Deliveries>(gateway);
 }
 

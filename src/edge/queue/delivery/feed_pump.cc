@@ -1,4 +1,4 @@
-#include "edge/delivery/feed_pump.h"
+#include "edge/queue/delivery/feed_pump.h"
 
 #include "base/mutant.h"
 #include "core/store/reply/map.h"
@@ -126,7 +126,7 @@ void FeedPump::let_go(const kv::Reply& error) {
 }
 
 void FeedPump::add_findings(std::vector<admin::Finding>& all) const {
-    Worker::add_findings(all);
+    Mover::add_findings(all);
     if (gap_at_ && parts_.gateway.now() - *gap_at_ < kGapRemembered)
         all.push_back(
             finding(admin::FindingCode::DeliveryGap,

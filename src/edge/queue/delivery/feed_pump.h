@@ -1,4 +1,4 @@
-// edge/delivery/feed_pump.h: puts the events of a feed into the queue of a delivery.
+// edge/queue/delivery/feed_pump.h: puts the events of a feed into the queue of a delivery.
 // 1. The cursor is the only message of a queue of its own, and the node that has its lease reads
 //    the feed. So the cursor is no key: a flush leaves it, and storing it causes no event.
 // 2. One transaction acknowledges the old cursor, and puts the events and the new cursor. It fails
@@ -6,13 +6,13 @@
 // 3. If the feed cannot continue, an event `gap` enters the queue together with a fresh cursor.
 #pragma once
 
-#include "edge/delivery/worker.h"
+#include "edge/queue/delivery/mover.h"
 
 namespace asterias::edge_delivery {
 
-class FeedPump final : public Worker {
+class FeedPump final : public Mover {
 public:
-    using Worker::Worker;
+    using Mover::Mover;
 
     void start() override;
     void add_findings(std::vector<admin::Finding>& all) const override;

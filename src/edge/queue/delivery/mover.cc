@@ -1,4 +1,4 @@
-#include "edge/delivery/worker.h"
+#include "edge/queue/delivery/mover.h"
 
 #include "base/text.h"
 
@@ -25,19 +25,19 @@ Figures::Figures(Registry& registry)
           "asterias_delivery_gaps_total",
           "Times that the feed of a delivery could not continue from its cursor.")) {}
 
-Worker::Worker(Parts parts) : parts_(std::move(parts)), pause_timer_(parts_.gateway.shard) {}
+Mover::Mover(Parts parts) : parts_(std::move(parts)), pause_timer_(parts_.gateway.shard) {}
 
-Worker::~Worker() {
+Mover::~Mover() {
     if (give_up_) give_up_();
 }
 
-void Worker::stop() {
+void Mover::stop() {
     is_stopped_ = true;
     pause_timer_.cancel();
     if (give_up_) give_up_();
 }
 
-edge::GiveUp Worker::ask(std::vector<Words> commands, Then then) {
+edge::GiveUp Mover::ask(std::vector<Words> commands, Then then) {
     edge::Call call;
     call.transaction = commands.size() > 1;
     call.door = "delivery";
@@ -50,11 +50,11 @@ edge::GiveUp Worker::ask(std::vector<Words> commands, Then then) {
     }
     ++commands_;
     auto finish = [self = anchor_.weak(), next = std::move(then)](const kv::Reply& reply) mutable {
-        Worker* worker = self.get();
-        if (!worker) return;
-        --worker->commands_;
+        Mover* mover = self.get();
+        if (!mover) return;
+        --mover->commands_;
         if (next) next(reply);
-        if (worker->has_ended()) std::function(worker->parts_.on_end)();
+        if (mover->has_ended()) std::function(mover->parts_.on_end)();
     };
     return parts_.gateway.run(
         std::move(call),
@@ -64,33 +64,33 @@ edge::GiveUp Worker::ask(std::vector<Words> commands, Then then) {
         });
 }
 
-void Worker::await(Words command, Then then) {
+void Mover::await(Words command, Then then) {
     give_up_ = ask({std::move(command)}, std::move(then));
 }
 
-void Worker::pause(std::string what, std::string next) {
+void Mover::pause(std::string what, std::string next) {
     if (!may_go_on()) return;
     trouble_what_ = std::move(what);
     trouble_next_ = std::move(next);
     pause_timer_.start(trouble_.add_failure(parts_.gateway.now()), [this] { start(); });
 }
 
-void Worker::pause(const kv::Reply& error) {
+void Mover::pause(const kv::Reply& error) {
     pause("is stalled: " + without_controls(error.text.view()),
           "The delivery resumes by itself when this cause is removed. To see its rule, run "
           "asterias service deliver " +
               parts_.name + ".");
 }
 
-void Worker::recover() { trouble_.reset(); }
+void Mover::recover() { trouble_.reset(); }
 
-admin::Finding Worker::finding(admin::FindingCode code, const std::string& what,
-                               std::string next) const {
+admin::Finding Mover::finding(admin::FindingCode code, const std::string& what,
+                              std::string next) const {
     return {code, NodeId(parts_.gateway.about.node),          {},
             {},   "the delivery " + parts_.name + " " + what, std::move(next)};
 }
 
-void Worker::add_findings(std::vector<admin::Finding>& all) const {
+void Mover::add_findings(std::vector<admin::Finding>& all) const {
     if (trouble_.has_lasted(parts_.gateway.now()))
         all.push_back(finding(admin::FindingCode::DeliveryStalled, trouble_what_, trouble_next_));
 }

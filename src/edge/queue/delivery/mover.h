@@ -1,5 +1,5 @@
-// edge/delivery/worker.h: what the courier and the feed pump of a delivery share.
-// Threading: one shard. A worker is destroyed before its gateway, and its callbacks end with it.
+// edge/queue/delivery/mover.h: the base class of the courier and the feed pump of a delivery.
+// Threading: one shard. A mover is destroyed before its gateway, and its callbacks end with it.
 #pragma once
 
 #include <functional>
@@ -36,18 +36,18 @@ using Words = std::vector<Word>;
 using edge::is_error;
 using kv::member_of;
 
-class Worker {
+class Mover {
 public:
     struct Parts {
         edge::Gateway& gateway;
         Figures& figures;
         std::string name;  // of the rule
         route::Delivery rule;
-        std::function<void()> on_end;  // never called inside a method of the worker
+        std::function<void()> on_end;  // never called inside a method of the mover
     };
 
-    explicit Worker(Parts parts);
-    virtual ~Worker();
+    explicit Mover(Parts parts);
+    virtual ~Mover();
 
     virtual void start() = 0;
     // Begins nothing new, and settles what it holds.
@@ -83,7 +83,7 @@ private:
     edge::GiveUp give_up_;
     size_t commands_ = 0;  // under way
     bool is_stopped_ = false;
-    edge::Anchor<Worker> anchor_{*this};
+    edge::Anchor<Mover> anchor_{*this};
 };
 
 }  // namespace asterias::edge_delivery

@@ -6,7 +6,6 @@
 #include "edge/shared/commands/messages.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/users/permits.h"
-#include "facet/topic_commands/requests.h"
 
 namespace asterias::edge {
 
@@ -53,15 +52,9 @@ bool only_tells(const resp::CommandSpec& spec) {
     }
 }
 
-bool changes_rule(const resp::CommandSpec& spec) {
-    return spec.id == CommandId::ProxySet || spec.id == CommandId::ProxyDelete;
-}
+bool is_of_feature(const Queued& part) { return joining_of(*part.spec).joins != Joins::AsInRedis; }
 
-bool is_of_facet(const Queued& part) {
-    return part.spec->group == resp::CommandGroup::Queue ||
-           part.spec->group == resp::CommandGroup::Flow ||
-           part.spec->group == resp::CommandGroup::Topic;
-}
+bool joins_alone(const Queued& part) { return joining_of(*part.spec).joins == Joins::Alone; }
 
 kv::Translation translate_part(const Queued& part, uint16_t database,
                                const kv::TranslateLimits& limits) {
@@ -92,10 +85,7 @@ std::optional<std::string> Queue::refusal(const resp::CommandSpec& spec,
         return fence ? std::nullopt : std::optional(fence.error().context);
     }
     const bool reads_all = spec.by == CommandClass::Span && !(spec.flags & resp::kWrite);
-    if (reads_all || awaits_users(spec) || topic_commands::takes_steps(spec) ||
-        spec.group == resp::CommandGroup::Lock || spec.group == resp::CommandGroup::File ||
-        spec.group == resp::CommandGroup::Job ||
-        (spec.group == resp::CommandGroup::Service && !changes_rule(spec)) ||
+    if (reads_all || awaits_users(spec) || joining_of(spec).joins == Joins::Never ||
         spec.wraps_command() || spec.id == CommandId::AsteriasConsistency ||
         spec.id == CommandId::AsteriasEvidence || spec.id == CommandId::AsteriasRestore ||
         spec.id == CommandId::AsteriasApply || spec.id == CommandId::AsteriasKeys ||
@@ -128,12 +118,10 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
     Gateway& gateway = client.gateway;
     gateway.command_budget.release(queue.bytes);
     if (auto error = check_rules(client, queue.commands)) return Refused{std::move(*error)};
-    // The store of the names takes no part in transactions over several groups.
-    const auto is_on_rule = [](const Queued& part) { return changes_rule(*part.spec); };
-    const bool has_rules = std::ranges::any_of(queue.commands, is_on_rule);
-    if (has_rules && (!watched.empty() || !std::ranges::all_of(queue.commands, is_on_rule)))
-        return Refused{
-            "ERR nothing was done: a transaction on rules has only PROXY.SET and PROXY.DELETE"};
+    if (const auto alone = std::ranges::find_if(queue.commands, joins_alone);
+        alone != queue.commands.end() &&
+        (!watched.empty() || !std::ranges::all_of(queue.commands, joins_alone)))
+        return Refused{std::string(joining_of(*alone->spec).if_mixed)};
     if (queue.local_commands > 0) client.spend(queue.local_commands * kWorkOfLocal);
     Prepared prepared{{.op = kv::Op::Batch}, {}};
     auto& [command, batch] = prepared;
@@ -145,7 +133,7 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
                                  .keys = {std::move(key)}});
     uint16_t database = client.database;
     size_t content = 0;  // may exceed that of the arguments, because RESTORE inflates its value
-    const bool has_facet = queue.rider || std::ranges::any_of(queue.commands, is_of_facet);
+    const bool is_atomic = queue.rider || std::ranges::any_of(queue.commands, is_of_feature);
     for (Queued& part : queue.commands) {
         if (part.spec->by != CommandClass::Keyed && part.spec->by != CommandClass::Span) {
             // SELECT applies to the commands behind it. The client itself changes at the end.
@@ -166,8 +154,7 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
         }
         auto translated = translate_part(part, database, gateway.limits(client.user));
         if (auto* refused = std::get_if<Refused>(&translated)) {
-            if (has_facet || has_rules)
-                return std::move(*refused);  // all of it takes effect, or nothing
+            if (is_atomic) return std::move(*refused);
             batch.parts_.emplace_back(NotRun{std::move(refused->text), part.spec});
             continue;
         }

@@ -5,9 +5,6 @@
 #include <cstdlib>
 
 #include "edge/shared/gateway.h"
-#include "facet/flow/requests.h"
-#include "facet/job/requests.h"
-#include "facet/queue/requests.h"
 #include "facet/stream/blocking.h"
 #include "proto/resp/errors.h"
 
@@ -33,27 +30,8 @@ bool is_wrong_type(const kv::Reply& reply) {
     return reply.kind == kv::Reply::Kind::Error && reply.text.view() == resp::kWrongType;
 }
 
-// Requires: the command is of queues, flows or programs. Nothing if it does not wait.
-std::optional<uint64_t> wait_ms_of(const kv::Command& command) {
-    if (command.facet == kv::Facet::Jobs) return job::request_in(command).wait_ms;
-    return command.facet == kv::Facet::Flows ? flow::request_in(command).wait_ms
-                                             : queue::read_request(command)->wait_ms;
-}
-
-std::string bell_for(const kv::Command& command) {
-    if (command.facet == kv::Facet::Queues) return queue::bell_of_queue(command.values[0].view());
-    if (command.facet == kv::Facet::Jobs)
-        return job::bell_of_program(job::request_in(command).name);
-    const flow::Request request = flow::request_in(command);
-    return flow::bell_of(request.name, request.id);
-}
-
 // Returns nullopt for a time-out of 0, which means for ever. The store has checked the number.
 std::optional<Duration> timeout_of(const resp::CommandSpec& spec, const kv::Command& command) {
-    if (command.facet != kv::Facet::None) {
-        const uint64_t most = *wait_ms_of(command);
-        return most > 0 ? std::optional<Duration>(milliseconds(most)) : std::nullopt;
-    }
     if (spec.lists_streams()) {
         const auto most = kv::stream_timeout(command);
         return most->count() > 0 ? std::optional<Duration>(*most) : std::nullopt;
@@ -66,11 +44,15 @@ std::optional<Duration> timeout_of(const resp::CommandSpec& spec, const kv::Comm
     return microseconds(static_cast<int64_t>(std::ceil(std::min(seconds, kLongestWait) * 1e6)));
 }
 
+std::optional<Duration> timeout_of(const Bell& bell) {
+    return bell.wait_ms > 0 ? std::optional<Duration>(milliseconds(bell.wait_ms)) : std::nullopt;
+}
+
+std::vector<Awaited> awaited_by(const Bell& bell, kv::Facet facet) {
+    return {{.database = kv::kBellDatabase, .key = Bytes::copy(bell.key), .facet = facet}};
+}
+
 std::vector<Awaited> awaited_by(const resp::CommandSpec& spec, const kv::Command& command) {
-    if (command.facet != kv::Facet::None)
-        return {{.database = kv::kBellDatabase,
-                 .key = Bytes::copy(bell_for(command)),
-                 .facet = command.facet}};
     const kv::Type type = spec.lists_streams()          ? kv::Type::Stream
                           : spec.name.starts_with("bz") ? kv::Type::SortedSet
                                                         : kv::Type::List;
@@ -84,12 +66,15 @@ std::vector<Awaited> awaited_by(const resp::CommandSpec& spec, const kv::Command
 
 class Wait final : public Steps, private Blocked, private Waiter {
 public:
-    Wait(Client& client, const resp::CommandSpec& spec, kv::Command command)
+    // Without a bell, the command waits for its keys.
+    Wait(Client& client, const resp::CommandSpec& spec, kv::Command command,
+         std::optional<Bell> bell = {})
         : gateway_(client.gateway),
           client_(client),
           spec_(spec),
           command_(std::move(command)),
-          keys_(awaited_by(spec, command_)),
+          bell_(std::move(bell)),
+          keys_(bell_ ? awaited_by(*bell_, command_.facet) : awaited_by(spec, command_)),
           timer_(gateway_.shard) {
         client.wait = this;
     }
@@ -133,6 +118,7 @@ private:
     Client& client_;
     const resp::CommandSpec& spec_;
     kv::Command command_;
+    const std::optional<Bell> bell_;
     const std::vector<Awaited> keys_;
     State state_ = State::New;
     uint64_t ticket_ = 0;     // of Waiters, or 0 while it is in no queue
@@ -179,7 +165,7 @@ void Wait::begin_to_wait() {
     waits_ = true;
     gateway_.command_budget.charge(execute::bytes_of(command_));
     gateway_.metrics.blocked.add(1);
-    if (const auto most = timeout_of(spec_, command_))
+    if (const auto most = bell_ ? timeout_of(*bell_) : timeout_of(spec_, command_))
         timer_.start(*most, [this] { unblock(std::nullopt); });
     gateway_.waiters.watch(keys_);
 }
@@ -206,11 +192,16 @@ bool Wait::unblock(std::optional<kv::Reply> reply) {
 }  // namespace
 
 void wait_for(Client& client, const resp::CommandSpec& spec, kv::Command command) {
-    if (command.facet != kv::Facet::None && !wait_ms_of(command))
-        return client.send(std::move(command), Show::AsIs);
     if (client.gateway.names_ap_key(command)) return client.refuse(kApTellsNoChanges);
     if (spec.lists_streams()) kv::begin_stream_wait(command);
     client.begin(std::make_unique<Wait>(client, spec, std::move(command)), Show::AsIs);
+}
+
+void Feature::start(Client& client, const resp::CommandSpec& spec, kv::Command&& command,
+                    Show show) {
+    auto bell = client.may_block(spec, command) ? bell_of(command) : std::nullopt;
+    if (!bell) return client.send(std::move(command), show);
+    client.begin(std::make_unique<Wait>(client, spec, std::move(command), std::move(bell)), show);
 }
 
 bool unblock(Client& client, bool with_error) {

@@ -1,5 +1,5 @@
-// edge/shared/feed/pages.h: the replies of ASTERIAS.FEED, for the doors that pass its events on to
-// a queue or a topic. Threading: pure functions.
+// edge/shared/feed/pages.h: the replies of ASTERIAS.FEED, for the workers that pass its events on
+// to a queue or a topic. Threading: pure functions.
 #pragma once
 
 #include <optional>

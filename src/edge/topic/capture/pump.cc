@@ -1,4 +1,4 @@
-#include "edge/capture/pump.h"
+#include "edge/topic/capture/pump.h"
 
 #include "base/text.h"
 #include "core/store/reply/map.h"
@@ -42,7 +42,7 @@ Pump::~Pump() {
 }
 
 void Pump::start() {
-    gateway_.topics->run(
+    edge::topics_of(gateway_).run(
         {topic_commands::read_sources()}, [this, self = anchor_.weak()](const auto& replies) {
             if (!self.get()) return;
             if (!replies) return pause(replies.error().context);
@@ -144,17 +144,16 @@ void Pump::append(const Records& all, const std::string& next, std::function<voi
         append.is_all_or_nothing = true;
         whole.batch.push_back(topic::command_of(group, append));
     }
-    gateway_.topics->run({std::move(whole)},
-                         [this, self = anchor_.weak(), next, on_stored](const auto& replies) {
-                             if (!self.get()) return;
-                             if (!replies) return pause(replies.error().context);
-                             if (const auto error = topic::error_in(replies->front()))
-                                 return pause(*error);
-                             cursor_ = next;
-                             trouble_.reset();
-                             if (on_stored) on_stored();
-                             read();
-                         });
+    edge::topics_of(gateway_).run(
+        {std::move(whole)}, [this, self = anchor_.weak(), next, on_stored](const auto& replies) {
+            if (!self.get()) return;
+            if (!replies) return pause(replies.error().context);
+            if (const auto error = topic::error_in(replies->front())) return pause(*error);
+            cursor_ = next;
+            trouble_.reset();
+            if (on_stored) on_stored();
+            read();
+        });
 }
 
 void Pump::pause(std::string_view error) {

@@ -1,4 +1,4 @@
-// edge/capture/pump.h: appends the events of one feed to one topic.
+// edge/topic/capture/pump.h: appends the events of one feed to one topic.
 // 1. The event of a key has that key, and goes to its partition, so its changes stay in order.
 // 2. A flush or a gap has an empty key, and goes to every partition.
 // 3. After any failure the pump reads the stored cursor again.
@@ -7,7 +7,7 @@
 
 #include "edge/shared/gateway.h"
 #include "edge/shared/retry.h"
-#include "edge/shared/topics/topics.h"
+#include "edge/topic/topics.h"
 #include "facet/topic_commands/sources.h"
 #include "wire/admin/findings.h"
 

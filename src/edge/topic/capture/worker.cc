@@ -1,32 +1,17 @@
-#include "edge/capture/door.h"
+// The worker that runs a pump for each topic with a source, while this node leads @topics.
+#include "edge/shared/worker.h"
 
-#include "edge/capture/pump.h"
+#include "edge/topic/capture/pump.h"
 
 namespace asterias::edge_capture {
 namespace {
 
 constexpr Duration kLeadLook = milliseconds(500);
 
-class Capture final : public Door, private feed::Listener {
+class Capture final : public edge::BellWorker {
 public:
-    explicit Capture(edge::Gateway& gateway) : gateway_(gateway), timer_(gateway.shard) {}
-
-    Result<void> listen() override {
-        if (gateway_.about.feed && gateway_.shard.id() == ShardId(0))
-            bell_.emplace(*gateway_.about.feed,
-                          feed::Selection{
-                              .filter = {feed::Filter::Kind::Key, Bytes::literal(topic::kListBell)},
-                              .facet = kv::Facet::Topics},
-                          static_cast<feed::Listener&>(*this));
-        return {};
-    }
-
-    port::Task<> close() override {
-        bell_.reset();
-        timer_.cancel();
-        pumps_.clear();
-        co_return;
-    }
+    explicit Capture(edge::Gateway& gateway)
+        : BellWorker(gateway, kv::Facet::Topics, topic::kListBell), timer_(gateway.shard) {}
 
     std::vector<admin::Finding> findings() const override {
         std::vector<admin::Finding> all;
@@ -36,27 +21,21 @@ public:
     }
 
 private:
-    void on_event(KeyspaceId, const feed::Event&) override { on_open({}); }
-    void on_moved() override { on_open({}); }
-    void on_open(KeyspaceId) override {
+    void on_bell() override {
         is_stale_ = true;
         timer_.start(Duration(), [this] { look(); });
     }
 
-    // Only the command of a client may create the keyspace. Else a drop would be undone at once.
     void look() {
-        if (!bell_) return;
-        if (bell_->parts().empty()) {
+        if (!has_keyspace()) {
             topics_.clear();
             is_stale_ = false;
         }
         if (is_stale_ && !is_reading_) read();
-        const bool leads =
-            gateway_.topics->leader_of(kv::Facet::Topics) == NodeId(gateway_.about.node);
         std::erase_if(pumps_, [&](const auto& entry) {
-            return !leads || std::ranges::count(topics_, entry.second.topic()) == 0;
+            return !leads() || std::ranges::count(topics_, entry.second.topic()) == 0;
         });
-        if (leads)
+        if (leads())
             for (const topic::Topic& one : topics_)
                 pumps_.try_emplace(one.name, gateway_, one);
         if (is_stale_ || !topics_.empty()) timer_.start(kLeadLook, [this] { look(); });
@@ -65,10 +44,10 @@ private:
     void read() {
         is_stale_ = false;
         is_reading_ = true;
-        gateway_.topics->run({topic_commands::read_sources()},
-                             [self = anchor_.weak()](const auto& replies) {
-                                 if (self.get()) self.get()->on_read(replies);
-                             });
+        edge::topics_of(gateway_).run({topic_commands::read_sources()},
+                                      [self = anchor_.weak()](const auto& replies) {
+                                          if (self.get()) self.get()->on_read(replies);
+                                      });
     }
 
     void on_read(const Result<std::vector<kv::Reply>>& replies) {
@@ -85,8 +64,6 @@ private:
         look();
     }
 
-    edge::Gateway& gateway_;
-    std::optional<feed::Subscription> bell_;
     std::vector<topic::Topic> topics_;  // that have a source
     bool is_stale_ = false, is_reading_ = false;
     std::map<std::string, Pump> pumps_;
@@ -96,7 +73,7 @@ private:
 
 }  // namespace
 
-std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, edge::DoorOptions) {
+std::unique_ptr<edge::Worker> make_capture(edge::Gateway& gateway) {
     return std::make_unique<Capture>(gateway);
 }
 

@@ -1,0 +1,21 @@
+// JOB.LOGS with WAIT waits for the bell of its job.
+#include "edge/shared/feature.h"
+
+#include "facet/job/requests.h"
+
+namespace asterias::edge {
+namespace {
+
+class JobFeature final : public Feature {
+    std::optional<Bell> bell_of(const kv::Command& command) const override {
+        const auto request = job::request_in(command);
+        if (!request.wait_ms) return std::nullopt;
+        return Bell{job::bell_of_program(request.name), *request.wait_ms};
+    }
+};
+
+}  // namespace
+
+std::unique_ptr<Feature> make_job_feature(Gateway&) { return std::make_unique<JobFeature>(); }
+
+}  // namespace asterias::edge

@@ -1,0 +1,1 @@
+module(DEPS wire/errors facet/lock service/feed edge/shared)

@@ -1,0 +1,1 @@
+module(DEPS wire/errors facet/names facet/rights facet/route service/names edge/shared)

@@ -1,0 +1,21 @@
+// QUEUE.TAKE with WAIT waits for the bell of its queue.
+#include "edge/shared/feature.h"
+
+#include "facet/queue/requests.h"
+
+namespace asterias::edge {
+namespace {
+
+class QueueFeature final : public Feature {
+    std::optional<Bell> bell_of(const kv::Command& command) const override {
+        const auto wait_ms = queue::read_request(command)->wait_ms;
+        if (!wait_ms) return std::nullopt;
+        return Bell{queue::bell_of_queue(command.values[0].view()), *wait_ms};
+    }
+};
+
+}  // namespace
+
+std::unique_ptr<Feature> make_queue_feature(Gateway&) { return std::make_unique<QueueFeature>(); }
+
+}  // namespace asterias::edge

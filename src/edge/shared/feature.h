@@ -1,0 +1,38 @@
+// edge/shared/feature.h: the part of a feature, such as queues or files, in the gateway of one
+// shard. The object holds the feature's state for that shard, and starts the commands of its group.
+// The row FEATURE in the feature's rows.def registers it (edge/all/rows.def).
+// Threading: one shard. The gateway owns the object, and destroys it after all clients.
+#pragma once
+
+#include "edge/shared/context.h"
+
+namespace asterias::edge {
+
+// A bell is a key of a facet's change feed. An event on it wakes the commands that wait.
+struct Bell {
+    std::string key;
+    uint64_t wait_ms = 0;  // 0 means no time limit
+};
+
+class Feature {
+public:
+    virtual ~Feature() = default;
+
+    // Starts a command outside a transaction, with one call of Client::refuse(), send() or begin().
+    // By default, the command goes to the store, and waits as bell_of() describes.
+    virtual void start(Client& client, const resp::CommandSpec& spec, kv::Command&& command,
+                       Show show);
+    // Returns the bell of a blocking command, or nothing if the command does not ask to wait. While
+    // the store answers nil, the command runs again each time that the bell rings.
+    virtual std::optional<Bell> bell_of(const kv::Command&) const { return std::nullopt; }
+
+    // If intercepts() returns true, the request goes to intercept() instead of the store. The
+    // gateway asks about each request that contains a call of a facet, and about all requests while
+    // Gateway::held_streams is above 0.
+    virtual bool intercepts(const execute::Request&) const { return false; }
+    virtual void intercept(execute::Request, execute::Completion) {}
+};
+
+using MakeFeature = std::unique_ptr<Feature> (*)(Gateway&);
+
+}  // namespace asterias::edge

@@ -1,0 +1,63 @@
+// edge/shared/worker.h: the background work of a feature. A node has one worker of each kind, on
+// its first shard. The row WORKER in the feature's rows.def registers it (edge/all/rows.def).
+// Threading: the first shard. A worker is destroyed before its gateway, possibly without close().
+#pragma once
+
+#include "edge/shared/gateway.h"
+#include "port/task.h"
+#include "service/feed/channel.h"
+#include "wire/admin/findings.h"
+
+namespace asterias::edge {
+
+class Worker {
+public:
+    virtual ~Worker() = default;
+
+    // Runs once, after the doors have begun to listen.
+    virtual void start() = 0;
+    // Finishes or hands over the work in progress. The gateway already refuses new calls, and the
+    // worker is destroyed right afterwards.
+    virtual port::Task<> close() { co_return; }
+    // The problems that `asterias why` reports.
+    virtual std::vector<admin::Finding> findings() const { return {}; }
+};
+
+// A worker that sleeps until its facet rings a bell, which is an event on a key of the change feed.
+class BellWorker : public Worker, protected feed::Listener {
+public:
+    void start() override {
+        if (gateway_.about.feed)
+            bell_.emplace(*gateway_.about.feed, selection_, static_cast<feed::Listener&>(*this));
+    }
+
+protected:
+    BellWorker(Gateway& gateway, feed::Selection bell)
+        : gateway_(gateway), selection_(std::move(bell)) {}
+    BellWorker(Gateway& gateway, kv::Facet facet, std::string_view key)
+        : BellWorker(gateway,
+                     {.filter = {feed::Filter::Kind::Key, Bytes::copy(key)}, .facet = facet}) {}
+
+    // Runs for each event, and whenever an event may have been missed, as after an election.
+    virtual void on_bell() = 0;
+    void on_event(KeyspaceId, const feed::Event&) override { on_bell(); }
+    void on_open(KeyspaceId) override { on_bell(); }
+    void on_moved() override { on_open({}); }
+
+    // A worker must send nothing while this is false. Its command would create the keyspace, and so
+    // undo an operator's drop.
+    bool has_keyspace() const { return bell_ && !bell_->parts().empty(); }
+    bool is_subscribed() const { return bell_ && bell_->is_open(); }
+    // Whether this node believes that it leads the keyspace. Two nodes may believe so at once.
+    bool leads() const {
+        return gateway_.about.feed->leader_of(selection_.facet) == NodeId(gateway_.about.node);
+    }
+
+    Gateway& gateway_;
+
+private:
+    const feed::Selection selection_;
+    std::optional<feed::Subscription> bell_;
+};
+
+}  // namespace asterias::edge
