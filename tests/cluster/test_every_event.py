@@ -143,8 +143,8 @@ def keyspaces_of(node: Node) -> list[str]:
 
 
 def test_every_facet_has_a_sample() -> None:
-    source = (ROOT / "src/core/store/facet.h").read_text()
-    facets = set(re.findall(r'\{Facet::\w+, "(@\w+)', source))
+    source = (ROOT / "src/core/store/facets.def").read_text()
+    facets = set(re.findall(r'FACET\(\w+, "(@\w+)', source))
     assert facets == {name for kind in SAMPLES for name in kind.keyspaces}
 
 

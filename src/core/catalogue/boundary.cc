@@ -6,6 +6,7 @@
 #include "core/catalogue/catalogue.h"
 #include "core/catalogue/changes.h"
 #include "core/catalogue/restore.h"
+#include "core/store/command.h"
 #include "core/store/fence.h"
 #include "core/store/items.h"
 #include "core/store/request_result.h"
@@ -202,6 +203,10 @@ bool Boundary::fences(std::string_view user_key) const {
     if (fenced.empty()) return false;
     const auto name = prefix_of(user_key);
     return name && std::ranges::binary_search(fenced, *name);
+}
+
+bool Boundary::withholds(const kv::Command& command) const {
+    return refuses(command) || (restoring && !command.for_group());
 }
 
 bool Boundary::refuses(const kv::Command& command) const {

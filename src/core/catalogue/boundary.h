@@ -61,9 +61,7 @@ struct Boundary {
     // not know who holds what is fenced here? (B4)
     bool refuses(const kv::Command& command) const;
     // That, or a restore is unfinished.
-    bool withholds(const kv::Command& command) const {
-        return refuses(command) || (restoring && !command.for_group());
-    }
+    bool withholds(const kv::Command& command) const;
 };
 Bytes encode(const Boundary& boundary);
 // Errors: Corrupt, Unsupported.

@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/store/command.h"
 #include "core/store/request_result.h"
 
 namespace asterias::catalogue::boundary_test {

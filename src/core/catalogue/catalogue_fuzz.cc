@@ -5,6 +5,7 @@
 #include "core/catalogue/boundary.h"
 #include "core/catalogue/catalogue.h"
 #include "core/catalogue/restore.h"
+#include "core/store/command.h"
 
 using namespace asterias;
 using namespace asterias::catalogue;

@@ -5,6 +5,7 @@
 
 #include "core/catalogue/boundary.h"
 #include "core/catalogue/changes.h"
+#include "core/store/command.h"
 
 using namespace asterias;
 using namespace asterias::catalogue;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/catalogue/catalogue.h"
+#include "core/store/command.h"
 #include "core/store/fence.h"
 #include "core/store/items.h"
 #include "core/store/request_result.h"

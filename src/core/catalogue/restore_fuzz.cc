@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "core/catalogue/restore.h"
 #include "core/store/calls.h"
+#include "core/store/command.h"
 #include "core/store/items.h"
 #include "facet/all/evaluate.h"
 

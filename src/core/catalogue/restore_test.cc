@@ -6,6 +6,7 @@
 #include "core/catalogue/changes.h"
 #include "core/catalogue/results.h"
 #include "core/store/calls.h"
+#include "core/store/command.h"
 #include "core/store/items.h"
 #include "core/store/request_result.h"
 #include "facet/all/evaluate.h"

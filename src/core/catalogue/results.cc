@@ -2,6 +2,7 @@
 
 #include "core/catalogue/boundary.h"
 #include "core/catalogue/catalogue.h"
+#include "core/store/command.h"
 
 namespace asterias::catalogue {
 

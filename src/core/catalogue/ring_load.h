@@ -2,14 +2,14 @@
 // to the ring (service/ap/backup.h), while the steps of restore.h go to the keyspace's own group.
 #pragma once
 
-#include "core/store/command.h"
+#include "core/store/op.h"
 
 namespace asterias::catalogue {
 
 // In the place of RestoreStep::What. The items follow it.
 inline constexpr char kRingLoad = 7;
 
-inline bool is_ring_load(const kv::Command& command) {
+inline bool is_ring_load(const kv::CommandView& command) {
     return command.op == kv::Op::Restore && command.values.size() == 1 &&
            command.values[0].view().starts_with(kRingLoad);
 }

@@ -9,16 +9,11 @@ using kv::Facet;
 
 constexpr uint32_t kBulkGroups = 8;
 
-Facet first_of_unit(Facet facet) {
-    if (facet == Facet::Files || kv::is_chunks(facet)) return Facet::Files;
-    if (facet == Facet::Topics || facet == Facet::Consumers || kv::is_log(facet))
-        return Facet::Topics;
-    return Facet::None;
-}
+Facet first_of_unit(Facet facet) { return kv::row_of(facet).unit; }
 
 // Small files lie in @files itself. The list of topics and the offsets of consumers do not count,
 // because shortening a retention must work when the limit is reached.
-bool holds_content(Facet facet) { return facet == Facet::Files || kv::is_bulk(facet); }
+bool holds_content(Facet facet) { return kv::has_flag(facet, kv::FacetRow::kHoldsContent); }
 
 // The first keyspace of its unit, if this keyspace shares the limit of that one.
 const Keyspace* limiting_unit(const Catalogue& catalogue, const Keyspace& keyspace) {
@@ -39,9 +34,7 @@ std::string_view unit_of(std::string_view keyspace) {
 }
 
 std::string_view content_of_unit(std::string_view keyspace) {
-    const Facet first = first_of_unit(kv::facet_of(keyspace));
-    if (first == Facet::None) return {};
-    return first == Facet::Files ? "buckets and files" : "topics and consumer groups";
+    return kv::row_of(first_of_unit(kv::facet_of(keyspace))).content;
 }
 
 std::vector<const Keyspace*> members_of_unit(const Catalogue& catalogue, std::string_view unit) {

@@ -54,6 +54,13 @@ std::vector<Pair> FacetStore::with_prefix(std::string_view prefix, size_t limit,
     return range(std::max(prefix, from), end.view(), limit);
 }
 
+Page<Pair> FacetStore::page_from(std::string_view prefix, std::string_view from, size_t count) {
+    Page<Pair> page{with_prefix(prefix, count + 1, from)};
+    page.has_more = page.items.size() > count;
+    if (page.has_more) page.items.pop_back();
+    return page;
+}
+
 void FacetStore::put(std::string_view key, Bytes value) {
     make();
     expect(kWorkOfFacetWrite);

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "core/collection/collection.h"
-#include "wire/members.h"
+#include "core/store/calls.h"
 
 namespace asterias::kv {
 
@@ -31,6 +31,12 @@ public:
     // The first elements whose keys begin with `prefix`, and are not before `from`.
     std::vector<Pair> with_prefix(std::string_view prefix, size_t limit,
                                   std::string_view from = {});
+    // Up to `count` of the elements with the prefix, and whether more follow. The first function
+    // begins at the key `from`, and the second one behind the key `after`.
+    Page<Pair> page_from(std::string_view prefix, std::string_view from, size_t count);
+    Page<Pair> page(std::string_view prefix, std::string after, size_t count) {
+        return page_from(prefix, after += '\0', count);
+    }
 
     void put(std::string_view key, Bytes value);
     void put_as(std::string_view key, const auto& value) { put(key, members::encode(value)); }

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "base/prng.h"
+#include "core/store/command.h"
 
 namespace asterias::kv {
 namespace {

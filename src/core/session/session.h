@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "core/store/command.h"
+#include "core/store/reply/reply.h"
 
 namespace asterias::session {
 

@@ -67,7 +67,7 @@ std::optional<Reply> timeout_error(const Bytes& argument) {
     return std::nullopt;
 }
 
-Reply invalid_expire(const Command& command) {
+Reply invalid_expire(const CommandView& command) {
     static constexpr std::array<std::string_view, kLastVerb + 1> kTexts = {
         "ERR invalid expire time in 'set' command",
         "ERR invalid expire time in 'setex' command",

@@ -3,7 +3,8 @@
 
 #include <optional>
 
-#include "core/store/command.h"
+#include "core/store/op.h"
+#include "core/store/reply/reply.h"
 
 namespace asterias::kv {
 
@@ -35,6 +36,6 @@ inline constexpr std::string_view kNameTooLong =
     "ERR the name of a field or member is longer than 65536 bytes (member-bytes-max)";
 
 // The error text of a deadline that cannot be.
-Reply invalid_expire(const Command& command);
+Reply invalid_expire(const CommandView& command);
 
 }  // namespace asterias::kv

@@ -1,8 +1,9 @@
 #include "core/store/calls.h"
 
+#include <algorithm>
 #include <array>
 
-#include "core/store/facet.h"
+#include "core/store/command.h"
 
 namespace asterias::kv {
 
@@ -26,7 +27,6 @@ constexpr CallSize least_size(int words, int first, int last, int step, int coun
 constexpr std::array<CallRow, kCallNumbersMax> kRows = [] {
     std::array<CallRow, kCallNumbersMax> rows{};
 #define ROW(n, id, name, arity, flags, first, last, step, count_at, level, ...)           \
-    if ((n) != 0 && rows[n].number) throw "a number is given once";                       \
     rows[n] = {n,                                                                         \
                name,                                                                      \
                ((flags) & kWrite) != 0,                                                   \
@@ -36,10 +36,41 @@ constexpr std::array<CallRow, kCallNumbersMax> kRows = [] {
                Level::level,                                                              \
                least_size((arity) < 0 ? -(arity) : (arity), first, last, step, count_at), \
                ((flags) & kRefusesQuietly) != 0};
-#define FACET_ROW(n, name, flags, values) \
-    ROW(n, , name, 2 + (values), flags, 1, 1, 1, 0, Sections, )
+#define FACET_ROW(n, name, flags, values, level) \
+    ROW(n, , name, 2 + (values), flags, 1, 1, 1, 0, level, )
+#include "facet/all/commands.def"
+#define FATAL_PREFIX(prefix)   \
+    for (CallRow & row : rows) \
+        row.errors_are_fatal |= row.name.starts_with(prefix);
 #include "facet/all/commands.def"
     return rows;
+}();
+
+// A number that is given twice is a duplicate case here, which does not compile.
+constexpr bool is_given(int64_t number) {
+    switch (number) {
+#define CALL_ID(n, id) case n:
+#include "facet/all/commands.def"
+        case kPositionCall:
+        case std::to_underlying(LeaseStep::Renew):
+        case std::to_underlying(LeaseStep::Look):
+        case std::to_underlying(LeaseStep::Note):
+            return true;
+        default:
+            return false;
+    }
+}
+static_assert(!is_given(0), "the number 0 stands for no call");
+
+constexpr auto kTimerCalls = [] {
+    std::array<int64_t, kFacetRows.size()> numbers{};
+    for (size_t i = 0; i < numbers.size(); ++i) {
+        if (kFacetRows[i].timer_call.empty()) continue;
+        const auto* row = std::ranges::find(kRows, kFacetRows[i].timer_call, &CallRow::name);
+        if (row == kRows.end()) throw "the timer call of a facet has a row";
+        numbers[i] = row->number;
+    }
+    return numbers;
 }();
 
 }  // namespace
@@ -49,6 +80,8 @@ const CallRow* find_call(int64_t number) {
         return nullptr;
     return &kRows[static_cast<size_t>(number)];
 }
+
+int64_t timer_call_of(Facet facet) { return kTimerCalls[std::to_underlying(facet)]; }
 
 Command facet_call(Facet facet, int64_t number, std::vector<Bytes> values) {
     return {.op = Op::Call,

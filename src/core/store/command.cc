@@ -80,6 +80,8 @@ bool Command::is_write() const {
     return traits(op).write;
 }
 
+bool CommandView::is_write() const { return whole.is_write(); }
+
 bool Command::has_facet() const {
     return facet != Facet::None || std::ranges::any_of(batch, &Command::has_facet);
 }

@@ -5,10 +5,11 @@
 #include <functional>
 #include <vector>
 
-#include "core/store/command.h"
 #include "core/store/deletions.h"
 #include "core/store/level.h"
+#include "core/store/op.h"
 #include "core/store/record.h"
+#include "core/store/reply/reply.h"
 #include "core/store/view.h"
 
 namespace asterias::kv {

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "core/store/command.h"
 
 namespace asterias::kv {
 namespace {
@@ -99,6 +100,8 @@ std::vector<Write> begin_marks(KeyspaceId keyspace, uint64_t era) {
     const Bytes all = marks_prefix(keyspace);
     return {{all, {}, after_prefix(all)}, {era_key(keyspace), Bytes::copy(token_of(era, 0))}};
 }
+
+bool is_era_notice(const Command& command) { return command.fence.size() == kTokenBytes; }
 
 Command era_notice(uint64_t era) {
     Command notice;

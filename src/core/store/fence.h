@@ -57,7 +57,7 @@ std::vector<Write> begin_marks(KeyspaceId keyspace, uint64_t era);
 
 // A leader's own command, which only deletes the marks of earlier eras. Its fence names no lock.
 Command era_notice(uint64_t era);
-inline bool is_era_notice(const Command& command) { return command.fence.size() == kTokenBytes; }
+bool is_era_notice(const Command& command);
 
 inline constexpr std::string_view kFenced =
     "FENCED nothing was done: a later holder of this lock has used its token here";

@@ -53,4 +53,23 @@ inline constexpr std::string_view kNoView =
     "NOVIEW the leader has changed, or the view was not used for too long (backup-view-lease)";
 inline constexpr std::string_view kNoKeyspace = "NOKEYSPACE this keyspace does not exist any more";
 
+// The steps by which a backup opens views of several groups at one moment
+// (docs/internals/adr/0024-backups.md). Each step goes to all groups before the next one does. They
+// need Level::Sections, and continue the numbers of ViewStep. The reply is kNoView if the hold does
+// not belong to this view.
+enum class CutStep : uint8_t {
+    // value: the lease in milliseconds, as a decimal text. No transaction over groups begins here.
+    // OK when none is left.
+    Hold = 4,
+    Freeze = 5,   // no write is evaluated either. Opens the view, and answers as ViewStep::Open
+    Release = 6,  // ends the hold. OK if one leader has kept it until now
+};
+
+inline constexpr int64_t kHoldMillisMax = 4000;  // backup-hold-max
+
+template <typename Step>
+bool is_backup_step(const CommandView& command, Step step) {
+    return command.op == Op::Backup && command.number == static_cast<int64_t>(step);
+}
+
 }  // namespace asterias::kv

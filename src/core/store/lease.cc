@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/store/command.h"
 #include "core/store/run.h"
 
 namespace asterias::kv {
@@ -31,6 +32,10 @@ void begin_lease(Run& run, std::string_view id, int64_t ttl_ms, uint64_t era) {
 
 void end_lease(Run& run, std::string_view id) {
     run.writes.push_back({data_key(run.keyspace(), kLeaseDatabase, id), {}});
+}
+
+Command timer_command(Facet facet, Bytes id) {
+    return facet_call(facet, timer_call_of(facet), {std::move(id)});
 }
 
 Command lease_command(Facet facet, LeaseStep step, Bytes id) {

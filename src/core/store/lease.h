@@ -3,10 +3,10 @@
 // 1. A timer is a key of kLeaseDatabase, whose name is the id of the lease.
 // 2. A lease lasts at least for its time to live, counted from when its grant or its last renewal
 //    was sent.
-// 3. When its time is up, the leader runs FacetRow::revoke_call until that has ended the timer.
+// 3. When its time is up, the leader runs FacetRow::timer_call until that has ended the timer.
 #pragma once
 
-#include "core/store/facet.h"
+#include "core/store/calls.h"
 
 namespace asterias::kv {
 
@@ -28,11 +28,13 @@ Result<LeaseTimer> decode_lease_timer(const Bytes& bytes);
 void begin_lease(Run& run, std::string_view id, int64_t ttl_ms, uint64_t era = 0);
 void end_lease(Run& run, std::string_view id);
 
-// The leader evaluates these itself, so their numbers have no rows. The reply is [milliseconds
-// left, time to live], or nil if there is no such lease or its time is up.
-enum class LeaseStep : int16_t { Renew = 509, Look = 510, Note = 511 };
+// The call that the leader runs when the lease with this ID has expired.
+Command timer_command(Facet facet, Bytes id);
+
+// The leader evaluates a LeaseStep itself. The reply is [milliseconds left, time to live], or nil
+// if there is no such lease or its time is up.
 Command lease_command(Facet facet, LeaseStep step, Bytes id);
-inline bool is_lease_step(const Command& command) {
+inline bool is_lease_step(const CommandView& command) {
     return command.op == Op::Call && command.number >= static_cast<int64_t>(LeaseStep::Renew) &&
            command.number <= static_cast<int64_t>(LeaseStep::Note) && command.keys.size() == 1;
 }

@@ -4,7 +4,7 @@
 
 #include <optional>
 
-#include "core/store/command.h"
+#include "core/store/reply/reply.h"
 
 namespace asterias::kv {
 

@@ -21,7 +21,7 @@ class Run {
 public:
     // `keyspace` is that of the whole; what is passed by reference outlives it. `elements`: those
     // of collections, with what is to become of them.
-    Run(const Command& command, KeyspaceId keyspace, const std::vector<Bytes>& read_keys,
+    Run(const CommandView& command, KeyspaceId keyspace, const std::vector<Bytes>& read_keys,
         const std::vector<const Record*>& records, const Context& evaluated_in, Allowance& left,
         Layer& element_records)
         : c(command),
@@ -66,7 +66,7 @@ public:
     void finish(Reply& reply);
     void note_garbage();
 
-    const Command& c;
+    const CommandView c;
     const std::vector<Bytes>& keys;  // engine keys, of keys_read()
     const Context& context;
     Allowance& allowance;

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "core/store/command.h"
 #include "core/store/run.h"
 
 namespace asterias::kv {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "core/store/command.h"
 #include "core/store/fence.h"
 #include "core/store/items.h"
 

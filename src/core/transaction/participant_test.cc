@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/store/command.h"
+
 namespace asterias::txn {
 namespace {
 

@@ -1,5 +1,7 @@
 #include "core/transaction/step.h"
 
+#include "core/store/command.h"
+
 namespace asterias::txn {
 namespace {
 constexpr uint8_t kWaits = 1, kCommits = 2, kGrows = 4;
@@ -38,6 +40,8 @@ kv::Command command_of(const Step& step, std::vector<kv::Command> batch) {
     const kv::Op op = batch.empty() ? op_of(step.what) : kv::Op::Batch;
     return {.op = op, .values = {out.take()}, .batch = std::move(batch)};
 }
+
+kv::Command command_of(const Step& step) { return command_of(step, {}); }
 
 Result<Step> step_of(const kv::Command& command) {
     using enum Step::What;

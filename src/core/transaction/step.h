@@ -11,7 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "core/store/command.h"
+#include "core/store/op.h"
+#include "core/store/reply/reply.h"
 
 namespace asterias::txn {
 
@@ -60,7 +61,8 @@ struct Step {
 };
 
 // `batch` is the part of a Prepare or Commit, or empty. The keyspace is left for the caller.
-kv::Command command_of(const Step& step, std::vector<kv::Command> batch = {});
+kv::Command command_of(const Step& step, std::vector<kv::Command> batch);
+kv::Command command_of(const Step& step);
 // Requires: command.is_step(). Errors: Corrupt.
 Result<Step> step_of(const kv::Command& command);
 

@@ -2,6 +2,7 @@
 // A step that is decoded is also evaluated, and the ledger has to accept the writes that it makes.
 #include <cstdlib>
 
+#include "core/store/command.h"
 #include "core/transaction/fetch.h"
 #include "core/transaction/participant.h"
 

@@ -49,7 +49,7 @@ kv::Command fetch_command(const Share& share, size_t bytes_max, bool reads_commi
 }
 
 void take_fetched(const Share& share, const kv::Reply& reply) {
-    auto answer = topic::read<topic::Fetched>(reply);
+    auto answer = kv::answer_in<topic::Fetched>(reply);
     if (!answer || answer->partitions.size() != share.slots.size())
         return share.refuse(fault_of(reply));
     for (size_t i = 0; i < share.slots.size(); ++i) {

@@ -13,7 +13,7 @@ void Slot::take(const topic::Position& answer) {
 }
 
 void Share::take(const kv::Reply& reply) const {
-    const auto answer = topic::read<topic::Positions>(reply);
+    const auto answer = kv::answer_in<topic::Positions>(reply);
     if (!answer || answer->partitions.size() != slots.size()) return refuse(fault_of(reply));
     for (size_t i = 0; i < slots.size(); ++i)
         slots[i]->take(answer->partitions[i]);

@@ -97,8 +97,7 @@ void Holder::send_renewal(bool is_held, edge::HeldLease::Replied replied) {
 // A command would create the keyspace again if it was dropped.
 void Holder::release() {
     if (lease_ && lease_->bells && !lease_->bells->parts().empty())
-        lease_->renewals.run(kv::facet_call(kv::Facet::Mqtt, std::to_underlying(mqtt::Call::Timer),
-                                            {lease_id(lease_->orders.holder)}),
+        lease_->renewals.run(kv::timer_command(kv::Facet::Mqtt, lease_id(lease_->orders.holder)),
                              [](const kv::Reply&) {});
     lease_.reset();
     while (!links_.empty())

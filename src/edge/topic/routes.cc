@@ -23,7 +23,7 @@ void shape(kv::Reply& reply, std::optional<int32_t> partition) {
     if (reply.kind != kv::Reply::Kind::Bulk) return;
     if (!partition) {
         reply = kv::Reply::ok();
-    } else if (const auto got = topic::read<topic::Positions>(reply);
+    } else if (const auto got = kv::answer_in<topic::Positions>(reply);
                got && got->partitions.size() == 1) {
         reply = list_of({bulk_of("partition"), kv::Reply::number(*partition), bulk_of("offset"),
                          kv::Reply::number(got->partitions[0].offset)},

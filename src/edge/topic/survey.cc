@@ -61,7 +61,8 @@ private:
 void TopicSurvey::list() {
     const topic::List question{std::max(request_.prefix, request_.after + '\0'), request_.count};
     topics_.run({topic::command_of(question)}, then([this](const std::vector<kv::Reply>& replies) {
-                    auto page = topic::read<topic::Listing>(replies[0]).value_or(topic::Listing());
+                    auto page =
+                        kv::answer_in<topic::Listing>(replies[0]).value_or(topic::Listing());
                     for (topic::Topic& one : page.topics)
                         if (one.name.starts_with(request_.prefix))
                             listed_.push_back(std::make_shared<topic::Topic>(std::move(one)));

@@ -28,7 +28,7 @@ struct SortOptions {
 };
 
 // The key behind STORE is not among the arguments: it is one of the keys.
-std::optional<Reply> parse(const Command& command, SortOptions& options) {
+std::optional<Reply> parse(const CommandView& command, SortOptions& options) {
     const auto& words = command.values;
     size_t keys = 1;
     for (size_t i = 0; i < words.size(); ++i) {

@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/store/command.h"
 #include "core/store/run.h"
 #include "facet/all/kv_test_store.h"
 

@@ -3,6 +3,7 @@
 #include <cstdlib>
 
 #include "base/check.h"
+#include "core/store/command.h"
 #include "core/store/request_result.h"
 #include "facet/all/evaluate.h"
 

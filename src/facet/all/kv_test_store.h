@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "core/store/command.h"
 #include "facet/all/evaluate.h"
 
 namespace asterias::kv {

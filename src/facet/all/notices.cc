@@ -39,7 +39,7 @@ bool is_word(const Bytes& argument, std::string_view word) {
     return resp::equals_ignoring_case(word, argument.view());
 }
 
-bool has_word(const Command& command, std::string_view word) {
+bool has_word(const CommandView& command, std::string_view word) {
     return std::ranges::any_of(command.values, [word](const Bytes& v) { return is_word(v, word); });
 }
 
@@ -110,7 +110,7 @@ private:
 
     // Commands that take something from their first key to the second.
     void name_pair() {
-        const Command& c = run_.c;
+        const CommandView& c = run_.c;
         if (c.op == Op::Rename || (c.op == Op::Copy && c.flags & flag::kTake)) {
             add(at(0), c.op == Op::Rename ? "rename_from" : "move_from");
             add(at(1), c.op == Op::Rename ? "rename_to" : "move_to");
@@ -160,7 +160,7 @@ private:
     }
 
     std::string_view event_of_call() const {
-        const Command& c = run_.c;
+        const CommandView& c = run_.c;
         const std::string_view name = call();
         if (name.ends_with("lmpop")) return has_word(c, "left") ? "lpop" : "rpop";
         if (name.ends_with("zmpop")) return has_word(c, "min") ? "zpopmin" : "zpopmax";

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/store/command.h"
+
 namespace asterias::ap {
 namespace {
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/hash.h"
+#include "core/store/command.h"
 #include "core/store/facet.h"
 #include "facet/ap/pages.h"
 #include "facet/ap/rules.h"
@@ -98,7 +99,8 @@ Report read(Copy& copy, const Order& order) {
     for (const kv::Command& command : commands) {
         if (!report.replies.empty() && !copy.has_budget()) break;
         const kv::Command& main = main_of(command);
-        const bool wants_siblings = main.op == kv::Op::Call && main.number == kSiblingsRow;
+        const bool wants_siblings =
+            main.op == kv::Op::Call && main.number == std::to_underlying(Call::AsteriasSiblings);
         Reply reply = wants_siblings ? siblings_of(key, order.rules) : copy.run(main);
         if (reply.content_bytes() > kv::kReplyBytesMax) reply = Reply::error(kv::kReplyTooLong);
         if (command.op == kv::Op::Batch)

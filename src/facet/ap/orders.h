@@ -2,7 +2,8 @@
 // several orders, and its reply has a report for each. Threading: values.
 #pragma once
 
-#include "core/store/command.h"
+#include "core/store/op.h"
+#include "core/store/reply/reply.h"
 #include "facet/ap/ids.h"
 #include "wire/members.h"
 
@@ -126,12 +127,15 @@ struct Report {
     }
 };
 
-// The numbers of the rows. Only Grow is refused by a quota. Upkeep may be done twice.
-enum class Call : int16_t { Read = 497, Grow = 498, Shrink = 499, Upkeep = 500 };
-inline constexpr int64_t kSiblingsRow = 501;
+// Only Grow is refused by a quota. Upkeep may be done twice.
+enum class Call : int16_t {
+#define ROWS_OF "facet/ap/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
+};
 // `orders` are encoded.
 kv::Command call_of(Call call, KeyspaceId copy, std::vector<Bytes> orders);
-inline bool is_for_copy(const kv::Command& command) {
+inline bool is_for_copy(const kv::CommandView& command) {
     return command.op == kv::Op::Call && command.number >= static_cast<int64_t>(Call::Read) &&
            command.number <= static_cast<int64_t>(Call::Upkeep) && command.keys.size() == 1 &&
            command.database == kCopyDatabase;

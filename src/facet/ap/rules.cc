@@ -5,6 +5,7 @@
 #include "core/dynamo/effects.h"
 #include "core/store/arguments.h"
 #include "core/store/calls.h"
+#include "core/store/command.h"
 
 namespace asterias::ap {
 namespace {

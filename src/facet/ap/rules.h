@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "core/store/command.h"
+#include "core/store/op.h"
 #include "facet/ap/ids.h"
 
 namespace asterias::ap {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "core/store/command.h"
 #include "facet/ap/pages.h"
 #include "facet/ap/rules.h"
 

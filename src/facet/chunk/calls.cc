@@ -2,21 +2,17 @@
 
 #include "base/crc32c.h"
 #include "base/hash.h"
+#include "core/store/command.h"
 #include "facet/chunk/inventory.h"
 
 namespace asterias::chunk {
 namespace {
 
 static_assert(group(kGroups - 1) == kv::Facet::Chunks8);
-static_assert(kv::row_of(kv::Facet::Chunks8).revoke_call == std::to_underlying(Call::Timer));
 
 // With the place in it, the checksum also finds a chunk that is stored under a wrong key.
 uint32_t checksum_of(Place place, std::string_view content) {
     return crc32c(content, crc32c(members::encode(place).view()));
-}
-
-kv::Command call_of(size_t number, Call call, std::vector<Bytes> values) {
-    return kv::facet_call(group(number), std::to_underlying(call), std::move(values));
 }
 
 }  // namespace
@@ -43,21 +39,25 @@ std::optional<Bytes> unseal(Place place, const Bytes& stored) {
 }
 
 kv::Command put(Place place, Bytes stored) {
-    return call_of(group_number(place), Call::Put, {members::encode(place), std::move(stored)});
+    kv::Command command = kv::typed_call(group(group_number(place)), Call::Put, place);
+    command.values.push_back(std::move(stored));
+    return command;
 }
 
 kv::Command get(Place place) {
-    return call_of(group_number(place), Call::Get, {members::encode(place)});
+    return kv::typed_call(group(group_number(place)), Call::Get, place);
 }
 
 kv::Command drop(size_t number, const Drop& drop) {
-    return call_of(number, Call::Drop, {members::encode(drop)});
+    return kv::typed_call(group(number), Call::Drop, drop);
 }
 
 kv::Command weigh(Place place) {
-    return call_of(group_number(place), Call::Measure, {members::encode(place)});
+    return kv::typed_call(group(group_number(place)), Call::Measure, place);
 }
 
-kv::Command measure(size_t number) { return call_of(number, Call::Measure, {Bytes()}); }
+kv::Command measure(size_t number) {
+    return kv::facet_call(group(number), std::to_underlying(Call::Measure), {Bytes()});
+}
 
 }  // namespace asterias::chunk

@@ -6,8 +6,7 @@
 // Threading: pure functions.
 #pragma once
 
-#include "core/store/facet.h"
-#include "wire/members.h"
+#include "core/store/calls.h"
 
 namespace asterias::chunk {
 
@@ -16,8 +15,11 @@ inline constexpr size_t kChecksumBytes = 4;
 inline constexpr size_t kGroups = 8;
 inline constexpr size_t kDroppedMax = 256;  // blobs that one Drop names, and chunks that it deletes
 
-// The numbers in commands.def.
-enum class Call : int16_t { Timer = 740, Put, Get, Drop, Measure };
+enum class Call : int16_t {
+#define ROWS_OF "facet/chunk/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
+};
 
 struct Place {
     uint64_t blob = 0, index = 0;

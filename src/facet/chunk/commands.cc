@@ -1,7 +1,7 @@
 // The calls that the leader of a group of chunks evaluates (docs/internals/formats/files.md). Each
 // chunk has a small entry with its size, so only a Get reads a chunk itself.
 #include "base/big_endian.h"
-#include "core/collection/facet_store.h"
+#include "core/collection/evaluate_call.h"
 #include "core/store/lease.h"
 #include "facet/chunk/inventory.h"
 
@@ -29,9 +29,12 @@ public:
     explicit Store(kv::Run& run)
         : FacetStore(run), head(members::decode<Usage>(stored_head()).value()) {}
 
-    void finish() { store_head(members::encode(head)); }
+    void finish() {
+        if (is_changed) store_head(members::encode(head));
+    }
 
     Usage head;
+    bool is_changed = false;
 };
 
 Reply put_chunk(Store& store, const Place& place) {
@@ -46,7 +49,7 @@ Reply put_chunk(Store& store, const Place& place) {
     store.put(key_of(Table::Chunk, {place.blob, place.index}), stored);
     ++store.head.chunks;
     store.head.bytes += stored.size() - kChecksumBytes;
-    store.finish();
+    store.is_changed = true;
     return Reply::ok();
 }
 
@@ -98,7 +101,7 @@ Reply drop_blobs(Store& store, const Drop& drop) {
         room -= sizes.size();
         ++finished;
     }
-    store.finish();
+    store.is_changed = true;
     return Reply::number(finished);
 }
 
@@ -107,14 +110,6 @@ Reply weigh_blob(Store& store, const Place& place) {
     for (const kv::Pair& size : store.with_prefix(key_of(Table::Size, {place.blob}), SIZE_MAX))
         bytes += static_cast<int64_t>(members::decode<Size>(size.value).value().bytes);
     return Reply::number(bytes);
-}
-
-template <typename Argument>
-Reply evaluate_call(kv::Run& run, Reply (*evaluate)(Store&, const Argument&)) {
-    const auto argument = members::decode<Argument>(run.c.values[0]);
-    if (!argument || run.keys.size() != 1) return Reply::error(kv::kSyntaxError);
-    Store store(run);
-    return evaluate(store, *argument);
 }
 
 }  // namespace
@@ -137,13 +132,15 @@ Reply chunk_timer(Run& run) {
     end_lease(run, run.c.values[0].view());
     return Reply::ok();
 }
-Reply chunk_put(Run& run) { return chunk::evaluate_call(run, chunk::put_chunk); }
-Reply chunk_get(Run& run) { return chunk::evaluate_call(run, chunk::get_chunk); }
-Reply chunk_drop(Run& run) { return chunk::evaluate_call(run, chunk::drop_blobs); }
 Reply chunk_measure(Run& run) {
-    if (!run.c.values[0].empty()) return chunk::evaluate_call(run, chunk::weigh_blob);
+    if (!run.c.values[0].empty()) return evaluate_call(run, chunk::weigh_blob);
     if (run.keys.size() != 1) return Reply::error(kSyntaxError);
     return Reply::bulk(members::encode(chunk::Store(run).head));
 }
+
+#define ROWS_OF "facet/chunk/commands.def"
+#define HANDLER(name, handler) \
+    Reply name(Run& run) { return evaluate_call(run, chunk::handler); }
+#include "facet/all/commands.def"
 
 }  // namespace asterias::kv

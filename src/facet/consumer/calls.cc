@@ -1,5 +1,6 @@
 #include "facet/consumer/calls.h"
 
+#include "core/store/command.h"
 #include "facet/consumer/records.h"
 
 namespace asterias::consumer {
@@ -51,13 +52,9 @@ Refusal refusal_in(const kv::Reply& reply) {
     return static_cast<Refusal>(found - std::begin(kRefusalTexts));
 }
 
-kv::Command command_of(Call call, Bytes argument) {
-    return kv::facet_call(kv::Facet::Consumers, std::to_underlying(call), {std::move(argument)});
-}
-
 kv::Command deletion_of_offsets(std::string_view topic, uint64_t topic_id) {
-    return command_of(Call::Timer,
-                      Bytes::copy(key_of(Table::DeletedTopic, topic, std::to_string(topic_id))));
+    return kv::timer_command(kv::Facet::Consumers, Bytes::copy(key_of(Table::DeletedTopic, topic,
+                                                                      std::to_string(topic_id))));
 }
 
 kv::Command renewal_of(const Sender& sender) {

@@ -28,27 +28,10 @@ inline constexpr int32_t kTransactionMsMax = 900'000;           // transaction-t
 inline constexpr int64_t kTransactionalIdKeptMs = 604'800'000;  // transactional-id-kept-ms
 inline constexpr size_t kPageItems = 1024;
 
-// The rows of commands.def.
 enum class Call : int16_t {
-    Timer = 600,
-    Join = 601,
-    AwaitJoin = 602,
-    Assign = 603,
-    AwaitAssignment = 604,
-    Heartbeat = 605,
-    Leave = 606,
-    Describe = 607,
-    List = 608,
-    Delete = 609,
-    Commit = 610,
-    ReadOffsets = 611,
-    InitProducer = 612,
-    Extend = 613,
-    CommitLater = 614,
-    Decide = 615,
-    ReadDecided = 616,
-    Complete = 617,
-    Locate = 618,
+#define ROWS_OF "facet/consumer/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
 };
 
 enum class Refusal : uint8_t {
@@ -457,18 +440,15 @@ struct Complete {
 
 // ---- Commands and bells ----
 
-kv::Command command_of(Call call, Bytes argument);
 template <typename Request>
-kv::Command command_of(const Request& request) {
-    return command_of(Request::kCall, members::encode(request));
+auto command_of(const Request& request) {
+    return kv::typed_call(kv::Facet::Consumers, Request::kCall, request);
 }
 
 template <typename Request>
 std::expected<typename Request::Result, Refusal> result_of(const kv::Reply& reply) {
-    if (reply.kind != kv::Reply::Kind::Bulk) return std::unexpected(refusal_in(reply));
-    auto result = members::decode<typename Request::Result>(reply.text);
-    if (!result) return std::unexpected(Refusal::Other);
-    return std::move(*result);
+    if (auto result = kv::answer_in<typename Request::Result>(reply)) return std::move(*result);
+    return std::unexpected(refusal_in(reply));
 }
 
 // Begins to delete the offsets that all groups have of a deleted topic. A timer does the rest.

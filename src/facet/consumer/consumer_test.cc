@@ -200,7 +200,7 @@ TEST_F(Consumers, BytesThatAreNoCallChangeNothing) {
          number <= std::to_underlying(Call::Locate); ++number)
         for (size_t size = 0; size <= whole.size(); ++size) {
             const kv::Reply reply =
-                store.run(command_of(static_cast<Call>(number), whole.slice(0, size)));
+                store.run(kv::facet_call(kv::Facet::Consumers, number, {whole.slice(0, size)}));
             EXPECT_FALSE(reply.text.view().starts_with(kv::kInternalError));
             EXPECT_TRUE(reply.kind != kv::Reply::Kind::Error || store.last_writes == 0);
         }

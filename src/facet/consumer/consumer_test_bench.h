@@ -37,7 +37,7 @@ struct Bench {
     // Returns false if there is no such lease.
     bool expire(const std::string& id) {
         if (lease_ms(id) == 0) return false;
-        EXPECT_EQ(shown(store.run(command_of(Call::Timer, Bytes::copy(id)))), "OK");
+        EXPECT_EQ(shown(store.run(kv::timer_command(kv::Facet::Consumers, Bytes::copy(id)))), "OK");
         return true;
     }
     // The first byte of the own key of each element, and L for each lease.

@@ -16,6 +16,15 @@ public:
     // Behind the last change. A command that has changed nothing writes nothing.
     void finish();
 
+    // Refuses a call that names a group with an invalid name.
+    static std::optional<kv::Reply> refusal_of(const auto& request) {
+        if constexpr (requires { request.sender; }) return refusal_of(request.sender);
+        if constexpr (requires { request.commit; }) return refusal_of(request.commit);
+        if constexpr (requires { request.group; })
+            if (!is_name(request.group)) return reply_of(Refusal::InvalidGroup);
+        return std::nullopt;
+    }
+
     int64_t now_ms() const { return run().context.now_ms; }
     // Requires: `count` elements have such a key.
     void remove_all(std::string_view prefix, uint64_t count);

@@ -1,5 +1,6 @@
 #include "facet/etcd/status.h"
 
+#include "core/store/command.h"
 #include "facet/etcd/steps.h"
 
 namespace asterias::etcd {

@@ -3,7 +3,8 @@
 #pragma once
 
 #include "base/metrics.h"
-#include "core/store/command.h"
+#include "core/store/op.h"
+#include "core/store/reply/reply.h"
 #include "wire/admin/fields.h"
 
 namespace asterias::admin {

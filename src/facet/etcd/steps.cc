@@ -1,6 +1,7 @@
 #include "facet/etcd/steps.h"
 
-#include "core/store/facet.h"
+#include "core/store/calls.h"
+#include "core/store/command.h"
 #include "core/store/record.h"
 #include "proto/etcd/field.h"
 
@@ -22,7 +23,12 @@ ETCD_TABLE(Changes, ETCD_FIELD(1, changes), ETCD_FIELD(2, until), ETCD_FIELD(3, 
 
 namespace {
 
-constexpr int64_t kReadCall = 401, kPutCall = 402, kDeleteCall = 403;  // commands.def
+enum class Call : int16_t {
+#define ROWS_OF "facet/etcd/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
+};
+
 // An error is this, a letter for its code, a space and its text.
 constexpr std::string_view kErrorStart = "ETCD ";
 constexpr char kFirstCode = 'A';
@@ -30,12 +36,12 @@ constexpr char kFirstCode = 'A';
 }  // namespace
 
 kv::Command command_of(Step step, Effect effect, Bytes message, Bytes only_user) {
-    const int64_t number = effect == Effect::Reads   ? kReadCall
-                           : effect == Effect::Grows ? kPutCall
-                                                     : kDeleteCall;
+    const Call call = effect == Effect::Reads   ? Call::Read
+                      : effect == Effect::Grows ? Call::Put
+                                                : Call::Delete;
     const auto byte = static_cast<char>(step);
-    kv::Command command =
-        kv::facet_call(kv::Facet::Etcd, number, {Bytes::copy({&byte, 1}), std::move(message)});
+    kv::Command command = kv::facet_call(kv::Facet::Etcd, std::to_underlying(call),
+                                         {Bytes::copy({&byte, 1}), std::move(message)});
     if (!only_user.empty()) command.values.push_back(std::move(only_user));
     if (step == Step::Directory || step == Step::Announce) {
         command.facet = kv::Facet::Locks;

@@ -3,7 +3,8 @@
 // Threading: values and pure functions.
 #pragma once
 
-#include "core/store/command.h"
+#include "core/store/op.h"
+#include "core/store/reply/reply.h"
 #include "proto/etcd/requests.h"
 
 namespace asterias::etcd {

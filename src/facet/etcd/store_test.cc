@@ -3,6 +3,7 @@
 #include "base/prng.h"
 #include "core/recovery/plan.h"
 #include "core/store/facet.h"
+#include "core/store/lease.h"
 #include "facet/all/kv_test_store.h"
 #include "facet/etcd/leases.h"
 #include "facet/etcd/operations.h"
@@ -41,10 +42,7 @@ protected:
         return state_.state.contains(kv::data_key(KeyspaceId(), kv::kLeaseDatabase, name.view()));
     }
     // As the leader does when the time is up.
-    void ring(const Bytes& name) {
-        state_.run(
-            kv::facet_call(kv::Facet::Etcd, kv::row_of(kv::Facet::Etcd).revoke_call, {name}));
-    }
+    void ring(const Bytes& name) { state_.run(kv::timer_command(kv::Facet::Etcd, name)); }
     void sweep() {
         while (has_timer(Bytes::literal(kSweepTimer)))
             ring(Bytes::literal(kSweepTimer));

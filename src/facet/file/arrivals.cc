@@ -52,17 +52,17 @@ void announce(Store& store, const Bucket& bucket, const Entry& entry) {
     }
 }
 
-Outcome<Nothing> serve(Store& store, const TakeArrivals& call) {
+kv::Reply take_arrivals(Store& store, const TakeArrivals& call) {
     const std::string key = key_of(Table::Outbox, call.outbox.queue);
     auto outbox = store.get_as<Outbox>(key);
     if (!outbox || outbox->id != call.outbox.id || outbox->first != call.outbox.first ||
         call.count > std::min<uint64_t>(outbox->end - outbox->first, kArrivalsPage))
-        return refuse(Refusal::Changed);
+        return kv::Reply::error("CONFLICT these arrivals are in their queue already");
     for (uint64_t i = 0; i < call.count; ++i)
         store.remove(arrival_key(*outbox, outbox->first++));
     store.head.totals.arrivals -= call.count;
     outbox->first == outbox->end ? store.remove(key) : store.put_as(key, *outbox);
-    return Nothing();
+    return kv::Reply::bulk(members::encode(Nothing()));
 }
 
 std::vector<Outbox> outboxes(Store& store, const std::string& after, size_t count) {

@@ -8,8 +8,8 @@ namespace asterias::file {
 // Adds one message for each queue that a rule of the bucket names for the key. The marker of a
 // folder and the draft of a job get none.
 void announce(Store& store, const Bucket& bucket, const Entry& entry);
-// The refusal is Changed if the outbox has moved on.
-Outcome<Nothing> serve(Store& store, const TakeArrivals& call);
+// The reply is an error if the outbox has moved on.
+kv::Reply take_arrivals(Store& store, const TakeArrivals& call);
 // The first outboxes whose queues come after `after`.
 std::vector<Outbox> outboxes(Store& store, const std::string& after, size_t count);
 // Requires: the outbox has that number.

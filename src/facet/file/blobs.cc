@@ -21,7 +21,7 @@ void close_blob(Store& store, uint64_t blob) {
 
 }  // namespace
 
-Outcome<Count> serve(Store& store, const OpenBlob&) {
+Outcome<Count> open_blob(Store& store, const OpenBlob&) {
     const uint64_t blob = store.new_id(), era = store.run().context.era;
     store.put_as(key_of(Table::Open, blob), Open{era});
     kv::begin_lease(store.run(), key_of(Table::Open, blob), kBlobLeaseMs, era);
@@ -29,7 +29,7 @@ Outcome<Count> serve(Store& store, const OpenBlob&) {
     return Count{blob};
 }
 
-Outcome<Nothing> serve(Store& store, const AbandonBlob& call) {
+Outcome<Nothing> abandon_blob(Store& store, const AbandonBlob& call) {
     if (store.get(key_of(Table::Open, call.blob))) {
         close_blob(store, call.blob);
         add_garbage(store, {call.blob});
@@ -37,7 +37,7 @@ Outcome<Nothing> serve(Store& store, const AbandonBlob& call) {
     return Nothing();
 }
 
-Outcome<Nothing> serve(Store& store, const ForgetGarbage& call) {
+Outcome<Nothing> forget_garbage(Store& store, const ForgetGarbage& call) {
     if (call.numbers.size() > kGarbagePage) return refuse(Refusal::Invalid);
     for (const uint64_t number : call.numbers) {
         if (!store.get(key_of(Table::Garbage, number))) continue;

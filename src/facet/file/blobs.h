@@ -5,9 +5,9 @@
 
 namespace asterias::file {
 
-Outcome<Count> serve(Store& store, const OpenBlob& call);
-Outcome<Nothing> serve(Store& store, const AbandonBlob& call);
-Outcome<Nothing> serve(Store& store, const ForgetGarbage& call);
+Outcome<Count> open_blob(Store& store, const OpenBlob& call);
+Outcome<Nothing> abandon_blob(Store& store, const AbandonBlob& call);
+Outcome<Nothing> forget_garbage(Store& store, const ForgetGarbage& call);
 
 // The record of a blob that a commit has sealed, and that is not garbage yet.
 std::optional<Held> held(Store& store, uint64_t blob);

@@ -22,7 +22,7 @@ std::string behind(const List& call, const std::string& key) {
 
 }  // namespace
 
-Outcome<Nothing> serve(Store& store, const MakeBucket& call) {
+Outcome<Nothing> make_bucket(Store& store, const MakeBucket& call) {
     if (!is_bucket_name(call.bucket)) return refuse(Refusal::BadBucketName);
     if (store.bucket(call.bucket)) return refuse(Refusal::BucketExists);
     if (store.head.totals.buckets >= kBucketsMax) return refuse(Refusal::TooManyBuckets);
@@ -32,7 +32,7 @@ Outcome<Nothing> serve(Store& store, const MakeBucket& call) {
     return Nothing();
 }
 
-Outcome<Count> serve(Store& store, const SetArrivals& call) {
+Outcome<Count> set_arrivals(Store& store, const SetArrivals& call) {
     std::vector<ArrivalRule>& rules = TRY(store.bucket(call.bucket))->shown.arrivals;
     if (call.rule.prefix.size() > kKeyBytesMax) return refuse(Refusal::BadKey);
     if (call.rule.queue.size() > kKeyBytesMax) return refuse(Refusal::Invalid);
@@ -45,7 +45,7 @@ Outcome<Count> serve(Store& store, const SetArrivals& call) {
     return Count{earlier};
 }
 
-Outcome<Nothing> serve(Store& store, const RemoveBucket& call) {
+Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call) {
     const StoredBucket* bucket = TRY(store.bucket(call.bucket));
     if (bucket->shown.objects > 0) return refuse(Refusal::BucketNotEmpty);
     store.remove(key_of(Table::Bucket, call.bucket));
@@ -54,11 +54,11 @@ Outcome<Nothing> serve(Store& store, const RemoveBucket& call) {
     return Nothing();
 }
 
-Outcome<Bucket> serve(Store& store, const FindBucket& call) {
+Outcome<Bucket> find_bucket(Store& store, const FindBucket& call) {
     return TRY(store.bucket(call.bucket))->shown;
 }
 
-Outcome<Buckets> serve(Store& store, const ListBuckets& call) {
+Outcome<Buckets> list_buckets(Store& store, const ListBuckets& call) {
     const size_t count = std::min<uint64_t>(call.count, kListedMax);
     Buckets page;
     size_t bytes = 0;
@@ -74,7 +74,7 @@ Outcome<Buckets> serve(Store& store, const ListBuckets& call) {
 
 // A folded prefix costs one search, however many keys it has. The steps begin small behind it, so
 // that few records are read in vain.
-Outcome<Listing> serve(Store& store, const List& call) {
+Outcome<Listing> list_objects(Store& store, const List& call) {
     constexpr size_t kFirstStep = 2;
     TRY(store.bucket(call.bucket));
     const size_t count = std::min<uint64_t>(call.count, kListedMax);

@@ -1,3 +1,4 @@
+#include "core/store/command.h"
 #include "core/store/lease.h"
 #include "facet/file/records.h"
 #include "wire/errors/kinds.h"
@@ -5,7 +6,6 @@
 namespace asterias::file {
 namespace {
 
-static_assert(kv::row_of(kv::Facet::Files).revoke_call == std::to_underlying(Call::Timer));
 static_assert(kGraceMs <= kv::kShortLeaseMs, "a reader's renewal never causes a write");
 
 std::string_view text_of(Refusal why) {

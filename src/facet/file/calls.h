@@ -9,8 +9,7 @@
 
 #include <expected>
 
-#include "core/store/facet.h"
-#include "wire/members.h"
+#include "core/store/calls.h"
 
 namespace asterias::file {
 
@@ -28,33 +27,10 @@ inline constexpr int64_t kBlobLeaseMs = 30'000;          // file-upload-timeout
 inline constexpr int64_t kGraceMs = 10'000;              // file-reader-timeout
 inline constexpr int64_t kMultipartDays = 7;             // file-multipart-days-max
 
-// The numbers in commands.def.
 enum class Call : int16_t {
-    Timer = 704,
-    MakeBucket,
-    SetArrivals,
-    RemoveBucket,
-    FindBucket,
-    ListBuckets,
-    Stat,
-    List,
-    Commit,
-    Copy,
-    Rename,
-    Remove,
-    RemovePrefix,
-    BeginMultipart,
-    CommitPart,
-    CompleteMultipart,
-    AbortMultipart,
-    ListParts,
-    ListMultiparts,
-    OpenBlob,
-    AbandonBlob,
-    ReadChores,
-    ForgetGarbage,
-    TakeArrivals,
-    Survey,
+#define ROWS_OF "facet/file/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
 };
 
 enum class Refusal : uint8_t {
@@ -422,16 +398,14 @@ struct Survey {
 };
 
 template <typename Question>
-kv::Command command_of(const Question& question) {
-    return kv::facet_call(kv::Facet::Files, std::to_underlying(Question::kCall),
-                          {members::encode(question)});
+auto command_of(const Question& question) {
+    return kv::typed_call(kv::Facet::Files, Question::kCall, question);
 }
 // A reply is an answer in a Bulk, a Refusal in an Integer, or an error of the cluster.
 Failure failure_in(const kv::Reply& reply);
 template <typename Answer>
 Outcome<Answer> read(const kv::Reply& reply) {
-    if (reply.kind == kv::Reply::Kind::Bulk)
-        if (auto answer = members::decode<Answer>(reply.text)) return std::move(*answer);
+    if (auto answer = kv::answer_in<Answer>(reply)) return std::move(*answer);
     return std::unexpected(failure_in(reply));
 }
 

@@ -48,8 +48,7 @@ struct Bench {
         for (auto at = state.lower_bound(prefix);
              at != state.end() && at->first.view().starts_with(prefix.view());
              at = state.lower_bound(prefix))
-            run(kv::facet_call(kv::Facet::Files, std::to_underlying(Call::Timer),
-                               {at->first.suffix(kv::kDataPrefixBytes)}));
+            run(kv::timer_command(kv::Facet::Files, at->first.suffix(kv::kDataPrefixBytes)));
     }
     void collect() {
         for (Chores chores; !(chores = ask(ReadChores()).value()).garbage.empty();) {

@@ -97,7 +97,7 @@ bool has_made(Store& store, const CompleteMultipart& call, const Entry& entry) {
 
 }  // namespace
 
-Outcome<Count> serve(Store& store, const BeginMultipart& call) {
+Outcome<Count> begin_multipart(Store& store, const BeginMultipart& call) {
     const StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.owner));
     const uint64_t id = store.new_id();
     store.put_as(
@@ -110,19 +110,19 @@ Outcome<Count> serve(Store& store, const BeginMultipart& call) {
 }
 
 // A repetition and a refusal are as in Commit.
-Outcome<Part> serve(Store& store, const CommitPart& call) {
+Outcome<Part> add_part(Store& store, const CommitPart& call) {
     Part part = call.part;
     const auto earlier = held(store, part.extent.blob);
     part.modified_ms = earlier ? earlier->committed_ms : store.now_ms();
     part.etag = etag_or_own(part.etag, part.extent.blob);
     if (earlier) return part;
     const auto committed = commit_part(store, call, part);
-    if (!committed) TRY(serve(store, AbandonBlob{part.extent.blob}));
+    if (!committed) TRY(abandon_blob(store, AbandonBlob{part.extent.blob}));
     TRY(committed);
     return part;
 }
 
-Outcome<Entry> serve(Store& store, const CompleteMultipart& call) {
+Outcome<Entry> complete_multipart(Store& store, const CompleteMultipart& call) {
     StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.etag));
     if (auto done = store.get_as<Name>(key_of(call.path)); done && done->entry.version == call.id) {
         if (!has_made(store, call, done->entry)) return refuse(Refusal::NoMultipart);
@@ -147,12 +147,12 @@ Outcome<Entry> serve(Store& store, const CompleteMultipart& call) {
     return publish(store, bucket->shown, old, object);
 }
 
-Outcome<Nothing> serve(Store& store, const AbortMultipart& call) {
+Outcome<Nothing> abort_multipart(Store& store, const AbortMultipart& call) {
     end_upload(store, TRY(find_upload(store, call.path, call.id)));
     return Nothing();
 }
 
-Outcome<Parts> serve(Store& store, const ListParts& call) {
+Outcome<Parts> list_parts(Store& store, const ListParts& call) {
     const size_t count = std::min<uint64_t>(call.count, kPartsMax);
     Parts page{TRY(find_upload(store, call.path, call.id)).shown};
     page.parts = parts_of(store, call.id, uint64_t{call.after} + 1, count + 1);
@@ -161,7 +161,7 @@ Outcome<Parts> serve(Store& store, const ListParts& call) {
     return page;
 }
 
-Outcome<Multiparts> serve(Store& store, const ListMultiparts& call) {
+Outcome<Multiparts> list_multiparts(Store& store, const ListMultiparts& call) {
     const uint64_t bucket_id = TRY(store.bucket(call.bucket))->id;
     const size_t count = std::min<uint64_t>(call.count, kListedMax);
     const std::string from =

@@ -6,12 +6,12 @@
 
 namespace asterias::file {
 
-Outcome<Count> serve(Store& store, const BeginMultipart& call);
-Outcome<Part> serve(Store& store, const CommitPart& call);
-Outcome<Entry> serve(Store& store, const CompleteMultipart& call);
-Outcome<Nothing> serve(Store& store, const AbortMultipart& call);
-Outcome<Parts> serve(Store& store, const ListParts& call);
-Outcome<Multiparts> serve(Store& store, const ListMultiparts& call);
+Outcome<Count> begin_multipart(Store& store, const BeginMultipart& call);
+Outcome<Part> add_part(Store& store, const CommitPart& call);
+Outcome<Entry> complete_multipart(Store& store, const CompleteMultipart& call);
+Outcome<Nothing> abort_multipart(Store& store, const AbortMultipart& call);
+Outcome<Parts> list_parts(Store& store, const ListParts& call);
+Outcome<Multiparts> list_multiparts(Store& store, const ListMultiparts& call);
 
 // It does nothing if there is no such upload.
 void abort_upload(Store& store, uint64_t id);

@@ -144,25 +144,25 @@ void end_grace(Store& store, uint64_t version) {
     --store.head.totals.retired;
 }
 
-Outcome<Object> serve(Store& store, const Stat& call) {
+Outcome<Object> stat_object(Store& store, const Stat& call) {
     TRY(store.bucket(call.path.bucket));
     const auto name = TRY(find_if(store, call.path, {.is_present = true}));
     return Object{entry_of(*name, call.path.key), manifest_of(store, *name)};
 }
 
 // A refusal discards the blob, so an earlier try that is still under way cannot succeed behind it.
-Outcome<Entry> serve(Store& store, const Commit& call) {
+Outcome<Entry> commit_object(Store& store, const Commit& call) {
     const Extent& extent = call.extent;
     if (const auto earlier = held(store, extent.blob)) {
         return Entry{call.path.key, extent.blob, extent.bytes, earlier->committed_ms,
                      etag_or_own(call.etag, extent.blob)};
     }
     auto entry = commit(store, call);
-    if (!entry) TRY(serve(store, AbandonBlob{extent.blob}));
+    if (!entry) TRY(abandon_blob(store, AbandonBlob{extent.blob}));
     return entry;
 }
 
-Outcome<Entry> serve(Store& store, const Copy& call) {
+Outcome<Entry> copy_object(Store& store, const Copy& call) {
     TRY(store.bucket(call.from.bucket));
     Condition of_source = call.of_source;
     of_source.is_present = true;
@@ -178,7 +178,7 @@ Outcome<Entry> serve(Store& store, const Copy& call) {
     return publish(store, bucket->shown, old, object);
 }
 
-Outcome<Count> serve(Store& store, const Rename& call) {
+Outcome<Count> rename_objects(Store& store, const Rename& call) {
     Bucket& from = TRY(store.bucket(call.from.bucket))->shown;
     Bucket& to = TRY(store.bucket(call.to.bucket))->shown;
     const std::vector<Found> sources = TRY(sources_of(store, call));
@@ -198,7 +198,7 @@ Outcome<Count> serve(Store& store, const Rename& call) {
     return Count{sources.size()};
 }
 
-Outcome<Count> serve(Store& store, const Remove& call) {
+Outcome<Count> remove_objects(Store& store, const Remove& call) {
     Bucket& bucket = TRY(store.bucket(call.bucket))->shown;
     if (call.keys.size() > kListedMax) return refuse(Refusal::Invalid);
     std::map<std::string, Name> found;
@@ -210,7 +210,7 @@ Outcome<Count> serve(Store& store, const Remove& call) {
     return Count{found.size()};
 }
 
-Outcome<Count> serve(Store& store, const RemovePrefix& call) {
+Outcome<Count> remove_prefix(Store& store, const RemovePrefix& call) {
     Bucket& bucket = TRY(store.bucket(call.bucket))->shown;
     std::vector<Found> found = names_under(store, {call.bucket, call.prefix}, kListedMax + 1);
     const bool has_more = found.size() > kListedMax;

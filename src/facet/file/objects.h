@@ -6,12 +6,12 @@
 
 namespace asterias::file {
 
-Outcome<Object> serve(Store& store, const Stat& call);
-Outcome<Entry> serve(Store& store, const Commit& call);
-Outcome<Entry> serve(Store& store, const Copy& call);
-Outcome<Count> serve(Store& store, const Rename& call);
-Outcome<Count> serve(Store& store, const Remove& call);
-Outcome<Count> serve(Store& store, const RemovePrefix& call);
+Outcome<Object> stat_object(Store& store, const Stat& call);
+Outcome<Entry> commit_object(Store& store, const Commit& call);
+Outcome<Entry> copy_object(Store& store, const Copy& call);
+Outcome<Count> rename_objects(Store& store, const Rename& call);
+Outcome<Count> remove_objects(Store& store, const Remove& call);
+Outcome<Count> remove_prefix(Store& store, const RemovePrefix& call);
 
 // Checks the key, the headers and the ETag of a new object, and finds its bucket.
 Outcome<StoredBucket*> check_target(Store& store, const Path& path,

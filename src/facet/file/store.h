@@ -9,6 +9,10 @@
 namespace asterias::file {
 
 inline std::unexpected<Failure> refuse(Refusal why) { return std::unexpected(Failure{why}); }
+// A refusal is not an error reply, because an error would take back that a blob was discarded.
+inline kv::Reply reply_of(const Failure& failure) {
+    return kv::Reply::number(std::to_underlying(failure.why));
+}
 
 class Store : public kv::FacetStore {
 public:

@@ -15,7 +15,12 @@ namespace {
 
 using kv::number_in, kv::refuse, resp::CommandId;
 
-constexpr int16_t kWordsCall = 770;
+enum class Call : int16_t {
+#define ROWS_OF "facet/file_commands/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
+};
+
 constexpr size_t kTypeBytesMax = 255, kEtagBytesMax = 64, kShownBytes = 64;
 
 // clang-format off
@@ -180,8 +185,8 @@ Translation parse_file(const CommandWords& asked) {
     const auto words = asked.words.arguments();
     if (const auto read = file_commands::read_request(asked.spec.id, words.subspan(1)); !read)
         return Refused{read.error().context};
-    Command command =
-        facet_call(Facet::Files, file_commands::kWordsCall, {words.begin(), words.end()});
+    Command command = facet_call(Facet::Files, std::to_underlying(file_commands::Call::Words),
+                                 {words.begin(), words.end()});
     command.number2 = std::to_underlying(asked.spec.id);
     return Translated{std::move(command)};
 }

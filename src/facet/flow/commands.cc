@@ -1,4 +1,5 @@
 // The calls that the leader of @flows evaluates. A call that is refused changes nothing.
+#include "core/collection/evaluate_call.h"
 #include "core/store/lease.h"
 #include "facet/flow/dispatch.h"
 #include "facet/flow/views.h"
@@ -132,16 +133,6 @@ Reply commit_steps(Store& store, const Commit& commit) {
     return commit_work(store, commit) ? Reply::ok() : Reply::error(kStaleClaim);
 }
 
-template <typename Argument, typename Evaluate>
-Reply with_flows(kv::Run& evaluation, Evaluate evaluate) {
-    auto argument = members::decode<Argument>(evaluation.c.values[0]);
-    if (!argument || evaluation.keys.size() != 1) return Reply::error(kv::kSyntaxError);
-    Store store(evaluation);
-    Reply reply = evaluate(store, std::move(*argument));
-    if (reply.kind != Reply::Kind::Error && evaluation.c.is_write()) store.finish();
-    return reply;
-}
-
 Reply on_leaders_timer(kv::Run& evaluation) {
     if (evaluation.keys.size() != 1) return Reply::error(kv::kSyntaxError);
     Store store(evaluation);
@@ -159,10 +150,10 @@ Reply on_leaders_timer(kv::Run& evaluation) {
 namespace asterias::kv {
 
 Reply flow_timer(Run& run) { return flow::on_leaders_timer(run); }
-Reply flow_begin(Run& run) { return flow::with_flows<flow::Request>(run, flow::start_run); }
-Reply flow_change(Run& run) { return flow::with_flows<flow::Request>(run, flow::change_run); }
-Reply flow_read(Run& run) { return flow::with_flows<flow::Request>(run, flow::read_runs); }
-Reply flow_exchange(Run& run) { return flow::with_flows<flow::Exchange>(run, flow::serve_worker); }
-Reply flow_commit(Run& run) { return flow::with_flows<flow::Commit>(run, flow::commit_steps); }
+
+#define ROWS_OF "facet/flow/commands.def"
+#define HANDLER(name, handler) \
+    Reply name(Run& run) { return evaluate_call(run, flow::handler); }
+#include "facet/all/commands.def"
 
 }  // namespace asterias::kv

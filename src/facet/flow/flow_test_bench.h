@@ -61,7 +61,7 @@ struct Bench {
             const int64_t due_ms = now.wall_ms + now.armed_ms - now.now_ms;
             if (due_ms > end_ms) break;
             store.now_ms = std::max(store.now_ms, due_ms);
-            store.run(command_of(Call::Timer, Bytes::literal(kTimerLease)));
+            store.run(kv::timer_command(kv::Facet::Flows, Bytes::literal(kTimerLease)));
         }
         store.now_ms = end_ms;
         return calls;

@@ -221,8 +221,16 @@ kv::Command command_of(const Request& request) {
     const Call call = request.verb == RequestVerb::Start ? Call::Begin
                       : request.verb < RequestVerb::Show ? Call::Change
                                                          : Call::Read;
-    return command_of(
-        call, members::encode(request, request.definition.size() + request.data.size() + 128));
+    return kv::typed_call(kv::Facet::Flows, call, request,
+                          request.definition.size() + request.data.size() + 128);
+}
+
+kv::Command command_of(const Exchange& exchange) {
+    return kv::typed_call(kv::Facet::Flows, Call::Exchange, exchange);
+}
+
+kv::Command commit_of(std::vector<Claim> claims) {
+    return kv::typed_call(kv::Facet::Flows, Call::Commit, Commit{std::move(claims)});
 }
 
 std::string hexadecimal(uint64_t number) { return to_hex(big_endian(number)); }

@@ -51,7 +51,7 @@ struct Request {
 Result<Request> read_request(resp::CommandId command, std::span<const Bytes> words);
 kv::Command command_of(const Request& request);
 // Requires: command_of() has made it from a request.
-inline Request request_in(const kv::Command& command) {
+inline Request request_in(const kv::CommandView& command) {
     return members::decode<Request>(command.values[0]).value();
 }
 

@@ -7,8 +7,7 @@
 // Threading: values.
 #pragma once
 
-#include "core/store/facet.h"
-#include "wire/members.h"
+#include "core/store/calls.h"
 
 namespace asterias::flow {
 
@@ -18,7 +17,11 @@ inline constexpr size_t kErrorBytesMost = 240;
 // It rings when tasks begin to wait for a worker, and when the number of stuck runs changes.
 inline constexpr std::string_view kWorkBell = "w";
 
-enum class Call : int16_t { Timer = 520, Begin, Change, Read, Exchange, Commit };
+enum class Call : int16_t {
+#define ROWS_OF "facet/flow/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
+};
 
 // The user who has started a run. The serial tells it from a later user of the same name.
 struct Owner {
@@ -134,14 +137,7 @@ struct Commit {
 inline constexpr std::string_view kStaleClaim =
     "TRYAGAIN nothing was done: the claim of the worker has ended";
 
-inline kv::Command command_of(Call call, Bytes value) {
-    return kv::facet_call(kv::Facet::Flows, std::to_underlying(call), {std::move(value)});
-}
-inline kv::Command command_of(const Exchange& exchange) {
-    return command_of(Call::Exchange, members::encode(exchange));
-}
-inline kv::Command commit_of(std::vector<Claim> claims) {
-    return command_of(Call::Commit, members::encode(Commit{std::move(claims)}));
-}
+kv::Command command_of(const Exchange& exchange);
+kv::Command commit_of(std::vector<Claim> claims);
 
 }  // namespace asterias::flow

@@ -1,4 +1,5 @@
 // The calls that the leader of @jobs evaluates. A call that is refused changes nothing.
+#include "core/collection/evaluate_call.h"
 #include "core/store/arguments.h"
 #include "core/store/lease.h"
 #include "facet/job/dispatch.h"
@@ -117,18 +118,6 @@ kv::Reply serve_node(Store& store, const Exchange& exchange) {
                   : kv::Reply::error("ERR a later exchange has come first");
 }
 
-template <typename Argument>
-kv::Reply with_programs(kv::Run& evaluation, kv::Reply (*evaluate)(Store&, const Argument&)) {
-    const auto argument = members::decode<Argument>(evaluation.c.values[0]);
-    if (!argument || evaluation.keys.size() != 1) return kv::Reply::error(kv::kSyntaxError);
-    Store store(evaluation);
-    kv::Reply reply = evaluate(store, *argument);
-    if (reply.kind == kv::Reply::Kind::Error || !evaluation.c.is_write()) return reply;
-    forget_oldest(store);
-    store.finish();
-    return reply;
-}
-
 kv::Reply on_lease_end(kv::Run& evaluation) {
     if (evaluation.keys.size() != 1) return kv::Reply::error(kv::kSyntaxError);
     const std::string_view lease = evaluation.c.values[0].view();
@@ -139,7 +128,6 @@ kv::Reply on_lease_end(kv::Run& evaluation) {
     else
         end_session(store, lease);
     advance_due(store);
-    forget_oldest(store);
     store.finish();
     return kv::Reply::ok();
 }
@@ -150,9 +138,10 @@ kv::Reply on_lease_end(kv::Run& evaluation) {
 namespace asterias::kv {
 
 Reply job_timer(Run& run) { return job::on_lease_end(run); }
-Reply job_begin(Run& run) { return job::with_programs(run, job::begin_program); }
-Reply job_change(Run& run) { return job::with_programs(run, job::change_program); }
-Reply job_read(Run& run) { return job::with_programs(run, job::read_programs); }
-Reply job_exchange(Run& run) { return job::with_programs(run, job::serve_node); }
+
+#define ROWS_OF "facet/job/commands.def"
+#define HANDLER(name, handler) \
+    Reply name(Run& run) { return evaluate_call(run, job::handler); }
+#include "facet/all/commands.def"
 
 }  // namespace asterias::kv

@@ -27,7 +27,9 @@ struct Bench {
         ++sent.sequence;
         return members::decode<Orders>(store.run(command_of(sent)).text).value();
     }
-    void end_lease(const std::string& id) { store.run(command_of(Call::Timer, Bytes::copy(id))); }
+    void end_lease(const std::string& id) {
+        store.run(kv::timer_command(kv::Facet::Jobs, Bytes::copy(id)));
+    }
     void lose(const Exchange& last) {
         end_lease(std::to_string(last.session) + "." + std::to_string(last.sequence));
     }

@@ -105,7 +105,11 @@ kv::Command command_of(const Request& request) {
                       : request.verb <= Request::Verb::Cron ? Call::Begin
                       : request.verb < Request::Verb::Show  ? Call::Change
                                                             : Call::Read;
-    return command_of(call, members::encode(request));
+    return kv::typed_call(kv::Facet::Jobs, call, request);
+}
+
+kv::Command command_of(const Exchange& exchange) {
+    return kv::typed_call(kv::Facet::Jobs, Call::Exchange, exchange);
 }
 
 }  // namespace asterias::job

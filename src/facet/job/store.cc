@@ -1,6 +1,7 @@
 #include "facet/job/store.h"
 
 #include "core/store/lease.h"
+#include "facet/job/life.h"
 
 namespace asterias::job {
 namespace {
@@ -21,6 +22,7 @@ Store::Store(kv::Run& evaluation) : FacetStore(evaluation) {
 }
 
 void Store::finish() {
+    forget_oldest(*this);
     for (const auto& [name, cached] : programs_) {
         const Bytes bytes = cached.value ? members::encode(*cached.value) : Bytes();
         if (bytes == cached.stored) continue;

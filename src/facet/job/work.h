@@ -8,12 +8,15 @@
 // Threading: values.
 #pragma once
 
-#include "core/store/facet.h"
-#include "wire/members.h"
+#include "core/store/calls.h"
 
 namespace asterias::job {
 
-enum class Call : int16_t { Timer = 800, Begin, Change, Read, Exchange };
+enum class Call : int16_t {
+#define ROWS_OF "facet/job/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
+};
 
 inline constexpr size_t kPieceBytesMost = 64 * size_t{1024};
 inline constexpr size_t kReasonBytesMost = 400;
@@ -110,11 +113,6 @@ struct Orders {
 // It rings when the node has new orders.
 inline std::string bell_of_node(uint64_t node) { return "n" + std::to_string(node); }
 
-inline kv::Command command_of(Call call, Bytes value) {
-    return kv::facet_call(kv::Facet::Jobs, std::to_underlying(call), {std::move(value)});
-}
-inline kv::Command command_of(const Exchange& exchange) {
-    return command_of(Call::Exchange, members::encode(exchange));
-}
+kv::Command command_of(const Exchange& exchange);
 
 }  // namespace asterias::job

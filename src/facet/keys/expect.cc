@@ -1,5 +1,6 @@
 // ASTERIAS.EXPECT, with which a transaction takes effect wholly or not at all, and only once.
 #include "core/store/calls.h"
+#include "core/store/command.h"
 #include "facet/keys/operations.h"
 #include "facet/string/text.h"
 
@@ -7,10 +8,7 @@ namespace asterias::kv {
 
 bool makes_errors_fatal(const Command& command) {
     const CallRow* row = command.op == Op::Call ? find_call(command.number) : nullptr;
-    return row && (row->name == "asterias.expect" || row->name.starts_with("queue.") ||
-                   row->name.starts_with("exchange.") || row->name.starts_with("vhost.") ||
-                   row->name.starts_with("flow.") || row->name.starts_with("topic.") ||
-                   row->name.starts_with("consumer.") || row->name.starts_with("files."));
+    return row && row->errors_are_fatal;
 }
 
 Reply expect_text(Run& run) {

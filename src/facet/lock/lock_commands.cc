@@ -132,8 +132,6 @@ Reply list(Store& store, const Request& request) {
 namespace asterias::kv {
 
 Reply lock_acquire(Run& run) { return lock::with_store(run, lock::acquire); }
-Reply barrier_enter(Run& run) { return lock::with_store(run, lock::acquire); }
-Reply election_campaign(Run& run) { return lock::with_store(run, lock::acquire); }
 Reply election_leader(Run& run) { return lock::with_store(run, lock::leader); }
 Reply lock_release(Run& run) { return lock::with_store(run, lock::release); }
 Reply lock_token(Run& run) { return lock::with_store(run, lock::look); }

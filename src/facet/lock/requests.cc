@@ -11,8 +11,6 @@
 namespace asterias::lock {
 namespace {
 
-static_assert(kv::row_of(kv::Facet::Locks).revoke_call == static_cast<int64_t>(Call::Revoke));
-
 enum class Word : uint8_t {
     None,
     Name,
@@ -167,7 +165,7 @@ Result<> check_lease(const Bytes& id) {
     return refuse("ERR this is no ID of a lease; LEASE.GRANT returns one");
 }
 
-Result<Request> read_request(const kv::Command& command) {
+Result<Request> read_request(const kv::CommandView& command) {
     const Shape shape = shape_of(static_cast<Call>(command.number));
     Request request;
     std::span<const Bytes> words = command.values;

@@ -6,30 +6,15 @@
 #include <string>
 
 #include "base/time.h"
-#include "core/store/facet.h"
+#include "core/store/calls.h"
+#include "core/store/command.h"
 
 namespace asterias::lock {
 
-// The numbers in commands.def.
 enum class Call : int16_t {
-    Grant = 370,
-    Revoke,
-    Acquire,
-    Release,
-    Describe,
-    List,
-    Token,
-    Enter,
-    Campaign,
-    Leader,
-    Join,
-    Leave,
-    Send,
-    Read,
-    Ack,
-    Members,
-    Withdraw,  // the token if the lease holds the lock; else it leaves the queue
-    Evict,     // ends the leases of the holders
+#define ROWS_OF "facet/lock/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
 };
 kv::Command command_of(Call call, std::vector<Bytes> words);
 
@@ -62,7 +47,7 @@ struct Request {
     bool stays = false;
 };
 // Errors: InvalidArgument, with a whole error reply.
-Result<Request> read_request(const kv::Command& command);
+Result<Request> read_request(const kv::CommandView& command);
 Result<> check_lease(const Bytes& id);
 
 // These names get an event when a lease gets a lock, loses a place or ends; when a lock gets a new

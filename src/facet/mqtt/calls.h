@@ -7,9 +7,8 @@
 #pragma once
 
 #include "base/time.h"
-#include "core/store/facet.h"
+#include "core/store/calls.h"
 #include "proto/mqtt/replies.h"
-#include "wire/members.h"
 
 namespace asterias::mqtt {
 
@@ -18,11 +17,15 @@ inline constexpr Duration kHolderTime = seconds(6);  // mqtt-lease-timeout
 inline constexpr uint64_t kFeeder = 1;
 inline constexpr size_t kClientIdBytesMax = 1024;  // mqtt-client-id-bytes-max
 
-// The numbers in commands.def. FrugalOrders pass a full disk or quota, and refuse new messages.
-enum class Call : int16_t { Timer = 860, Hold, Orders, FrugalOrders, Fetch, Change, Survey };
+// FrugalOrders pass a full disk or quota, and refuse new messages.
+enum class Call : int16_t {
+#define ROWS_OF "facet/mqtt/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
+};
 
-kv::Command command_of(Call call, const auto& argument) {
-    return kv::facet_call(kv::Facet::Mqtt, std::to_underlying(call), {members::encode(argument)});
+auto command_of(Call call, const auto& argument) {
+    return kv::typed_call(kv::Facet::Mqtt, call, argument);
 }
 
 // The id of a lease is one of these letters, and then a number in decimal digits or a topic.

@@ -1,6 +1,7 @@
 // The calls that the leader of @mqtt evaluates.
 #include <charconv>
 
+#include "core/collection/evaluate_call.h"
 #include "core/store/lease.h"
 #include "facet/mqtt/messages.h"
 #include "facet/mqtt/operate.h"
@@ -9,8 +10,6 @@
 
 namespace asterias::mqtt {
 namespace {
-
-static_assert(kv::row_of(kv::Facet::Mqtt).revoke_call == std::to_underlying(Call::Timer));
 
 Outcome outcome_of(const Fault& fault) { return {fault.reason, std::string(fault.why)}; }
 
@@ -103,7 +102,7 @@ kv::Reply begin_hold(Store& store, const Hold& hold) {
     return kv::Reply::bulk(members::encode(Pages{.feeds = store.feeds()}));
 }
 
-kv::Reply read_pages(Store& store, const Fetch& fetch) {
+Pages read_pages(Store& store, const Fetch& fetch) {
     Pages all;
     for (size_t i = 0; i < fetch.wants.size() && store.has_budget(); ++i) {
         const Want& want = fetch.wants[i];
@@ -111,7 +110,7 @@ kv::Reply read_pages(Store& store, const Fetch& fetch) {
                                                             : Page{.is_lost = true});
     }
     if (fetch.feeds_version != store.head.feeds_version) all.feeds = store.feeds();
-    return kv::Reply::bulk(members::encode(all));
+    return all;
 }
 
 kv::Reply on_lease_end(kv::Run& evaluation) {
@@ -131,27 +130,16 @@ kv::Reply on_lease_end(kv::Run& evaluation) {
     return kv::Reply::ok();
 }
 
-template <typename Argument>
-kv::Reply with_store(kv::Run& evaluation, kv::Reply (*evaluate)(Store&, const Argument&)) {
-    const auto argument = members::decode<Argument>(evaluation.c.values[0]);
-    if (!argument || evaluation.keys.size() != 1) return kv::Reply::error(kv::kSyntaxError);
-    Store store(evaluation);
-    kv::Reply reply = evaluate(store, *argument);
-    if (reply.kind != kv::Reply::Kind::Error && evaluation.c.is_write()) store.finish();
-    return reply;
-}
-
 }  // namespace
 }  // namespace asterias::mqtt
 
 namespace asterias::kv {
 
 Reply mqtt_timer(Run& run) { return mqtt::on_lease_end(run); }
-Reply mqtt_hold(Run& run) { return mqtt::with_store(run, mqtt::begin_hold); }
-Reply mqtt_orders(Run& run) { return mqtt::with_store(run, mqtt::run_orders); }
-Reply mqtt_frugal_orders(Run& run) { return mqtt_orders(run); }
-Reply mqtt_fetch(Run& run) { return mqtt::with_store(run, mqtt::read_pages); }
-Reply mqtt_change(Run& run) { return mqtt::with_store(run, mqtt::apply_change); }
-Reply mqtt_survey(Run& run) { return mqtt::with_store(run, mqtt::take_survey); }
+
+#define ROWS_OF "facet/mqtt/commands.def"
+#define HANDLER(name, handler) \
+    Reply name(Run& run) { return evaluate_call(run, mqtt::handler); }
+#include "facet/all/commands.def"
 
 }  // namespace asterias::kv

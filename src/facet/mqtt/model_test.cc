@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "base/prng.h"
+#include "core/store/lease.h"
 #include "facet/all/kv_test_store.h"
 #include "facet/mqtt/calls.h"
 #include "proto/mqtt/topic.h"
@@ -32,8 +33,7 @@ struct Bench {
             const auto first = store.state.lower_bound(prefix);
             if (first == store.state.end() || !first->first.view().starts_with(prefix.view()))
                 return most;
-            store.run(kv::facet_call(kv::Facet::Mqtt, std::to_underlying(Call::Timer),
-                                     {first->first.suffix(prefix.size())}));
+            store.run(kv::timer_command(kv::Facet::Mqtt, first->first.suffix(prefix.size())));
         }
     }
 

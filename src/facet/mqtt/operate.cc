@@ -48,11 +48,10 @@ admin::MqttSurvey::Session row_of_session(Store& store, uint64_t session) {
 
 void add_rows(Store& store, const Survey& survey, admin::MqttSurvey& out) {
     const Table table = survey.kind == Survey::Kind::Sessions ? Table::Client : Table::Kept;
-    auto found = store.with_prefix(key_of(table, survey.prefix), kRowsOfPage + 1,
-                                   key_of(table, survey.after) + '\0');
-    out.more = found.size() > kRowsOfPage;
-    if (out.more) found.pop_back();
-    for (const auto& [key, value] : found) {
+    const auto page =
+        store.page(key_of(table, survey.prefix), key_of(table, survey.after), kRowsOfPage);
+    out.more = page.has_more;
+    for (const auto& [key, value] : page.items) {
         if (table == Table::Client) {
             out.sessions.push_back(
                 row_of_session(store, members::decode<Number>(value).value().value));

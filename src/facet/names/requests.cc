@@ -11,8 +11,6 @@
 namespace asterias::names {
 namespace {
 
-static_assert(kv::row_of(kv::Facet::Names).revoke_call == static_cast<int64_t>(Call::Expire));
-
 constexpr uint32_t kUsualEveryMs = 5000, kUsualTimeoutMs = 2000;
 constexpr int64_t kTtlMsLeast = 100, kTtlMsMost = int64_t{30} * 24 * 3600 * 1000;
 

@@ -5,28 +5,19 @@
 
 #include <span>
 
-#include "core/store/facet.h"
+#include "core/store/calls.h"
 #include "facet/names/path.h"
 #include "facet/names/where.h"
 
 namespace asterias::names {
 
-// The numbers in commands.def.
 enum class Call : int16_t {
-    Register = 450,
-    Deregister,
-    Link,
-    Unlink,
-    Expire,   // takes the ID of a timer
-    Report,   // takes an ID, the revision that was checked, and why it failed or an empty text
-    Changes,  // takes a revision, and returns a Page
-    // A gateway answers these three from the copy of its node, so they have no evaluator.
-    List,
-    Find,
-    Watch,
+#define ROWS_OF "facet/names/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
 };
 kv::Command command_of(Call call, std::vector<Bytes> words);
-inline Call call_of(const kv::Command& command) { return static_cast<Call>(command.number); }
+inline Call call_of(const kv::CommandView& command) { return static_cast<Call>(command.number); }
 
 inline constexpr size_t kAttributesMax = 32;        // service-attributes-max
 inline constexpr size_t kAttributeBytesMax = 191;   // service-attribute-bytes-max

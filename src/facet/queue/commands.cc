@@ -153,7 +153,6 @@ using queue::with_change, queue::with_request;
 Reply queue_put(Run& run) { return with_request(run, queue::put_message); }
 Reply queue_take(Run& run) { return with_request(run, queue::take_messages); }
 Reply queue_ack(Run& run) { return with_request(run, queue::end_leases); }
-Reply queue_nack(Run& run) { return with_request(run, queue::end_leases); }
 Reply queue_extend(Run& run) { return with_request(run, queue::extend); }
 Reply queue_create(Run& run) { return with_request(run, queue::create); }
 Reply queue_peek(Run& run) { return with_request(run, queue::peek); }

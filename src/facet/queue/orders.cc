@@ -1,5 +1,6 @@
 // The calls of gateways for their clients of AMQP, and the leader's timer.
 #include "base/mutant.h"
+#include "core/store/command.h"
 #include "core/store/lease.h"
 #include "facet/queue/chores.h"
 #include "facet/queue/consumers.h"
@@ -251,6 +252,11 @@ private:
 };
 
 }  // namespace
+
+kv::Command command_of(Call call, std::vector<Bytes> words) {
+    return kv::facet_call(kv::Facet::Queues, std::to_underlying(call), std::move(words));
+}
+
 }  // namespace asterias::queue
 
 namespace asterias::kv {
@@ -281,7 +287,6 @@ Reply queue_hold(Run& run) {
 }
 
 Reply queue_orders(Run& run) { return queue::Round(run).write(); }
-Reply queue_orders_growing(Run& run) { return queue_orders(run); }
 Reply queue_fetch(Run& run) { return queue::Round(run).read(); }
 
 }  // namespace asterias::kv

@@ -11,7 +11,7 @@
 #pragma once
 
 #include "base/time.h"
-#include "core/store/facet.h"
+#include "core/store/calls.h"
 #include "facet/queue/message.h"
 #include "proto/amqp/frame.h"
 
@@ -19,39 +19,12 @@ namespace asterias::queue {
 
 using amqp::Checked, amqp::Code, amqp::fault;
 
-// The numbers in commands.def.
 enum class Call : int16_t {
-    Timer = 470,  // with the id of a holder, it ends that one
-    Hold,
-    Orders,
-    GrowingOrders,
-    Fetch,
-    Put,
-    Take,
-    Ack,
-    Nack,
-    Extend,
-    Create,
-    Delete,
-    Purge,
-    Retry,
-    Peek,
-    Info,
-    List,
-    CreateExchange,
-    DeleteExchange,
-    Bind,
-    Unbind,
-    Publish,
-    ListExchanges,
-    Bindings,
-    CreateHost,
-    DeleteHost,
-    ListHosts,
+#define ROWS_OF "facet/queue/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
 };
-inline kv::Command command_of(Call call, std::vector<Bytes> words) {
-    return kv::facet_call(kv::Facet::Queues, static_cast<int64_t>(call), std::move(words));
-}
+kv::Command command_of(Call call, std::vector<Bytes> words);
 
 inline constexpr Duration kHolderTime = seconds(6);
 inline constexpr size_t kHolderIdBytes = 8;

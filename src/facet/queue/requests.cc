@@ -14,8 +14,6 @@ namespace {
 
 using kv::number_in, kv::refuse;
 
-static_assert(kv::row_of(kv::Facet::Queues).revoke_call == static_cast<int64_t>(Call::Timer));
-
 // clang-format off
 enum class Word : uint8_t {
     None, Queue, Exchange, Host, Destination, Key, Body, Type, Receipt, Prefix, After, DeadLetter,

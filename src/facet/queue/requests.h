@@ -25,7 +25,7 @@ struct Request {
 };
 // `words` follow the name of the command. Errors: InvalidArgument, with a whole error reply.
 Result<Request> read_request(Call call, std::span<const Bytes> words);
-inline Result<Request> read_request(const kv::Command& command) {
+inline Result<Request> read_request(const kv::CommandView& command) {
     return read_request(static_cast<Call>(command.number), command.values);
 }
 

@@ -4,14 +4,16 @@
 
 #include <span>
 
-#include "core/store/command.h"
 #include "facet/route/rules.h"
 #include "proto/http/request.h"
 
 namespace asterias::route {
 
-// The proxy of a gateway answers the last two, so they have no evaluator.
-enum class Call : int16_t { Set = 460, Delete, List, Service, Stats };
+enum class Call : int16_t {
+#define ROWS_OF "facet/route/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
+};
 
 inline constexpr size_t kListedMax = 1000;                // proxy-page-max
 inline constexpr size_t kCallHeadBytesMax = 60 * 1024;    // call-head-bytes-max

@@ -24,25 +24,31 @@ enum ScriptValue : uint8_t {
     kScriptArguments,
 };
 
-// The numbers of the rows.
-inline constexpr int64_t kFirstScriptRow = 350, kLastScriptCall = 355, kLastScriptRow = 369;
+enum class ScriptCall : int16_t {
+#define ROWS_OF "facet/script/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
+};
+// True if the command is a call from Eval, which is the first row, up to `last`.
+inline bool is_script_call(const Command& command, ScriptCall last) {
+    return command.op == Op::Call && command.number >= std::to_underlying(ScriptCall::Eval) &&
+           command.number <= std::to_underlying(last);
+}
 
 // It runs a script or a function.
 inline bool runs_script(const Command& command) {
-    return command.op == Op::Call && command.number >= kFirstScriptRow &&
-           command.number <= kLastScriptCall;
+    return is_script_call(command, ScriptCall::FCallRo);
 }
 // It has a row of this facet, or is a batch with such a command.
 inline bool uses_scripts(const Command& command) {
     if (command.op == Op::Batch) return std::ranges::any_of(command.batch, uses_scripts);
-    return command.op == Op::Call && command.number >= kFirstScriptRow &&
-           command.number <= kLastScriptRow;
+    return is_script_call(command, ScriptCall::ScriptShow);
 }
 
 // Requires: runs_script(command).
 enum class NamedBy : uint8_t { Text, Digest, Function };
-inline NamedBy named_by(const Command& command) {
-    return static_cast<NamedBy>((command.number - kFirstScriptRow) / 2);
+inline NamedBy named_by(const CommandView& command) {
+    return static_cast<NamedBy>((command.number - std::to_underlying(ScriptCall::Eval)) / 2);
 }
 
 // Fails a CHECK if the bytes are not terms. The result points into them.

@@ -28,7 +28,7 @@ Search with_text(std::string digest, const Bytes& text) {
     return Found{std::move(digest), *flags, [text] { return text; }};
 }
 
-Search find_attached(const Command& command) {
+Search find_attached(const CommandView& command) {
     if (command.values[kScriptAttached].empty()) return std::unexpected(Reply::error(kNotAttached));
     wire::Reader in(command.values[kScriptAttached]);
     const Reply source = decode_reply(in);
@@ -62,7 +62,7 @@ Search find_source(const Run& run, TimedHost& timed) {
 }
 
 Reply run_script(const Run& run, bool asked_to_read) {
-    const Command& command = run.c;
+    const CommandView& command = run.c;
     if (command.values.size() < kScriptArguments) return Reply::error(kSyntaxError);
     ScriptRun script(run);
     const Search found = find_source(run, script);
@@ -98,9 +98,5 @@ Reply run_script(const Run& run, bool asked_to_read) {
 
 Reply eval(Run& run) { return run_script(run, false); }
 Reply eval_ro(Run& run) { return run_script(run, true); }
-Reply evalsha(Run& run) { return run_script(run, false); }
-Reply evalsha_ro(Run& run) { return run_script(run, true); }
-Reply fcall(Run& run) { return run_script(run, false); }
-Reply fcall_ro(Run& run) { return run_script(run, true); }
 
 }  // namespace asterias::kv

@@ -5,7 +5,7 @@
 #include <expected>
 #include <string>
 
-#include "core/store/command.h"
+#include "core/store/reply/reply.h"
 
 namespace asterias::kv {
 

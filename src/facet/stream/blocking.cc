@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/store/arguments.h"
+#include "core/store/command.h"
 
 namespace asterias::kv {
 

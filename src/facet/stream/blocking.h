@@ -14,7 +14,8 @@
 #include <chrono>
 #include <optional>
 
-#include "core/store/command.h"
+#include "core/store/op.h"
+#include "core/store/reply/reply.h"
 
 namespace asterias::kv {
 

@@ -3,7 +3,7 @@
 
 #include <optional>
 
-#include "core/store/command.h"
+#include "core/store/reply/reply.h"
 #include "wire/rdb/format.h"
 
 namespace asterias::kv {

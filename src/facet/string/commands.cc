@@ -107,7 +107,7 @@ Reply set_range(Run& run) {
     return Reply::number(static_cast<int64_t>(patch_text(run, 0, r, run.c.number, piece)));
 }
 
-Part range_of(const Command& command, uint64_t value_bytes) {
+Part range_of(const CommandView& command, uint64_t value_bytes) {
     int64_t first = command.number, last = command.number2;
     const auto size = static_cast<int64_t>(value_bytes);
     if (first < 0 && last < 0 && first > last) return {0, 0};

@@ -8,7 +8,7 @@ namespace asterias::kv {
 // A longer value has the encoding "raw", whatever its bytes are.
 inline constexpr size_t kEmbeddedMost = 44;
 // The bytes of a value that GetRange is about.
-Part range_of(const Command& command, uint64_t value_bytes);
+Part range_of(const CommandView& command, uint64_t value_bytes);
 
 // commands.cc
 Reply get(Run& run);

@@ -3,17 +3,13 @@
 #include <set>
 
 #include "base/hash.h"
+#include "core/store/command.h"
 #include "facet/topic/log.h"
 
 namespace asterias::topic {
 namespace {
 
-static_assert(kv::row_of(kv::Facet::Log8).revoke_call == std::to_underlying(Call::Timer));
 static_assert(log_group(kLogGroups - 1) == kv::Facet::Log8);
-
-kv::Command call_of(kv::Facet facet, Call call, const auto& argument) {
-    return kv::facet_call(facet, std::to_underlying(call), {members::encode(argument)});
-}
 
 }  // namespace
 
@@ -55,7 +51,7 @@ std::string_view describe(Refusal refusal) {
 kv::Command command_of(const Change& change) {
     const Topic& topic = change.after ? *change.after : change.before.value();
     kv::Command all{.op = kv::Op::Batch};
-    all.batch.push_back(call_of(kv::Facet::Topics, Call::ChangeList, change));
+    all.batch.push_back(kv::typed_call(kv::Facet::Topics, Call::ChangeList, change));
     Definition definition{.name = topic.name,
                           .id = topic.id,
                           .partitions = change.after ? topic.partitions : 0,
@@ -64,16 +60,17 @@ kv::Command command_of(const Change& change) {
         const kv::Facet group = group_of(topic.name, index);
         definition.group = number_of(group);
         definition.must_exist = change.before && change.after && index < change.before->partitions;
-        all.batch.push_back(call_of(group, Call::Define, definition));
+        all.batch.push_back(kv::typed_call(group, Call::Define, definition));
     }
     return all;
 }
 
 kv::Command deletion_of_unlisted(const std::string& name, const std::vector<kv::Facet>& groups) {
     kv::Command all{.op = kv::Op::Batch};
-    all.batch.push_back(call_of(kv::Facet::Topics, Call::ChangeList, Change{.unlisted = name}));
+    all.batch.push_back(
+        kv::typed_call(kv::Facet::Topics, Call::ChangeList, Change{.unlisted = name}));
     for (const kv::Facet group : groups)
-        all.batch.push_back(call_of(group, Call::Define, Definition{name}));
+        all.batch.push_back(kv::typed_call(group, Call::Define, Definition{name}));
     return all;
 }
 
@@ -92,10 +89,8 @@ std::optional<std::string> error_in(const kv::Reply& reply) {
     return std::nullopt;
 }
 
-kv::Command command_of(const List& list) { return call_of(kv::Facet::Topics, Call::List, list); }
-
-kv::Command command_of(kv::Facet group, const List& list) {
-    return call_of(group, Call::List, list);
+kv::Command command_of(const List& list) {
+    return kv::typed_call(kv::Facet::Topics, Call::List, list);
 }
 
 kv::Command command_of(kv::Facet group, const Append& append) {
@@ -103,25 +98,11 @@ kv::Command command_of(kv::Facet group, const Append& append) {
                       .may_overtake = append.may_overtake};
     for (const Append::Item& item : append.items)
         argument.items.push_back({item.partition, item.batch.has_keyless});
-    kv::Command command = call_of(group, Call::Append, argument);
+    kv::Command command = kv::typed_call(group, Call::Append, argument);
     for (const Append::Item& item : append.items)
         command.values.push_back(item.batch.bytes);
     return command;
 }
-
-kv::Command command_of(kv::Facet group, const Fetch& fetch) {
-    return call_of(group, Call::Fetch, fetch);
-}
-kv::Command command_of(kv::Facet group, const Look& look) {
-    return call_of(group, Call::Look, look);
-}
-kv::Command command_of(kv::Facet group, const Trim& trim) {
-    return call_of(group, Call::Trim, trim);
-}
-kv::Command command_of(kv::Facet group, const Open& open) {
-    return call_of(group, Call::Open, open);
-}
-kv::Command command_of(kv::Facet group, const End& end) { return call_of(group, Call::End, end); }
 
 Result<Consumed> consume(const Fetched::Item& fetched, int64_t offset, size_t count_max) {
     Consumed out{.next = offset};
@@ -174,14 +155,9 @@ int64_t Position::back_from(int64_t to, int64_t wanted) const {
     return std::max(start, to - wanted);
 }
 
-template <>
-std::optional<Positions> read<Positions>(const kv::Reply& reply) {
-    if (reply.kind != kv::Reply::Kind::Bulk) return std::nullopt;
-    auto answer = members::decode<Positions>(reply.text);
-    if (answer)
-        for (size_t i = 0; i < std::min(answer->gaps.size(), answer->partitions.size()); ++i)
-            answer->partitions[i].gaps = std::move(answer->gaps[i]);
-    return answer;
+void Positions::after_decoding() {
+    for (size_t i = 0; i < std::min(gaps.size(), partitions.size()); ++i)
+        partitions[i].gaps = std::move(gaps[i]);
 }
 
 }  // namespace asterias::topic

@@ -4,16 +4,15 @@
 //    logs, which group_of() names.
 // 2. A call to a group of logs serves any number of its partitions. Its answer has one item for
 //    each, in the same order, and a refusal of one does not stop the others.
-// 3. command_of() makes the command, and read<Answer>() reads its reply.
+// 3. command_of() makes the command, and kv::answer_in() reads its reply.
 // 4. The bell of a topic rings in a group when the end or the stable offset of a partition there
 //    has moved, and when the topic is deleted.
 // Threading: pure functions.
 #pragma once
 
-#include "core/store/facet.h"
+#include "core/store/calls.h"
 #include "facet/topic/settings.h"
 #include "proto/records/batch.h"
-#include "wire/members.h"
 
 namespace asterias::topic {
 
@@ -24,16 +23,9 @@ inline constexpr size_t kCallPartitionsMax = 8192;         // topic-call-partiti
 inline constexpr size_t kListedMax = 1000;                 // topics in one Listing
 
 enum class Call : int16_t {
-    Timer = 550,
-    ChangeList,
-    List,
-    Define,
-    Append,
-    Fetch,
-    Look,
-    Open,
-    End,
-    Trim,
+#define ROWS_OF "facet/topic/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
 };
 
 struct Partition {
@@ -78,11 +70,9 @@ enum class Refusal : int16_t {
 // A sentence for users, without a prefix.
 std::string_view describe(Refusal refusal);
 
-// The answer in a reply, or nothing if the reply is an error.
-template <typename Answer>
-std::optional<Answer> read(const kv::Reply& reply) {
-    if (reply.kind != kv::Reply::Kind::Bulk) return std::nullopt;
-    return members::decode<Answer>(reply.text);
+template <typename Request>
+auto command_of(kv::Facet group, const Request& request) {
+    return kv::typed_call(group, Request::kCall, request);
 }
 
 // The list of topics.
@@ -122,8 +112,10 @@ std::string lost_partition(const Partition& partition);
 // The error that has refused a Change, or nothing if the change is made.
 std::optional<std::string> error_in(const kv::Reply& reply);
 
-// The answer is a Listing.
+// The answer is a Listing. A group of logs lists the topics that have partitions in it, with only
+// their names and IDs.
 struct List {
+    static constexpr Call kCall = Call::List;
     std::string from{};           // the first name, which need not exist
     uint64_t count = kListedMax;  // 0 asks only for the version
     auto fields(this auto& self) { return std::tie(self.from, self.count); }
@@ -135,8 +127,6 @@ struct Listing {
     auto fields(this auto& self) { return std::tie(self.version, self.topics, self.has_more); }
 };
 kv::Command command_of(const List& list);
-// A group of logs lists the topics that have partitions in it, with only their names and IDs.
-kv::Command command_of(kv::Facet group, const List& list);
 
 // The partitions of one group.
 
@@ -177,10 +167,9 @@ struct Positions {
     // On the wire the gaps follow all positions, where earlier versions do not read them.
     std::vector<std::vector<Gap>> gaps{};
     auto fields(this auto& self) { return std::tie(self.partitions, self.gaps); }
+    // Moves the gaps into their positions.
+    void after_decoding();
 };
-// It moves the gaps into their positions.
-template <>
-std::optional<Positions> read<Positions>(const kv::Reply& reply);
 
 // A batch that repeats one of its producer's last five gets the offset of the first time.
 struct Append {
@@ -199,6 +188,7 @@ kv::Command command_of(kv::Facet group, const Append& append);
 
 // The answer is Fetched. The first partition that has a batch gets one, whatever the limits are.
 struct Fetch {
+    static constexpr Call kCall = Call::Fetch;
     struct Item {
         Partition partition{};
         int64_t offset = 0;
@@ -229,7 +219,6 @@ struct Fetched {
     std::vector<Item> partitions{};
     auto fields(this auto& self) { return std::tie(self.partitions); }
 };
-kv::Command command_of(kv::Facet group, const Fetch& fetch);
 
 // The records of a fetch from `offset` on, without markers and aborted records.
 struct Consumed {
@@ -250,23 +239,24 @@ struct At {
 // Reads the positions. If `at` is not negative, it also finds the first record whose time is at
 // least that. If there is none, the offset is -1.
 struct Look {
+    static constexpr Call kCall = Call::Look;
     std::vector<At> items{};
     bool reads_committed = false;  // it finds no record behind the stable offset
     auto fields(this auto& self) { return std::tie(self.items, self.reads_committed); }
 };
-kv::Command command_of(kv::Facet group, const Look& look);
 
 // Deletes the records before the offset `at`, or all records if it is -1.
 struct Trim {
+    static constexpr Call kCall = Call::Trim;
     std::vector<At> items{};
     auto fields(this auto& self) { return std::tie(self.items); }
 };
-kv::Command command_of(kv::Facet group, const Trim& trim);
 
 // Lets the partitions accept the transactional batches of a producer. It may be repeated.
 // `number` is at least 1, and rises with each transaction of the producer ID, over all epochs.
 // Refusals: UnknownPartition, StaleEpoch, Busy, and NoTransaction if that number has ended.
 struct Open {
+    static constexpr Call kCall = Call::Open;
     std::vector<Partition> partitions{};
     records::Producer producer{};
     uint64_t number = 0;
@@ -275,7 +265,6 @@ struct Open {
         return std::tie(self.partitions, self.producer, self.number, self.transactional_id);
     }
 };
-kv::Command command_of(kv::Facet group, const Open& open);
 
 // While an open transaction with records is silent, its partition rings a bell again and again, so
 // that somebody asks whether the coordinator still knows it. The bell is this prefix and an Open.
@@ -286,6 +275,7 @@ inline constexpr int64_t kSilenceMs = 5000;
 // repeated, and it may come before its Open. A higher epoch than that of the Open fences the older
 // one. The only refusal is UnknownPartition, which means that nothing is left to end.
 struct End {
+    static constexpr Call kCall = Call::End;
     std::vector<Partition> partitions{};
     records::Producer producer{};
     uint64_t number = 0;
@@ -294,6 +284,5 @@ struct End {
         return std::tie(self.partitions, self.producer, self.number, self.commits);
     }
 };
-kv::Command command_of(kv::Facet group, const End& end);
 
 }  // namespace asterias::topic

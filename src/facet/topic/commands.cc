@@ -1,4 +1,5 @@
 // The calls that the leaders of @topics and of the groups of logs evaluate.
+#include "core/collection/evaluate_call.h"
 #include "core/store/lease.h"
 #include "facet/topic/chores.h"
 #include "facet/topic/producers.h"
@@ -11,14 +12,8 @@ using kv::Reply;
 
 constexpr std::string_view kTooManyTopics =
     "ERR the cluster has 10000 topics (topics-max); delete one first";
-constexpr std::string_view kTooManyPartitions =
-    "ERR one call names at most 8192 partitions (topic-call-partitions-max)";
 
 Reply bad_call() { return Reply::error(kv::kSyntaxError); }
-
-Reply answer_with(const auto& answer, size_t bytes_expected = 64) {
-    return Reply::bulk(members::encode(answer, bytes_expected));
-}
 
 // ------------------------------------------------------------------------------- the list
 
@@ -61,16 +56,13 @@ Topic topic_in(const Bytes& stored, const StoreHead& head) {
     return {known.name, known.id};
 }
 
-Reply read_list(Logs& logs, const List& list) {
-    Listing listing{.version = logs.store.head.version};
-    const size_t count = std::min<uint64_t>(list.count, kListedMax);
-    // No name has a byte above 0x7F.
-    const auto found =
-        logs.store.range(key_of(Table::Name, list.from), key_of(Table::Name, "\x80"), count + 1);
-    listing.has_more = found.size() > count;
-    for (const kv::Pair& pair : std::span(found).first(found.size() - listing.has_more))
+Listing read_list(Logs& logs, const List& list) {
+    const auto page = logs.store.page_from(key_of(Table::Name), key_of(Table::Name, list.from),
+                                           std::min<uint64_t>(list.count, kListedMax));
+    Listing listing{.version = logs.store.head.version, .has_more = page.has_more};
+    for (const kv::Pair& pair : page.items)
         listing.topics.push_back(topic_in(pair.value, logs.store.head));
-    return answer_with(listing);
+    return listing;
 }
 
 // ------------------------------------------------------------------------------- definitions
@@ -175,7 +167,7 @@ Reply append_batches(Logs& logs, const Appended& request) {
             return kv::error_of(
                 (position.refusal == Refusal::UnknownPartition ? "NOTFOUND " : "ERR ") +
                 std::string(describe(position.refusal)));
-    return answer_with(answer);
+    return kv::reply_for(answer);
 }
 
 Reply fetch_batches(Logs& logs, const Fetch& request) {
@@ -183,44 +175,28 @@ Reply fetch_batches(Logs& logs, const Fetch& request) {
     size_t bytes = 16;
     for (const Fetched::Item& item : answer.partitions)
         bytes += 80 + 20 * item.aborted.size() + item.batches.size();
-    return answer_with(answer, bytes);
+    return Reply::bulk(members::encode(answer, bytes));
 }
-
-Reply look_at(Logs& logs, const Look& request) { return answer_with(look(logs, request)); }
 
 Reply open_in(Logs& logs, const Open& open) {
     if (open.producer.id < 0 || open.number == 0) return bad_call();
-    return answer_with(serve_each(logs, open.partitions, [&open](Log& log, const Partition&) {
+    return kv::reply_for(serve_each(logs, open.partitions, [&open](Log& log, const Partition&) {
         return log.position(open_transaction(log, open));
     }));
 }
 
 Reply end_in(Logs& logs, const End& end) {
     if (end.producer.id < 0 || end.number == 0) return bad_call();
-    return answer_with(serve_each(logs, end.partitions, [&end](Log& log, const Partition&) {
+    return kv::reply_for(serve_each(logs, end.partitions, [&end](Log& log, const Partition&) {
         end_transaction(log, end);
         return log.position();
     }));
 }
 
 Reply trim_logs(Logs& logs, const Trim& request) {
-    return answer_with(serve_each(logs, request.items, [](Log& log, const At& item) {
+    return kv::reply_for(serve_each(logs, request.items, [](Log& log, const At& item) {
         return log.position(trim(log, item.at));
     }));
-}
-
-template <typename Argument>
-Reply evaluate_call(kv::Run& run, Reply (*evaluate)(Logs&, Argument)) {
-    auto argument = members::decode<std::remove_cvref_t<Argument>>(run.c.values[0]);
-    if (!argument || run.keys.size() != 1) return bad_call();
-    size_t named = 0;
-    if constexpr (requires { argument->items; }) named = argument->items.size();
-    if constexpr (requires { argument->partitions.size(); }) named = argument->partitions.size();
-    if (named > kCallPartitionsMax) return Reply::error(kTooManyPartitions);
-    Logs logs(run);
-    Reply reply = evaluate(logs, std::move(*argument));
-    if (reply.kind != Reply::Kind::Error && run.c.is_write()) logs.finish();
-    return reply;
 }
 
 }  // namespace
@@ -228,15 +204,9 @@ Reply evaluate_call(kv::Run& run, Reply (*evaluate)(Logs&, Argument)) {
 
 namespace asterias::kv {
 
-Reply topic_timer(Run& run) { return topic::evaluate_call(run, topic::on_timer); }
-Reply topic_change_list(Run& run) { return topic::evaluate_call(run, topic::change_list); }
-Reply topic_read_list(Run& run) { return topic::evaluate_call(run, topic::read_list); }
-Reply topic_define(Run& run) { return topic::evaluate_call(run, topic::define); }
-Reply topic_append_batches(Run& run) { return topic::evaluate_call(run, topic::append_batches); }
-Reply topic_fetch(Run& run) { return topic::evaluate_call(run, topic::fetch_batches); }
-Reply topic_look(Run& run) { return topic::evaluate_call(run, topic::look_at); }
-Reply topic_open(Run& run) { return topic::evaluate_call(run, topic::open_in); }
-Reply topic_end(Run& run) { return topic::evaluate_call(run, topic::end_in); }
-Reply topic_trim(Run& run) { return topic::evaluate_call(run, topic::trim_logs); }
+#define ROWS_OF "facet/topic/commands.def"
+#define HANDLER(name, handler) \
+    Reply name(Run& run) { return evaluate_call(run, topic::handler); }
+#include "facet/all/commands.def"
 
 }  // namespace asterias::kv

@@ -93,6 +93,16 @@ public:
     // Writes the heads, and rings the bells of the topics that have moved.
     void finish();
 
+    // Refuses a call that names too many partitions.
+    static std::optional<kv::Reply> refusal_of(const auto& call) {
+        size_t named = 0;
+        if constexpr (requires { call.items; }) named = call.items.size();
+        if constexpr (requires { call.partitions.size(); }) named = call.partitions.size();
+        if (named <= kCallPartitionsMax) return std::nullopt;
+        return kv::Reply::error(
+            "ERR one call names at most 8192 partitions (topic-call-partitions-max)");
+    }
+
     // Null if there is no such topic here. Both last as long as this object.
     const Definition* topic(const std::string& name);
     Log* find(const Partition& partition);

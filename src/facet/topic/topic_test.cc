@@ -51,9 +51,9 @@ TEST(TopicList, ChangesOnlyFromWhatTheCallerHasSeen) {
     EXPECT_TRUE(bench.change({first, Topic{.name = "t", .id = 1, .partitions = 8}}));
     for (const auto& [index, is_here] : {std::pair{8, true}, {1, false}, {16, false}, {-8, false}})
         EXPECT_EQ(bench.ask(Look{{{{"t", index}}}}).refusal == Refusal::None, is_here) << index;
-    const Listing before = read<Listing>(bench.run(command_of(List{}))).value();
+    const Listing before = kv::answer_in<Listing>(bench.run(command_of(List{}))).value();
     EXPECT_FALSE(bench.change({{}, Topic{.name = "u", .id = 3}}));
-    const Listing page = read<Listing>(bench.run(command_of(List{.count = 1}))).value();
+    const Listing page = kv::answer_in<Listing>(bench.run(command_of(List{.count = 1}))).value();
     EXPECT_TRUE(page.topics == std::vector{first} && page.has_more);
     EXPECT_NE(page.version, before.version);
 }
@@ -151,8 +151,9 @@ TEST(TopicFetch, GivesOneBatchAboveItsLimitsAndBeginsInsideABatch) {
     EXPECT_EQ(bench.fetch(3).position.refusal, Refusal::None);
     EXPECT_EQ(bench.fetch(4).position.refusal, Refusal::OffsetOutOfRange);
     const Fetch twice{{{bench.own, 0}, {bench.own, 0}}, 100};
-    EXPECT_TRUE(
-        read<Fetched>(bench.run(command_of(bench.group, twice)))->partitions[1].batches.empty());
+    EXPECT_TRUE(kv::answer_in<Fetched>(bench.run(command_of(bench.group, twice)))
+                    ->partitions[1]
+                    .batches.empty());
 }
 
 TEST(TopicLook, FindsTimesInAnyOrderAlsoBehindADeletedFutureRecord) {

@@ -36,7 +36,7 @@ struct Bench {
     }
 
     Position ask(const auto& request) {
-        return read<Positions>(run(command_of(group, request))).value().partitions.at(0);
+        return kv::answer_in<Positions>(run(command_of(group, request))).value().partitions.at(0);
     }
     Position append(const std::vector<records::Record>& all,
                     const records::BuildOptions& options = {}) {
@@ -46,7 +46,7 @@ struct Bench {
     Fetched::Item fetch(int64_t offset, bool reads_committed = true,
                         uint64_t bytes_max = kFetchBytesMax) {
         const Fetch request{{{own, offset, bytes_max}}, kFetchBytesMax, reads_committed};
-        return read<Fetched>(run(command_of(group, request))).value().partitions.at(0);
+        return kv::answer_in<Fetched>(run(command_of(group, request))).value().partitions.at(0);
     }
     // All that a consumer gets from the offset on. `offset` becomes the one at which it waits.
     std::vector<records::Record> consume_from(int64_t& offset, uint64_t bytes_max = kFetchBytesMax,
@@ -81,8 +81,7 @@ struct Bench {
                 return calls;
             }
             now_ms = first->second.due_ms;
-            run(kv::facet_call(group, std::to_underlying(Call::Timer),
-                               {first->first.suffix(kv::kDataPrefixBytes)}));
+            run(kv::timer_command(group, first->first.suffix(kv::kDataPrefixBytes)));
         }
     }
     // The table of each element of the group, or the part for those of Table::Small.

@@ -1,1 +1,2 @@
-module(DEPS base wire core/store proto/resp proto/records facet/parse facet/topic facet/consumer)
+module(DEPS base wire core/store core/collection proto/resp proto/records facet/parse
+            facet/topic facet/consumer)

@@ -139,6 +139,10 @@ Result<Request> read_request(CommandId command, std::span<const Bytes> words) {
     return request;
 }
 
+bool has_words(const kv::Command& command) {
+    return command.facet == kv::Facet::Topics && command.number == std::to_underlying(Call::Words);
+}
+
 Request request_in(const kv::Command& command) {
     auto request = read_request(static_cast<CommandId>(command.number2), command.values);
     CHECK(request.has_value(), "the translation has read these words");

@@ -14,7 +14,11 @@ namespace asterias::topic_commands {
 inline constexpr int64_t kCountMax = 1000;  // topic-count-max
 inline constexpr int64_t kCountUsual = 100;
 
-enum class Call : int16_t { Words = 640, ReadSources, MoveSource };
+enum class Call : int16_t {
+#define ROWS_OF "facet/topic_commands/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
+};
 
 struct Request {
     resp::CommandId command{};
@@ -33,9 +37,7 @@ struct Request {
 // `words` follow the name of the command. Errors: InvalidArgument, with a whole error reply.
 Result<Request> read_request(resp::CommandId command, std::span<const Bytes> words);
 
-inline bool has_words(const kv::Command& command) {
-    return command.facet == kv::Facet::Topics && command.number == std::to_underlying(Call::Words);
-}
+bool has_words(const kv::Command& command);
 // Requires: has_words().
 Request request_in(const kv::Command& command);
 

@@ -1,5 +1,7 @@
 #include "facet/topic_commands/sources.h"
 
+#include "core/collection/evaluate_call.h"
+#include "core/store/command.h"
 #include "facet/topic/store.h"
 #include "facet/topic_commands/requests.h"
 
@@ -8,54 +10,54 @@ namespace {
 
 using topic::Table;
 
+struct ReadSources {
+    auto fields(this auto&) { return std::tie(); }
+};
+
 std::vector<kv::Pair> cursors_in(topic::Store& store) {
     const std::string first = topic::key_of(Table::Cursor);
     return store.range(first, first + '\xff', kSourcesMax);
 }
 
+Sources list_sources(topic::Store& store, const ReadSources&) {
+    Sources found;
+    for (const kv::Pair& pair : cursors_in(store))
+        if (auto listed =
+                store.get_as<topic::Topic>(topic::key_of(Table::Name, pair.key.view().substr(1))))
+            found.all.push_back({std::move(*listed), pair.value.str()});
+    return found;
+}
+
+kv::Reply move_source(topic::Store& store, const MoveSource& move) {
+    const auto listed = store.get_as<topic::Topic>(topic::key_of(Table::Name, move.topic));
+    const std::string key = topic::key_of(Table::Cursor, move.topic);
+    const auto cursor = store.get(key);
+    if (!listed || listed->id != move.topic_id || cursor.value_or(Bytes()).view() != move.from)
+        return kv::Reply::error(kSourceMoved);
+    if (!cursor && cursors_in(store).size() == kSourcesMax)
+        return kv::Reply::error(
+            "ERR at most 64 topics keep the changes of keyspaces (topic-sources-max)");
+    store.put(key, Bytes::copy(move.to));
+    return kv::Reply::ok();
+}
+
 }  // namespace
 
 kv::Command read_sources() {
-    return kv::facet_call(kv::Facet::Topics, std::to_underlying(Call::ReadSources), {Bytes()});
+    return kv::typed_call(kv::Facet::Topics, Call::ReadSources, ReadSources());
 }
 
 kv::Command command_of(const MoveSource& move) {
-    return kv::facet_call(kv::Facet::Topics, std::to_underlying(Call::MoveSource),
-                          {members::encode(move)});
+    return kv::typed_call(kv::Facet::Topics, Call::MoveSource, move);
 }
 
 }  // namespace asterias::topic_commands
 
 namespace asterias::kv {
 
-Reply topic_read_source(Run& run) {
-    using namespace topic_commands;
-    if (run.keys.size() != 1) return Reply::error(kSourceMoved);
-    topic::Store store(run);
-    Sources found;
-    for (const Pair& pair : cursors_in(store))
-        if (auto listed =
-                store.get_as<topic::Topic>(topic::key_of(Table::Name, pair.key.view().substr(1))))
-            found.all.push_back({std::move(*listed), pair.value.str()});
-    return Reply::bulk(members::encode(found));
-}
-
-Reply topic_move_source(Run& run) {
-    using namespace topic_commands;
-    const auto move = members::decode<MoveSource>(run.c.values[0]);
-    if (!move || run.keys.size() != 1) return Reply::error(kSourceMoved);
-    topic::Store store(run);
-    const auto listed = store.get_as<topic::Topic>(topic::key_of(Table::Name, move->topic));
-    const std::string key = topic::key_of(Table::Cursor, move->topic);
-    const auto cursor = store.get(key);
-    if (!listed || listed->id != move->topic_id || cursor.value_or(Bytes()).view() != move->from)
-        return Reply::error(kSourceMoved);
-    if (!cursor && cursors_in(store).size() == kSourcesMax)
-        return Reply::error(
-            "ERR at most 64 topics keep the changes of keyspaces (topic-sources-max)");
-    store.put(key, Bytes::copy(move->to));
-    store.finish();
-    return Reply::ok();
-}
+#define ROWS_OF "facet/topic_commands/commands.def"
+#define HANDLER(name, handler) \
+    Reply name(Run& run) { return evaluate_call(run, topic_commands::handler); }
+#include "facet/all/commands.def"
 
 }  // namespace asterias::kv

@@ -19,7 +19,7 @@ struct Sources {
     std::vector<Source> all{};
     auto fields(this auto& self) { return std::tie(self.all); }
 };
-// topic::read<Sources>() reads the reply.
+// kv::answer_in<Sources>() reads the reply.
 kv::Command read_sources();
 
 // The reply is kSourceMoved unless the list has this topic, and its cursor is `from`.

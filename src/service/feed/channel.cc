@@ -28,12 +28,9 @@ std::set<KeyspaceId> owners_of(const std::vector<Part>& parts) {
     return owners;
 }
 
-// Every node listens to these all the time, which says nothing about its clients.
+// The subscriptions that every node holds all the time say nothing about its clients.
 bool is_counted(const Selection& selection) {
-    return selection.facet != kv::Facet::Flows && selection.facet != kv::Facet::Consumers &&
-           selection.facet != kv::Facet::Files && selection.facet != kv::Facet::Jobs &&
-           selection.facet != kv::Facet::Topics && selection.facet != kv::Facet::Mqtt &&
-           !kv::is_log(selection.facet);
+    return !kv::has_flag(selection.facet, kv::FacetRow::kWatchedByNodes);
 }
 
 }  // namespace

@@ -7,7 +7,6 @@
 #include "base/mutant.h"
 #include "core/catalogue/catalogue.h"
 #include "core/catalogue/ring_load.h"
-#include "core/store/cut.h"
 #include "core/store/items.h"
 
 namespace asterias::router {

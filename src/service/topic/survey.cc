@@ -69,7 +69,7 @@ port::Task<Result<Answer>> TopicSurveyor::ask(kv::Command command) {
                                               std::string(kv::row_of(command.facet).keyspace) +
                                               " has no leader");
     const kv::Reply reply = CO_TRY(co_await access_.ask_facet(std::move(command)));
-    auto answer = topic::read<Answer>(reply);
+    auto answer = kv::answer_in<Answer>(reply);
     if (!answer) co_return fail(Errc::Unavailable, reply.text.str());
     co_return std::move(*answer);
 }

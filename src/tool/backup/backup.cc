@@ -215,7 +215,7 @@ private:
         for (const LiveKeyspace& live : all) {
             if (std::ranges::count(manifest_.left_out, live.settings.name)) continue;
             const kv::Facet facet = kv::facet_of(live.settings.name);
-            if (facet != kv::Facet::None && !kv::row_of(facet).is_backed_up) continue;
+            if (kv::has_flag(facet, kv::FacetRow::kNotBackedUp)) continue;
             auto frozen = freeze(frozen_.emplace_back(live));
             if (frozen) continue;
             if (frozen.error().code == Errc::Cancelled) return frozen;

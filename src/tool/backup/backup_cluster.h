@@ -6,7 +6,7 @@
 #include <map>
 
 #include "core/catalogue/restore.h"
-#include "core/store/cut.h"
+#include "core/store/items.h"
 #include "core/store/slot.h"
 #include "tool/archive/manifest.h"
 #include "tool/backup/backup.h"
@@ -25,7 +25,7 @@ struct LiveKeyspace {
     archive::Keyspace settings;  // with its name, and without content
     std::string id, generation, state;
     bool settled = false;
-    bool knows_cuts = false;          // the cluster does (core/store/cut.h)
+    bool knows_cuts = false;          // the cluster does (core/store/items.h)
     std::vector<LiveGroup> groups{};  // ascending by slot
 
     // Also while its partitions change.

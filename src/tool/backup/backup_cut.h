@@ -1,4 +1,4 @@
-// tool/backup/backup_cut.h: opens views of several groups at one moment (core/store/cut.h).
+// tool/backup/backup_cut.h: opens views of several groups at one moment (core/store/items.h).
 // Threading: one thread calls it. It asks the groups from threads of its own, because writers wait.
 #pragma once
 

@@ -438,7 +438,7 @@ def site() -> Iterator[Site]:
 
 
 def test_every_facet_has_a_sample() -> None:
-    facets = set(re.findall(r'"(@[a-z]+)"', (ROOT / "src/core/store/facet.h").read_text()))
+    facets = set(re.findall(r'"(@[a-z]+)"', (ROOT / "src/core/store/facets.def").read_text()))
     assert facets == {name for sample in SAMPLES.values() for name in sample.facets.split()}
 
 

@@ -1,7 +1,7 @@
 // core/store/reply/map.h: writes and reads a reply that is a map.
 #pragma once
 
-#include "core/store/command.h"
+#include "core/store/reply/reply.h"
 
 namespace asterias::kv {
 

@@ -79,7 +79,7 @@ port::Task<Code> open_partitions(Exchange& exchange, consumer::Extend extend) {
                                                  extend.writer.transactional_id}));
     const auto replies = co_await exchange.run_all(std::move(openings));
     for (const kv::Reply& reply : replies) {
-        const auto positions = topic::read<topic::Positions>(reply);
+        const auto positions = kv::answer_in<topic::Positions>(reply);
         if (!positions) co_return coordinator_code(exchange, reply);
         for (const topic::Position& position : positions->partitions)
             if (position.refusal != topic::Refusal::None)

@@ -46,7 +46,7 @@ void Pump::start() {
         {topic_commands::read_sources()}, [this, self = anchor_.weak()](const auto& replies) {
             if (!self.get()) return;
             if (!replies) return pause(replies.error().context);
-            const auto sources = topic::read<topic_commands::Sources>(replies->front())
+            const auto sources = kv::answer_in<topic_commands::Sources>(replies->front())
                                      .value_or(topic_commands::Sources());
             for (const auto& [topic, cursor] : sources.all) {
                 if (topic.id != topic_.id) continue;

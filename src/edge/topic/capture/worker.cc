@@ -53,7 +53,7 @@ private:
     void on_read(const Result<std::vector<kv::Reply>>& replies) {
         is_reading_ = false;
         const auto sources =
-            replies ? topic::read<topic_commands::Sources>(replies->front()) : std::nullopt;
+            replies ? kv::answer_in<topic_commands::Sources>(replies->front()) : std::nullopt;
         if (!sources) {
             is_stale_ = true;
             return timer_.start(kLeadLook, [this] { look(); });

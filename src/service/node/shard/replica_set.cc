@@ -32,7 +32,7 @@ constexpr uint64_t kJournalRoomLeast = uint64_t{4} * 1024 * 1024;
 // The lists of files and topics are at work whenever bulk groups are, and for the same clients.
 bool is_neighbour_of_bulk(const catalogue::Keyspace* keyspace) {
     const kv::Facet facet = keyspace ? keyspace->facet() : kv::Facet::None;
-    return facet != kv::Facet::Files && facet != kv::Facet::Topics && facet != kv::Facet::Consumers;
+    return kv::row_of(facet).unit == kv::Facet::None || kv::is_bulk(facet);
 }
 
 // The low bits of a high replica number are a life, so high node numbers stand above them.

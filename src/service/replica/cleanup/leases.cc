@@ -1,6 +1,7 @@
 #include "service/replica/cleanup/leases.h"
 
 #include "base/mutant.h"
+#include "core/store/lease.h"
 #include "service/execute/execute.h"
 
 namespace asterias::replica {
@@ -117,14 +118,14 @@ kv::Evaluation Leases::evaluate(const kv::Command& command, const kv::Record* st
 }
 
 kv::Command Leases::revocation(const Bytes& id) const {
-    kv::Command call = kv::facet_call(facet_, kv::row_of(facet_).revoke_call, {id});
+    kv::Command call = kv::timer_command(facet_, id);
     call.number2 = kByLeader;
     return call;
 }
 
 bool Leases::is_outdated(const kv::Command& command) const {
     if (facet_ == kv::Facet::None || command.op != kv::Op::Call || command.number2 != kByLeader ||
-        command.number != kv::row_of(facet_).revoke_call || command.values.empty())
+        command.number != kv::timer_call_of(facet_) || command.values.empty())
         return false;
     const auto found = leases_.find(command.values[0]);
     return found == leases_.end() || found->second.deadline > clock_.last();

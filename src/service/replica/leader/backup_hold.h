@@ -1,5 +1,5 @@
 // service/replica/leader/backup_hold.h: how a leader stands still while a backup opens its views in
-// all groups (core/store/cut.h).
+// all groups (core/store/items.h).
 //
 // 1. One backup holds a group at a time, so that two cannot wait for each other.
 // 2. A hold ends with Release or Close, with its lease, or with the leadership.
@@ -10,7 +10,7 @@
 
 #include <charconv>
 
-#include "core/store/cut.h"
+#include "core/store/items.h"
 #include "service/replica/apply/applier.h"
 
 namespace asterias::replica {

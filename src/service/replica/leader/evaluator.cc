@@ -7,7 +7,7 @@
 #include "core/catalogue/restore.h"
 #include "core/catalogue/units.h"
 #include "core/store/calls.h"
-#include "core/store/cut.h"
+#include "core/store/items.h"
 #include "facet/all/evaluate.h"
 #include "facet/script/call.h"
 #include "service/execute/execute.h"

@@ -1,8 +1,8 @@
 #include "service/replica/leader/locks.h"
 
 #include "base/mutant.h"
-#include "core/store/cut.h"
 #include "core/store/fence.h"
+#include "core/store/items.h"
 #include "core/transaction/participant.h"
 #include "facet/all/evaluate.h"
 #include "service/execute/execute.h"

@@ -1,6 +1,7 @@
 #include "service/replica/leader/named.h"
 
 #include "core/catalogue/results.h"
+#include "core/store/command.h"
 #include "core/store/fence.h"
 #include "core/store/well_formed.h"
 #include "core/transaction/step.h"

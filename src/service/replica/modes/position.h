@@ -4,21 +4,19 @@
 
 #include <deque>
 
+#include "core/store/calls.h"
 #include "core/store/command.h"
 
 namespace asterias::replica {
 
-// The leader evaluates it itself, so the number has no row.
-inline constexpr int64_t kPositionCall = 508;
-
 inline kv::Command position_question(KeyspaceId keyspace, LogIndex own) {
     return {.op = kv::Op::Call,
             .keyspace = keyspace,
-            .number = kPositionCall,
+            .number = kv::kPositionCall,
             .number2 = static_cast<int64_t>(own.value)};
 }
 inline bool asks_position(const kv::Command& command) {
-    return command.op == kv::Op::Call && command.number == kPositionCall;
+    return command.op == kv::Op::Call && command.number == kv::kPositionCall;
 }
 
 // The writes of clients in the latest entries of one leadership.

@@ -1,0 +1,129 @@
+// core/store/op.h: the operations that a command can name, their flags, and the view of a command
+// that its evaluation reads.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/ids.h"
+
+namespace asterias::kv {
+
+struct Command;  // command.h
+
+enum class Op : uint8_t {
+    Get = 1,
+    Set = 2,  // number2: a Verb
+    Del = 3,
+    Exists = 4,  // number: 1 if it counts as a use of the keys (TOUCH)
+    IncrBy = 5,  // number: the increment
+    MGet = 6,
+    MSet = 7,
+    Ttl = 8,       // milliseconds left, or kAbsolute: the deadline; -1 no expiry, -2 no key
+    ExpireAt = 9,  // number: absolute milliseconds, or relative with kRelative; sets the deadline
+    Persist = 10,
+    Type = 11,
+    StrLen = 12,
+    Append = 13,
+    GetDel = 14,
+    GetEx = 15,        // as Get; kExpire: number becomes the deadline, kPersist: there is none
+    MSetNx = 16,       // all or, if one of the keys exists, none; 1 or 0
+    IncrByFloat = 17,  // value: the increment as text
+    SetRange = 18,     // number: offset, not negative
+    GetRange = 19,     // number, number2: first and last byte; negative: from the end
+    Lcs = 20,     // two keys; kLength, kIndexes, kMatchLengths; number: the shortest match shown
+    Rename = 21,  // two keys; kNx: only if the second is absent, 1 or 0
+    Copy = 22,  // two keys, the second in database `number`; kReplace; kTake: the first goes; 1, 0
+    Object = 23,  // number: an Asked
+    // Returns for each key a number that changes whenever the key does, which WATCH compares. It is
+    // negative while the key is absent, and may then change more often than the key.
+    Version = 24,
+    // Only in a batch: goes on if Version still answers `number`, else the batch is Nil.
+    IfVersion = 25,
+    // Runs the commands of `batch` atomically and in order, and returns the replies of all but
+    // IfVersion. An error does not stop the batch, but a batch that exceeds a limit fails as a whole.
+    // With a value it is a step of a transaction over groups (core/transaction/step.h).
+    Batch = 26,
+    // Commands without keys, on all keys of the keyspace in `database`; see core/store/span.h.
+    Flush = 27,  // deletes them; number: 1 in every database
+    Count = 28,
+    Keys = 29,  // values: a glob pattern
+    // values: a glob pattern, the user key to begin at; number: how many records to look at;
+    // number2: 0 for any type, 1 for an unknown type, or else the number of the type plus 1.
+    // [where to go on, or nil; [keys]]
+    Scan = 30,
+    RandomKey = 31,  // [how many there are; one of them, or nil]
+    // value: an order of core/catalogue, which evaluates it. No door makes one.
+    Boundary = 32,
+    // A row of facet/all/commands.def, named by `number`; values: its arguments that are no keys,
+    // as the client sent them. The row's function parses them.
+    Call = 33,
+    // These two go to the group of `keyspace`, also while keys move.
+    Backup = 34,   // reads a frozen view; see ViewStep in items.h
+    Restore = 35,  // value: a step of core/catalogue/restore.h, which evaluates it
+    // value: a step of core/transaction/step.h that writes, or one that reads. No door makes one.
+    Step = 36,
+    Peek = 37,
+};
+inline constexpr uint8_t kLastOp = 37;
+
+// The fixed properties of an operation.
+struct OpTraits {
+    static constexpr uint8_t kMany = 255;
+    uint8_t keys_least, keys_most;
+    uint8_t values;     // kMany: one per key
+    bool write;         // may change state by itself
+    bool grows;         // takes more space than it gives back
+    bool needs_values;  // if not, it reads records without their values; see part_read()
+    bool span;          // a read of all keys, not evaluated with the others, in no batch
+    bool strings;       // an error if a key holds anything else
+};
+const OpTraits& traits(Op op);
+
+namespace flag {
+inline constexpr uint16_t kNx = 1;   // only if the key is absent (Set), has no deadline (ExpireAt)
+inline constexpr uint16_t kXx = 2;   // only if the key exists
+inline constexpr uint16_t kGet = 4;  // Set: answer the old value
+inline constexpr uint16_t kKeepTtl = 8;     // Set: keep the deadline
+inline constexpr uint16_t kExpire = 16;     // Set: `number` is a deadline
+inline constexpr uint16_t kRelative = 32;   // `number` counts from the leader's evaluation
+inline constexpr uint16_t kGt = 64;         // ExpireAt: only if later than the present deadline
+inline constexpr uint16_t kLt = 128;        // ExpireAt: only if sooner
+inline constexpr uint16_t kAbsolute = 256;  // Ttl: the deadline itself
+inline constexpr uint16_t kPersist = 512;   // GetEx: no deadline any more
+inline constexpr uint16_t kReplace = 1024;  // Copy: also over a key that exists
+inline constexpr uint16_t kTake = 2048;     // Copy: the source goes away (MOVE)
+inline constexpr uint16_t kLength = 4096;   // Lcs: how long it is
+inline constexpr uint16_t kIndexes = 8192;  // Lcs: where the matches are
+inline constexpr uint16_t kMatchLengths = 16384;  // Lcs: with kIndexes, how long each is
+}  // namespace flag
+
+// Command::number2 of Set, GetEx and ExpireAt: the command that an error about the deadline names.
+enum class Verb : uint8_t { Set, SetEx, PSetEx, GetEx, Expire, PExpire };
+inline constexpr uint8_t kLastVerb = static_cast<uint8_t>(Verb::PExpire);
+// Command::number of Object.
+enum class Asked : uint8_t { Encoding, References, IdleSeconds, Frequency, Bytes };
+inline constexpr uint8_t kLastAsked = static_cast<uint8_t>(Asked::Bytes);
+
+// The identity that a user gives a request with ASTERIAS.REQUEST. A pair of client and sequence
+// takes effect once, through whichever connection or node it comes.
+struct ClientRequest {
+    Bytes client;  // empty: none
+    uint64_t sequence = 0;
+    bool operator==(const ClientRequest&) const = default;
+};
+
+// The operation and the arguments of a Command, which converts to this view and must outlive it.
+struct CommandView {
+    Op op;
+    uint16_t flags, database;
+    int64_t number, number2;
+    const std::vector<Bytes>& keys;
+    const std::vector<Bytes>& values;
+    const Command& whole;
+
+    bool is_write() const;  // as Command::is_write()
+};
+
+}  // namespace asterias::kv
