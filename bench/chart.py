@@ -3,6 +3,8 @@ import math
 from typing import NamedTuple
 from xml.sax.saxutils import escape
 
+from table import two_digits
+
 WIDTH, LINE, TOP = 860, 16, 72
 LABELS_END, VALUES_END, LEFT, RIGHT = 330, 378, 392, 840
 # The chart has a background of its own, because a page need not have the browser's scheme.
@@ -70,7 +72,7 @@ def draw(sections: dict[str, list[Bar]]) -> str:
         parts.append(text(12, y, heading, 'class="head"'))
         for bar in bars:
             y += LINE
-            value = f"{bar.ratio:.{2 if bar.ratio < 10 else 0}f}"
+            value = two_digits(f"{bar.ratio:.6f}")
             parts.append(text(LABELS_END, y, bar.label, 'text-anchor="end"'))
             parts.append(text(VALUES_END, y, value, 'text-anchor="end"'))
             parts.append(box(bar.kind(), x_of(min(1, bar.ratio)), x_of(max(1, bar.ratio)), y))

@@ -1,6 +1,7 @@
 """Rows for the modes of keyspaces, on three nodes: each against the mode cp of the same cluster."""
 import functools
 import subprocess
+import time
 
 from measuring import Bench
 from sizes import FILL_SECONDS_MAX, Figures
@@ -8,6 +9,8 @@ from systems import Asterias
 
 CLIENTS = 64
 READ_KEYS, WRITTEN_KEYS = 10_000, 100_000
+# For a minute after a start (ap::kCatchingUp), each write in the mode ap reads its key first.
+CATCHING_UP_SECONDS = 65
 KEYSPACES: dict[str, list[str]] = {
     "cp": [],
     "ap": ["--mode", "ap"],
@@ -30,12 +33,14 @@ def modes(bench: Bench) -> None:
         for name, options in KEYSPACES.items():
             order = ["keyspace", "create", name, *options, "--node", ours.endpoints(1)]
             subprocess.run([bench.options.program, *order], capture_output=True, check=True)
+        caught_up = time.monotonic() + CATCHING_UP_SECONDS
         for name in ("cp", "bounded"):
             prefix = ["--prefix", name]
             bench.load(ours, "fill", CLIENTS, FILL_SECONDS_MAX, keys=READ_KEYS, more=prefix)
         read = functools.partial(measure, bench, ours, "get", READ_KEYS)
         write = functools.partial(measure, bench, ours, "set", WRITTEN_KEYS)
         bounded, exact = bench.alternate(lambda: read("bounded"), lambda: read("cp"))
+        time.sleep(max(0, caught_up - time.monotonic()))
         others = ("ap", "sync", "async")
         cp, *writes = bench.alternate(*[functools.partial(write, k) for k in ("cp", *others)])
         for name, figures in zip(others, writes):

@@ -5,7 +5,6 @@ the description of the run, and `<!-- end -->` ends either. Every table is repla
 page never mixes two runs. A row of the README's figures is replaced by the row of the same name.
 The chart has the rows that aims.py names, under the headings of the page.
 """
-import decimal
 import os
 import pathlib
 import platform
@@ -14,7 +13,7 @@ import subprocess
 
 import chart
 from aims import mark_of
-from table import HEAD, machine
+from table import HEAD, machine, two_digits
 
 Rows = list[list[str]]
 
@@ -51,13 +50,8 @@ def line_of(cells: list[str]) -> str:
 
 
 def rounded(row: list[str]) -> list[str]:
-    """The row with two significant digits, because runs on a shared host support no more."""
-    digits = decimal.Context(prec=2, rounding=decimal.ROUND_HALF_UP)
-
-    def number(found: re.Match[str]) -> str:
-        return f"{digits.create_decimal(found[0].replace(',', '')):,f}"
-
-    return [row[0], *(re.sub(r"\d+(?:,\d{3})*(?:\.\d+)?", number, cell) for cell in row[1:])]
+    number = re.compile(r"\d+(?:,\d{3})*(?:\.\d+)?")
+    return [row[0], *(number.sub(lambda found: two_digits(found[0]), cell) for cell in row[1:])]
 
 
 def with_aim(group: str, row: list[str]) -> list[str]:

@@ -1,4 +1,5 @@
 """The table of figures: its rows, and how it is printed."""
+import decimal
 import os
 import sys
 
@@ -15,6 +16,12 @@ def machine():
 def ratio_text(ratio):
     """With at least two significant digits, because the chart may invert it."""
     return "%.2f" % ratio if ratio >= 0.1 else "%#.2g" % ratio
+
+
+def two_digits(number: str) -> str:
+    """Rounds to two significant digits, because runs on a shared host support no more."""
+    digits = decimal.Context(prec=2, rounding=decimal.ROUND_HALF_UP)
+    return f"{digits.create_decimal(number.replace(',', '')):,f}"
 
 
 def print_table(rows, head=HEAD):

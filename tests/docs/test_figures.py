@@ -48,6 +48,12 @@ def test_a_longer_bar_is_better_on_a_logarithmic_scale():
     assert abs(eightfold - 3 * double) <= 2 and abs(quarter - 2 * double) <= 2
 
 
+def test_the_chart_rounds_like_the_tables():
+    for ratio, shown in (("1.25", "1.3"), ("0.091", "0.091"), ("0.50", "0.50"), ("175.00", "180")):
+        assert pages.rounded(["row", ratio]) == ["row", shown]
+        assert f">{shown}<" in chart.draw({"keys": [chart.Bar("row", float(ratio), None)]})
+
+
 def test_the_chart_leaves_out_no_group_and_no_aim():
     assert sorted(aims.MARKS) == sorted(pages.groups_of(ROOT))
     page = (ROOT / "docs/performance.md").read_text(encoding="utf-8")
