@@ -136,7 +136,7 @@ constexpr Planted kPlanted[] = {
 };
 
 // What the exploration of the consensus core finds and the simulator does not
-// (sim/explore/README.md, tools/soak.d/explore_mutants.sh).
+// (sim/explore/README.md, ./dev soak explore_mutants).
 constexpr const char* kExplored[] = {
     "raft_commit_old_term",
     "raft_install_given",

@@ -415,7 +415,7 @@ class Tidy:
         path = self.root / name
         if name.startswith("tests/"):
             return any(path.glob("test_*.py")) or path.is_file() and path.match("[!_]*.py")
-        return path.is_file() and is_named_in("tools/soak.d/*.sh", name)
+        return path.is_file() and "mark.soak(" in path.read_text()
 
     def check_adrs(self):
         numbers = set()

@@ -1,29 +1,17 @@
-"""100 agents, each in a network namespace that loses 5 % of its packets.
-
-    unshare --net --map-root-user /usr/bin/python3 bench/soak/agents.py [CALM_SECONDS]
-"""
-import os
+"""100 agents, each in a network namespace that loses 5 % of its packets."""
 import pathlib
-import re
-import sys
 import tempfile
 import time
 from collections.abc import Callable
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _agents import Agent, Agents, Hosts  # noqa: E402
-from _cluster import ASTERIAS  # noqa: E402
-from _tap import poll  # noqa: E402
+import pytest
+from _agents import Agent, Agents, Hosts
+from _cluster import ASTERIAS
+from _tap import Claims, poll
+from soak.agent_figures import figure, own_mebibytes
+from soak.commands import output_of
 
 COUNT = 100
-missed: list[str] = []
-
-
-def figure(what: str, value: float, most: float) -> None:
-    load = os.getloadavg()[0]
-    print(f"figure: {what}: {value:.4g} (at most {most}; load {load:.1f})", flush=True)
-    if value > most:
-        missed.append(what)
 
 
 def seconds_until_all(agents: Agents, holds: Callable[[Agent], object]) -> float:
@@ -33,19 +21,14 @@ def seconds_until_all(agents: Agents, holds: Callable[[Agent], object]) -> float
     return time.monotonic() - began
 
 
-def own_mebibytes(agent: Agent) -> float:
-    """Without the pages that all agents share, which are those of the program."""
-    pages = pathlib.Path(f"/proc/{agent.process.pid}/smaps_rollup").read_text(encoding="ascii")
-    return sum(map(int, re.findall(r"Private_\w+: +(\d+)", pages))) / 1024
-
-
-def stay_calm(agents: Agents, seconds: int) -> None:
+def stay_calm(claims: Claims, agents: Agents, seconds: int) -> None:
     before = [agent.traffic()[0] for agent in agents.all]
     time.sleep(seconds)
     sent = [agent.traffic()[0] - start for agent, start in zip(agents.all, before, strict=True)]
-    figure("kB/s that the busiest idle agent sends", max(sent) / seconds / 1000, 2)
-    figure("MiB of the largest idle agent", max(map(own_mebibytes, agents.all)), 12)
-    figure(f"false deaths in {seconds} s", sum(a.metric("deaths_total") for a in agents.all), 0)
+    figure(claims, "kB/s that the busiest idle agent sends", max(sent) / seconds / 1000, 2)
+    figure(claims, "MiB of the largest idle agent", max(map(own_mebibytes, agents.all)), 12)
+    deaths = sum(agent.metric("deaths_total") for agent in agents.all)
+    figure(claims, f"false deaths in {seconds} s", deaths, 0)
 
 
 def time_event(agents: Agents, origin: Agent, way: str) -> float:
@@ -72,7 +55,10 @@ def time_healing(agents: Agents, hosts: Hosts) -> float:
     return time.monotonic() - began
 
 
-def main() -> None:
+@pytest.mark.soak("agents")
+@pytest.mark.namespaces
+def test_agents(claims: Claims, seconds: int = 600) -> None:
+    """100 agents with 5 % loss notice each death and no false one, spread events, and heal."""
     neighbours = pathlib.Path("/proc/sys/net/ipv4/neigh/default/gc_thresh3")
     print(f"The machine needs at least {2 * COUNT * COUNT} in {neighbours}.")
     hosts = Hosts()
@@ -80,17 +66,17 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder, Agents(ASTERIAS, folder, hosts) as agents:
         agents.start(COUNT, "--tag", "one=1")
         time.sleep(30)  # the news of the joining ends
-        stay_calm(agents, int(sys.argv[1]) if sys.argv[1:] else 600)
+        stay_calm(claims, agents, seconds)
         for way in ("tree", "gossip", "flood"):
             slowest = max(time_event(agents, origin, way) for origin in agents.all[:20])
-            figure(f"seconds of the slowest of 20 events by {way}", slowest, 2)
+            figure(claims, f"seconds of the slowest of 20 events by {way}", slowest, 2)
         total = agents.all[0].ask("total", "one")["sum"]
-        figure("error of a sum, in %", abs(total / COUNT - 1) * 100, 0.1)
+        figure(claims, "error of a sum, in %", abs(total / COUNT - 1) * 100, 0.1)
         slowest = max(time_death(agents, victim) for victim in agents.all[:6])
-        figure("seconds until all know of a death, slowest of 6", slowest, 10)
-        figure("seconds until two halves are one again", time_healing(agents, hosts), 60)
-    sys.exit(f"missed: {'; '.join(missed)}" if missed else 0)
+        figure(claims, "seconds until all know of a death, slowest of 6", slowest, 10)
+        figure(claims, "seconds until two halves are one again", time_healing(agents, hosts), 60)
 
 
-if __name__ == "__main__":
-    main()
+@pytest.mark.soak("agents")
+def test_simulated_members() -> None:
+    output_of(ASTERIAS, "lab", "swim", "--members", 10_000)

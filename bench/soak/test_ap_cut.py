@@ -1,20 +1,16 @@
-#!/usr/bin/python3
-"""ap_cut.py [SECONDS]: five nodes in namespaces are cut 2 against 3 for a minute, or so long, while
-clients write to a keyspace of the mode ap through each of them. A node of the small side restarts.
-"""
+"""Five nodes in namespaces are cut 2 against 3, while clients write to a keyspace of the mode ap
+through each of them. A node of the small side restarts."""
 import collections
 import itertools
-import pathlib
 import random
-import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _cluster import Cluster, Node  # noqa: E402
-from _resp import Error, Resp, encode  # noqa: E402
-from _sandbox import Network, Unavailable, enter  # noqa: E402
-from _tap import Claims, equal, expect, poll  # noqa: E402
+import pytest
+from _cluster import Cluster, Node
+from _resp import Error, Resp, encode
+from _sandbox import Network
+from _tap import Claims, equal, expect, poll
 
 NODES, SMALL_SIDE, CLIENTS_EACH, PAUSE_SECONDS = 5, 2, 2, 0.02
 EQUAL_WITHIN_SECONDS = 30
@@ -178,15 +174,11 @@ def judge(claims: Claims, cluster: Cluster, clients: Clients) -> None:
     )
 
 
-def main() -> None:
-    if sys.argv[2:] or not all(word.isdigit() for word in sys.argv[1:]):
-        sys.exit(__doc__)
-    try:
-        enter()
-        network = Network(NODES)
-    except Unavailable as error:
-        sys.exit(f"not ok this check needs namespaces and links: {error}")
-    claims = Claims()
+@pytest.mark.soak("ap_cut")
+@pytest.mark.namespaces
+def test_cut(claims: Claims, seconds: int = 60) -> None:
+    """Five nodes, cut 2 against 3 for a minute, take all writes of the mode ap, and then agree."""
+    network = Network(NODES)
     cluster = Cluster(NODES, options=["--insecure"], hosts=list(map(network.host, range(NODES))))
     for node in cluster.nodes:
         node.prefix = network.prefix(node.index)
@@ -194,11 +186,5 @@ def main() -> None:
         cluster.keyspace("create", "ap", "--mode", "ap")
         for node in cluster.nodes:
             poll(lambda: cluster.answers(node, "ap:ready"), 60, f"{node} serving")
-        seconds = int(sys.argv[1]) if sys.argv[1:] else 60
         judge(claims, cluster, cut_under_load(claims, cluster, network, seconds))
-        if claims.failed:
-            sys.exit(1)  # keeps the logs
-
-
-if __name__ == "__main__":
-    main()
+        assert not claims.failed  # within the block, so that the logs stay

@@ -1,28 +1,23 @@
-#!/usr/bin/python3
-"""celery_broker.py [KILLS TASKS]: Celery uses one cluster as its AMQP broker and its result store.
+"""Celery uses one cluster as its AMQP broker and its result store.
 
-Two nodes are killed in turn, each amid TASKS tasks, and started again. Mostly the victim leads both
+Two nodes are killed in turn, each amid many tasks, and started again. Mostly the victim leads both
 the queues and the results. The producer and one of two workers are connected to it, and know the
 other AMQP ports. The results go through the third node, which is not killed: Celery 5.2 has one
 address for them, and it drops a result when that connection breaks during its GET."""
 import contextlib
 import gc
 import os
-import pathlib
-import sys
 import threading
 import time
 
 import celery  # type: ignore
 import kombu  # type: ignore
-
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE.parents[1] / "tests"), str(HERE.parent)]
-from _cluster import Cluster, Node  # noqa: E402
-from _tap import Failure, equal, expect, poll  # noqa: E402
-from soak.checks import order  # noqa: E402
-from soak.job_queues import PATIENCE_SECONDS, started  # noqa: E402
-from soak.queues.celery_amqp import app, square  # noqa: E402
+import pytest
+from _cluster import Cluster, Node
+from _tap import Failure, equal, expect, poll
+from soak.nodes import order
+from soak.queue_programs import PATIENCE_SECONDS, started
+from soak.queues.celery_amqp import app, square
 
 WORKER = ["/usr/bin/python3", "-B", "-m", "celery", "-A", "celery_amqp", "worker", "-c", "2"]
 WORKERS = ["celery@first", "celery@second"]
@@ -124,18 +119,14 @@ def run_turn(cluster: Cluster, victim: Node, leader: Node, numbers: range) -> No
         expect_remote_control()
 
 
-def main() -> None:
-    kills, count = map(int, sys.argv[1:3]) if sys.argv[1:] else (6, 200)
-    with Cluster(amqp=True, options=["--balance", "off"]) as cluster:
-        os.environ["CELERY_RESULT_BACKEND"] = "redis://{}:{}".format(*cluster.nodes[0].resp)
-        for turn in range(kills):
-            victim, other = cluster.nodes[1 + turn % 2], cluster.nodes[2 - turn % 2]
-            leader = other if turn % 3 == 2 else victim
-            run_turn(cluster, victim, leader, range(turn * count, (turn + 1) * count))
-        cluster.expect_alive()
-        gc.collect()  # a result of Celery unsubscribes at its end, and needs the cluster for that
+@pytest.mark.soak("celery", packages="test queues")
+@pytest.mark.cluster(amqp=True, options=["--balance", "off"])
+def test_celery(cluster: Cluster, kills: int = 6, count: int = 200) -> None:
+    """Celery, with one cluster as AMQP broker and result store, loses no task when nodes die."""
+    os.environ["CELERY_RESULT_BACKEND"] = "redis://{}:{}".format(*cluster.nodes[0].resp)
+    for turn in range(kills):
+        victim, other = cluster.nodes[1 + turn % 2], cluster.nodes[2 - turn % 2]
+        leader = other if turn % 3 == 2 else victim
+        run_turn(cluster, victim, leader, range(turn * count, (turn + 1) * count))
+    gc.collect()  # a result of Celery unsubscribes at its end, and needs the cluster for that
     print(f"figure: {kills} kills of nodes, {kills * count} tasks of Celery, none lost")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,21 +1,22 @@
-#!/usr/bin/python3
-"""cluster_clients.py [KILLS]: the cluster clients of redis-py and ioredis, with their default
-options, write one key after the other while a leader of `default` is killed and started again.
+"""The cluster clients of redis-py and ioredis, with their default options, write one key after the
+other while a leader of `default` is killed and started again.
 
 queues/ has their programs. Each prints the number of every key that it has written. After a line on
 its input it prints how many of its keys a SCAN of all primaries returns, and ends. An error that
 reaches the program ends it too, and fails the run."""
 import contextlib
 import pathlib
+import shutil
 import subprocess
-import sys
 import threading
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parents[1] / "tests"))
-from _cluster import Cluster, Node  # noqa: E402
-from _tap import equal, expect, poll  # noqa: E402
+import pytest
+import redis
+from _cluster import Cluster, Node
+from _tap import equal, expect, poll
+from soak.commands import output_of
 
+HERE = pathlib.Path(__file__).resolve().parent
 PROGRAMS = {
     "redis-py": ["/usr/bin/python3", "-B", "cluster_client.py"],
     "ioredis": ["node", "cluster_client.js"],
@@ -61,8 +62,19 @@ class Writer:
         return len(written)
 
 
-def main() -> None:
-    kills = int(sys.argv[1]) if sys.argv[1:] else 10
+@pytest.fixture(autouse=True)
+def recent_redis_py(soak_directory: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Debian 12 has redis-py 4.3.4, whose cluster client does not survive any failover."""
+    if int(redis.__version__.partition(".")[0]) < 6:
+        assert shutil.which("micromamba"), "install redis-py 6, or micromamba to fetch it"
+        where = ["-p", soak_directory / "python", "--override-channels", "-c", "conda-forge"]
+        output_of("micromamba", "create", "-q", "-y", *where, "--no-deps", "redis-py=6.4.0")
+        monkeypatch.setenv("PYTHONPATH", str(soak_directory / "python"))
+
+
+@pytest.mark.soak("cluster_clients", npm="bench/soak/queues")
+def test_cluster_clients(kills: int = 10) -> None:
+    """The cluster clients of redis-py and ioredis lose no write while leaders are killed."""
     with Cluster(slots=True, shards=2) as cluster, contextlib.ExitStack() as stack:
         writers = [Writer(name, cluster.nodes[0], stack) for name in PROGRAMS]
 
@@ -80,7 +92,3 @@ def main() -> None:
             go_on()
         counts = [f"{writer.name} {writer.finish(cluster.nodes[0])}" for writer in writers]
     print(f"figure: writes over {kills} kills, none failed or lost: {', '.join(counts)}")
-
-
-if __name__ == "__main__":
-    main()

@@ -3,14 +3,21 @@ import argparse
 import time
 import typing
 
-from _cluster import Cluster, Node
+import pytest
+from _cluster import Node
 from _etcd import ALL_KEYS, Address, Refused, Routes, b64, prefix, serving
 from _resp import Error, Resp, encode
 from _tap import Claims, equal, expect, poll
 from processes import cpu_seconds
-from soak.ageing import SECONDS, Churn, age, disk_mib
-from soak.checks import FILL_SECONDS_MAX, Check, load, start_cluster
-from soak.memory import BESIDE_CACHE_MIB, expect_within
+from soak.churn import SECONDS, Churn, age
+from soak.nodes import (
+    BESIDE_CACHE_MIB,
+    FILL_SECONDS_MAX,
+    disk_mib,
+    expect_within,
+    load,
+    new_cluster,
+)
 from soak.rounds import terms
 
 RATE = 3000  # of a pipelined client, each second
@@ -54,15 +61,19 @@ class EtcdChurn(Churn):
         return []
 
 
-def locks_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
-    with start_cluster(chosen) as cluster, cluster.nodes[0].resp_client() as client:
+@pytest.mark.soak("locks-ageing")
+def test_locks_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Under churn on locks and leases, no cost grows (5 min)."""
+    with new_cluster(chosen) as cluster, cluster.nodes[0].resp_client() as client:
         steps = LOCK_STEPS.replace("$lease", client.call("LEASE.GRANT", 600_000).decode())
         churns = [Churn("locks", steps, pipelined) for pipelined in (True, False)]
         age(claims, cluster, "@locks", churns, RATE, chosen.seconds or SECONDS)
 
 
-def etcd_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
-    with Cluster(etcd=True, options=chosen.serve.split()) as cluster:
+@pytest.mark.soak("etcd-ageing")
+def test_etcd_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Under churn on etcd's keys and leases, no cost grows (5 min)."""
+    with new_cluster(chosen, etcd=True) as cluster:
         serving(cluster.nodes[0].etcd)
         age(claims, cluster, "@etcd", [EtcdChurn()], RATE, chosen.seconds or SECONDS)
 
@@ -82,9 +93,11 @@ def count_ended(client: Resp, command: str, leases: list[bytes]) -> int:
     return len(errors)
 
 
-def leases(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("leases")
+def test_leases(claims: Claims, chosen: argparse.Namespace) -> None:
+    """100,000 leases outlive their leader, and then expire (2 min)."""
     count = chosen.size // 10
-    with start_cluster(chosen) as cluster:
+    with new_cluster(chosen) as cluster:
         cluster.nodes[0].resp_client().call("LEASE.GRANT", 100)
         leader, gateway = cluster.leader("@locks"), cluster.followers("@locks")[0]
         client, begin = gateway.resp_client(60), time.monotonic()
@@ -115,11 +128,12 @@ def leases(claims: Claims, chosen: argparse.Namespace) -> None:
         expect_within(cluster, chosen.cache_mib + BESIDE_CACHE_MIB)
 
 
-def etcd_size(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("etcd-size", build="asterias asterias-load")
+def test_etcd_size(claims: Claims, chosen: argparse.Namespace) -> None:
+    """A node stores 8 GiB of etcd's keys within the usual memory (10 min)."""
     keys = (8 << 30) * chosen.size // 1_000_000 // VALUE_BYTES + 1
     most = chosen.cache_mib + BESIDE_CACHE_MIB
-    options = ["--cache", f"{chosen.cache_mib}MiB", *chosen.serve.split()]
-    with Cluster(nodes=1, etcd=True, options=options) as cluster:
+    with new_cluster(chosen, "--cache", f"{chosen.cache_mib}MiB", nodes=1, etcd=True) as cluster:
         (node,) = cluster.nodes
         routes = serving(node.etcd)
         words = ["--protocol", "etcd", "--keys", keys, "--value-bytes", VALUE_BYTES]
@@ -140,11 +154,3 @@ def etcd_size(claims: Claims, chosen: argparse.Namespace) -> None:
             poll(lambda: disk_mib(node) < full / 10 + 512, 900, "nine tenths of the disk are free")
             print(f"  {disk_mib(node):.0f} MiB of disk after {time.monotonic() - begin:.0f} s")
             expect_within(cluster, most)
-
-
-CHECKS = {
-    "locks-ageing": Check("churn on locks and leases: no cost grows", "5 min", locks_ageing),
-    "etcd-ageing": Check("churn on etcd's keys and leases: no cost grows", "5 min", etcd_ageing),
-    "leases": Check("100,000 leases outlive their leader, and then end", "2 min", leases),
-    "etcd-size": Check("8 GiB in etcd's store within the usual memory", "10 min", etcd_size),
-}

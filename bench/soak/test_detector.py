@@ -1,48 +1,28 @@
-#!/usr/bin/python3
-"""detector.py [idle[=GROUPS]] [silent[=ROUNDS]] [overload[=SECONDS]]: the figures of the failure
-detector and of quiet groups, on three nodes. Without arguments it runs all three parts.
-
-idle      processor and memory of a node with so many idle partitions, and the failover of all
-silent    the longest gap in acknowledged writes when the leader gets SIGSTOP under load
-overload  elections while busy processes crowd the cores: with the detector, and with a fixed
-          election-timeout of 600 ms, which is what earlier versions had"""
+"""Measures the cost of 1,000 idle groups, the gap after a silent leader, and false elections."""
 import binascii
 import bisect
 import contextlib
 import os
-import pathlib
 import statistics
 import subprocess
-import sys
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _cluster import Cluster, Node  # noqa: E402
-from _idle import pss  # noqa: E402
-from _resp import Error  # noqa: E402
-from _tap import expect, poll  # noqa: E402
+import pytest
+from _cluster import Cluster, Node
+from _idle import pss
+from _resp import Error
+from _tap import poll
+from soak.nodes import groups_of, pid_of, processor_seconds
+
+pytestmark = pytest.mark.soak("detector")
 
 OPTIONS = ["--balance", "off", "--log-level", "warn"]
 CORE_PERCENT_MOST, MEMORY_MIB_MOST, ALL_GROUPS_SECONDS_MOST, GAP_MS_MOST = 2, 200, 2, 400
 SETTLE_SECONDS, IDLE_SECONDS = 10, 60
 CLIENTS = 8
 SPINNERS_PER_CORE = 16
-
-
-def pid_of(node: Node) -> int:
-    assert node.process, f"{node} does not run"
-    return node.process.pid
-
-
-def processor_seconds(node: Node) -> float:
-    threads = pathlib.Path(f"/proc/{pid_of(node)}/task").glob("*/schedstat")
-    return sum(int(path.read_text().split()[0]) for path in threads) / 1e9
-
-
-def groups_of(node: Node) -> list[dict]:
-    return poll(lambda: node.status(30), 60, f"the status of {node}")["groups"]
 
 
 def keys_of_all(partitions: int) -> list[str]:
@@ -70,7 +50,8 @@ def time_all_groups(cluster: Cluster, names: list[str], kill: bool) -> float:
     return took
 
 
-def idle(groups: int = 1000) -> list[str]:
+def test_idle(groups: int = 1000) -> None:
+    """The processor time and memory of a node with idle partitions, and the failover of all."""
     with Cluster(options=OPTIONS) as cluster:
         cluster.divide(groups)
         names = keys_of_all(groups)
@@ -91,12 +72,9 @@ def idle(groups: int = 1000) -> list[str]:
         f"a node; all serve {stopped:.2f} s after SIGSTOP, and {killed:.2f} s after kill -9",
         flush=True,
     )
-    misses = {
-        "processor of idle groups": percent > CORE_PERCENT_MOST,
-        "memory of idle groups": memory > MEMORY_MIB_MOST,
-        "failover of all groups": max(stopped, killed) > ALL_GROUPS_SECONDS_MOST,
-    }
-    return [what for what, is_missed in misses.items() if is_missed]
+    assert percent <= CORE_PERCENT_MOST
+    assert memory <= MEMORY_MIB_MOST
+    assert max(stopped, killed) <= ALL_GROUPS_SECONDS_MOST
 
 
 @contextlib.contextmanager
@@ -123,7 +101,8 @@ def writing(node: Node) -> Iterator[list[float]]:
             client.join()
 
 
-def silent(rounds: int = 20) -> list[str]:
+def test_silent(rounds: int = 20) -> None:
+    """The longest gap in acknowledged writes when the leader gets SIGSTOP under load."""
     gaps = []
     with Cluster(options=OPTIONS) as cluster:
         for _ in range(rounds):
@@ -142,7 +121,7 @@ def silent(rounds: int = 20) -> list[str]:
         f"{rounds}, worst {max(gaps):.0f})",
         flush=True,
     )
-    return ["gap with a silent leader"] if median > GAP_MS_MOST else []
+    assert median <= GAP_MS_MOST
 
 
 @contextlib.contextmanager
@@ -161,8 +140,9 @@ def terms(cluster: Cluster) -> int:
     return sum(group["term"] for group in groups_of(cluster.nodes[0]))
 
 
-def overload(seconds: int = 600) -> list[str]:
-    """Both clusters run at once, so that they meet the same overload."""
+def test_overload(seconds: int = 600) -> None:
+    """Elections on overloaded cores, with the failure detector and with a fixed timeout of 600 ms.
+    Both clusters run at once, so that they meet the same overload."""
     fixed_options = [*OPTIONS, "--election-timeout", "600ms"]
     with Cluster(options=OPTIONS) as adaptive, Cluster(options=fixed_options) as fixed:
         time.sleep(3)
@@ -175,19 +155,4 @@ def overload(seconds: int = 600) -> list[str]:
         f"{elections[1]} with a fixed time-out",
         flush=True,
     )
-    return ["elections on overloaded cores"] if elections[0] > elections[1] else []
-
-
-def run_parts(parts: dict[str, Callable[..., list[str]]], usage: str | None) -> None:
-    """Runs the parts that the arguments name, or all. Each returns the aims that it has missed."""
-    missed = []
-    for word in sys.argv[1:] or parts:
-        name, *size = word.split("=")
-        if name not in parts or not all(number.isdigit() for number in size):
-            sys.exit(usage)
-        missed += parts[name](*map(int, size))
-    expect(not missed, "beyond its aim: " + ", ".join(missed))
-
-
-if __name__ == "__main__":
-    run_parts({"idle": idle, "silent": silent, "overload": overload}, __doc__)
+    assert elections[0] <= elections[1]

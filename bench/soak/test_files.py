@@ -4,13 +4,13 @@ import concurrent.futures
 import os
 import time
 
-from _cluster import Cluster, Node
+import pytest
+from _cluster import Node
 from _locks import fields, surely
-from _tap import Claims, equal, expect, poll
-from soak.ageing import SECONDS, SIZES, SMALL_CACHE, Churn, age
-from soak.broker import DELAY_MS_MAX, set_p99_ms
-from soak.checks import Check
-from soak.rounds import terms
+from _tap import Claims, poll
+from soak.churn import SECONDS, SIZES, SMALL_CACHE, Churn, age
+from soak.flood import Bystander
+from soak.nodes import new_cluster
 
 RATE = 200  # commands a second
 WRITERS, FILE_MIB = 4, 8
@@ -22,8 +22,10 @@ STEPS = f"""FILE.PUT {{key}}/{{new}} {{value}}; FILE.DELETE {{key}}/{{old}}
     FILE.GET {{key}}/{{oldest}} LENGTH 10; FILE.INFO {{key}}/{{new}}; FILE.LIST {{key}}/ COUNT 10"""
 
 
-def files_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
-    with Cluster(options=["--balance", "off", *SMALL_CACHE, *chosen.serve.split()]) as cluster:
+@pytest.mark.soak("files-ageing")
+def test_files_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Under churn on small and chunked files, no cost grows (5 min)."""
+    with new_cluster(chosen, "--balance", "off", *SMALL_CACHE) as cluster:
         churns = [Churn("files", STEPS, pipelined) for pipelined in (True, False)]
         for bucket in [f"{churn.key}-{size}" for churn in churns for size in SIZES]:
             surely(cluster.nodes[0], "FILE.CREATE", bucket)
@@ -41,31 +43,24 @@ def write_files(node: Node, path: str, seconds: float) -> int:
     return count
 
 
-def files_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("files-flood", build="asterias asterias-load")
+def test_files_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+    """A flood of uploads hardly delays a SET (1 min)."""
     seconds = chosen.seconds or 30
-    with Cluster(options=["--balance", "off", *chosen.serve.split()]) as cluster:
+    with new_cluster(chosen, "--balance", "off") as cluster:
         node = cluster.nodes[0]
         surely(node, "FILE.CREATE", "flood")
         surely(node, "FILE.PUT", "flood/first", bytes(8 * 2**20))  # makes all groups
-        before, usual = terms(cluster), set_p99_ms(cluster, chosen, seconds / 4)
+        bystander = Bystander(claims, cluster, chosen, seconds)
         with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
             writers = [
                 pool.submit(write_files, cluster.nodes[n % 3], f"flood/{n}", seconds + 1)
                 for n in range(WRITERS)
             ]
-            with claims.claim(f"the writers delay 99 % of the SETs by at most {DELAY_MS_MAX} ms"):
-                delay = set_p99_ms(cluster, chosen, seconds) - usual
-                expect(delay <= DELAY_MS_MAX, f"they delay them by {delay:.0f} ms")
+            bystander.claim_little_delay("the writers")
         with claims.claim("no upload fails"):
             files = sum(writer.result() for writer in writers)
             print(f"  {files * FILE_MIB / (seconds + 1):.0f} MiB/s", flush=True)
         with claims.claim("the chunks of the replaced files are deleted"):
             poll(lambda: fields(surely(node, "FILE.STATS"))["garbage"] == 0, 300, "the collector")
-        with claims.claim("there is no election"):
-            equal(terms(cluster) - before, 0, "new terms")
-
-
-CHECKS = {
-    "files-ageing": Check("churn of small and chunked files", "5 min", files_ageing),
-    "files-flood": Check("a flood of uploads does not hold up SET", "1 min", files_flood),
-}
+        bystander.claim_no_election()

@@ -10,16 +10,16 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+import pytest
 from _cluster import Cluster
 from _flows import definition
 from _locks import surely
 from _resp import encode
 from _tap import Claims, equal, expect, poll
 from processes import cpu_seconds
-from soak.ageing import SECONDS, SMALL_CACHE, Churn, age
-from soak.broker import DELAY_MS_MAX, set_p99_ms
-from soak.checks import Check
-from soak.rounds import terms
+from soak.churn import SECONDS, SMALL_CACHE, Churn, age
+from soak.flood import Bystander
+from soak.nodes import new_cluster
 
 RATE_LEAST = 1000
 SLEEPING_SHARE_MAX = 0.01
@@ -59,7 +59,7 @@ def shop(chosen: argparse.Namespace, *options: str) -> Iterator[Cluster]:
         service = multiprocessing.Process(target=serve, args=[listener], daemon=True)
         service.start()
         try:
-            with Cluster(options=["--balance", "off", *options, *chosen.serve.split()]) as cluster:
+            with new_cluster(chosen, "--balance", "off", *options) as cluster:
                 node = cluster.nodes[0]
                 surely(node, "SERVICE.REGISTER", "echo", "echo", *listener.getsockname())
                 surely(node, "QUEUE.CREATE", "mail", "MAXLEN", 1000, "OVERFLOW", "drop-head")
@@ -94,7 +94,9 @@ def pids_of(cluster: Cluster) -> list[int]:
     return [node.process.pid for node in cluster.nodes if node.process]
 
 
-def flows_rate(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("flows-rate")
+def test_flows_rate(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Three nodes complete 1,000 flows of three steps a second (1 min)."""
     seconds = chosen.seconds or 20
     for name, steps in SHAPES.items():
         with shop(chosen) as cluster, claims.claim(f"{RATE_LEAST} flows of {name} a second"):
@@ -112,7 +114,9 @@ def share_of_core(cluster: Cluster, seconds: float) -> float:
     return float(cpu_seconds(pids_of(cluster)) - before) / seconds
 
 
-def flows_sleeping(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("flows-sleeping")
+def test_flows_sleeping(claims: Claims, chosen: argparse.Namespace) -> None:
+    """100,000 waiting flows cost under 1 % of a core (3 min)."""
     count, seconds = chosen.size // 10, chosen.seconds or 30
     nap = definition({"sleep": "1d"}, WRITE)
     waiting = {
@@ -145,29 +149,23 @@ def churn_steps() -> str:
         FLOW.LIST NAME {{key}} COUNT 5; FLOW.LIST STATE running COUNT 5"""
 
 
-def flows_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("flows-ageing")
+def test_flows_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Under churn on flows, no cost grows (5 min)."""
     with shop(chosen, *SMALL_CACHE) as cluster:
         churns = [Churn("flows", churn_steps(), pipelined) for pipelined in (True, False)]
         age(claims, cluster, "@flows", churns, RATE_LEAST, chosen.seconds or SECONDS)
 
 
-def flows_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("flows-flood", build="asterias asterias-load")
+def test_flows_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+    """A flood of flows hardly delays a SET (1 min)."""
     seconds = chosen.seconds or 30
     with shop(chosen) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
-        before, usual = terms(cluster), set_p99_ms(cluster, chosen, seconds / 4)
+        bystander = Bystander(claims, cluster, chosen, seconds)
         for name, steps in SHAPES.items():
             flood = pool.submit(drive, cluster, definition(*steps), seconds + 1)
-            with claims.claim(f"flows of {name} delay 99 % of SETs by at most {DELAY_MS_MAX} ms"):
-                delay = set_p99_ms(cluster, chosen, seconds) - usual
+            bystander.claim_little_delay(f"flows of {name}")
+            with claims.claim(f"all flows of {name} complete"):
                 print(f"  beside {flood.result():.0f} flows/s", flush=True)
-                expect(delay <= DELAY_MS_MAX, f"they delay them by {delay:.0f} ms")
-        with claims.claim("there is no election"):
-            equal(terms(cluster) - before, 0, "new terms")
-
-
-CHECKS = {
-    "flows-rate": Check("1,000 flows of three steps a second", "1 min", flows_rate),
-    "flows-sleeping": Check("100,000 sleepers cost under 1 % of a core", "3 min", flows_sleeping),
-    "flows-ageing": Check("churn on runs: no cost grows", "5 min", flows_ageing),
-    "flows-flood": Check("a flood of flows does not hold up SET", "1 min", flows_flood),
-}
+        bystander.claim_no_election()

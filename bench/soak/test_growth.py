@@ -3,11 +3,12 @@ import argparse
 import statistics
 import time
 
-from _cluster import Cluster, run
+import pytest
+from _cluster import run
 from _growth import Growing, command
 from _load import History, Load, judge, read_all
 from _tap import Claims, equal, expect
-from soak.checks import Check
+from soak.nodes import new_cluster
 
 KEYS = 100_000  # of 1 KB, in each of two keyspaces
 SEED = 25
@@ -35,7 +36,9 @@ def report(name: str, times: list[float]) -> float:
     return high
 
 
-def growth(claims: Claims, options: argparse.Namespace) -> None:
+@pytest.mark.soak("growth")
+def test_growth(claims: Claims, chosen: argparse.Namespace) -> None:
+    """A cluster with 200 MB goes from 1 to 3, 5 and 3 nodes under a checked load (2 min)."""
     history = History()
     moving: list[str] = []
     resting: list[str] = []
@@ -49,7 +52,7 @@ def growth(claims: Claims, options: argparse.Namespace) -> None:
                 first, begun = len(history.lines), time.monotonic()
                 claims.run([step])
                 last, took = len(history.lines), time.monotonic() - begun
-                time.sleep(options.seconds or 8)
+                time.sleep(chosen.seconds or 8)
                 moving += history.lines[first:last]
                 resting += history.lines[last:]
                 report(f"{step.__name__}, {took:.0f} s", latencies(history.lines[first:last]))
@@ -62,8 +65,10 @@ def growth(claims: Claims, options: argparse.Namespace) -> None:
             judge(history, f"{cluster.directory}/history.txt", SEED)
 
 
-def new_keyspace(claims: Claims, _: argparse.Namespace) -> None:
-    with Cluster() as cluster, claims.claim("new-keyspace: the median is at most 0.1 s"):
+@pytest.mark.soak("new-keyspace")
+def test_new_keyspace(claims: Claims, chosen: argparse.Namespace) -> None:
+    """asterias keyspace create takes at most 0.1 s in the median (10 s)."""
+    with new_cluster(chosen) as cluster, claims.claim("the median is at most 0.1 s"):
         times = []
         for i in range(30):
             begun = time.monotonic()
@@ -71,9 +76,3 @@ def new_keyspace(claims: Claims, _: argparse.Namespace) -> None:
             times.append(time.monotonic() - begun)
         print(f"  median {statistics.median(times):.3f} s, longest {max(times):.3f} s")
         expect(statistics.median(times) <= 0.1, "slower")
-
-
-CHECKS = {
-    "growth": Check("1, 3, 5 and 3 nodes with 200 MB under a checked load", "2 min", growth),
-    "new-keyspace": Check("the time of asterias keyspace create", "10 s", new_keyspace),
-}

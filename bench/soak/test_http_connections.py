@@ -1,16 +1,12 @@
-#!/usr/bin/python3
-"""http_connections.py [IDLE STREAMS]: one node with its default settings holds so many idle HTTP
-connections and event streams, and serves beside them. Prints the memory of each."""
+"""One node with its default settings holds many HTTP connections, and serves beside them."""
 import http.client
-import pathlib
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _cluster import Cluster, Node  # noqa: E402
-from _http import Http  # noqa: E402
-from _idle import allow_descriptors, pss  # noqa: E402
-from _tap import equal, expect  # noqa: E402
+import pytest
+from _cluster import Cluster, Node
+from _http import Http
+from _idle import allow_descriptors, pss
+from _tap import equal, expect
 
 KIB_EACH_MOST = 32
 WATCHED_SECONDS = 5
@@ -29,8 +25,9 @@ def read_all(streams: list[http.client.HTTPResponse]) -> None:
         expect(stream.read1(), "a stream has ended")
 
 
-def main() -> None:
-    idle, viewers = map(int, sys.argv[1:] or ["10000", "1000"])
+@pytest.mark.soak("http_connections")
+def test_connections(idle: int = 10_000, viewers: int = 1000) -> None:
+    """10,000 idle HTTP connections and 1,000 event streams take at most 32 KiB each."""
     expect(allow_descriptors() >= 16_384, "this needs 16,384 descriptors (ulimit -Hn)")
     with Cluster(nodes=1) as cluster:
         node = cluster.nodes[0]
@@ -54,7 +51,3 @@ def main() -> None:
         f"{each[1]:.1f} KiB; the node has {with_streams >> 20} MiB (PSS)"
     )
     expect(max(each) <= KIB_EACH_MOST, f"more than {KIB_EACH_MOST} KiB each")
-
-
-if __name__ == "__main__":
-    main()

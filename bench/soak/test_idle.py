@@ -4,11 +4,20 @@ import pathlib
 import re
 from typing import Any
 
-from _cluster import Cluster
+import _amqp
+import _etcd
+import _flows
+import _kafka
+import _mqtt
+import _names
+import _programs
+import _s3
+import pytest
+from _locks import lease, surely
+from _sql import Site
 from _tap import Claims, equal, expect, poll
 from processes import pss_mib
-from soak.checks import Check
-from soak.workers import percent_of_core
+from soak.nodes import new_cluster, percent_of_core
 
 MEMORY_MIB_MAX, PERCENT_MAX = 60, 1
 DOORS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3")
@@ -16,17 +25,6 @@ DOORS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3")
 
 def use_every_facet(node: Any) -> None:
     """All but PostgreSQL, whose copies are programs that never rest."""
-    # Only now: `./dev soak list` needs none of the clients.
-    import _amqp
-    import _etcd
-    import _flows
-    import _kafka
-    import _mqtt
-    import _names
-    import _programs
-    import _s3
-    from _locks import lease, surely
-
     surely(node, "EVAL", "return redis.call('SET', KEYS[1], 'v')", 1, "k")
     surely(node, "LOCK.ACQUIRE", "lock", lease(node, 2000))
     _etcd.serving(node.etcd).put("k", "v")
@@ -58,10 +56,10 @@ def resident_mib(pid: int) -> float:
     return int(re.findall(r"VmRSS:\s*(\d+)", status)[0]) / 1024
 
 
-def idle_node(claims: Claims, chosen: argparse.Namespace) -> None:
-    from _sql import Site
-
-    cluster = Cluster(options=chosen.serve.split(), **dict.fromkeys(DOORS, True))
+@pytest.mark.soak("idle-node")
+def test_idle_node(claims: Claims, chosen: argparse.Namespace) -> None:
+    """After each feature was used, an idle node takes 60 MiB and 1 % of a core (2 min)."""
+    cluster = new_cluster(chosen, **dict.fromkeys(DOORS, True))
     with Site(cluster):
         use_every_facet(cluster.nodes[0])
         for node in cluster.nodes:
@@ -73,12 +71,3 @@ def idle_node(claims: Claims, chosen: argparse.Namespace) -> None:
                 expect(memory <= MEMORY_MIB_MAX, f"it has {memory:.1f} MiB")
             with claims.claim(f"{node} takes at most {PERCENT_MAX} % of a core"):
                 expect(busy <= PERCENT_MAX, f"it takes {busy:.2f} %")
-
-
-CHECKS = {
-    "idle-node": Check(
-        "with all doors open and each facet used, a node rests in 60 MiB and 1 % of a core",
-        "2 min",
-        idle_node,
-    )
-}

@@ -1,6 +1,5 @@
-#!/usr/bin/python3
-"""job_queues.py [KILLS JOBS [LIBRARY...]]: BullMQ, Sidekiq and Celery do their jobs on three nodes
-while the leader is killed. Each library is given JOBS jobs before each kill, and as many after it.
+"""BullMQ, Sidekiq and Celery, or `only` one of them, do their jobs on three nodes while the leader
+is killed. Each library is given `jobs` jobs before each kill, and as many after it.
 
 queues/ has their programs. A producer adds a job for each number on its input, and prints the
 number when the library has accepted the job. A job counts its runs in the hash runs:LIBRARY.
@@ -8,20 +7,13 @@ number when the library has accepted the job. A job counts its runs in the hash 
 The clients use the two nodes that are not killed. Sidekiq and Celery take a job with BRPOP, so they
 would lose it with their connection, as they do with Redis."""
 import contextlib
-import os
-import pathlib
-import signal
-import subprocess
-import sys
 import threading
-from collections.abc import Iterator
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parents[1] / "tests"))
-from _cluster import Cluster, Node, run  # noqa: E402
-from _tap import Failure, equal, poll  # noqa: E402
+import pytest
+from _cluster import Cluster, Node, run
+from _tap import Failure, equal, poll
+from soak.queue_programs import PATIENCE_SECONDS, started
 
-PATIENCE_SECONDS = 180
 CELERY = ["/usr/bin/python3", "-B", "-m", "celery", "-A", "celery_jobs", "worker"]
 # The commands of a worker, and of the producer.
 LIBRARIES = {
@@ -32,29 +24,6 @@ LIBRARIES = {
         ["/usr/bin/python3", "-B", "celery_jobs.py"],
     ),
 }
-
-
-@contextlib.contextmanager
-def started(name: str, command: list[str], node: Node) -> Iterator[subprocess.Popen[str]]:
-    """A program of queues/ that uses this node. It ends with its children."""
-    port = str(node.resp[1])
-    with open(f"{node.data}.{name}.log", "ab") as log:
-        process = subprocess.Popen(
-            [word.format(port=port) for word in command],
-            cwd=HERE / "queues",
-            env={**os.environ, "QUEUE_PORT": port},
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE if name.endswith("producer") else log,
-            stderr=log,
-            text=True,
-            start_new_session=True,
-        )
-    try:
-        yield process
-    finally:
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
-        process.wait()
 
 
 class Library:
@@ -104,11 +73,13 @@ def give_lead(cluster: Cluster, node: Node) -> None:
     poll(leads, 60, f"{node} leads")
 
 
-def main() -> None:
-    kills, jobs = map(int, sys.argv[1:3]) if sys.argv[1:] else (10, 500)
-    with Cluster(options=["--balance", "off"]) as cluster, contextlib.ExitStack() as stack:
+@pytest.mark.soak("job_queues", packages="test queues", npm="bench/soak/queues")
+@pytest.mark.cluster(options=["--balance", "off"])
+def test_job_queues(cluster: Cluster, kills: int = 10, jobs: int = 500, only: str = "") -> None:
+    """BullMQ, Sidekiq and Celery lose no job while the leader is killed ten times."""
+    with contextlib.ExitStack() as stack:
         *gateways, victim = cluster.nodes
-        libraries = [Library(name, gateways, stack) for name in sys.argv[3:] or LIBRARIES]
+        libraries = [Library(name, gateways, stack) for name in only.split() or LIBRARIES]
         for library in libraries:  # its programs have started
             library.give(2)
             library.wait_for_all()
@@ -128,12 +99,7 @@ def main() -> None:
             for library in libraries:
                 library.wait_for_all()
         repeated = ", ".join(f"{one.name} {one.wait_for_all()}" for one in libraries)
-        cluster.expect_alive()
     print(
         f"figure: {kills} kills of the leader, {libraries[0].given} jobs of each library, "
         f"none lost; run more than once: {repeated}"
     )
-
-
-if __name__ == "__main__":
-    main()

@@ -1,21 +1,19 @@
-#!/usr/bin/python3
-"""Usage: kafka_clients.py [LIBRARY]. The newer confluent-kafka and kafka-python copy records in
-groups and transactions (kafka/worker.py), while copies of partitions move and leaders are killed.
-Each record has to arrive once, and in order."""
+"""The newer confluent-kafka and kafka-python copy records in groups and transactions
+(kafka/worker.py), while replicas move and leaders are killed. Each record has to arrive once, and
+in order."""
 import contextlib
 import json
 import pathlib
 import subprocess
-import sys
 import tempfile
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE.parent), str(HERE.parents[1] / "tests")]
-from _cluster import Cluster, run  # noqa: E402
-from _kafka import Wire, read_all, servers, serving_topics  # noqa: E402
-from _tap import poll  # noqa: E402
-from conda import installed_prefix  # noqa: E402
+import pytest
+from _cluster import Cluster, run
+from _kafka import Wire, read_all, servers, serving_topics
+from _tap import poll
+from conda import installed_prefix
 
+HERE = pathlib.Path(__file__).resolve().parent
 # kafka-python cannot name the member in a transaction, so a second one would not be fenced.
 COPIERS = {"confluent-kafka": 2, "kafka-python": 1}
 PACKAGES = "python=3.12 python-confluent-kafka=2.14.0 kafka-python=2.3.0"
@@ -84,12 +82,10 @@ def check(cluster: Cluster, library: str, python: pathlib.Path, told: pathlib.Pa
     print(f"{library}: {sent} records, {len(MOVED)} moves, {len(KILLED)} kills; {outcomes}")
 
 
-def main() -> None:
+@pytest.mark.soak("kafka_clients")
+@pytest.mark.parametrize("library", COPIERS)
+def test_kafka_clients(library: str) -> None:
+    """confluent-kafka and kafka-python run transactions and groups while replicas move."""
     python = installed_prefix("kafka_clients", PACKAGES, "python") / "bin/python"
-    for library in sys.argv[1:] or COPIERS:
-        with serving_topics(4, options=[]) as cluster, tempfile.NamedTemporaryFile() as told:
-            check(cluster, library, python, pathlib.Path(told.name))
-
-
-if __name__ == "__main__":
-    main()
+    with serving_topics(4, options=[]) as cluster, tempfile.NamedTemporaryFile() as told:
+        check(cluster, library, python, pathlib.Path(told.name))

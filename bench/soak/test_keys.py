@@ -1,71 +1,18 @@
-"""The checks of `./dev soak`, by name."""
+"""Checks of keys: those that expire, large values, and millions of keys."""
 import argparse
 import collections.abc
-import dataclasses
-import json
 import math
 import os
-import subprocess
 import time
-import typing
 
-from _cluster import Cluster, Node, run
+import pytest
+from _cluster import Cluster, Node
 from _resp import Error
 from _tap import Claims, expect, poll
+from soak.nodes import fill, load, new_cluster, order, scan
 from soak.watch import Answers, Client, Watch
-from systems import System
 
 RECORD_BYTES = 300  # of a key with a value of 256 bytes
-FILL_SECONDS_MAX = 1800
-
-
-@dataclasses.dataclass
-class Check:
-    shows: str
-    takes: str  # by default, on two cores
-    run: collections.abc.Callable[[Claims, argparse.Namespace], None]
-
-
-def start_cluster(chosen: argparse.Namespace) -> Cluster:
-    return Cluster(options=chosen.serve.split())
-
-
-def load(
-    cluster: Cluster | System,
-    chosen: argparse.Namespace,
-    *words: object,
-    seconds: float = FILL_SECONDS_MAX,
-    doors: str = "",
-) -> dict[str, typing.Any]:
-    """One run of the load generator on `doors`, or on all nodes: its figures."""
-    doors = doors or cluster.endpoints()
-    command = [chosen.load, "--endpoints", doors, "--seconds", str(seconds), *map(str, words)]
-    done = subprocess.run(
-        command, capture_output=True, text=True, timeout=seconds + 60, check=False
-    )
-    expect(done.stdout, f"asterias-load: {done.stderr.strip()[-300:]}")
-    return json.loads(done.stdout)
-
-
-def fill(cluster: Cluster | System, chosen: argparse.Namespace, keys: int, *words: object) -> None:
-    figures = load(
-        cluster,
-        chosen,
-        "--mode",
-        "fill",
-        "--keys",
-        keys,
-        "--connections",
-        24,
-        "--pipeline",
-        64,
-        *words,
-    )
-    expect(figures["acknowledged"] >= keys, f"{figures['acknowledged']} of {keys} keys written")
-    print(f"  {keys} keys written, {figures['per_second']:.0f}/s", flush=True)
-
-
-# ------------------------------------------------------------------------ keys that expire
 
 
 class Deadlines:
@@ -149,23 +96,16 @@ def expiring(
         expect(size <= 1.1 * lives + 1000, f"DBSIZE is {size}, and at most {lives:.0f} can live")
 
 
-def expiry(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("expiry", build="asterias asterias-load")
+def test_expiry(claims: Claims, chosen: argparse.Namespace) -> None:
+    """20,000 keys a second expire; other clients stay quick, and the engine small (32 min)."""
     seconds = chosen.seconds or 600
     for about, deadlines in (
         ("deadlines of 5 s", Deadlines(5, 5)),
         ("deadlines from 1 s to an hour", Deadlines(1, 3600)),
     ):
-        with start_cluster(chosen) as cluster:
+        with new_cluster(chosen) as cluster:
             expiring(claims, about, cluster, chosen, deadlines, seconds)
-
-
-def order(cluster: Cluster, what: str, node: Node, *more: str, keyspace: str = "default") -> None:
-    """`asterias replica ...` about this node."""
-    door = "{}:{}".format(*cluster.nodes[0].http)
-    number = node.status()["node"]
-    words = ["--keyspace", keyspace, "--node", number, "--node-address", door, *more]
-    told = run("replica", what, *words, timeout=600)
-    expect(told.returncode == 0, f"replica {what}: {told.stderr.strip() or told.stdout.strip()}")
 
 
 EARLIER, EARLIER_DEADLINES = 500_000, Deadlines(1, 60)
@@ -186,8 +126,10 @@ def lead_with_new_copy(cluster: Cluster, chosen: argparse.Namespace) -> Node:
     return node
 
 
-def expiry_copy(claims: Claims, chosen: argparse.Namespace) -> None:
-    with start_cluster(chosen) as cluster:
+@pytest.mark.soak("expiry-copy", build="asterias asterias-load")
+def test_expiry_copy(claims: Claims, chosen: argparse.Namespace) -> None:
+    """The same as expiry, on a leader that was just built from a snapshot (17 min)."""
+    with new_cluster(chosen) as cluster:
         leader = None
         with claims.claim("a copy that was just made by a snapshot leads"):
             leader = lead_with_new_copy(cluster, chosen)
@@ -197,22 +139,6 @@ def expiry_copy(claims: Claims, chosen: argparse.Namespace) -> None:
             seconds = chosen.seconds or 600
             living = lambda now: EARLIER * EARLIER_DEADLINES.share(now)  # noqa: E731
             expiring(claims, about, cluster, chosen, Deadlines(5, 5), seconds, living)
-
-
-# ---------------------------------------------------------------- counting, large values
-
-
-def scan(client: Client, count: int = 1000) -> collections.abc.Iterator[bytes]:
-    """All keys, by SCAN."""
-    cursor = b"0"
-    while True:
-        answer = client.call("SCAN", cursor, "COUNT", count)[1]
-        if isinstance(answer, Exception):
-            raise answer
-        cursor, keys = answer
-        yield from keys
-        if cursor == b"0":
-            return
 
 
 def ask_small(claims: Claims, about: str, client: Client, counters: int) -> None:
@@ -236,14 +162,16 @@ def ask_small(claims: Claims, about: str, client: Client, counters: int) -> None
         scans.expect("SCAN of all keys", 200)
 
 
-def large_values(
+@pytest.mark.soak("large-values")
+def test_large_values(
     claims: Claims,
     chosen: argparse.Namespace,
     values: int = 18,
     size: int = 16_000_000,
     counters: int = 300,
 ) -> None:
-    with start_cluster(chosen) as cluster:
+    """DBSIZE, SCAN and INCR stay quick beside 18 values of 16 MB (2 min)."""
+    with new_cluster(chosen) as cluster:
         client = Client(cluster.leader().resp)
         with claims.claim(f"{values} values of {size} bytes and {counters} counters are written"):
             for i in range(values):
@@ -261,8 +189,10 @@ def large_values(
         ask_small(claims, "after large values", client, counters)
 
 
-def million(claims: Claims, chosen: argparse.Namespace, keys: int = 4_000_000) -> None:
-    with start_cluster(chosen) as cluster:
+@pytest.mark.soak("million", build="asterias asterias-load")
+def test_million(claims: Claims, chosen: argparse.Namespace, keys: int = 4_000_000) -> None:
+    """With 4,000,000 keys, DBSIZE is quick and right, and SCAN and GET find all (4 min)."""
+    with new_cluster(chosen) as cluster:
         client = Client(cluster.nodes[0].resp)
         with claims.claim(f"{keys} keys are written"):
             fill(cluster, chosen, keys)
@@ -287,26 +217,3 @@ def million(claims: Claims, chosen: argparse.Namespace, keys: int = 4_000_000) -
             figures = load(cluster, chosen, *words, seconds=seconds)
             print(f"  GET, 64 clients: {figures['per_second']:.0f}/s", flush=True)
             expect(not figures["failed"], f"{figures['failed']}: {figures['first_failure']}")
-
-
-CHECKS = {
-    "expiry": Check(
-        "20,000 keys a second that expire after 5 s, then after 1 s to an hour: others stay quick,"
-        " the engine stays small",
-        "32 min",
-        expiry,
-    ),
-    "expiry-copy": Check(
-        "the same, on a copy that was just made by a snapshot and then leads", "17 min", expiry_copy
-    ),
-    "large-values": Check(
-        "18 values of 16 MB beside 300 counters: DBSIZE, SCAN and INCR stay quick",
-        "2 min",
-        large_values,
-    ),
-    "million": Check(
-        "4,000,000 keys: DBSIZE within 100 ms and 5 %, SCAN from end to end, the rate of GET",
-        "4 min",
-        million,
-    ),
-}

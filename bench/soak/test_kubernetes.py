@@ -1,24 +1,24 @@
-#!/usr/bin/python3
-"""kubernetes_store.py KUBE_APISERVER [OBJECTS]: kube-apiserver keeps its objects in three nodes. It
-creates, lists, watches and deletes them, and the leader of the store is killed in the middle of the
-creations, and again in the middle of the deletions."""
+"""kube-apiserver keeps its objects in three nodes. The leader of the store is killed in the middle
+of the creations, and again in the middle of the deletions. $KUBE_APISERVER may name the program;
+otherwise it comes from conda-forge."""
 import collections
 import concurrent.futures
 import contextlib
 import http.client
 import json
+import os
 import pathlib
 import ssl
 import subprocess
-import sys
 import threading
 from collections.abc import Iterator
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _cluster import HOST, Cluster, free_ports  # noqa: E402
-from _etcd import prefix, serving  # noqa: E402
-from _tap import equal, poll  # noqa: E402
+import pytest
+from _cluster import HOST, Cluster, free_ports
+from _etcd import prefix, serving
+from _tap import equal, poll
+from conda import installed_prefix
 
 PATIENCE_SECONDS = 180
 TOKEN = "soak"
@@ -110,9 +110,19 @@ def api_server(program: str, cluster: Cluster) -> Iterator[Api]:
         process.wait()
 
 
-def main() -> None:
-    names = [f"object-{i:06}" for i in range(int(sys.argv[2]) if sys.argv[2:] else 5000)]
-    with Cluster(etcd=True) as cluster, api_server(sys.argv[1], cluster) as api:
+@pytest.fixture
+def program() -> str:
+    if given := os.environ.get("KUBE_APISERVER"):
+        return given
+    home = installed_prefix("kubernetes", "kubernetes-server", "kube-apiserver")
+    return str(home / "bin/kube-apiserver")
+
+
+@pytest.mark.soak("kubernetes")
+def test_api_server(program: str, objects: int = 5000) -> None:
+    """kube-apiserver creates, lists, watches and deletes 5,000 objects while our leader dies."""
+    names = [f"object-{i:06}" for i in range(objects)]
+    with Cluster(etcd=True) as cluster, api_server(program, cluster) as api:
 
         def create(name: str) -> None:
             body = {"metadata": {"name": name, "labels": {"soak": "1"}}, "data": {"x": 1000 * "x"}}
@@ -145,7 +155,3 @@ def main() -> None:
         equal(dict(seen), once, "the events of the watch")
         cluster.expect_alive()
     print(f"figure: {len(names)} objects and {seen.total()} events, with two leaders killed")
-
-
-if __name__ == "__main__":
-    main()

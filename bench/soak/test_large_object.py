@@ -1,8 +1,5 @@
-#!/usr/bin/python3
 """Writes one object to three nodes in one PUT, and reads it in one GET. During each, a node other
 than the client's is killed.
-
-    large_object.py [MiB]    the size of the object; 2048 unless given
 
 It fails if the content differs, or if the anonymous memory of a node grows by more than 256 MiB
 over what the node had after a small object. The nodes have a cache of 64 MiB, since the default one
@@ -12,18 +9,16 @@ import hashlib
 import http.client
 import os
 import re
-import sys
 import threading
 import time
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests"))
-
-from _cluster import Cluster, Node  # noqa: E402
-from _s3 import MIB, client, endpoint, make_bucket  # noqa: E402
-from _tap import poll  # noqa: E402
+import pytest
+from _cluster import Cluster, Node
+from _s3 import MIB, client, endpoint, make_bucket
+from _tap import poll
 
 EXTRA_MIB_MAX = 256
 BLOCK = os.urandom(MIB)
@@ -91,29 +86,24 @@ def get(gateway: Node, victim: Node, count: int) -> None:
     assert (response.read(), response.headers["ETag"]) == (b"", f'"{md5.hexdigest()}"')
 
 
-def main() -> None:
-    count = int(sys.argv[1]) if sys.argv[1:] else 2048
-    with Cluster(s3=True, options=["--cache", "64MiB"]) as cluster:
-        s3 = client(cluster.nodes[0])
-        s3.put_object(Bucket=make_bucket(s3, "large"), Key="small", Body=8 * BLOCK)
-        before = [memory_mib(node) for node in cluster.nodes]
-        peaks = list(before)
-        threading.Thread(target=watch, args=(cluster.nodes, peaks), daemon=True).start()
-        leader = cluster.leader("@files")
-        gateway, third = [node for node in cluster.nodes if node is not leader]
-        for transfer, victim in ((put, leader), (get, third)):
-            begin = time.monotonic()
-            transfer(gateway, victim, count)
-            rate = count / (time.monotonic() - begin)
-            extra = [peak - start for peak, start in zip(peaks, before)]
-            print(f"{transfer.__name__}: {rate:.0f} MiB/s; extra MiB of each node: {extra}")
-            sys.stdout.flush()
-            if transfer is put:
-                leader.start()
-                catch_up(leader, gateway)
-        cluster.expect_alive()
-        assert max(extra) <= EXTRA_MIB_MAX, f"a node has grown by {max(extra)} MiB"
-
-
-if __name__ == "__main__":
-    main()
+@pytest.mark.soak("large_object")
+@pytest.mark.cluster(s3=True, options=["--cache", "64MiB"])
+def test_large_object(cluster: Cluster, mib: int = 2048) -> None:
+    """An object of 2 GiB goes in and out over S3 in bounded memory, while nodes are killed."""
+    s3 = client(cluster.nodes[0])
+    s3.put_object(Bucket=make_bucket(s3, "large"), Key="small", Body=8 * BLOCK)
+    before = [memory_mib(node) for node in cluster.nodes]
+    peaks = list(before)
+    threading.Thread(target=watch, args=(cluster.nodes, peaks), daemon=True).start()
+    leader = cluster.leader("@files")
+    gateway, third = [node for node in cluster.nodes if node is not leader]
+    for transfer, victim in ((put, leader), (get, third)):
+        begin = time.monotonic()
+        transfer(gateway, victim, mib)
+        rate = mib / (time.monotonic() - begin)
+        extra = [peak - start for peak, start in zip(peaks, before)]
+        print(f"{transfer.__name__}: {rate:.0f} MiB/s; extra MiB of each node: {extra}")
+        if transfer is put:
+            leader.start()
+            catch_up(leader, gateway)
+    assert max(extra) <= EXTRA_MIB_MAX, f"a node has grown by {max(extra)} MiB"

@@ -1,8 +1,5 @@
-#!/usr/bin/python3
 """Fills a topic on three nodes. While its producers go on, it is read from its beginning and one of
 its groups gets a new copy. Then retention has to give the space back.
-
-    large_topic.py [MiB]    the size of the topic; 2048 unless given
 
 Each phase prints the rate of the producers, the times of a SET in another keyspace, and the memory
 of the largest node. These figures are not judged, because they depend on the machine.
@@ -12,18 +9,16 @@ import functools
 import os
 import re
 import struct
-import sys
 import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests"))
-
-from _cluster import Cluster, Node, run  # noqa: E402
-from _kafka import Wire, batch, fetch_request, produce_request, serving_topics  # noqa: E402
-from _tap import poll  # noqa: E402
+import pytest
+from _cluster import Cluster, Node, run
+from _kafka import Wire, batch, fetch_request, produce_request, serving_topics
+from _tap import poll
 
 MIB = 2**20
 PARTITIONS = 8
@@ -130,12 +125,13 @@ def copy_anew(cluster: Cluster) -> None:
     poll(lambda: node.metric("asterias_group_snapshots_installed_total"), 600, "the new copy")
 
 
-def main() -> None:
-    size = int(sys.argv[1]) if len(sys.argv) > 1 else 2048
+@pytest.mark.soak("large_topic")
+def test_large_topic(mib: int = 2048) -> None:
+    """A topic of 2 GiB is read and copied beside its producers, and retention frees its space."""
     with serving_topics(3, options=["--balance", "off", "--cache", "256MiB"]) as cluster:
         load = Load(cluster)
         with load.phase("filling"):
-            poll(lambda: load.mib() >= size, 1800, "a full topic")
+            poll(lambda: load.mib() >= mib, 1800, "a full topic")
         with load.phase("reading from the beginning"):
             with ThreadPoolExecutor(PARTITIONS) as readers:
                 read = functools.partial(read_partition, cluster)
@@ -149,7 +145,3 @@ def main() -> None:
             client.call("TOPIC.ALTER", "first", "SET", "retention.bytes", "1MiB")
         poll(lambda: table_mib(cluster) < before / 10, 600, "free space")
         print(f"retention: a tenth of {before} MiB is left after {time.monotonic() - began:.0f} s")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,33 +1,19 @@
 """Checks that the memory of a node follows the setting `cache`, and not the size of its data."""
 import argparse
-import pathlib
-import re
 
-from _cluster import Cluster
+import pytest
 from _tap import Claims, expect
-from soak.checks import FILL_SECONDS_MAX, Check, fill, load
+from soak.nodes import BESIDE_CACHE_MIB, FILL_SECONDS_MAX, expect_within, fill, load, new_cluster
 
-BESIDE_CACHE_MIB = 256
 READ = ("--commands", "GET key:{n}")
 
 
-def peak_mib(pid: int) -> float:
-    """The largest resident size since the start, which the kernel records."""
-    status = pathlib.Path(f"/proc/{pid}/status").read_text()
-    return int(re.findall(r"^VmHWM:\s*(\d+) kB", status, re.M)[0]) / 1024
-
-
-def expect_within(cluster: Cluster, most_mib: int) -> None:
-    cluster.expect_alive()
-    peaks = [peak_mib(node.process.pid) for node in cluster.nodes if node.process]
-    print(f"  peak of each node so far, MiB: {' '.join(f'{p:.0f}' for p in peaks)}", flush=True)
-    expect(max(peaks) <= most_mib, f"a node took {max(peaks):.0f} MiB")
-
-
-def memory(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("memory", build="asterias asterias-load")
+def test_memory(claims: Claims, chosen: argparse.Namespace) -> None:
+    """With ten million keys, a node stays within `cache` and 256 MiB (10 min)."""
     keys, most = 10 * chosen.size, chosen.cache_mib + BESIDE_CACHE_MIB
     within = f"a node stays within {most} MiB"
-    with Cluster(options=["--cache", f"{chosen.cache_mib}MiB", *chosen.serve.split()]) as cluster:
+    with new_cluster(chosen, "--cache", f"{chosen.cache_mib}MiB") as cluster:
         with claims.claim(f"{within} while {keys} keys are written"):
             fill(cluster, chosen, keys, "--commands", "SET key:{n} {value}")
             expect_within(cluster, most)
@@ -42,12 +28,3 @@ def memory(claims: Claims, chosen: argparse.Namespace) -> None:
                 expect_within(cluster, most)
                 expect(not figures["failed"], f"{figures['failed']}: {figures['first_failure']}")
                 expect(mode != "fill" or figures["acknowledged"] >= keys, "not all keys were read")
-
-
-CHECKS = {
-    "memory": Check(
-        "ten million keys, written and read: a node stays within `cache` and 256 MiB",
-        "10 min",
-        memory,
-    ),
-}

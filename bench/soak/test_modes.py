@@ -7,13 +7,13 @@ import statistics
 import threading
 import time
 
+import pytest
 from _cluster import Cluster, Node
 from _relay import Address, Server
 from _resp import Resp
 from _tap import Claims, equal, expect, poll
-from soak.ageing import SECONDS, Churn, age
-from soak.checks import Check, fill, start_cluster
-from soak.memory import BESIDE_CACHE_MIB, expect_within
+from soak.churn import SECONDS, Churn, age
+from soak.nodes import BESIDE_CACHE_MIB, expect_within, fill, new_cluster
 
 REPAIR_BYTES_MOST = 256 * 1024
 REPAIR_CACHE_MIB = 32
@@ -88,9 +88,11 @@ def repair_one_key(cluster: Cluster) -> None:
     expect(spent <= REPAIR_BYTES_MOST, f"it took {spent:.0f} bytes")
 
 
-def ap_repair(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("ap-repair", build="asterias asterias-load")
+def test_ap_repair(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Repairing one key in a million takes 256 KiB at most, and tombstones expire (4 min)."""
     most_mib, quarter = REPAIR_CACHE_MIB + BESIDE_CACHE_MIB, chosen.size // 4
-    with Cluster(options=["--cache", f"{REPAIR_CACHE_MIB}MiB", *chosen.serve.split()]) as cluster:
+    with new_cluster(chosen, "--cache", f"{REPAIR_CACHE_MIB}MiB") as cluster:
         cluster.keyspace("create", "ap", "--mode", "ap")
         with claims.claim(f"a node stays within {most_mib} MiB while the keys are written"):
             for first in range(0, 4 * quarter, quarter):
@@ -108,9 +110,11 @@ def ap_repair(claims: Claims, chosen: argparse.Namespace) -> None:
             expect_within(cluster, most_mib)
 
 
-def ap_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("ap-ageing")
+def test_ap_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Under steady churn in the mode ap, cost, disk and memory do not grow (5 min)."""
     churns = [Churn(*kind, pipelined) for kind in STEPS.items() for pipelined in (True, False)]
-    with start_cluster(chosen) as cluster:
+    with new_cluster(chosen) as cluster:
         cluster.keyspace("create", "ap", "--mode", "ap")
         age(claims, cluster, "default", churns, AGEING_RATE, chosen.seconds or SECONDS)
         print(f"  {total(cluster.nodes, 'ap_purged'):.0f} tombstones have ended", flush=True)
@@ -188,9 +192,11 @@ def measure_zones(claims: Claims, cluster: Cluster, count: int) -> None:
                 expect(max(millis[:near]) < NEAR_MS_MOST, f"it took {max(millis[:near]):.1f} ms")
 
 
-def zones(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("zones")
+def test_zones(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Measures the four modes with a round trip of 30 ms between zones (2 min)."""
     """Each node advertises the address of its relay, which has the same port."""
-    cluster = Cluster(options=["--balance", "off", "--scrub-interval", "0", *chosen.serve.split()])
+    cluster = new_cluster(chosen, "--balance", "off", "--scrub-interval", "0")
     with contextlib.ExitStack() as stack:
         for node in cluster.nodes:
             host = f"127.0.1.{node.index + 1}"
@@ -202,20 +208,3 @@ def zones(claims: Claims, chosen: argparse.Namespace) -> None:
             cluster.keyspaces.append(mode)
         cluster.wait_ready()
         measure_zones(claims, cluster, max(3, int((chosen.seconds or 2) / PACE_SECONDS)))
-
-
-CHECKS = {
-    "ap-repair": Check(
-        "one differing key among a million costs 256 KiB at most; memory; tombstones end",
-        "4 min",
-        ap_repair,
-    ),
-    "ap-ageing": Check(
-        "steady churn in the mode ap: cost, disk and memory do not grow", "5 min", ap_ageing
-    ),
-    "zones": Check(
-        "latency and messages of the four modes, with a round trip of 30 ms between zones",
-        "2 min",
-        zones,
-    ),
-}

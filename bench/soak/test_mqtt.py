@@ -5,24 +5,20 @@ import pathlib
 import resource
 import subprocess
 
-from _cluster import Cluster, Node
+import pytest
+from _cluster import Node
 from _mqtt import PUBACK, Client, eventually
 from _tap import Claims, equal, expect
 from mqtt import WINDOW, Pair, exchange
 from processes import pss_mib
-from soak.ageing import SECONDS, SMALL_CACHE, Churn, age
-from soak.broker import DELAY_MS_MAX, RATE, set_p99_ms
-from soak.checks import Check
-from soak.rounds import terms
-from soak.workers import percent_of_core
+from soak.churn import SECONDS, SMALL_CACHE, Churn, age
+from soak.flood import Bystander
+from soak.nodes import new_cluster, percent_of_core
 
+RATE = 2000  # of a pipelined client, each second
 DEVICES, DEVICE_KIB_MAX = 10_000, 12
 # {key} keeps {size} retained topics. A message without a payload deletes one.
 MESSAGE_STEPS = "{key}/{new} {value}; {key}/{old}; {key}/{middle} {value}"
-
-
-def start_mqtt(chosen: argparse.Namespace, *options: str) -> Cluster:
-    return Cluster(mqtt=True, options=[*options, *chosen.serve.split()])
 
 
 class MessageChurn(Churn):
@@ -68,14 +64,18 @@ class SessionChurn(Churn):
         return []
 
 
-def mqtt_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
-    with start_mqtt(chosen, *SMALL_CACHE) as cluster:
+@pytest.mark.soak("mqtt-ageing")
+def test_mqtt_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Under churn on sessions and messages, no cost grows (5 min)."""
+    with new_cluster(chosen, *SMALL_CACHE, mqtt=True) as cluster:
         eventually(cluster.nodes[0].mqtt).leave()
         churns = [MessageChurn(), SessionChurn()]
         age(claims, cluster, "@mqtt", churns, RATE, chosen.seconds or SECONDS)
 
 
-def mqtt_idle(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("mqtt-idle")
+def test_mqtt_idle(claims: Claims, chosen: argparse.Namespace) -> None:
+    """10,000 idle devices take little memory (1 min)."""
     def device(number: int) -> Client:
         name, node = f"device-{number}", cluster.nodes[number % 3]
         client = Client(node.mqtt, name, 4, clean=False, will=(f"{name}/state", "offline", {}))
@@ -83,7 +83,7 @@ def mqtt_idle(claims: Claims, chosen: argparse.Namespace) -> None:
         return client
 
     resource.setrlimit(resource.RLIMIT_NOFILE, 2 * resource.getrlimit(resource.RLIMIT_NOFILE)[1:])
-    with start_mqtt(chosen) as cluster:
+    with new_cluster(chosen, mqtt=True) as cluster:
         first = [eventually(node.mqtt) for node in cluster.nodes]
         pids = [node.process.pid for node in cluster.nodes]
         memory = pss_mib(pids)
@@ -99,41 +99,35 @@ def mqtt_idle(claims: Claims, chosen: argparse.Namespace) -> None:
             equal(devices[-1].payloads(1), ["on"], "its messages")
 
 
-def mqtt_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("mqtt-flood", build="asterias asterias-load")
+def test_mqtt_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+    """64 publishers hardly delay another keyspace (3 min)."""
     seconds = chosen.seconds or 60
-    # A balancer that hands a lead over would raise a term, too.
-    with start_mqtt(chosen, "--balance", "off") as cluster:
+    with new_cluster(chosen, "--balance", "off", mqtt=True) as cluster:
         doors = [node.mqtt for node in cluster.nodes]
         eventually(doors[0]).leave()
-        before, usual = terms(cluster), set_p99_ms(cluster, chosen, seconds / 4)
+        bystander = Bystander(claims, cluster, chosen, seconds)
         for qos, window in (0, 10 * WINDOW), (1, WINDOW):
             pairs = [Pair(doors[n % 3], doors[n // 3 % 3], qos, window) for n in range(64)]
-            about = f"64 publishers of QoS {qos} delay 99 % of SETs by at most {DELAY_MS_MAX} ms"
-            with concurrent.futures.ThreadPoolExecutor() as pool, claims.claim(about):
+            about = f"64 publishers of QoS {qos}"
+            with concurrent.futures.ThreadPoolExecutor() as pool:
                 flood = pool.submit(exchange, pairs, seconds + 1)
-                delay = set_p99_ms(cluster, chosen, seconds) - usual
+                bystander.claim_little_delay(about)
+            with claims.claim(f"{about} reach their subscribers"):
                 print(f"  {flood.result() / (seconds + 1):.0f} messages/s", flush=True)
                 expect(all(pair.received for pair in pairs), "a subscriber has received nothing")
-                expect(delay <= DELAY_MS_MAX, f"they delay them by {delay:.0f} ms")
-        with claims.claim("there is no election"):
-            equal(terms(cluster) - before, 0, "new terms")
+        bystander.claim_no_election()
 
 
-def mqtt_js(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("mqtt-js", npm="bench/soak/mqttjs")
+def test_mqtt_js(claims: Claims, chosen: argparse.Namespace) -> None:
+    """MQTT.js works unmodified while its node is killed (1 min)."""
     folder = pathlib.Path(__file__).resolve().parent / "mqttjs"
-    subprocess.run(["npm", "ci", "--ignore-scripts"], cwd=folder, check=True, timeout=600)
     for version in (4, 5):
-        with start_mqtt(chosen) as cluster, claims.claim(f"MQTT.js, protocol level {version}"):
+        about = f"MQTT.js, protocol level {version}"
+        with new_cluster(chosen, mqtt=True) as cluster, claims.claim(about):
             eventually(cluster.nodes[0].mqtt).leave()
             nodes = [cluster.leader("@mqtt"), *cluster.followers("@mqtt")]
             words = [version, nodes[0].process.pid, *(node.mqtt[1] for node in nodes)]
             command = ["node", str(folder / "roam.js"), *map(str, words)]
             equal(subprocess.run(command, timeout=120, check=False).returncode, 0, "its exit code")
-
-
-CHECKS = {
-    "mqtt-ageing": Check("churn of sessions and messages: no cost grows", "5 min", mqtt_ageing),
-    "mqtt-idle": Check("10,000 idle devices take little memory", "1 min", mqtt_idle),
-    "mqtt-flood": Check("64 publishers hardly delay another keyspace", "3 min", mqtt_flood),
-    "mqtt-js": Check("MQTT.js works unmodified, over a killed node; needs npm", "1 min", mqtt_js),
-}

@@ -3,14 +3,15 @@ import argparse
 import statistics
 import time
 
+import pytest
 from _cluster import Cluster
 from _locks import fields
 from _names import ask, register
 from _resp import Resp, encode
 from _tap import Claims, equal, expect, poll
 from processes import pss_mib
-from soak.ageing import SECONDS, Churn, age
-from soak.checks import Check, start_cluster
+from soak.churn import SECONDS, Churn, age
+from soak.nodes import new_cluster
 from soak.rounds import terms
 
 RATE = 2000  # of a pipelined client, each second
@@ -26,8 +27,10 @@ STEPS = """SERVICE.REGISTER {key} {key}-{new} 10.0.0.1 80 ATTRIBUTE serial {new}
     SERVICE.FIND NAME {key} AFTER {key}-{middle} COUNT 5 STALE"""
 
 
-def names_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
-    with start_cluster(chosen) as cluster:
+@pytest.mark.soak("names-ageing")
+def test_names_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Under churn on services and links, no cost grows (5 min)."""
+    with new_cluster(chosen) as cluster:
         register(cluster.nodes[0], "first", "first", "10.0.0.1", 80)
         churns = [Churn("names", STEPS, pipelined) for pipelined in (True, False)]
         age(claims, cluster, "@names", churns, RATE, chosen.seconds or SECONDS)
@@ -67,9 +70,11 @@ def costs(cluster: Cluster, client: Resp) -> dict[str, float]:
     return {name: statistics.median(seconds) for name, seconds in times.items()}
 
 
-def instances(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("instances")
+def test_instances(claims: Claims, chosen: argparse.Namespace) -> None:
+    """A search among 100,000 instances costs about as much as among 1,000 (1 min)."""
     count = chosen.size // 10
-    with Cluster(dns=True, options=chosen.serve.split()) as cluster:
+    with new_cluster(chosen, dns=True) as cluster:
         client = cluster.nodes[0].resp_client(60)
         register_range(client, 0, FEW)
         node = cluster.followers("@names")[-1]
@@ -91,9 +96,3 @@ def instances(claims: Claims, chosen: argparse.Namespace) -> None:
             begin, last = time.monotonic(), f"i{count - 1}.instance.asterias."
             poll(lambda: ask(node, last).answer, 300, "the last instance")
             print(f"  it answers after {time.monotonic() - begin:.1f} s")
-
-
-CHECKS = {
-    "names-ageing": Check("churn on services and links: no cost grows", "5 min", names_ageing),
-    "instances": Check("100,000 instances: cost follows the job", "1 min", instances),
-}

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Two Patroni keep a PostgreSQL available, with the etcd port as their store. The primary stays
 when our leader is killed. When the primary and its Patroni are killed, the lease ends, and the
 standby takes over with the data."""
@@ -9,13 +8,12 @@ import pathlib
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _cluster import HOST, Cluster, free_ports  # noqa: E402
-from _etcd import b64, serving  # noqa: E402
-from _tap import equal, poll  # noqa: E402
+import pytest
+from _cluster import HOST, Cluster, free_ports
+from _etcd import b64, serving
+from _tap import equal, poll
 
 PATIENCE_SECONDS = 180
 USER = "postgres" if os.geteuid() == 0 else None  # PostgreSQL does not run as root
@@ -76,8 +74,11 @@ def leader_key(cluster: Cluster) -> dict[str, str]:
     return key
 
 
-def main() -> None:
-    with Cluster(etcd=True) as cluster, contextlib.ExitStack() as ends:
+@pytest.mark.soak("patroni")
+@pytest.mark.cluster(etcd=True)
+def test_failover(cluster: Cluster) -> None:
+    """Patroni keeps its primary when our leader is killed, and fails a PostgreSQL over."""
+    with contextlib.ExitStack() as ends:
         home = tempfile.mkdtemp(prefix="asterias-patroni-")
         ends.callback(shutil.rmtree, home, ignore_errors=True)
         if USER:
@@ -88,7 +89,7 @@ def main() -> None:
             ends.callback(patroni.kill)
             return patroni
 
-        serving(cluster.nodes[0].etcd)
+        serving(cluster.running()[0].etcd)
         first = start("first")
         poll(first.is_primary, PATIENCE_SECONDS, "the first primary")
         second = start("second")
@@ -111,9 +112,4 @@ def main() -> None:
         poll(second.is_primary, PATIENCE_SECONDS, "the failover")
         equal(leader_key(cluster)["value"], b64("second"), "the leader of Patroni")
         equal(second.sql("insert into orders values (43); select sum(id) from orders"), "85")
-        cluster.expect_alive()
     print("figure: the primary outlived our leader, and the standby took over from the primary")
-
-
-if __name__ == "__main__":
-    main()

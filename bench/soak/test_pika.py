@@ -1,9 +1,8 @@
-#!/usr/bin/python3
-"""pika_suite.py SOURCE: the acceptance tests of pika against three nodes, with the installed pika.
+"""The acceptance tests of pika against three nodes, with the installed pika.
 
-SOURCE is a source tree of that version of pika. Its tests insist on port 5672, so they and the
-cluster run in a network namespace of their own. pika_failures.txt explains each test that does not
-pass. The check fails if that file is wrong, or if fewer than 95 % of the tests pass."""
+$PIKA_SOURCE is a source tree of that version of pika. Its tests insist on port 5672, so they and
+the cluster run in a network namespace of their own. pika_failures.txt explains each test that does
+not pass. The check fails if that file is wrong, or if fewer than 95 % of the tests pass."""
 import json
 import os
 import pathlib
@@ -11,15 +10,15 @@ import shutil
 import subprocess
 import sys
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parents[1] / "tests"))
-from _cluster import ROOT, Cluster  # noqa: E402
-from _tap import equal, expect  # noqa: E402
+import pika
+import pytest
+from _cluster import ROOT, Cluster
+from _tap import equal, expect
 
+HERE = pathlib.Path(__file__).resolve().parent
 SHARE_MIN = 0.95
 # The other files of tests/acceptance use mocks and plain sockets, and no broker.
 UNITS = ("blocking_adapter_test.py", "async_adapter_tests.py")
-IN_NAMESPACE = "--in-namespace"
 
 
 def explained_failures() -> set[str]:
@@ -64,23 +63,22 @@ def judge(notes: list[dict[str, str]]) -> None:
     expect(passed and passed >= SHARE_MIN * len(counted), f"fewer than {SHARE_MIN:.0%} pass")
 
 
-def main() -> None:
-    if len(sys.argv) == 2:
-        unshare = ["unshare", "--map-root-user", "--net"]
-        os.execvp("unshare", [*unshare, sys.executable, *sys.argv, IN_NAMESPACE])
-    if sys.argv[2:] != [IN_NAMESPACE]:
-        sys.exit(__doc__)
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+@pytest.mark.soak("pika", packages="test pika")
+@pytest.mark.namespaces
+def test_acceptance() -> None:
+    """pika's own acceptance tests pass at the AMQP port; $PIKA_SOURCE names a checkout of pika."""
+    source, version = pathlib.Path(os.environ.get("PIKA_SOURCE", "/")), pika.__version__
+    module = source / "pika/__init__.py"
+    assert module.exists() and f"'{version}'" in module.read_text(), (
+        f"set PIKA_SOURCE to the source of pika {version}, the installed version. This command"
+        f" gets it: git clone --depth 1 --branch {version} https://github.com/pika/pika"
+    )
     cluster = Cluster()
     cluster.nodes[1].options = [*cluster.nodes[1].options, "--amqp-port", "5672"]
     with cluster:
         # Beside the rest of the source tree, the tests would import its pika.
         directory = pathlib.Path(cluster.directory, "pika")
-        shutil.copytree(pathlib.Path(sys.argv[1], "tests"), directory / "tests")
+        shutil.copytree(source / "tests", directory / "tests")
         notes = run_tests(directory)
         cluster.expect_alive()
     judge(notes)
-
-
-if __name__ == "__main__":
-    main()

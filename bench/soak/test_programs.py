@@ -1,7 +1,4 @@
-#!/usr/bin/python3
 """Short programs come and go beside programs that spin, fork, fill memory and write.
-
-    programs.py [SECONDS]
 
 No group may hold an election, SET must stay quick, and the last fifth of the short programs may
 take at most 1.5 times as long as the first.
@@ -10,12 +7,11 @@ import json
 import pathlib
 import statistics
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _cluster import ASTERIAS, Cluster, Node  # noqa: E402
-from _locks import surely  # noqa: E402
+import pytest
+from _cluster import ASTERIAS, Cluster, Node
+from _locks import surely
 
 # Each has a bound of its own, in case its limit fails.
 NEIGHBOURS = {
@@ -52,7 +48,9 @@ def footprint(node: Node) -> str:
     return f"{pages >> 8} MiB of memory and {disk.stdout.split()[0]} MiB of disk"
 
 
-def main(seconds: float) -> None:
+@pytest.mark.soak("programs")
+def test_neighbours(seconds: float = 300.0) -> None:
+    """Jobs that spin, fork, fill memory and write cause no election, and slow no new jobs."""
     runs: list[float] = []
     sets: list[float] = []
     with Cluster(options=["--jobs", "--balance", "off"]) as cluster:
@@ -88,7 +86,3 @@ def main(seconds: float) -> None:
         f"at last; 99% of SET within {slow * 1e3:.1f} ms; no election"
     )
     assert last <= 1.5 * first and slow <= 0.05
-
-
-if __name__ == "__main__":
-    main(float(sys.argv[1]) if len(sys.argv) > 1 else 300)

@@ -10,13 +10,13 @@ import statistics
 import time
 from collections.abc import Iterator
 
+import pytest
 from _cluster import Cluster, Node
 from _idle import allow_descriptors, pss
 from _tap import Claims, equal, expect, poll
-from soak.ageing import SECONDS, SMALL_CACHE, Churn, age
-from soak.broker import DELAY_MS_MAX, set_p99_ms
-from soak.checks import Check
-from soak.rounds import terms
+from soak.churn import SECONDS, SMALL_CACHE, Churn, age
+from soak.flood import Bystander
+from soak.nodes import new_cluster
 from web_servers import Nginx, wrk
 
 HUGE_BYTES, STREAM_MIB_MAX = 2 << 30, 4
@@ -40,7 +40,7 @@ def proxied(
     chosen: argparse.Namespace, nodes: int, count: int, *options: str
 ) -> Iterator[tuple[Cluster, list[Nginx]]]:
     """A cluster whose route `web` leads to so many backends."""
-    started = Cluster(nodes=nodes, proxy=True, options=[*options, *chosen.serve.split()])
+    started = new_cluster(chosen, *options, nodes=nodes, proxy=True)
     with started as cluster, contextlib.ExitStack() as stack:
         backends = [Nginx(f"{cluster.directory}/backend-{i}") for i in range(count)]
         with cluster.nodes[0].resp_client(60) as client:
@@ -91,7 +91,9 @@ def read_slowly(node: Node) -> int:
     return peak
 
 
-def proxy_memory(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("proxy-memory", packages="test proxy")
+def test_proxy_memory(claims: Claims, chosen: argparse.Namespace) -> None:
+    """A body of 2 GiB and 10,000 idle connections take little memory (1 min)."""
     descriptors = allow_descriptors()
     with proxied(chosen, 1, 1) as (cluster, (backend,)):
         node = cluster.nodes[0]
@@ -131,7 +133,9 @@ def kill(backend: Nginx) -> None:
     backend.stop()
 
 
-def proxy_failover(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("proxy-failover", packages="test proxy")
+def test_proxy_failover(claims: Claims, chosen: argparse.Namespace) -> None:
+    """No GET fails when a backend is killed under load (1 min)."""
     seconds = chosen.seconds or 20
     with proxied(chosen, 1, 3) as (cluster, backends):
         node = cluster.nodes[0]
@@ -172,7 +176,9 @@ class RouteChurn(Churn):
         return errors + [f"{host}: {status}" for host, status in statuses.items() if status != 200]
 
 
-def proxy_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("proxy-ageing", packages="test proxy")
+def test_proxy_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Under churn on routes and instances, no cost grows (5 min)."""
     with proxied(chosen, 3, 1, *SMALL_CACHE) as (cluster, (backend,)):
         with cluster.nodes[0].resp_client() as client:
             client.call("PROXY.DELETE", "route", "web")  # it would stand in for a missing route
@@ -180,23 +186,22 @@ def proxy_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
         age(claims, cluster, "@names", churns, RATE, chosen.seconds or SECONDS)
 
 
-def proxy_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("proxy-flood", packages="test proxy", build="asterias asterias-load")
+def test_proxy_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+    """256 clients of the proxy hardly delay a SET, and cause no election (3 min)."""
     seconds = chosen.seconds or 60
     limited = {"service": "web", "path": "/large", "limit": {"by": "all", "calls": LIMIT}}
-    # A balancer that hands a lead over would raise a term, too.
     with proxied(chosen, 3, 1, "--balance", "off") as (cluster, _):
         port = port_of(cluster.leader())
         with cluster.nodes[0].resp_client() as client:
             client.call("PROXY.SET", "route", "limited", json.dumps(limited))
         # The first request under a limit makes the keyspace of the limits.
         poll(lambda: wrk(port, "/large", 1, 1) and "@limits" in cluster.groups(), 30, "@limits")
-        before, usual = terms(cluster), set_p99_ms(cluster, chosen, seconds / 4)
+        bystander = Bystander(claims, cluster, chosen, seconds)
         for path, about in (("/", "256 clients"), ("/large", "256 clients under a rate limit")):
             with concurrent.futures.ThreadPoolExecutor() as pool:
                 flood = pool.submit(wrk, port, path, 256, seconds + 1)
-                with claims.claim(f"{about} delay 99 % of the SETs by at most {DELAY_MS_MAX} ms"):
-                    delay = set_p99_ms(cluster, chosen, seconds) - usual
-                    expect(delay <= DELAY_MS_MAX, f"they delay them by {delay:.0f} ms")
+                bystander.claim_little_delay(about)
             with claims.claim(f"{about} are all answered, and no more pass than may"):
                 figures = flood.result()
                 passed = figures["requests"] - figures["refused"]
@@ -207,15 +212,4 @@ def proxy_flood(claims: Claims, chosen: argparse.Namespace) -> None:
                 least = min(allowed, figures["requests"]) / 2
                 expect(least <= passed <= allowed, f"{least:.0f} to {allowed:.0f} should pass")
                 expect(path == "/" or figures["refused"] > 0, "they wait instead of being refused")
-        with claims.claim("there is no election"):
-            equal(terms(cluster) - before, 0, "new terms")
-
-
-CHECKS = {
-    "proxy-memory": Check("a body of 2 GiB, and 10,000 idle connections", "1 min", proxy_memory),
-    "proxy-failover": Check("a killed backend fails no GET under load", "1 min", proxy_failover),
-    "proxy-ageing": Check("churn on routes and instances: no cost grows", "5 min", proxy_ageing),
-    "proxy-flood": Check(
-        "256 clients of the proxy hardly delay a SET, and cause no election", "3 min", proxy_flood
-    ),
-}
+        bystander.claim_no_election()

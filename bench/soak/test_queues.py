@@ -6,17 +6,24 @@ import time
 import typing
 
 import pika  # type: ignore
+import pytest
 from _cluster import Cluster, Node
 from _locks import fields
 from _resp import Error, Resp
 from _tap import Claims, equal, expect, poll
 from processes import pss_mib
-from soak.ageing import SECONDS, SMALL_CACHE, Churn, age, disk_mib
-from soak.checks import FILL_SECONDS_MAX, Check, load
-from soak.memory import BESIDE_CACHE_MIB, expect_within
-from soak.rounds import terms
-from soak.space import largest_engine
-from soak.workers import percent_of_core
+from soak.churn import SECONDS, SMALL_CACHE, Churn, age
+from soak.flood import Bystander
+from soak.nodes import (
+    BESIDE_CACHE_MIB,
+    FILL_SECONDS_MAX,
+    disk_mib,
+    expect_within,
+    largest_engine,
+    load,
+    new_cluster,
+    percent_of_core,
+)
 
 RATE = 2000  # of a pipelined client, each second
 WINDOW = 100  # of unconfirmed messages, and the prefetch
@@ -24,7 +31,6 @@ SHORT_BACKLOG = 100_000
 BACKLOG_MIB_MAX = 100
 LEFT_BYTES_MAX = 32 << 20  # in an engine, beside a tenth of what the backlog took
 CONSUMERS_OF_CONNECTION = 100
-DELAY_MS_MAX = 50
 
 # These messages end by the queue's length, by their age, or with their lease.
 EXPIRING_STEPS = """QUEUE.PUT {key} {value}; QUEUE.PUT {key} {value} DELAY 200 PRIORITY {turn}
@@ -37,10 +43,6 @@ WORKER_STEPS = """QUEUE.PUT {key} {value}; QUEUE.PUT {key} {value} DELAY 100; ac
     QUEUE.PUT {key} {value} TTL 1; QUEUE.PEEK {key}; ack {key}"""
 AMQP_STEPS = """publish {key} {value}; expire {key} {value}; nack {key}; ack {key}
     publish {key} {value}; reject {key}; visit {key}-{new} {value}"""
-
-
-def start_broker(chosen: argparse.Namespace, *options: str) -> Cluster:
-    return Cluster(amqp=True, options=[*options, *chosen.serve.split()])
 
 
 def connect(node: Node) -> pika.BlockingConnection:
@@ -118,8 +120,10 @@ class AmqpChurn(Churn):
         return []
 
 
-def queues_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
-    with start_broker(chosen, *SMALL_CACHE) as cluster:
+@pytest.mark.soak("queues-ageing")
+def test_queues_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Under churn on queues, at the Redis and the AMQP port, no cost grows (5 min)."""
+    with new_cluster(chosen, *SMALL_CACHE, amqp=True) as cluster:
         with cluster.nodes[0].resp_client() as client:
             client.call("QUEUE.CREATE", "dead")
         expiring = Churn("queues with timers", EXPIRING_STEPS, True)
@@ -168,9 +172,11 @@ def expect_space_back(cluster: Cluster, empty: int, full: int) -> None:
         )
 
 
-def queues_backlog(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("queues-backlog", build="asterias asterias-load")
+def test_queues_backlog(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Five million messages take little memory, drain quickly, and free their space (20 min)."""
     count, cache = 5 * chosen.size, chosen.cache_mib
-    with start_broker(chosen, "--cache", f"{cache}MiB") as cluster:
+    with new_cluster(chosen, "--cache", f"{cache}MiB", amqp=True) as cluster:
         pids = [node.process.pid for node in cluster.nodes]
         memory, empty = [pss_mib([pid]) for pid in pids], largest_engine(cluster)
         short = min(SHORT_BACKLOG, count // 5)
@@ -198,7 +204,9 @@ def queues_backlog(claims: Claims, chosen: argparse.Namespace) -> None:
             expect_within(cluster, cache + BESIDE_CACHE_MIB)
 
 
-def queues_idle(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("queues-idle")
+def test_queues_idle(claims: Claims, chosen: argparse.Namespace) -> None:
+    """10,000 idle queues with consumers cost little (2 min)."""
     count, seconds = chosen.size // 100, chosen.seconds or 30
     received: list[bytes] = []
 
@@ -214,7 +222,7 @@ def queues_idle(claims: Claims, chosen: argparse.Namespace) -> None:
         connections[-1].process_data_events(0)
         return received == [b"wake"]
 
-    with start_broker(chosen) as cluster, contextlib.ExitStack() as stack:
+    with new_cluster(chosen, amqp=True) as cluster, contextlib.ExitStack() as stack:
         pids = [node.process.pid for node in cluster.nodes]
         alone, memory = percent_of_core(pids, seconds), pss_mib(pids)
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
@@ -231,21 +239,13 @@ def queues_idle(claims: Claims, chosen: argparse.Namespace) -> None:
             poll(has_arrived, 30, "the message")
 
 
-def set_p99_ms(cluster: Cluster, chosen: argparse.Namespace, seconds: float) -> float:
-    words = ["--mode", "set", "--rate", 200, "--connections", 12, "--pipeline", 16]
-    figures = load(cluster, chosen, *words, seconds=seconds)
-    half, late, worst = [float(figures[name]) / 1e3 for name in ("p50_us", "p99_us", "max_us")]
-    print(f"  SET: median {half:.1f} ms, 99 % {late:.1f} ms, worst {worst:.0f} ms", flush=True)
-    expect(not figures["failed"], f"{figures['failed']} failed: {figures['first_failure']}")
-    return late
-
-
-def queues_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("queues-flood", build="asterias asterias-load")
+def test_queues_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+    """64 publishers hardly delay another keyspace, and cause no election (3 min)."""
     seconds = chosen.seconds or 60
-    # A balancer that hands a lead over would raise a term, too.
-    with start_broker(chosen, "--balance", "off") as cluster:
+    with new_cluster(chosen, "--balance", "off", amqp=True) as cluster:
         move(cluster, chosen, "fill", 1)
-        before, usual = terms(cluster), set_p99_ms(cluster, chosen, seconds / 4)
+        bystander = Bystander(claims, cluster, chosen, seconds)
         for window in (1, WINDOW):
             clients = {
                 "confirmed": ("--mode", "publish", "--connections", 64, "--pipeline", window),
@@ -257,28 +257,11 @@ def queues_flood(claims: Claims, chosen: argparse.Namespace) -> None:
                     what: pool.submit(amqp_load, cluster, chosen, *words, seconds=seconds + 1)
                     for what, words in clients.items()
                 }
-                with claims.claim(f"{about} delay 99 % of the SETs by at most {DELAY_MS_MAX} ms"):
-                    delay = set_p99_ms(cluster, chosen, seconds) - usual
-                    expect(delay <= DELAY_MS_MAX, f"they delay them by {delay:.0f} ms")
+                bystander.claim_little_delay(about)
             for what, running in flood.items():
                 with claims.claim(f"{about}: messages are {what} without a failure"):
                     figures = running.result()
                     print(f"  {what}: {figures['per_second']:.0f}/s", flush=True)
                     expect(figures["acknowledged"], f"none was {what}")
                     expect(not figures["failed"], figures["first_failure"])
-        with claims.claim("there is no election"):
-            equal(terms(cluster) - before, 0, "new terms")
-
-
-CHECKS = {
-    "queues-ageing": Check("churn on queues, at both ports: no cost grows", "5 min", queues_ageing),
-    "queues-backlog": Check(
-        "five million messages take little memory, drain quickly, and give their space back",
-        "20 min",
-        queues_backlog,
-    ),
-    "queues-idle": Check("10,000 idle queues with consumers cost little", "2 min", queues_idle),
-    "queues-flood": Check(
-        "64 publishers hardly delay another keyspace, and cause no election", "3 min", queues_flood
-    ),
-}
+        bystander.claim_no_election()

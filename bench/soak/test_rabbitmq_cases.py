@@ -1,24 +1,17 @@
-#!/usr/bin/python3
-"""rabbitmq_cases.py [OPTION...]: runs the cases of the AMQP port against one node of RabbitMQ, so
-that they are known to describe its behaviour. The options are those of pytest."""
-import os
-import pathlib
-import subprocess
+"""Runs the cases of the AMQP port against one node of RabbitMQ, so that they are known to describe
+its behaviour."""
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "bench"))
-from rabbitmq import Rabbit  # noqa: E402
+import pytest
+from rabbitmq import Rabbit
+from soak.commands import output_of
 
 
-def main() -> int:
+@pytest.mark.soak("rabbitmq_cases", build="")
+def test_rabbitmq(only: str = "") -> None:
+    """RabbitMQ passes the same cases as the AMQP port."""
     with Rabbit(1) as rabbit:
         rabbit.control("add_vhost", "shop")
         rabbit.control("set_permissions", "--vhost", "shop", "guest", ".*", ".*", ".*")
-        peer = {"AMQP_PEER": "%s:%d" % rabbit.addresses()[0]}
-        command = ["pytest-3", "tests/protocols/queues/test_amqp.py", *sys.argv[1:]]
-        return subprocess.run(command, cwd=ROOT, env=os.environ | peer, check=False).returncode
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+        tests, peer = "tests/protocols/queues/test_amqp.py", "%s:%d" % rabbit.addresses()[0]
+        output_of(sys.executable, "-m", "pytest", tests, "-k", only, AMQP_PEER=peer)

@@ -1,14 +1,15 @@
-#!/usr/bin/python3
 """A cluster of each release is upgraded, and then runs a PostgreSQL that loses its primary."""
 import pathlib
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _released import RELEASES, Released, content, differences  # noqa: E402
-from _sql import Ledger, Site  # noqa: E402
+import pytest
+from _released import RELEASES, Released, content, differences
+from _sql import Ledger, Site
 
 
-def check(archive: pathlib.Path, name: str) -> None:
+@pytest.mark.soak("released_sql")
+@pytest.mark.parametrize("archive, name", RELEASES)
+def test_release(archive: pathlib.Path, name: str) -> None:
+    """A cluster of each release is upgraded, runs PostgreSQL, and keeps its old keys."""
     with Site(Released(archive, name)) as site:
         site.cluster.finalize()
         url = site.create("shop")
@@ -25,8 +26,3 @@ def check(archive: pathlib.Path, name: str) -> None:
         wrong = differences(primary, content(archive, name))
         assert not wrong, wrong[:5]
     print(f"figure: {archive.name}: {len(ledger.acknowledged)} commits and all old keys are there")
-
-
-if __name__ == "__main__":
-    for release in RELEASES:
-        check(*release)

@@ -1,26 +1,21 @@
-#!/usr/bin/python3
-"""sharding.py [split[=KEYS]] [scale[=SECONDS]] [transactions[=SECONDS]]: the figures of partitions.
-Without arguments it runs all three parts.
-
-split         the keys go from 1 to 8 partitions on three nodes, under writes at a fixed rate
-scale         the busiest of 3, 6 and 9 nodes, under the same writes to 36 partitions
-transactions  a write to two partitions, 64 clients on 10 keys, and a dead coordinator"""
+"""Measures a split of five million keys, the busiest of 3 to 64 nodes, and transactions."""
 import contextlib
 import pathlib
 import random
 import statistics
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path[:0] = [str(ROOT / "tests"), str(ROOT / "bench")]
-from _cluster import Cluster, Node  # noqa: E402
-from _resp import Error, Resp, encode  # noqa: E402
-from _tap import expect, poll  # noqa: E402
-from soak.detector import groups_of, processor_seconds, run_parts  # noqa: E402
+import pytest
+from _cluster import BUILD, Cluster, Node
+from _resp import Error, Resp, encode
+from _tap import expect, poll
+from soak.commands import output_of
+from soak.nodes import groups_of, processor_seconds
+
+pytestmark = pytest.mark.soak("sharding", build="asterias sim-traffic")
 
 OPTIONS = ["--log-level", "warn", "--balance-after", "1s", "--scrub-interval", "0"]
 VALUE = 100 * "v"
@@ -75,10 +70,6 @@ def p99(ordered: list[float]) -> float:
     return ordered[len(ordered) * 99 // 100]
 
 
-def misses(**aims: bool) -> list[str]:
-    return [name.replace("_", " ") for name, is_met in aims.items() if not is_met]
-
-
 def steady_writes(nodes: list[Node], keys: int) -> Load:
     def write(client: Resp, chance: random.Random) -> object:
         return client.call("SET", f"key:{chance.randrange(keys)}", VALUE)
@@ -96,7 +87,12 @@ def fill(node: Node, keys: int) -> None:
     expect(process.returncode == 0, "some keys were not written")
 
 
-def split(keys: int = 5_000_000) -> list[str]:
+def test_simulated_scale(soak_directory: pathlib.Path) -> None:
+    output_of(f"{BUILD}/sim-traffic", "scale", copy=soak_directory / "output")
+
+
+def test_split(keys: int = 5_000_000) -> None:
+    """The keys go from 1 to 8 partitions on three nodes, under writes at a fixed rate."""
     with Cluster(options=OPTIONS) as cluster:
         fill(cluster.nodes[0], keys)
         with steady_writes(cluster.nodes, keys).running() as load:
@@ -116,11 +112,9 @@ def split(keys: int = 5_000_000) -> list[str]:
         f"p99 {p99(during):.1f} ms, usually {p99(usual):.1f}; longest wait {during[-1]:.0f} ms",
         flush=True,
     )
-    return misses(
-        errors_in_a_split=not load.errors,
-        longest_wait=during[-1] <= 1000,
-        p99_in_a_split=p99(during) <= P99_TIMES_MOST * p99(usual),
-    )
+    assert not load.errors
+    assert during[-1] <= 1000
+    assert p99(during) <= P99_TIMES_MOST * p99(usual)
 
 
 def is_even(cluster: Cluster, partitions: int) -> bool:
@@ -158,12 +152,11 @@ def cost_of_busiest(nodes: int, seconds: int) -> tuple[float, float]:
     return micros, written
 
 
-def scale(seconds: int = 20) -> list[str]:
+def test_scale(seconds: int = 20) -> None:
+    """The busiest of 3, 6 and 9 nodes, under the same writes to 36 partitions."""
     three, _, nine = (cost_of_busiest(nodes, seconds) for nodes in (3, 6, 9))
-    return misses(
-        processor_on_nine_nodes=three[0] >= SCALE_TIMES_LEAST * nine[0],
-        disk_on_nine_nodes=three[1] >= SCALE_TIMES_LEAST * nine[1],
-    )
+    assert three[0] >= SCALE_TIMES_LEAST * nine[0], "processor time"
+    assert three[1] >= SCALE_TIMES_LEAST * nine[1], "journal"
 
 
 def transfer(client: Resp, chance: random.Random) -> None:
@@ -193,7 +186,8 @@ def blocked_seconds(cluster: Cluster) -> tuple[float, float]:
     return hot.millis()[-1] / 1000, cold.millis()[-1] / 1000
 
 
-def transactions(seconds: int = 10) -> list[str]:
+def test_transactions(seconds: int = 10) -> None:
+    """A write to two partitions, 64 clients on 10 keys, and a dead coordinator."""
     with Cluster(options=OPTIONS) as cluster:
         cluster.divide(8)
         time.sleep(3)
@@ -214,12 +208,6 @@ def transactions(seconds: int = 10) -> list[str]:
         f"figure: a killed coordinator holds its keys for {hot:.2f} s, and others for {cold:.2f} s",
         flush=True,
     )
-    return misses(
-        time_of_a_transaction=double <= CROSSING_TIMES_MOST * single,
-        progress_on_hot_keys=counts[0] > 0 and not load.errors,
-        keys_of_a_dead_coordinator=hot <= BLOCKED_SECONDS_MOST,
-    )
-
-
-if __name__ == "__main__":
-    run_parts({"split": split, "scale": scale, "transactions": transactions}, __doc__)
+    assert double <= CROSSING_TIMES_MOST * single
+    assert counts[0] > 0 and not load.errors
+    assert hot <= BLOCKED_SECONDS_MOST

@@ -4,12 +4,13 @@ import concurrent.futures
 import os
 import time
 
+import pytest
 from _cluster import Cluster, kill_together, run
 from _resp import Resp, encode
 from _tap import Claims, equal, expect, poll
 from processes import pss_mib
-from soak.checks import Check, fill, order, scan, start_cluster
-from soak.watch import Client, engine_bytes
+from soak.nodes import fill, largest_engine, new_cluster, order, scan
+from soak.watch import Client
 from systems import Redis
 
 USER = (
@@ -32,10 +33,6 @@ def start_again(cluster: Cluster) -> None:
     cluster.wait_ready(60)
 
 
-def largest_engine(cluster: Cluster) -> int:
-    return max(engine_bytes(node) for node in cluster.nodes)
-
-
 def in_redis(directory: str, chosen: argparse.Namespace) -> tuple[int, float]:
     """The bytes of the RDB file and the MiB of memory that the hashes take in Redis."""
     redis = Redis(directory, 0, None, "no")
@@ -50,9 +47,11 @@ def in_redis(directory: str, chosen: argparse.Namespace) -> tuple[int, float]:
         redis.stop()
 
 
-def small_hashes(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("small-hashes", build="asterias asterias-load")
+def test_small_hashes(claims: Claims, chosen: argparse.Namespace) -> None:
+    """A million small hashes take at most about twice the disk that Redis needs (1 min)."""
     what = "the engine grows by at most twice Redis' RDB file and 100 bytes for each hash"
-    with start_cluster(chosen) as cluster, claims.claim(what):
+    with new_cluster(chosen) as cluster, claims.claim(what):
         empty = largest_engine(cluster)
         fill(cluster, chosen, chosen.size, "--commands", USER)
         rdb, redis_memory = in_redis(cluster.directory + "/redis", chosen)
@@ -90,10 +89,12 @@ def delete_hash(cluster: Cluster, chosen: argparse.Namespace, kill: bool) -> Non
         equal(client.call("HGETALL", "large"), [b"field0", b"new"], "the new hash")
 
 
-def deleted_hash(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("deleted-hash", build="asterias asterias-load")
+def test_deleted_hash(claims: Claims, chosen: argparse.Namespace) -> None:
+    """A deleted hash of a million fields frees its space, also after kill -9 (3 min)."""
     for kill in (False, True):
         what = "a deleted hash gives its space back within a minute"
-        with start_cluster(chosen) as cluster, claims.claim(what + kill * ", over kill -9"):
+        with new_cluster(chosen) as cluster, claims.claim(what + kill * ", over kill -9"):
             delete_hash(cluster, chosen, kill)
 
 
@@ -107,9 +108,11 @@ def write_cache(client: Resp, keys: range) -> list[object]:
     return refused
 
 
-def eviction(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.soak("eviction")
+def test_eviction(claims: Claims, chosen: argparse.Namespace) -> None:
+    """A cache keeps its limit of 250 MB under 750 MB of writes and three leaders (1 min)."""
     fit = chosen.size // 4
-    with start_cluster(chosen) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
+    with new_cluster(chosen) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
         gateway, heir = cluster.followers()
         words = ["--bytes-max", fit * CACHED_BYTES, "--evict"]
         told = run("keyspace", "set", "default", *words, "--node", "{}:{}".format(*gateway.http))
@@ -142,18 +145,3 @@ def eviction(claims: Claims, chosen: argparse.Namespace) -> None:
             newest = 3 * fit - 1 - max(set(range(3 * fit)) - kept)
             print(f"  the newest keys without a gap take {newest / fit:.0%} of the limit")
             expect(newest >= 0.8 * fit, f"only the newest {newest} keys are all there")
-
-
-CHECKS = {
-    "small-hashes": Check(
-        "a million hashes of five fields: files and memory beside Redis", "1 min", small_hashes
-    ),
-    "deleted-hash": Check(
-        "a deleted hash of a million fields gives its space back, also over kill -9",
-        "3 min",
-        deleted_hash,
-    ),
-    "eviction": Check(
-        "750 MB written to a cache of 250 MB, over two changes of leader", "1 min", eviction
-    ),
-}

@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""Runs Spark from conda-forge on three nodes with TLS and users. Arguments choose among CHECKS."""
+"""Runs Spark from conda-forge on three nodes with TLS and users. `only` chooses one of CHECKS."""
 import collections
 import json
 import os
@@ -14,15 +13,14 @@ import tempfile
 import time
 from typing import Any
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE.parents[1] / "tests"), str(HERE.parent), str(HERE.parents[1] / "python")]
-from _cluster import ASTERIAS, free_ports  # noqa: E402
-from _secure import SecureCluster  # noqa: E402
-from _tap import poll  # noqa: E402
-from conda import installed_prefix  # noqa: E402
-from pyspark_asterias.connection import Access, Connection, fields  # noqa: E402
+import pytest
+from _cluster import ASTERIAS, free_ports
+from _secure import SecureCluster
+from _tap import poll
+from conda import installed_prefix
+from pyspark_asterias.connection import Access, Connection, fields
 
-SECONDS_MAX = 3600
+HERE = pathlib.Path(__file__).resolve().parent
 SMALL = ("--conf", "spark.sql.shuffle.partitions=2", "--conf", "spark.executor.memory=512m")
 NOON_MS = 1_772_366_400_000  # 2026-03-01T12:00Z
 
@@ -216,10 +214,10 @@ def packages_of_manual() -> str:
     return str(packages)
 
 
-def main(names: list[str]) -> int:
-    for number in (signal.SIGALRM, signal.SIGTERM):
-        signal.signal(number, signal.default_int_handler)
-    signal.alarm(SECONDS_MAX)
+@pytest.mark.soak("spark", packages="test spark")
+@pytest.mark.timeout(3600)
+def test_spark(only: str = "") -> None:
+    """Spark reads and writes our data, and counts exactly while its processes and a leader die."""
     home = installed_prefix("spark", packages_of_manual(), "spark-submit")
     options = ("--jobs", "--jobs-paths", str(home), "--jobs-memory", "8GiB")
     with SecureCluster(s3=True, options=options) as cluster:
@@ -228,14 +226,9 @@ def main(names: list[str]) -> int:
             site.run("file", "bucket", "create", bucket)
         size = ("--workers", 2, "--cores", 1, "--port", free_ports(1)[0])
         print(site.run("spark", "up", "--home", home, *size), end="", flush=True)
-        for name in names or CHECKS:
+        for name in only.split() or CHECKS:
             began = time.monotonic()
             CHECKS[name](site)
             print(f"ok {name} ({time.monotonic() - began:.0f} s)", flush=True)
         site.run("spark", "down")
         assert not site.processes("java")
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

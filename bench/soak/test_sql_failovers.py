@@ -1,15 +1,12 @@
-#!/usr/bin/python3
 """Ten failovers of a PostgreSQL server under load, on three machines that are network namespaces.
 Before them, the leader of Asterias is lost on other machines than that of the primary."""
-import pathlib
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-import _sandbox  # noqa: E402
-from _cluster import Cluster  # noqa: E402
-from _machines import lost  # noqa: E402
-from _sql import Ledger, Site, ask  # noqa: E402
+import _sandbox
+import pytest
+from _cluster import Cluster
+from _machines import lost
+from _sql import Ledger, Site, ask
 
 FAULTS = ["frozen without its node"] + ["cut off", "killed", "stopped"] * 3
 PAUSE_SECONDS_MOST, BEYOND_TTL_SECONDS = 35, 30
@@ -31,8 +28,10 @@ def lose_our_leader(site: Site, network: _sandbox.Network, ledger: Ledger) -> No
         print(f"figure: our leader {how} with a standby: no failover, pause {pause:.1f} s")
 
 
-def main() -> None:
-    _sandbox.enter()
+@pytest.mark.soak("sql")
+@pytest.mark.namespaces
+def test_failovers() -> None:
+    """Ten failovers of PostgreSQL lose no commit, and the loss of our leader causes none."""
     network = _sandbox.Network(3)
     site = Site(Cluster(hosts=[network.host(at) for at in range(3)], options=["--insecure"]))
     for node in site.nodes:
@@ -60,7 +59,3 @@ def main() -> None:
         assert ask(again, "table paid order by 1") == ask(url, "table paid order by 1")
         print(f"figure: {len(ledger.acknowledged)} commits are stored, queued once and restored")
     assert max(pauses) <= PAUSE_SECONDS_MOST
-
-
-if __name__ == "__main__":
-    main()

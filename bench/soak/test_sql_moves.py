@@ -1,15 +1,12 @@
-#!/usr/bin/python3
 """A PostgreSQL server under load grows from one copy to three, and follows its cluster."""
 import concurrent.futures
 import glob
-import pathlib
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _cluster import Cluster, Node  # noqa: E402
-from _sql import PATIENCE, Ledger, Site, ask  # noqa: E402
-from _tap import poll  # noqa: E402
+import pytest
+from _cluster import Cluster, Node
+from _sql import PATIENCE, Ledger, Site, ask
+from _tap import poll
 
 
 def await_leaving(site: Site, node: Node) -> None:
@@ -115,7 +112,9 @@ def undo_mistakes(site: Site) -> None:
     assert ask(url, "table kept") == [7]
 
 
-def main() -> None:
+@pytest.mark.soak("sql_moves")
+def test_moves() -> None:
+    """PostgreSQL follows drains, lost nodes, full files and restarts, and loses no commit."""
     with Site(Cluster()) as site:
         site.add_node()
         url = site.create("shop", "--copies", 1)
@@ -134,7 +133,3 @@ def main() -> None:
         with site.nodes[0].resp_client() as client:
             ledger.check(client)
         print(f"figure: all {len(ledger.acknowledged)} commits are stored, and queued once")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,20 +1,17 @@
-#!/usr/bin/python3
 """Whatever stalls a PostgreSQL server, it goes on by itself or after the step that `why` names, and
-has every commit. The arguments choose among the scenarios."""
+has every commit."""
 import contextlib
 import glob
-import pathlib
 import signal
-import sys
 import time
+from collections.abc import Callable
 
 import psycopg2
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _cluster import Cluster, Node, kill_together  # noqa: E402
-from _machines import send  # noqa: E402
-from _sql import PATIENCE, Ledger, Site, ask, at, family_of  # noqa: E402
-from _tap import poll  # noqa: E402
+import pytest
+from _cluster import Cluster, Node, kill_together
+from _machines import send
+from _sql import PATIENCE, Ledger, Site, ask, at, family_of
+from _tap import poll
 
 SPILL = """
     with wide as materialized (select repeat('x', 100000) || g from generate_series(1, 30000) g)
@@ -129,14 +126,14 @@ def fill_the_disk(site: Site) -> None:
     check(ledger, node)
 
 
-def main() -> None:
-    for scenario in lose_standbys, recover_the_primary, recover_a_standby, fill_the_disk:
-        if scenario.__name__ in sys.argv or len(sys.argv) == 1:
-            began = time.monotonic()
-            with Site(Cluster(nodes=1 if scenario is fill_the_disk else 3)) as site:
-                scenario(site)
-            print(f"figure: {scenario.__name__}: {time.monotonic() - began:.0f} s")
+SCENARIOS = [lose_standbys, recover_the_primary, recover_a_standby, fill_the_disk]
 
 
-if __name__ == "__main__":
-    main()
+@pytest.mark.soak("sql_stalls")
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_stall(scenario: Callable[[Site], None]) -> None:
+    """PostgreSQL commits again after lost standbys, a lost majority and a full disk."""
+    began = time.monotonic()
+    with Site(Cluster(nodes=1 if scenario is fill_the_disk else 3)) as site:
+        scenario(site)
+    print(f"figure: {scenario.__name__}: {time.monotonic() - began:.0f} s")

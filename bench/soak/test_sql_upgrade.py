@@ -1,16 +1,10 @@
-#!/usr/bin/python3
 """A cluster of the last release runs PostgreSQL, and is upgraded one node at a time while clients
-commit through all SQL ports. No commit and no row of the outbox is lost.
-
-    sql_upgrade.py EARLIER_PROGRAM
-"""
+commit through all SQL ports. No commit and no row of the outbox is lost."""
 import json
-import pathlib
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _cluster import ASTERIAS, Cluster, run  # noqa: E402
-from _sql import PATIENCE, Ledger, Site  # noqa: E402
+import pytest
+from _cluster import ASTERIAS, Cluster, run
+from _sql import PATIENCE, Ledger, Site
 
 
 def create_with(program: str, site: Site) -> str:
@@ -24,12 +18,14 @@ def create_with(program: str, site: Site) -> str:
     return url
 
 
-def main(earlier: str) -> None:
+@pytest.mark.soak("upgrade")
+def test_upgrade(earlier_program: str) -> None:
+    """PostgreSQL loses no commit while the nodes go from the last release to this program."""
     site = Site(Cluster())
     for node in site.nodes:
-        node.program = earlier
+        node.program = earlier_program
     with site:
-        url = create_with(earlier, site)
+        url = create_with(earlier_program, site)
         with Ledger(url, [node.sql for node in site.nodes]) as ledger:
             for node in site.nodes:
                 site.whole()
@@ -46,7 +42,3 @@ def main(earlier: str) -> None:
             ledger.check(client)
     pause = ledger.pause_since(1)
     print(f"figure: {len(ledger.acknowledged)} commits of PostgreSQL, longest pause {pause:.1f} s")
-
-
-if __name__ == "__main__":
-    main(sys.argv[1])

@@ -1,17 +1,15 @@
-#!/usr/bin/python3
 """A holder under `asterias lock run` is stopped for 30 s, and cannot overwrite what its successor
 has written meanwhile, also after a split of the keyspace and a new leader of the locks."""
 import os
 import pathlib
 import signal
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tests"))
-from _cluster import ASTERIAS, Cluster  # noqa: E402
-from _locks import signal_runner, surely  # noqa: E402
-from _tap import equal, poll  # noqa: E402
+import pytest
+from _cluster import ASTERIAS, Cluster
+from _locks import signal_runner, surely
+from _tap import equal, poll
 
 STOPPED_SECONDS = 30
 # It writes its name without end, and notes each reply in the file of that name.
@@ -21,7 +19,9 @@ PROGRAM = """echo $$; while :; do
 done"""
 
 
-def main() -> None:
+@pytest.mark.soak("stopped_holder")
+def test_stopped_holder() -> None:
+    """The holder of a lock that is stopped for 30 s cannot overwrite its successor's data."""
     with Cluster() as cluster:
         node = cluster.nodes[0]
         holders: list[subprocess.Popen[str]] = []
@@ -68,7 +68,3 @@ def main() -> None:
                 holder.kill()
                 holder.wait()
     print(f"figure: a holder that was stopped for {STOPPED_SECONDS} s has changed nothing")
-
-
-if __name__ == "__main__":
-    main()

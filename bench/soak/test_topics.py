@@ -4,15 +4,13 @@ import concurrent.futures
 import contextlib
 
 import confluent_kafka  # type: ignore
-from _cluster import Cluster
+import pytest
 from _kafka import PATIENCE, Wire, batch, servers
 from _locks import surely
-from _tap import Claims, equal, expect, poll
-from soak.ageing import SECONDS, SIZES, SMALL_CACHE, Churn, age
-from soak.broker import DELAY_MS_MAX, set_p99_ms
-from soak.checks import Check, load
-from soak.rounds import terms
-from soak.workers import percent_of_core
+from _tap import Claims, expect, poll
+from soak.churn import SECONDS, SIZES, SMALL_CACHE, Churn, age
+from soak.flood import Bystander
+from soak.nodes import load, new_cluster, percent_of_core
 
 TOPICS, PARTITIONS = 10, 100
 PERCENT_MAX = 5
@@ -28,9 +26,11 @@ SETTINGS = {
 }
 
 
-def topics_idle(claims: Claims, chosen: argparse.Namespace) -> None:
-    seconds, options = chosen.seconds or 30, chosen.serve.split()
-    with Cluster(kafka=True, options=options) as cluster, contextlib.ExitStack() as stack:
+@pytest.mark.soak("topics-idle")
+def test_topics_idle(claims: Claims, chosen: argparse.Namespace) -> None:
+    """1,000 idle partitions with consumers cost little (2 min)."""
+    seconds = chosen.seconds or 30
+    with new_cluster(chosen, kafka=True) as cluster, contextlib.ExitStack() as stack:
         pids = [node.process.pid for node in cluster.nodes]
         alone = percent_of_core(pids, seconds)
         wire = stack.enter_context(Wire(cluster.nodes[0]))
@@ -56,8 +56,10 @@ def topics_idle(claims: Claims, chosen: argparse.Namespace) -> None:
             wake_all()
 
 
-def topics_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
-    with Cluster(options=["--balance", "off", *SMALL_CACHE, *chosen.serve.split()]) as cluster:
+@pytest.mark.soak("topics-ageing")
+def test_topics_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
+    """Under churn with retention and compaction, no cost grows (5 min)."""
+    with new_cluster(chosen, "--balance", "off", *SMALL_CACHE) as cluster:
         churns = [Churn("topics", STEPS, pipelined) for pipelined in (True, False)]
         for name in [f"{churn.key}-{size}" for churn in churns for size in SIZES]:
             for suffix, words in SETTINGS.items():
@@ -67,13 +69,15 @@ def topics_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
         age(claims, cluster, group, churns, RATE, chosen.seconds or SECONDS)
 
 
-def topics_flood(claims: Claims, chosen: argparse.Namespace) -> None:
-    seconds, options = chosen.seconds or 30, ["--balance", "off", *chosen.serve.split()]
+@pytest.mark.soak("topics-flood", build="asterias asterias-load")
+def test_topics_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+    """A flood of producers hardly delays a SET (2 min)."""
+    seconds = chosen.seconds or 30
     # The producers keep 32 MB under way, and wait as long for it as Kafka's do.
-    with Cluster(kafka=True, options=["--command-timeout", "30s", *options]) as cluster:
+    with new_cluster(chosen, "--command-timeout", "30s", "--balance", "off", kafka=True) as cluster:
         surely(cluster.nodes[0], "TOPIC.CREATE", "flood", "PARTITIONS", 8)
         doors = ",".join(servers(cluster.nodes[index % 3]) for index in range(8))
-        before, usual = terms(cluster), set_p99_ms(cluster, chosen, seconds / 4)
+        bystander = Bystander(claims, cluster, chosen, seconds)
         for size, window in ((25, 100), (1000, 2000)):
             words = ["--protocol", "kafka", "--prefix", "flood", "--mode", "set", "--batch", size]
             words += ["--connections", 16, "--pipeline", window, "--value-bytes", 1024]
@@ -81,19 +85,9 @@ def topics_flood(claims: Claims, chosen: argparse.Namespace) -> None:
             about = f"16 producers with batches of {size} KiB"
             with concurrent.futures.ThreadPoolExecutor() as pool:
                 flood = pool.submit(load, cluster, chosen, *words, seconds=seconds + 1, doors=doors)
-                with claims.claim(f"{about} delay 99 % of the SETs by at most {DELAY_MS_MAX} ms"):
-                    delay = set_p99_ms(cluster, chosen, seconds) - usual
-                    expect(delay <= DELAY_MS_MAX, f"they delay them by {delay:.0f} ms")
+                bystander.claim_little_delay(about)
             with claims.claim(f"{about} are answered without a failure"):
                 figures = flood.result()
                 print(f"  {figures['per_second'] / 1024:.0f} MiB/s", flush=True)
                 expect(figures["acknowledged"] and not figures["failed"], figures["first_failure"])
-        with claims.claim("there is no election"):
-            equal(terms(cluster) - before, 0, "new terms")
-
-
-CHECKS = {
-    "topics-ageing": Check("churn under retention and compaction", "5 min", topics_ageing),
-    "topics-flood": Check("a flood of producers does not hold up SET", "2 min", topics_flood),
-    "topics-idle": Check("1,000 idle partitions with consumers cost little", "2 min", topics_idle),
-}
+        bystander.claim_no_election()

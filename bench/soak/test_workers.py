@@ -5,26 +5,20 @@ import socket
 import statistics
 import time
 
+import pytest
 from _cluster import Cluster
 from _idle import allow_descriptors, pss
+from _jobs import worker
 from _resp import encode
 from _tap import Claims, expect, poll
-from processes import cpu_seconds
-from soak.checks import Check, start_cluster
+from soak.nodes import new_cluster, percent_of_core
 
 
-def percent_of_core(pids: list[int], seconds: float) -> float:
-    time.sleep(3)  # the work of the start ends
-    before = cpu_seconds(pids)
-    time.sleep(seconds)
-    return (cpu_seconds(pids) - before) * 100 / seconds
-
-
-def idle_worker(claims: Claims, chosen: argparse.Namespace) -> None:
-    from _jobs import worker  # only now: `./dev soak list` does not install rq
-
+@pytest.mark.soak("idle-worker")
+def test_idle_worker(claims: Claims, chosen: argparse.Namespace) -> None:
+    """An idle rq worker and its nodes cost under 1 % of a core (1 min)."""
     seconds = chosen.seconds or 30
-    with start_cluster(chosen) as cluster, claims.claim("an idle worker costs under 1 % of a core"):
+    with new_cluster(chosen) as cluster, claims.claim("an idle worker costs under 1 % of a core"):
         pids, node = [node.process.pid for node in cluster.nodes], cluster.followers()[0]
         alone = percent_of_core(pids, seconds)
         with worker(node) as process:
@@ -67,10 +61,12 @@ def job_and_write_ms(cluster: Cluster) -> tuple[float, float]:
     return 1e3 * statistics.median(jobs), 1e3 * statistics.median(writes)
 
 
-def waiting(claims: Claims, chosen: argparse.Namespace, count: int = 10_000) -> None:
+@pytest.mark.soak("waiting")
+def test_waiting(claims: Claims, chosen: argparse.Namespace, count: int = 10_000) -> None:
+    """10,000 blocked workers and watchers cost little, and a job arrives quickly (2 min)."""
     expect(allow_descriptors() > count + 1000, "this check needs more descriptors (ulimit -Hn)")
     seconds = chosen.seconds or 10
-    with Cluster(options=[*chosen.serve.split(), "--maxclients", str(count + 100)]) as cluster:
+    with new_cluster(chosen, "--maxclients", str(count + 100)) as cluster:
         pids, node = [node.process.pid for node in cluster.nodes], cluster.followers()[0]
         with claims.claim(f"{count} watchers take at most 10 KiB each"):
             head = "GET /v1/feed?key=k%d HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream"
@@ -94,15 +90,3 @@ def waiting(claims: Claims, chosen: argparse.Namespace, count: int = 10_000) -> 
                 job, write = job_and_write_ms(cluster)
                 print(f"  a job takes {job:.2f} ms, and a write {write:.2f} ms")
                 expect(job <= 2 * write, f"{job / write:.1f} times a write")
-
-
-CHECKS = {
-    "waiting": Check(
-        "10,000 blocked workers and 10,000 watchers cost little, and a job arrives quickly",
-        "2 min",
-        waiting,
-    ),
-    "idle-worker": Check(
-        "an idle rq worker costs under 1 % of a core, the nodes included", "1 min", idle_worker
-    ),
-}

@@ -1,7 +1,7 @@
 """A plugin of pytest that keeps the temporary files of most tests in memory.
 
 Syncs to a disk take a third of the processor time of a busy cluster, and wait for the compiler's
-writes. Tests about disks keep the usual $TMPDIR, and all tests do if $TMPDIR is set.
+writes. Tests about disks and long checks keep the usual $TMPDIR, and all tests do if it is set.
 """
 import fnmatch
 import os
@@ -30,6 +30,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if CHOSEN_BY_USER:
         return
     os.environ.pop("TMPDIR", None)
-    if memory_is_usable() and not any(fnmatch.fnmatch(item.nodeid, one) for one in ON_DISK):
+    on_disk = any(fnmatch.fnmatch(item.nodeid, one) for one in ON_DISK)
+    if memory_is_usable() and not on_disk and not item.get_closest_marker("soak"):
         os.environ["TMPDIR"] = MEMORY
     tempfile.tempdir = None  # tempfile reads $TMPDIR again

@@ -30,7 +30,8 @@ class InNamespaces(pytest.Item):
             cannot_run(f"this machine offers no namespaces: {error}")
         command += ["env", f"{_sandbox.MARK}=inside", sys.executable, "-m", "pytest", self.nodeid]
         command += ["-sqq", "-o", "cache_dir=build/pytest/namespaces"]
-        command += ["--soak", soak.args[0]] if soak else []
+        if soak:
+            command += self.config.pluginmanager.getplugin("harness.soak").options_of(self)
         code = subprocess.run(command, cwd=self.config.rootpath, check=False).returncode
         if code == SKIPPED:
             cannot_run("the namespaces of this machine lack something that the test needs")

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# shows: a bare Debian 12 and 13 with only git: clone, up, clients at every node, test
+# The check `bare_debian` of ../test_debian.py.
 # Needs root and debootstrap. Each release takes up to an hour, since the compiler's cache is empty.
 # DEBIAN=13 checks one release. With TESTS=no it ends after the clients, in some twenty minutes.
 set -euo pipefail
-source tools/soak.d/shared.bash
+source bench/soak/debian/shared.bash
 
 cat >"$STATE/inside.sh" <<'INSIDE'
 set -euo pipefail

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# shows: the Containerfile builds; its nodes found and join a closed cluster, stop, and keep data
+# The check `container` of ../test_debian.py.
 # Needs root and debootstrap, and neither a registry nor an engine: buildah runs the commands of the
 # image in a chroot. So published ports, named volumes and an engine's limits are not tried.
 set -Eeuo pipefail
-source tools/soak.d/shared.bash
+source bench/soak/debian/shared.bash
 store=(--root "$STATE/store" --runroot "$STATE/store/run" --storage-driver vfs)
 export BUILDAH_ISOLATION=chroot BUILDAH_FORMAT=docker
 
 if [[ "${1:-}" != inside ]]; then
-    need_package image
+    need_package
     make_root "$(own_release)" hostname
     rm -rf --one-file-system "$STATE/store" "$STATE"/node-*
     base="$(buildah "${store[@]}" from scratch)"

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# shows: under systemd the package runs programs, PostgreSQL and the shop, and restarts its node
+# The check `service` of ../test_debian.py.
 # Needs root and debootstrap. systemd-nspawn boots a bare Debian with a network of its own.
 set -euo pipefail
-source tools/soak.d/shared.bash
-need_package service
+source bench/soak/debian/shared.bash
+need_package
 make_root "$(own_release)" systemd
 cp "$PACKAGE" "$BARE/new.deb"
-cp tools/soak.d/{service_inside,shared}.bash "$BARE"
+cp bench/soak/debian/{service_inside,shared}.bash "$BARE"
 printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$BARE/usr/sbin/policy-rc.d"
 in_root apt-get install -y --no-install-recommends /new.deb curl \
     bubblewrap postgresql patroni python3-etcd \

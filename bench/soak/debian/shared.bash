@@ -6,32 +6,6 @@ fail() {
     exit 1
 }
 
-EARLIER_RELEASE=ea56268
-
-# earlier_files DIRECTORY [PATH...]: unpacks these files of the last release, or all of them.
-earlier_files() {
-    git cat-file -e "$EARLIER_RELEASE^{commit}" 2>/dev/null ||
-        fail "this clone lacks $EARLIER_RELEASE. Run git fetch --unshallow"
-    mkdir -p "$1"
-    git archive "$EARLIER_RELEASE" "${@:2}" | tar -x -C "$1"
-}
-
-# Sets ASTERIAS_EARLIER to the program of the last release, unless it is set. It is built once.
-need_earlier_program() {
-    local tree="$STATE/$EARLIER_RELEASE"
-    if [[ -z "${ASTERIAS_EARLIER:-}" ]]; then
-        ASTERIAS_EARLIER="$ROOT/build/soak/asterias-$EARLIER_RELEASE"
-        if [[ ! -x "$ASTERIAS_EARLIER" ]]; then
-            earlier_files "$tree"
-            (cd "$tree" && ./dev build release asterias)
-            mv "$tree/build/release/asterias" "$ASTERIAS_EARLIER"
-            rm -rf "$tree"
-        fi
-    fi
-    [[ -x "$ASTERIAS_EARLIER" ]] || fail "ASTERIAS_EARLIER is not a program: $ASTERIAS_EARLIER"
-    export -n ASTERIAS_EARLIER # a node would refuse it as an unknown setting
-}
-
 # make_root RELEASE PACKAGE,...: a bare Debian 12 or 13 in $BARE, which is removed at the exit.
 make_root() {
     local suite
@@ -66,13 +40,9 @@ in_root() {
     ' "$BARE" "$@"
 }
 
-# need_package GROUP: installs this group of tools/packages.txt, and sets PACKAGE to our package,
-# unless it is set. ASTERIAS names the program for it; otherwise the program is built.
+# Sets PACKAGE to our package, unless it is set. ASTERIAS names the program for the package;
+# otherwise the program is built.
 need_package() {
-    say() { echo "$*" >&2; }
-    die() { fail "$@"; }
-    source tools/packages.sh
-    need_packages package "$1"
     [[ -z "${PACKAGE:-}" ]] || return 0
     [[ -n "${ASTERIAS:-}" ]] || ./dev build release asterias
     PACKAGE="$(

@@ -1,5 +1,5 @@
 // amqplib.js URL URL URL: what applications do with amqplib. Each claim gets a confirm channel at
-// each of three nodes. See ../amqplib_client.py.
+// each of three nodes. See ../test_amqplib.py.
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";

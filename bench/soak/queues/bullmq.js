@@ -1,4 +1,4 @@
-// bullmq.js work|add: a worker, or a producer. job_queues.py says what both do.
+// bullmq.js work|add: a worker, or a producer. See ../test_job_queues.py.
 import { createInterface } from "node:readline";
 import { Queue, QueueEvents, Worker } from "bullmq";
 import Redis from "ioredis";

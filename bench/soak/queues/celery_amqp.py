@@ -1,5 +1,5 @@
 """A Celery application with an AMQP broker. Celery takes the addresses from CELERY_BROKER_URL and
-CELERY_RESULT_BACKEND. See ../celery_broker.py."""
+CELERY_RESULT_BACKEND. See ../test_celery.py."""
 import time
 
 import celery  # type: ignore

@@ -1,4 +1,4 @@
-"""The jobs of a Celery worker; run as a program, their producer. See job_queues.py."""
+"""The jobs of a Celery worker; run as a program, their producer. See ../test_job_queues.py."""
 import os
 import sys
 

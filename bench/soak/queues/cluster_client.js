@@ -1,4 +1,4 @@
-// cluster_client.js PORT: a writer with the cluster client of ioredis. See ../cluster_clients.py.
+// cluster_client.js PORT: a writer with the cluster client of ioredis. See test_cluster_clients.py.
 import readline from "node:readline";
 import Redis from "ioredis";
 

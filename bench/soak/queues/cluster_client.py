@@ -1,4 +1,4 @@
-"""cluster_client.py PORT: a writer with redis-py's cluster client. See ../cluster_clients.py."""
+"""cluster_client.py PORT: a writer with redis-py's cluster client. See test_cluster_clients.py."""
 import itertools
 import select
 import sys

@@ -1,4 +1,4 @@
-# The jobs of a Sidekiq worker; run as a program, their producer. job_queues.py says what both do.
+# The jobs of a Sidekiq worker; run as a program, their producer. See ../test_job_queues.py.
 require "sidekiq"
 
 class Count

@@ -1,7 +1,6 @@
-#!/usr/bin/python3
 """examples/shop on a closed cluster of five under faults, and again after backup and restore."""
-import argparse
 import contextlib
+import os
 import pathlib
 import shutil
 import statistics
@@ -11,11 +10,12 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
-sys.path += [str(ROOT / "tests"), str(ROOT / "examples/shop")]
-import _sandbox  # noqa: E402
-from _cluster import ASTERIAS  # noqa: E402
-from _shop import balanced, shop  # noqa: E402
+import _sandbox
+import pytest
+from _cluster import ASTERIAS, ROOT
+from _shop import balanced, shop
+
+sys.path += [str(ROOT / "bench/soak/shop"), str(ROOT / "examples/shop")]
 from books import invoice  # noqa: E402
 from clients import Doors  # noqa: E402
 from crowd import Crowd  # noqa: E402
@@ -93,21 +93,22 @@ def is_flat(uses: list[list[Use]]) -> bool:
     return max(growths) <= GROWTH_MOST
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("state", type=pathlib.Path, help="for backups, and the clients' errors")
-    parser.add_argument("--minutes", type=float, default=60)
-    parser.add_argument("--seed", type=int, default=1)
-    options = parser.parse_args()
-    _sandbox.enter()
-    network, backups = _sandbox.Network(MACHINES), str(options.state / "backups")
+@pytest.mark.soak("shop")
+@pytest.mark.namespaces
+def test_shop(soak_directory: pathlib.Path) -> None:
+    """The shop's books agree after an hour of faults, and after a restore.
+
+    $MINUTES and $SEED change the run. The directory keeps the backups and the clients' errors.
+    """
+    minutes, seed = float(os.environ.get("MINUTES") or 60), int(os.environ.get("SEED") or 1)
+    network, backups = _sandbox.Network(MACHINES), str(soak_directory / "backups")
     shutil.rmtree(backups, ignore_errors=True)
-    (options.state / "complaints").write_text("")
-    with Premises(network) as site, opened(site, options.state) as doors:
+    (soak_directory / "complaints").write_text("")
+    with Premises(network) as site, opened(site, soak_directory) as doors:
         stock_up(site, doors)
         with Crowd(doors) as crowd:
             crowd.is_served()
-            uses = suffer(site, crowd, Mishaps(site, backups, options.seed), options.minutes)
+            uses = suffer(site, crowd, Mishaps(site, backups, seed), minutes)
         print(f"figure: {len(uses)} mishaps; {crowd.decorated_kib >> 10} MiB were replaced")
         stays_flat = is_flat(uses)
         check_books(site, doors, crowd.answers, "at the end")
@@ -116,13 +117,9 @@ def main() -> None:
         site.run("restore", backups)
         site.run("sql", "drop", "shop", "--yes", "--force")
         site.run("sql", "restore", "shop")
-        with opened(site, options.state) as doors:
+        with opened(site, soak_directory) as doors:
             check_books(site, doors, crowd.answers, "after the restore")
             with Crowd(doors, first=len(crowd.answers)) as later:
                 later.is_served()
             check_books(site, doors, crowd.answers + later.answers, "after further orders")
     assert stays_flat and crowd.decorated_kib
-
-
-if __name__ == "__main__":
-    main()
