@@ -23,7 +23,7 @@ class InNamespaces(pytest.Item):
 
     def runtest(self) -> None:
         soak = self.get_closest_marker("soak")
-        cannot_run = pytest.fail if soak else pytest.skip
+        cannot_run: Any = pytest.fail if soak else pytest.skip
         try:
             command = ["setpriv", "--pdeathsig", "KILL", *_sandbox.namespaces()]
         except _sandbox.Unavailable as error:
