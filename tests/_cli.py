@@ -1,8 +1,9 @@
-"""The command line, aimed at one node, and its exit codes."""
+"""The command line: its exit codes, and ways to run it and to check its output."""
+import functools
 import json
 import subprocess
 
-from _cluster import ASTERIAS
+from _cluster import ASTERIAS, HOST, free_ports, run
 
 DONE, FAILED, USAGE, UNREACHABLE, CHECK_FAILED, REFUSED = range(6)
 
@@ -34,3 +35,54 @@ def told(node, *words, code=DONE, **keywords):
     done = finished(node, *words, "--json", **keywords)
     assert done.returncode == code, done
     return json.loads(done.stdout)
+
+
+def assert_contains(text, *parts):
+    assert [part for part in parts if str(part) not in text] == [], text
+
+
+def assert_ended(done, code, *parts):
+    """Checks the exit code of a finished command, and these parts of its standard error."""
+    assert done.returncode == code, done
+    assert_contains(done.stderr, *parts)
+    assert "Traceback" not in done.stderr and "CHECK" not in done.stderr
+
+
+def unused_address():
+    return f"{HOST}:{free_ports(1)[0]}"
+
+
+def port_flags(nodes=1):
+    """Returns flags with free ports for `serve` or `dev`, and these ports: Redis, HTTP, peer."""
+    ports = free_ports(3 * nodes)[::nodes]
+    return [f"--{name}-port={port}" for name, port in zip(("resp", "http", "peer"), ports)], ports
+
+
+class Background(subprocess.Popen):
+    """A command whose output is read as it comes. The end of the `with` block stops it."""
+
+    def __init__(self, *words, **keywords):
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
+        super().__init__([ASTERIAS, *map(str, words)], **pipes | keywords)
+
+    def __exit__(self, *error):
+        try:
+            if self.poll() is None:
+                self.terminate()
+                self.communicate(timeout=60)
+        finally:
+            self.kill()
+            super().__exit__(*error)
+
+    def next_json(self):
+        return json.loads(self.stdout.readline())
+
+
+@functools.cache
+def command_tree():
+    return json.loads(run("help", "--json").stdout)
+
+
+def leaves():
+    """Maps the words of each command that has no subcommands to its description."""
+    return {tuple(each["path"]): each for each in command_tree()["commands"] if each["leaf"]}

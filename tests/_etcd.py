@@ -15,7 +15,7 @@ from typing import IO, Any
 
 from _cluster import HOST, free_ports
 from _tap import poll
-from cli_data import certificate
+from _tls import certificate
 
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"  # its handlers may hang when a test starts a process
 
@@ -160,10 +160,10 @@ class Running:
 
 def certificates(folder: pathlib.Path, *clients: str) -> None:
     """Writes NAME.crt and NAME.key of ca, of server, and of each client."""
-    certificate(folder / "ca", "Authority", "subjectAltName=DNS:authority")
-    certificate(folder / "server", "server", f"subjectAltName=IP:{HOST}", folder / "ca")
+    certificate(folder / "ca", "Authority", valid_for="DNS:authority")
+    certificate(folder / "server", "server", folder / "ca")
     for name in clients:
-        certificate(folder / name, name, f"subjectAltName=DNS:{name}", folder / "ca")
+        certificate(folder / name, name, folder / "ca", valid_for=f"DNS:{name}")
 
 
 @contextlib.contextmanager

@@ -9,12 +9,12 @@ from _tap import poll
 
 
 @contextlib.contextmanager
-def redis_server(*options):
+def redis_server(*options, program="redis-server"):
     """Runs a server that saves nothing by itself, and yields its address."""
     (port,) = free_ports(1)
     with tempfile.TemporaryDirectory() as directory:
         words = ["--bind", HOST, "--port", port, "--save", "", "--dir", directory, *options]
-        command = ["redis-server", *map(str, words)]
+        command = [program, *map(str, words)]
         with subprocess.Popen(command, stdout=subprocess.DEVNULL) as server:
             try:
                 poll(lambda: listens(port), 30, "redis-server")

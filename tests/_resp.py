@@ -112,3 +112,11 @@ def refusal(client, *words):
     reply = attempt(client, *words)
     assert isinstance(reply, Error), (words[:4], reply)
     return str(reply)
+
+
+def send(address, commands):
+    """Sends the commands over a new connection, and returns the replies, among them errors."""
+    with Resp(address, 30) as client, client.socket.makefile("rb") as file:
+        # Resp itself copies all unread bytes for each item, which is slow for long replies.
+        client._line, client._exactly = lambda: file.readline()[:-2], file.read
+        return pipeline(client, *commands)

@@ -14,8 +14,8 @@ from _cluster import ASTERIAS, Cluster, Node, fetch_json, free_ports, last_lines
 from _door_load import PORTS, DoorLoad
 from _load import History, Load, judge, read_all
 from _released import differences
+from _released_keys import collections
 from _tap import Claims, equal, expect, poll
-from compat_data import collections
 
 EARLIER = sys.argv[1]
 SEED = int(sys.argv[2]) if len(sys.argv) > 2 else random.SystemRandom().randrange(1 << 32)

@@ -1,6 +1,8 @@
-"""Stored users, for tests: they are made through the command line, and log in at both ports."""
+"""Users for tests: those that a cluster stores, and those in the configuration file of a node."""
+import functools
 import json
 import os
+import pathlib
 
 from _cluster import run
 from _http import Http, basic
@@ -43,3 +45,33 @@ def logged_in(node, name):
 
 def http_as(node, name):
     return Http(node, authorization=basic(name, password_of(name))) if name else Http(node)
+
+
+@functools.cache
+def hashed(user, password):
+    """Returns the line of a user for the section [users] of a configuration file."""
+    made = run("user", "hash", "--name", user, input=password + "\n")
+    assert made.returncode == 0 and password not in made.stdout, made
+    return made.stdout
+
+
+def write_users(path, users, settings=""):
+    lines = [hashed(user, password) for user, password in users.items()]
+    pathlib.Path(path).write_text(f"{settings}\n[users]\n" + "".join(lines))
+
+
+def configure_users(node, users, settings=""):
+    """Gives the node a file with these users from its next start on, and returns the file.
+
+    Afterwards node.resp_client() logs in as the first user.
+    """
+    file, connect = pathlib.Path(node.data + ".toml"), node.resp_client
+    write_users(file, users, settings)
+
+    def client(timeout=10.0, login=next(iter(users.items()))):
+        link = connect(timeout)
+        link.call("AUTH", *login)
+        return link
+
+    node.options, node.resp_client = [*node.options, "--config", str(file)], client
+    return file

@@ -24,9 +24,9 @@ from _backup import Running, ask, content_of, done, http, refused, resp, same, w
 from _clock import WallClock
 from _cluster import HOST, Cluster, fetch_json, free_ports, port_is_free, run
 from _released import FOLDER, Released, archives, clusters_in, content, differences
+from _released_keys import DEADLINE, REQUEST, YEAR, collections, expired
 from _tap import Claims, equal, expect, poll
-from compat_data import DEADLINE, REQUEST, YEAR, collections, expired
-from doors_tls import Sealed
+from _tls import Sealed
 
 FAILED, USAGE, DAMAGED, REFUSED = 1, 2, 4, 5
 SLOW = ("--rate", "3MiB")

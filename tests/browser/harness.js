@@ -1,4 +1,4 @@
-// The browser, and what all claims use. tests/dashboard.py passes the addresses.
+// The browser, and what all claims use. test_dashboard.py passes the addresses.
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";

@@ -1,4 +1,4 @@
-// Runs the claims in turn, in one tab. tests/dashboard.py starts this.
+// Runs the claims in turn, in one tab. tests/protocols/http/test_dashboard.py starts this.
 import { browser } from "./harness.js";
 
 for (const name of [

@@ -16,7 +16,7 @@ PRINTS = {"Redis": "world", "HTTP": "", "etcd": "OK", "AMQP": "greetings", "Kafk
 PRINTS |= {"MQTT": "", "S3": '"hello"', "DNS": ".asterias.", "Proxy": ""}
 PRINTS |= {"SQL": "(1 row)", "SQL read": ""}
 PRINTS |= {"Metrics": "asterias_", "Status": "default", "Live": "default", "Dashboard": "<html"}
-NOT_PASTED = {"Clients", "Data", "Promise", "Security", "Next"}  # tests/demo.py runs the last one
+NOT_PASTED = {"Clients", "Data", "Promise", "Security", "Next"}  # test_demo.py runs the last one
 
 
 def free_doors():

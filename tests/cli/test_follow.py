@@ -10,9 +10,9 @@ import threading
 import _redis8
 import pytest
 from _cluster import ASTERIAS, HOST, free_ports, run
-from _resp import Error, Resp
+from _rdb import LARGE, SAMPLE, fill, relay
+from _resp import Error, Resp, send
 from _tap import poll
-from import_export import LARGE, SAMPLE, fill, relay, send
 
 ONE_NODE = pytest.mark.cluster(nodes=1)
 ONE_NODE_TWO_KEYSPACES = pytest.mark.cluster(nodes=1, keyspaces=["cart"])

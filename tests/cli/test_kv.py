@@ -1,445 +1,238 @@
-#!/usr/bin/python3
-"""asterias kv and bench: every answer and exit code, over plain, locked and TLS doors, and while a
-node is lost."""
-import contextlib
+"""`asterias kv` and `bench` handle any bytes, TLS, passwords, and the loss of a node."""
 import json
 import os
-import pathlib
-import pty
-import select
 import signal
 import subprocess
-import sys
-import tty
 
-from _cluster import ASTERIAS, HOST, Cluster, free_ports, run
-from _tap import Claims, equal, expect, poll
+import pytest
+from _cli import CHECK_FAILED, DONE, FAILED, REFUSED, UNREACHABLE, USAGE
+from _cli import Background, assert_ended, asterias, finished, line_of, printed, told
+from _cluster import run
+from _resp import send
+from _tap import poll
+from _terminal import Terminal
 
-DONE, FAILED, USAGE, UNREACHABLE, CHECK_FAILED, REFUSED = range(6)
-SECRET = "correct horse"
-
-
-def doors(nodes):
-    return ["--node", ",".join(f"{HOST}:{node.resp[1]}" for node in nodes)]
+pytestmark = [pytest.mark.together, pytest.mark.long]
 
 
-def environment(**more):
-    return {**{k: v for k, v in os.environ.items() if k != "ASTERIAS_PASSWORD"}, **more}
+@pytest.fixture
+def node(shared_cluster):
+    """The first node of a cluster without keys."""
+    assert send(shared_cluster.nodes[0].resp, [("FLUSHALL",)]) == ["OK"]
+    return shared_cluster.nodes[0]
 
 
-def kv(cluster, *arguments, code=DONE, **keywords):
-    done = run("kv", arguments[0], *doors(cluster.nodes), *arguments[1:], **keywords)
-    equal(done.returncode, code, f"exit code of {arguments} with {done.stdout} {done.stderr}")
-    return done.stdout
+@pytest.fixture
+def everywhere(shared_cluster):
+    return "--node", shared_cluster.endpoints()
 
 
-def answers(cluster, *arguments, code=DONE, **keywords):
-    return json.loads(kv(cluster, *arguments, "--json", code=code, **keywords))
+def keys(node, *words):
+    return told(node, "kv", "scan", *words)["keys"]
 
 
-def settle(cluster, *arguments):
-    """While a new leader is looked for a write may be refused; in the end it is done."""
-    command = ["kv", arguments[0], *doors(cluster.nodes), *arguments[1:]]
-    poll(lambda: run(*command).returncode == DONE, 60, f"kv {arguments}")
+def settle(*words):
+    """Repeats a write, which may be refused during an election."""
+    poll(lambda: run("kv", *words).returncode == DONE, 60, f"kv {words}")
 
 
-# ---------------------------------------------------------------------------------- keys and values
-
-
-def put_get_del(cluster):
-    """kv put, get and del: values come back as they were, absent keys end with 4"""
-    equal(kv(cluster, "put", "fruit", "apples"), "OK\n")
-    equal(kv(cluster, "get", "fruit"), "apples\n")
-    equal(kv(cluster, "get", "fruit", "--raw"), "apples")
-    equal(answers(cluster, "get", "fruit"), {"key": "fruit", "found": True, "value": "apples"})
-    equal(kv(cluster, "get", "none", code=CHECK_FAILED), "")
-    equal(answers(cluster, "get", "none", code=CHECK_FAILED), {"key": "none", "found": False})
-    kv(cluster, "put", "fruit", "pears", "--if-absent", code=CHECK_FAILED)
-    kv(cluster, "put", "none", "pears", "--if-present", code=CHECK_FAILED)
-    equal(kv(cluster, "put", "fruit", "pears", "--if-present"), "OK\n")
-    equal(answers(cluster, "put", "fruit", "x", "--if-absent", code=CHECK_FAILED)["done"], False)
-    equal(kv(cluster, "del", "fruit"), "1\n")
-    equal(answers(cluster, "del", "fruit"), {"key": "fruit", "deleted": 0})
-
-
-def any_bytes(cluster):
-    """any bytes are a key or a value: brackets, minus signs, newlines, what is no UTF-8"""
-    for text in ("[a,b]", "", "two\nlines", 'quote" and \\', "\x1b[31mred", "ü"):
-        equal(kv(cluster, "put", "odd", text), "OK\n")
-        equal(answers(cluster, "get", "odd")["value"], text)
-    equal(kv(cluster, "put", "odd", "--", "-5"), "OK\n")
-    equal(kv(cluster, "get", "odd"), "-5\n")
-    for key in ("[a,b]", "odd\n", "\x1b[31m"):
-        kv(cluster, "put", key, "v")
-        found = answers(cluster, "scan", key)["keys"]
-        equal(found, [{"key": key}])
-        expect("\x1b" not in kv(cluster, "scan", key), "a key steers the terminal")
-        equal(kv(cluster, "del", key), "1\n")
-    raw = bytes(range(256))
-    path = cluster.directory + "/raw"
-    pathlib.Path(path).write_bytes(raw)
-    kv(cluster, "put", "odd", "--file", path)
-    got = subprocess.run(
-        [ASTERIAS, "kv", "get", *doors(cluster.nodes), "odd", "--raw"],
-        capture_output=True, timeout=30, check=False,
-    )
-    equal(got.stdout, raw)
-    found = answers(cluster, "get", "odd")
-    expect("value" not in found and found["value_base64"].startswith("AAECAwQF"), found)
-    large = "x" * (5 << 20)
-    kv(cluster, "put", "odd", "--file", "-", input=large)
-    expect(kv(cluster, "get", "odd") == large + "\n", "5 MiB came back changed")
-    kv(cluster, "del", "odd")
-
-
-def on_terminal(*arguments):
-    """What a command writes to a terminal, as text."""
-    parent, child = pty.openpty()
-    tty.setraw(child)
-    command = subprocess.Popen([ASTERIAS, *arguments], stdout=child, stderr=child)
-    with command, open(parent, "rb", 0) as screen:
-        os.close(child)
-        seen = b""
-        with contextlib.suppress(OSError):  # the end of a terminal is EIO
-            while more := screen.read(65536):
-                seen += more
-    return seen.decode()
-
-
-def control_codes(cluster):
-    """a terminal and a log receive escapes in place of control codes, and a pipe the exact bytes"""
-    codes, escapes = "\x1b[2J\r\x7f\x9b", r"\x1b[2J\x0d\x7f\xc2\x9b"
-    text, node = "a\tb\n" + "€" * 5000, doors(cluster.nodes)
-    value = (codes + text).encode() + b"\x00\x9b\xe2\x82"
-    with cluster.nodes[0].resp_client() as client:
-        client.call("MSET", "codes", value, "codes:json", codes)
-    equal(on_terminal("kv", "get", "codes", "--raw", *node), escapes + text + r"\x00\x9b\xe2\x82")
-    equal(subprocess.check_output([ASTERIAS, "kv", "get", "codes", "--raw", *node]), value)
-    equal(json.loads(on_terminal("kv", "get", "codes:json", "--json", *node))["value"], codes)
-    missing = f"{cluster.directory}/{codes}"
-    for words in (["kv", "put", "k", "--file", missing, *node], ["check-config", missing],
-                  ["help", codes], ["status", "--" + codes], ["sim", "--" + codes]):
-        for told in (on_terminal(*words), run(*words).stderr):
-            expect(escapes in told and not set(told) & set("\x1b\x7f\x9b"), f"{words}: {told!r}")
-
-
-def log_lines(cluster):
-    """a name in the log of a node can neither steer a terminal nor begin a line"""
-    file = pathlib.Path(cluster.directory, "a\x1b[2J\nb.toml")
-    file.touch()
-    with Cluster(nodes=1, options=["--config", str(file)]) as own:
-        node = own.nodes[0]
-        file.unlink()
-        node.process.send_signal(signal.SIGHUP)
-        poll(lambda: "b.toml" in node.log(), 20, "the complaint about the file")
-        expect(r"a\x1b[2J\nb.toml" in node.log(), repr(node.log()))
-
-
-def ttl(cluster):
-    """kv put --ttl: the key goes by itself"""
-    kv(cluster, "put", "short", "v", "--ttl", "0.05")
-    gone = ["kv", "get", *doors(cluster.nodes), "short"]
-    poll(lambda: run(*gone).returncode == CHECK_FAILED, 20, "the end of a key")
-
-
-def scan(cluster):
-    """kv scan: all keys of a prefix, also beyond a page; patterns in it are letters"""
-    with cluster.nodes[0].resp_client() as client:
-        for i in range(0, 2500):
-            client.call("SET", f"many*{i:04}", i)
-        client.call("SET", "manyx", "no")
-    keys = answers(cluster, "scan", "many*", "--values")["keys"]
-    equal(len(keys), 2500)
-    equal(keys[1234], {"key": "many*1234", "value": "1234"})
-    equal(len(answers(cluster, "scan", "many*", "--limit", 7)["keys"]), 7)
-    equal(len(kv(cluster, "scan", "many").splitlines()), 2501)
-    equal(answers(cluster, "scan", "nothing"), {"keys": []})
-
-
-def watch(cluster):
-    """kv watch: says how it looks, then what is, comes, changes and goes; survives a lost node"""
-    kv(cluster, "put", "seen:1", "one")
-    command = [ASTERIAS, "kv", "watch", *doors(cluster.nodes), "seen:", "--prefix", "--json"]
-    with subprocess.Popen(
-        [*command, "--interval", "20", "--count", "4"], stdout=subprocess.PIPE, text=True
-    ) as process:
-        def next_event():
-            event = json.loads(process.stdout.readline())
-            return tuple(event.get(name) for name in ("event", "key", "value"))
-
-        head = json.loads(process.stdout.readline())
-        equal((head["by"], head["interval_ms"], head["prefix"]), ("feed", 20, True))
-        equal(next_event(), ("is", "seen:1", "one"))
-        kv(cluster, "put", "seen:2", "two")
-        equal(next_event(), ("put", "seen:2", "two"))
-        kv(cluster, "put", "seen:2", "2")
-        equal(next_event(), ("put", "seen:2", "2"))
-        cluster.nodes[0].kill()  # the one that it asks first
-        settle(cluster, "del", "seen:1")
-        equal(next_event(), ("del", "seen:1", None))
-        settle(cluster, "del", "seen:2")
-        equal(next_event(), ("del", "seen:2", None))
-        equal(process.wait(20), DONE)
-    settle(cluster, "put", "seen:3", "v")  # the first of the doors is still away
-    cluster.nodes[0].start()
-    cluster.wait_ready()
-    text = run("kv", "watch", *doors(cluster.nodes), "seen:3", "--seconds", "0.1", "--interval", 50)
-    equal((text.returncode, text.stdout), (DONE, "is seen:3\tv\n"))
-
-
-def refusals(cluster):
-    """what a door refuses and a node that is not there: told once, with its exit code"""
-    dead = ["--node", f"{HOST}:{free_ports(1)[0]}"]
-    for arguments, code, text in (
-        (["kv", "get", *dead, "k"], UNREACHABLE, "Connection refused"),
-        (["kv", "scan", *dead], UNREACHABLE, "Connection refused"),
-        (["kv", "watch", *dead, "k"], UNREACHABLE, "Connection refused"),
-        (["bench", *dead], UNREACHABLE, "Connection refused"),
-        (["kv", "get", "--node", "nowhere", "k"], USAGE, "--node"),
-        (["kv", "put", *doors(cluster.nodes), "k" * 70_000, "v"], REFUSED, "key-bytes-max"),
-        (["kv", "put", *doors(cluster.nodes), "k", "--file", "/no/such"], USAGE, "/no/such"),
-        (["kv", "put", *doors(cluster.nodes), "k", "--file", "/"], USAGE, "Is a directory"),
-        (["kv", "put", *doors(cluster.nodes), "k", "v", "--ttl", "0"], USAGE, "--ttl"),
-        (["kv", "put", *doors(cluster.nodes), "k", "v", "--ttl", "nan"], USAGE, "--ttl"),
-        (["bench", "--seconds", "nan"], USAGE, "--seconds"),
-        (["kv", "put", "k", "v", "--file", "f"], USAGE, "--file"),
-        (["kv", "put", *doors(cluster.nodes), "k"], USAGE, "value is missing"),
-        (["kv", "get", *dead, "k", "--tls-cert", "f"], USAGE, "--tls-key"),
-        (["kv", "get", *dead, "k", "--tls-ca", "/no/such"], USAGE, "/no/such"),
-        (["kv", "get", *dead, "k", "--password-file", "/no/such"], USAGE, "/no/such"),
+def test_put_get_and_del_answer_as_text_and_json_and_an_absent_key_ends_with_4(node):
+    for line, code, output in (
+        ("put fruit apples", DONE, "OK\n"),
+        ("get fruit", DONE, "apples\n"),
+        ("get fruit --raw", DONE, "apples"),
+        ("get fruit --json", DONE, {"key": "fruit", "found": True, "value": "apples"}),
+        ("get none", CHECK_FAILED, ""),
+        ("get none --json", CHECK_FAILED, {"key": "none", "found": False}),
+        ("put fruit pears --if-absent", CHECK_FAILED, None),
+        ("put none pears --if-present", CHECK_FAILED, None),
+        ("put fruit pears --if-present", DONE, "OK\n"),
+        ("del fruit", DONE, "1\n"),
+        ("del fruit --json", DONE, {"key": "fruit", "deleted": 0}),
     ):
-        told = run(*arguments, "--json")
-        equal(told.returncode, code, f"exit code of {arguments[:4]} with {told.stderr}")
-        found = json.loads(told.stdout)
-        equal(found["exit_code"], code)
-        expect(text in found["error"] and text in told.stderr, f"no {text!r} in {told.stderr}")
+        done = finished(node, "kv", *line.split())
+        found = json.loads(done.stdout) if "--json" in line else done.stdout.decode()
+        assert done.returncode == code and output in (found, None), done
+    assert told(node, "kv", "put", "k", "v", "--if-present", code=CHECK_FAILED)["done"] is False
 
 
-def unreadable_and_unwritable(cluster):
-    """an input that cannot be read changes nothing, and an output that cannot be written is told"""
-    kv(cluster, "put", "kept", "v" * 100_000)
-    put = ["kv", "put", *doors(cluster.nodes), "kept", "--file", "-"]
+def test_any_bytes_can_be_a_key_or_a_value(node, workdir):
+    for text in ("[a,b]", "", "two\nlines", 'quote" and \\', "\x1b[31mred", "ü"):
+        assert asterias(node, "kv", "put", "odd", text) == "OK\n"
+        assert told(node, "kv", "get", "odd")["value"] == text
+    asterias(node, "kv", "put", "odd", "--", "-5")
+    assert asterias(node, "kv", "get", "odd") == "-5\n"
+    for key in ("[a,b]", "odd\n", "\x1b[31m"):
+        asterias(node, "kv", "put", key, "v")
+        assert keys(node, key) == [{"key": key}] and "\x1b" not in asterias(node, "kv", "scan", key)
+        assert asterias(node, "kv", "del", key) == "1\n"
+    (workdir / "raw").write_bytes(bytes(range(256)))
+    asterias(node, "kv", "put", "odd", "--file", "raw")
+    assert printed(node, "kv", "get", "odd", "--raw") == bytes(range(256))
+    found = told(node, "kv", "get", "odd")
+    assert "value" not in found and found["value_base64"].startswith("AAECAwQF")
+    asterias(node, "kv", "put", "odd", "--file", "-", stdin=b"x" * (5 << 20))
+    assert printed(node, "kv", "get", "odd") == b"x" * (5 << 20) + b"\n"
+
+
+def test_a_terminal_and_a_log_get_escapes_for_control_codes_and_a_pipe_gets_the_bytes(
+    node, everywhere, workdir
+):
+    def on_terminal(*words):
+        return Terminal(*words, raw=True).finish()[1]
+
+    codes, escapes = "\x1b[2J\r\x7f\x9b", r"\x1b[2J\x0d\x7f\xc2\x9b"
+    text = "a\tb\n" + "€" * 5000
+    value = (codes + text).encode() + b"\x00\x9b\xe2\x82"
+    send(node.resp, [("MSET", "codes", value, "json", codes)])
+    shown = on_terminal("kv", "get", "codes", "--raw", *everywhere)
+    assert shown == escapes + text + r"\x00\x9b\xe2\x82"
+    assert printed(node, "kv", "get", "codes", "--raw") == value
+    assert json.loads(on_terminal("kv", "get", "json", "--json", *everywhere))["value"] == codes
+    for words in (
+        ["kv", "put", "k", "--file", workdir / codes, *everywhere],
+        ["check-config", workdir / codes],
+        ["help", codes],
+        ["status", "--" + codes, *everywhere],
+        ["sim", "--" + codes],
+    ):
+        for error in (on_terminal(*words), run(*words).stderr):
+            assert escapes in error and not set(error) & set("\x1b\x7f\x9b"), words
+
+
+def test_a_key_with_a_ttl_expires(node):
+    asterias(node, "kv", "put", "short", "v", "--ttl", "0.05")
+    poll(lambda: finished(node, "kv", "get", "short").returncode == CHECK_FAILED, 20, "the expiry")
+
+
+def test_scan_lists_all_pages_of_a_prefix_which_is_no_pattern(node):
+    send(node.resp, [("SET", "manyx", "no"), *(("SET", f"many*{i:04}", i) for i in range(2500))])
+    found = keys(node, "many*", "--values")
+    assert len(found) == 2500 and found[1234] == {"key": "many*1234", "value": "1234"}
+    assert len(keys(node, "many*", "--limit", 7)) == 7
+    assert len(asterias(node, "kv", "scan", "many").splitlines()) == 2501
+    assert told(node, "kv", "scan", "nothing") == {"keys": []}
+
+
+def test_watch_reports_keys_and_changes_and_survives_its_node(shared_cluster, node, everywhere):
+    def next_event():
+        return tuple(map(watch.next_json().get, ("event", "key", "value")))
+
+    settle("put", "seen:1", "one", *everywhere)
+    options = ["--prefix", "--json", "--interval", 20, "--count", 4]
+    with Background("kv", "watch", "seen:", *options, *everywhere) as watch:
+        head = watch.next_json()
+        assert (head["by"], head["interval_ms"], head["prefix"]) == ("feed", 20, True)
+        assert next_event() == ("is", "seen:1", "one")
+        for value in ("two", "2"):
+            asterias(node, "kv", "put", "seen:2", value)
+            assert next_event() == ("put", "seen:2", value)
+        node.kill()
+        for key in ("seen:1", "seen:2"):
+            settle("del", key, *everywhere)
+            assert next_event() == ("del", key, None)
+        assert watch.wait(20) == DONE
+    settle("put", "seen:3", "v", *everywhere)
+    node.start()
+    shared_cluster.wait_ready()
+    text = asterias(node, "kv", "watch", "seen:3", "--seconds", 0.1, "--interval", 50)
+    assert text == "is seen:3\tv\n"
+
+
+def test_a_refusal_of_the_node_ends_with_5(node):
+    done = finished(node, "kv", "put", "k" * 70_000, "v", "--json")
+    found = json.loads(done.stdout)
+    assert done.returncode == found["exit_code"] == REFUSED
+    assert "key-bytes-max" in found["error"] and b"key-bytes-max" in done.stderr
+
+
+def test_unreadable_input_and_unwritable_output_are_reported(node, everywhere):
+    asterias(node, "kv", "put", "kept", "v" * 100_000)
     directory = os.open("/", os.O_RDONLY)
-    told = run(*put, stdin=directory)
+    done = run("kv", "put", "kept", "--file", "-", *everywhere, stdin=directory)
     os.close(directory)
-    equal(told.returncode, USAGE, told.stderr)
-    expect("standard input cannot be read: Is a directory" in told.stderr, told.stderr)
+    assert_ended(done, USAGE, "standard input cannot be read: Is a directory")
+    get = line_of(node, "kv", "get", "kept")
     with open("/dev/full", "wb") as full:
-        for arguments in (["kv", "get", *doors(cluster.nodes), "kept"], ["help"], ["config"]):
-            told = subprocess.run(
-                [ASTERIAS, *arguments], stdout=full, stderr=subprocess.PIPE, text=True, timeout=30,
-                check=False,
-            )
-            equal(told.returncode, FAILED, f"{arguments} on a full disk")
-            expect("could not be written" in told.stderr, told.stderr)
+        for line in (get, [get[0], "help"], [get[0], "config"]):
+            done = subprocess.run(line, stdout=full, stderr=subprocess.PIPE, text=True, timeout=30)
+            assert_ended(done, FAILED, "could not be written")
 
 
-# ------------------------------------------------------------------------------------------- bench
+@pytest.mark.parametrize("mode", ["set", "get", "mixed"])
+def test_bench_reports_percentiles_and_removes_its_keys(node, everywhere, mode):
+    options = "--seconds 0.5 --connections 6 --pipeline 4 --value-bytes 100 --keys 200 --json"
+    done = run("bench", mode, *options.split(), *everywhere)
+    found = json.loads(done.stdout)
+    has_failures = found["failed"] + found["reconnects"] > 0  # possible on an overloaded machine
+    assert done.returncode == (CHECK_FAILED if has_failures else DONE)
+    assert found["mode"] == mode and found["operations"] > 0
+    percentiles = [found[f"{name}_us"] for name in ("p50", "p90", "p99", "p999", "max")]
+    assert percentiles == sorted(percentiles) and keys(node, "bench:") == []
 
 
-def bench(cluster):
-    """bench: rate, percentiles and gap as text and JSON; it takes its keys away again"""
-    for mode in ("set", "get", "mixed"):
-        told = run(
-            "bench", mode, *doors(cluster.nodes), "--seconds", 0.5, "--connections", 6,
-            "--pipeline", 4, "--value-bytes", 100, "--keys", 200, "--json",
-        )
-        found = json.loads(told.stdout)
-        hurt = found["failed"] + found["reconnects"] > 0  # on a machine that is pressed hard
-        equal((found["mode"], told.returncode), (mode, CHECK_FAILED if hurt else DONE), found)
-        expect(found["operations"] > 0, found)
-        ladder = [found[f"{name}_us"] for name in ("p50", "p90", "p99", "p999", "max")]
-        equal(sorted(ladder), ladder)
-    equal(answers(cluster, "scan", "bench:"), {"keys": []})
-    told = run("bench", "set", *doors(cluster.nodes), "--seconds", 0.3, "--keys", 5, "--keep")
-    equal(told.returncode, DONE, told.stderr)
-    expect("longest gap without a success" in told.stdout, told.stdout)
-    keys = answers(cluster, "scan", "bench:", "--values")["keys"]
-    equal([each["key"][-3:] for each in keys], ["000", "001", "002", "003", "004"])
-    equal([len(each["value"]) for each in keys], 5 * [256])
+def test_bench_can_keep_its_keys(node):
+    text = asterias(node, "bench", "set", "--seconds", 0.3, "--keys", 5, "--keep")
+    assert "longest gap without a success" in text
+    kept = [(each["key"][-3:], len(each["value"])) for each in keys(node, "bench:", "--values")]
+    assert kept == [(f"{i:03}", 256) for i in range(5)]
 
 
-def bench_loses_a_node(cluster):
-    """bench goes on at the other nodes when one is killed, and tells what failed: code 4"""
-    with subprocess.Popen(
-        [ASTERIAS, "bench", "set", *doors(cluster.nodes), "--seconds", "600", "--warmup", "0",
-         "--json"],
-        stdout=subprocess.PIPE, text=True,
-    ) as process:
-        poll(lambda: answers(cluster, "scan", "bench:", "--limit", 1)["keys"], 20, "a first write")
-        cluster.nodes[1].kill()
-        settle(cluster, "put", "k", "v")
-        process.send_signal(signal.SIGINT)
-        found = json.loads(process.communicate(timeout=60)[0])
-    equal(process.returncode, CHECK_FAILED)
-    expect(found["reconnects"] > 0 and found["operations"] > 0, found)
-    expect(found["first_failure"], found)
-    cluster.nodes[1].start()
-    cluster.wait_ready()
+@pytest.fixture
+def bench(node, everywhere):
+    """A benchmark that has written more than one page of keys, and continues."""
+    with Background(*"bench set --seconds 600 --warmup 0 --json".split(), *everywhere) as process:
+        poll(lambda: len(keys(node, "bench:", "--limit", 2001)) > 2000, 60, "its writes")
+        yield process
 
 
-def bench_interrupted(cluster):
-    """Ctrl-C ends bench early, with the figures so far and without its keys"""
-    with subprocess.Popen(
-        [ASTERIAS, "bench", "set", *doors(cluster.nodes), "--seconds", "600", "--warmup", "0",
-         "--json"],
-        stdout=subprocess.PIPE, text=True,
-    ) as process:
-        def warm():
-            return len(answers(cluster, "scan", "bench:")["keys"]) > 2000
-
-        poll(warm, 60, "writes")
-        process.send_signal(signal.SIGINT)
-        found = json.loads(process.communicate(timeout=60)[0])
-    expect(found["seconds"] < 600, found)
-    equal(answers(cluster, "scan", "bench:"), {"keys": []})
+def test_ctrl_c_ends_bench_with_its_figures_and_without_its_keys(node, bench):
+    bench.send_signal(signal.SIGINT)
+    assert json.loads(bench.communicate(timeout=60)[0])["seconds"] < 600
+    assert keys(node, "bench:") == []
 
 
-# --------------------------------------------------------------------------- doors that are guarded
+def test_bench_continues_without_a_killed_node_and_ends_with_4(shared_cluster, everywhere, bench):
+    shared_cluster.nodes[1].kill()
+    settle("put", "k", "v", *everywhere)
+    bench.send_signal(signal.SIGINT)
+    found = json.loads(bench.communicate(timeout=60)[0])
+    shared_cluster.nodes[1].start()
+    shared_cluster.wait_ready()
+    assert bench.returncode == CHECK_FAILED
+    assert found["reconnects"] > 0 and found["operations"] > 0 and found["first_failure"]
 
 
-def certificate(name, subject, more, signer=None):
-    sign = ["-CA", f"{signer}.crt", "-CAkey", f"{signer}.key"] if signer else []
-    # Python 3.13 refuses an authority without keyUsage.
-    role = "basicConstraints=critical,CA:FALSE" if signer else "keyUsage=keyCertSign"
-    made = subprocess.run(
-        ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-         "-nodes", "-keyout", f"{name}.key", "-out", f"{name}.crt", "-days", "2",
-         "-subj", f"/CN={subject}", "-addext", more, "-addext", role, *sign],
-        capture_output=True, timeout=60, check=False,
-    )
-    equal(made.returncode, 0, made.stderr)
+def test_commands_log_in_over_tls_or_say_why_they_cannot(locked, workdir):
+    def call(*words, code=DONE):
+        return asterias(locked.node, *words, code=code, start_new_session=True)
+
+    (workdir / "secret").write_text(locked.password + "\n")
+    ann, bob = (["--user", name, "--password-file", "secret"] for name in ("ann", "bob"))
+    authority, name, own = locked.tls[:2], locked.tls[2:4], locked.tls[4:]
+    assert call("kv", "put", "k", "v", *ann, *locked.tls) == "OK\n"
+    assert call("kv", "get", "k", *ann, *own, "--tls-no-verify") == "v\n"
+    assert locked.ask("kv", "get", "k", port=locked.node.resp).stdout == "v\n"  # $ASTERIAS_PASSWORD
+    for verb in ("export", "import"):
+        assert "1 key" in call(verb, "all.rdb", *ann, *locked.tls)
+    for options, code, cause in (
+        (ann, UNREACHABLE, "--tls"),
+        ([*ann, *own, "--tls"], UNREACHABLE, "authority with --tls-ca"),
+        ([*ann, *own, *authority], UNREACHABLE, "of the node was refused"),  # it has no address
+        ([*ann, *own, *authority, "--tls-name", "other"], UNREACHABLE, "was refused"),
+        ([*ann, *authority, *name], UNREACHABLE, "certificate"),
+        (locked.tls, REFUSED, "ASTERIAS_PASSWORD"),
+        ([*bob, *locked.tls], REFUSED, "WRONGPASS"),
+    ):
+        assert cause in call("kv", "get", "k", *options, code=code)
+    load = "bench mixed --connections 1 --seconds 2 --keys 100 --json".split()
+    assert json.loads(call(*load, *ann, *locked.tls))["operations"] > 0
+    call(*load, *bob, *locked.tls, code=REFUSED)
 
 
-class Guarded:
-    """A node with users and TLS, whose certificate bears a name and no address."""
-
-    def __init__(self, *options):
-        self.cluster = Cluster(nodes=1)
-        self.shown = []
-        d = self.directory = self.cluster.directory
-        certificate(f"{d}/ca", "Authority", "subjectAltName=DNS:authority")
-        certificate(f"{d}/client", "client", "subjectAltName=DNS:client", f"{d}/ca")
-        certificate(f"{d}/node", "node", "subjectAltName=DNS:store.example", f"{d}/ca")
-        hashed = run("user", "hash", "--name", "ann", input=SECRET + "\n")
-        equal(hashed.returncode, DONE, hashed.stderr)
-        pathlib.Path(f"{d}/node.toml").write_text("[users]\n" + hashed.stdout, encoding="utf-8")
-        pathlib.Path(f"{d}/secret").write_text(SECRET + "\n", encoding="utf-8")
-        self.node = self.cluster.nodes[0]
-        self.node.options += ["--config", f"{d}/node.toml"]
-        self.node.options += ["--tls-cert", f"{d}/node.crt", "--tls-key", f"{d}/node.key"]
-        if "clients" in options:
-            self.node.options += ["--tls-client-ca", f"{d}/ca.crt"]
-            self.shown = ["--tls-cert", f"{d}/client.crt", "--tls-key", f"{d}/client.key"]
-
-    def __enter__(self):
-        equal(run("init", "--data", self.node.data, "--shards", 1).returncode, DONE)
-        self.node.start()
-        poll(lambda: self.call("get", "ready", *self.key()).returncode == CHECK_FAILED, 30, "ready")
-        return self
-
-    def __exit__(self, *why):
-        self.cluster.__exit__(*why)
-
-    def key(self):
-        return ["--user", "ann", "--password-file", f"{self.directory}/secret", *self.tls()]
-
-    def tls(self):
-        return ["--tls-ca", f"{self.directory}/ca.crt", "--tls-name", "store.example",
-                *self.shown]
-
-    def call(self, what, *arguments, **keywords):
-        return run("kv", what, *doors([self.node]), *arguments, env=environment(), **keywords)
-
-
-def guarded(_):
-    """TLS with a checked name, a password from a file or the environment; else a clear refusal"""
-    with Guarded() as door:
-        equal(door.call("put", "k", "v", *door.key()).stdout, "OK\n")
-        for verb in ("export", "import"):
-            moved = run(verb, f"{door.directory}/all.rdb", *doors([door.node]), *door.key())
-            expect(moved.returncode == 0 and "1 key" in moved.stdout, moved.stdout + moved.stderr)
-        told = run("kv", "get", *doors([door.node]), "k", "--user", "ann", *door.tls(),
-                   env=environment(ASTERIAS_PASSWORD=SECRET))
-        equal((told.returncode, told.stdout), (DONE, "v\n"), told.stderr)
-        any_certificate = [*door.key()[:4], "--tls-no-verify"]
-        equal(door.call("get", "k", *any_certificate).stdout, "v\n")
-        authority = door.tls()[:2]
-        for options, code, text in (
-            (door.key()[:4], UNREACHABLE, "--tls"),  # plain words to a TLS door
-            ([*door.key()[:4], "--tls"], UNREACHABLE, "authority with --tls-ca"),
-            ([*door.key()[:4], *authority], UNREACHABLE, "of the node was refused"),  # the address
-            ([*door.key()[:4], *authority, "--tls-name", "other"], UNREACHABLE, "was refused"),
-            (door.tls(), REFUSED, "ASTERIAS_PASSWORD"),
-            (["--user", "bob", *door.key()[2:]], REFUSED, "WRONGPASS"),
-        ):
-            told = door.call("get", "k", *options, start_new_session=True, stdin=subprocess.DEVNULL)
-            equal(told.returncode, code, f"{options} {told.stderr}")
-            expect(text in told.stderr, f"no {text!r} in {told.stderr}")
-        told = run("bench", "mixed", *doors([door.node]), *door.key(), "--connections", 1,
-                   "--seconds", 2, "--keys", 100, "--json", env=environment())
-        equal(told.returncode, DONE, told.stderr)
-        expect(json.loads(told.stdout)["operations"] > 0, told.stdout)
-        wrong = run("bench", *doors([door.node]), "--user", "bob", *door.key()[2:], "--json")
-        equal(wrong.returncode, REFUSED, wrong.stderr)
-
-
-def client_certificates(_):
-    """a door that wants certificates of its clients gets one, and turns away who has none"""
-    with Guarded("clients") as door:
-        equal(door.call("put", "k", "v", *door.key()).stdout, "OK\n")
-        told = run("bench", "set", *doors([door.node]), *door.key(), "--connections", 1,
-                   "--seconds", 2, "--keys", 10, "--json", env=environment())
-        equal(told.returncode, DONE, told.stderr)
-        door.shown = []
-        told = door.call("get", "k", *door.key())
-        equal(told.returncode, UNREACHABLE, told.stdout)
-        expect("certificate" in told.stderr, told.stderr)
-
-
-def prompt(_):
-    """on a terminal the password is asked for, and not shown"""
-    with Guarded() as door:
-        equal(door.call("put", "k", "the value", *door.key()).stdout, "OK\n")
-        command = [ASTERIAS, "kv", "get", *doors([door.node]), "k", "--user", "ann", *door.tls()]
-        pid, terminal = pty.fork()
-        if pid == 0:
-            os.execve(ASTERIAS, command, environment())
-        seen = read_until(terminal, "Password of ann: ")
-        os.write(terminal, (SECRET + "\n").encode())
-        seen += read_until(terminal, "the value")
-        equal(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), DONE, seen)
-        expect(SECRET not in seen, f"the password is shown: {seen}")
-        os.close(terminal)
-
-
-def read_until(terminal, text):
-    seen = ""
-    while text not in seen:
-        ready, _, _ = select.select([terminal], [], [], 30)
-        expect(ready, f"no {text!r} in {seen!r}")
-        try:
-            more = os.read(terminal, 4096)
-        except OSError:  # its other end is closed
-            more = b""
-        expect(more, f"no {text!r} in {seen!r}")
-        seen += more.decode(errors="replace")
-    return seen
-
-
-def main():
-    claims = Claims()
-    with Cluster() as cluster:
-        claims.run(
-            [
-                put_get_del, any_bytes, ttl, scan, watch, refusals, unreadable_and_unwritable,
-                control_codes, log_lines, bench, bench_interrupted, bench_loses_a_node,
-            ],
-            cluster,
-        )
-    claims.run([guarded, client_certificates, prompt], None)
-    claims.end()
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def test_a_terminal_is_asked_for_the_password_and_does_not_show_it(locked):
+    terminal = Terminal(*line_of(locked.node, "kv", "get", "k", "--user", "ann", *locked.tls)[1:])
+    terminal.until("Password of ann: ")
+    terminal.type(locked.password + "\n")
+    code, output = terminal.finish()
+    assert code == DONE and output.split()[-1] == "v" and locked.password not in output

@@ -1,18 +1,15 @@
-#!/usr/bin/python3
-"""`asterias lab` as a user runs it: figures against the reference, bad input, and the pages of
---view. tests/docs_blocks.py runs the examples of the manual."""
+"""The figures of `asterias lab` agree with their references, and `--view` writes a page."""
 import json
-import pathlib
 import re
 import shutil
 import subprocess
-import tempfile
 
+import pytest
+from _cli import DONE, USAGE, assert_contains, assert_ended
 from _cluster import ROOT, run
-from _tap import Claims, equal, expect
 
-MANUAL = (ROOT / "docs/internals/lab-protocols.md").read_text(encoding="utf-8")
-
+LARGE = "swim sampling aggregate gossip tree flood walk chord kademlia grid shape".split()
+MEMBERS = {**dict.fromkeys(LARGE, 10_000), "hashing": 1000, "pieces": 500}
 # The reference is a simulation outside this repository. T-Man's four random candidates and gossip's
 # one pull in each round were chosen to fit it. These figures differ from it by more than 15 %:
 APART = {
@@ -26,120 +23,85 @@ APART = {
 }
 
 
-def lab(*arguments, **options):
-    told = run("lab", *arguments, "--json", **options)
-    equal(told.returncode, 0, told.stdout + told.stderr)
-    return json.loads(told.stdout)
+def lab(*words, **keywords):
+    done = run("lab", *words, "--json", **keywords)
+    assert_ended(done, DONE)
+    return json.loads(done.stdout)
 
 
-def references(_):
-    """each figure is within 15 % of its reference, or APART lists it as it is measured"""
-    large = "swim sampling aggregate gossip tree flood walk chord kademlia grid shape".split()
-    apart = set()
-    for name, members in {**dict.fromkeys(large, 10_000), "hashing": 1000, "pieces": 500}.items():
-        rows = lab(name, "--members", members)["tables"][0]["rows"]
-        apart |= {
-            (name, row["figure"], row["measured"], row["reference"])
-            for row in rows
-            if row["reference"] and abs(row["measured"] / row["reference"] - 1) > 0.15
-        }
-    equal(apart, APART)
+@pytest.mark.parametrize("name", MEMBERS)
+def test_each_figure_is_within_15_percent_of_its_reference_or_listed_as_apart(name):
+    apart = {
+        (name, row["figure"], row["measured"], row["reference"])
+        for row in lab(name, "--members", MEMBERS[name])["tables"][0]["rows"]
+        if row["reference"] and abs(row["measured"] / row["reference"] - 1) > 0.15
+    }
+    assert apart == {row for row in APART if row[0] == name}
 
 
-def documented(_):
-    """lab-protocols.md has the command of every experiment"""
-    for row in lab()["tables"][0]["rows"]:
-        expect(f"asterias lab {row['name']}" in MANUAL, f"no {row['name']}")
+def test_the_manual_has_the_command_of_every_experiment():
+    commands = [f"asterias lab {row['name']}" for row in lab()["tables"][0]["rows"]]
+    assert_contains((ROOT / "docs/internals/lab-protocols.md").read_text(), *commands)
 
 
-def spellings(_):
-    """letter case, separators and units do not change a run, and another seed does"""
+def test_the_seed_changes_a_run_but_letter_case_separators_and_units_do_not():
     plain = lab("chord", "--members", 2000, "--faults", "crash=0.3,loss")
-    equal(lab("Chord", "--members", "2,000", "--faults", "CRASH=30%, drop"), plain)
-    equal(lab("--members", "2k", "--faults", "kill:30%", "chord", "--faults", "loss=5%"), plain)
-    expect(lab("chord", "--seed", 2)["hash"] != lab("chord")["hash"], "the seed is ignored")
+    assert lab("Chord", "--members", "2,000", "--faults", "CRASH=30%, drop") == plain
+    assert lab("--members", "2k", "--faults", "kill:30%", "chord", "--faults", "loss=5%") == plain
+    assert lab("chord", "--seed", 2)["hash"] != lab("chord")["hash"]
 
 
-def refusals(directory):
-    """bad input ends with exit code 2 and names its cause"""
-    commands = directory / "commands.txt"
-    commands.write_text("SADD s a\n\nSDAD s b\n", encoding="utf-8")
-    for *arguments, text in (
+@pytest.mark.parametrize(
+    "line, cause",
+    [
         ("kademila", "Did you mean kademlia?"),
-        ("chord", "--members", "1.5", "whole number"),
-        ("compare", "--members", 10_000, "from 3 to 25"),
-        ("chord", "--faults", "churn", "it takes crash, cut"),
-        ("chord", "--faults", "loss=30", "loss=30%"),
-        ("chord", "--faults", "loss=nan", "from 0% to 90%"),
-        ("cap", "--faults", "cut=0%", "a cut above 0%"),
-        ("rules", "--faults", "crash", "takes no faults"),
-        ("quorum", "--quorum", "3,4,1", "N,R,W"),
+        ("chord --members 1.5", "whole number"),
+        ("compare --members 10000", "from 3 to 25"),
+        ("chord --faults churn", "it takes crash, cut"),
+        ("chord --faults loss=30", "loss=30%"),
+        ("chord --faults loss=nan", "from 0% to 90%"),
+        ("cap --faults cut=0%", "a cut above 0%"),
+        ("rules --faults crash", "takes no faults"),
+        ("quorum --quorum 3,4,1", "N,R,W"),
         ("calm", "needs a file"),
-        ("calm", directory, "Is a directory"),
-        ("calm", commands, "line 3: unknown command 'SDAD'"),
-        ("calm", "--view", commands, "ends in .html"),
-        ("2pc", "--view", directory / "none/run.html", "cannot write"),
+        ("calm .", "Is a directory"),
+        ("calm commands.txt", "line 3: unknown command 'SDAD'"),
+        ("calm --view commands.txt", "ends in .html"),
+        ("2pc --view none/run.html", "cannot write"),
+    ],
+)
+def test_bad_input_ends_with_2_and_names_its_cause(workdir, line, cause):
+    (workdir / "commands.txt").write_text("SADD s a\n\nSDAD s b\n")
+    done = run("lab", *line.split(), "--json")
+    assert done.returncode == USAGE and cause in json.loads(done.stdout)["error"]
+
+
+def test_input_becomes_neither_markup_in_the_page_nor_a_control_code_on_the_terminal(workdir):
+    line, page = "SADD s </pre><script>\x1b[2J", workdir / "calm.html"
+    assert lab("calm", "-", "--view", page, input=line)["tables"][0]["rows"][0]["command"] == line
+    assert page.read_text().count("<script>") == 1
+    assert "\\x1b[2J" in run("lab", "calm", "-", input=line).stdout
+
+
+def test_a_page_holds_the_whole_run_loads_nothing_and_does_not_change_the_run(workdir):
+    page, simulation = workdir / "run.html", ["sim", "--scenario", "crash", "--seed", 1]
+    for command in (["lab", "2pc", "--faults", "crash"], simulation):
+        done = run(*command, "--view", page)
+        assert_ended(done, DONE)
+        assert_contains(page.read_text(), "\nsent\t", "\nfault\t", "\tdown\t", "\nheld\t")
+        assert not re.search(r"\b(src|href)=|https?:", page.read_text())
+    assert re.search(r"hash \w+", done.stdout)[0] in run(*simulation, "--hash").stdout
+
+
+@pytest.mark.skipif(not shutil.which("chromium"), reason="chromium is not installed")
+def test_a_page_opens_on_the_run_with_faults_and_ends_as_the_table_does(workdir):
+    page = workdir / "replay.html"
+    browser = ["chromium", "--headless", "--no-sandbox", "--disable-gpu", "--dump-dom"]
+    browser += ["--disable-background-networking", "--host-resolver-rules=MAP * ~NOTFOUND"]
+    browser += [f"--user-data-dir={workdir}/profile", f"{page.as_uri()}#step=99999"]
+    for name, *parts in (
+        ("backup", '"broken">expected violation: lost writes'),
+        ("3pc", ">committed: 2</li>", ">aborted: 3</li>", '<li class="broken">'),
     ):
-        told = run("lab", *arguments, "--json")
-        equal(told.returncode, 2, f"{arguments} {told.stderr}")
-        expect(text in json.loads(told.stdout)["error"], told.stdout)
-
-
-def text_stays_text(directory):
-    """a line of the user's file is neither markup in the page nor a control code on the terminal"""
-    line, page = "SADD s </pre><script>\x1b[2J", directory / "calm.html"
-    equal(lab("calm", "-", "--view", page, input=line)["tables"][0]["rows"][0]["command"], line)
-    equal(page.read_text(encoding="utf-8").count("<script>"), 1)
-    expect("\\x1b[2J" in run("lab", "calm", "-", input=line).stdout, "the code is not escaped")
-
-
-def pages(directory):
-    """a page holds messages, faults and the verdict, loads nothing, and does not change the run"""
-    page = directory / "run.html"
-    seed = ["sim", "--scenario", "crash", "--seed", 1]
-    for command in (["lab", "2pc", "--faults", "crash"], seed):
-        told = run(*command, "--view", page)
-        equal(told.returncode, 0, told.stderr)
-        text = page.read_text(encoding="utf-8")
-        for part in ("\nsent\t", "\nfault\t", "\tdown\t", "\nheld\t"):
-            expect(part in text, f"no {part!r} for {command}")
-        expect(not re.search(r"\b(src|href)=|https?:", text), "the page needs another file")
-    expect(re.search(r"hash \w+", told.stdout)[0] in run(*seed, "--hash").stdout, told.stdout)
-
-
-def last_step(directory, *arguments):
-    """The HTML that a browser shows at the end of the run on which the page opens."""
-    page = directory / "replay.html"
-    lab(*arguments, "--view", page)
-    return subprocess.run(
-        ["chromium", "--headless", "--no-sandbox", "--disable-gpu", "--dump-dom",
-         "--disable-background-networking", "--host-resolver-rules=MAP * ~NOTFOUND",
-         f"--user-data-dir={directory}/profile", f"{page.as_uri()}#step=99999"],
-        capture_output=True, text=True, timeout=120, check=True,
-    ).stdout
-
-
-def replay(directory):
-    """a page opens on the run with faults, and its last step shows the members as the table does"""
-    if not shutil.which("chromium"):
-        print("skip no chromium: the script of the page is not run")
-        return
-    shown = last_step(directory, "backup", "--faults", "cut")
-    expect('"broken">expected violation: lost writes' in shown, "another run is shown")
-    shown = last_step(directory, "3pc", "--faults", "cut")
-    for part in (">committed: 2</li>", ">aborted: 3</li>", '<li class="broken">'):
-        expect(part in shown, f"no {part}")
-
-
-def main():
-    claims = Claims()
-    with tempfile.TemporaryDirectory() as directory:
-        claims.run(
-            [references, documented, spellings, refusals, text_stays_text, pages, replay],
-            pathlib.Path(directory),
-        )
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+        lab(name, "--faults", "cut", "--view", page)
+        assert_contains(subprocess.check_output(browser, text=True, timeout=120), *parts)

@@ -1,5 +1,5 @@
 # For `promtool test rules`. Each case is healthy for 20 minutes. Then only its own alerts fire.
-rule_files: [../packaging/monitoring/alerts.yml]
+rule_files: [../../packaging/monitoring/alerts.yml]
 tests:
   - interval: 1m
     input_series:

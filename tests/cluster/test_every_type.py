@@ -9,8 +9,8 @@ from _flows import definition, ended, start
 from _locks import fields, surely
 from _mqtt import eventually
 from _programs import JOBS, job, needs_sandbox, nodes_in, until
+from _resp import send
 from _tap import poll
-from import_export import send
 
 MANY = range(1, 201)  # more than the record of a key holds
 PAIRS = [word for number in MANY for word in (number, f"m{number}")]

@@ -4,9 +4,8 @@ import urllib.request
 
 import pytest
 from _cluster import run
-from _resp import Error
+from _resp import Error, send
 from _tap import poll
-from import_export import send
 
 LIMIT = 400_000
 VALUE = 1000 * "x"

@@ -7,9 +7,8 @@ import threading
 
 import pytest
 from _cluster import run
-from _resp import Error, encode
+from _resp import Error, encode, send
 from _tap import poll
-from import_export import send
 
 KEYS = 3000
 # A starved machine must not pass for an error of the move.

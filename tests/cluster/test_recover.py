@@ -8,8 +8,8 @@ import pytest
 from _cluster import kill_together, run
 from _http import Http
 from _moves import has_partitions, order_and_kill
+from _resp import send
 from _tap import poll
-from import_export import send
 
 
 def recover(node, *options, **keywords):

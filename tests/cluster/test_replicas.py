@@ -1,253 +1,211 @@
-#!/usr/bin/python3
-"""What an operator meets who changes who holds a keyspace, while nodes die: warnings, refusals with
-the way out, words on what is under way, and exit codes that say whether to try again."""
+"""An operator who changes replicas while nodes die gets warnings, refusals that name the way out,
+reports of progress, and exit codes that say whether to try again."""
 import json
-import subprocess
-import time
 
-from _cluster import ASTERIAS, HOST, Cluster, run
-from _tap import Claims, equal, expect, poll
+import pytest
+from _cli import CHECK_FAILED, DONE, FAILED, REFUSED, UNREACHABLE, USAGE
+from _cli import Background, assert_contains, assert_ended, asterias, finished, told
+from _cluster import run
+from _resp import send
+from _tap import poll
 
-DONE, FAILED, USAGE, UNREACHABLE, CHECK_FAILED, REFUSED = range(6)
+pytestmark = [pytest.mark.long, pytest.mark.cluster(nodes=4, keyspaces=["orders"])]
 
 
 class Operator:
-    """Asks a cluster through the door of one of its nodes."""
+    """Runs `asterias replica` at the node `asked`. One of the four nodes is `spare`: it has no
+    replica of `default` at the start."""
 
-    def __init__(self, cluster, at):
-        self.cluster = cluster
-        self.at = at
-        self.by_number = {node.status()["node"]: node for node in cluster.nodes}
+    def __init__(self, cluster):
+        self.cluster, self.asked = cluster, cluster.nodes[0]
+        self.node = {node.status()["node"]: node for node in cluster.nodes}
+        self.first_members = self.members()
+        (self.spare,) = self.node.keys() - self.first_members
 
-    def door(self):
-        return ["--node-address", f"{HOST}:{self.at.http[1]}"]
+    def words(self, line, keyspace="default"):
+        named = ["--keyspace", keyspace] if keyspace else []
+        return ["replica", *line.split(), *named, "--node-address", "%s:%d" % self.asked.http]
 
-    def order(self, what, *arguments, keyspace="default"):
-        words = ["replica", what, "--keyspace", keyspace, *arguments, *self.door()]
-        return run(*words, timeout=120)
+    def run(self, line, keyspace="default"):
+        return run(*self.words(line, keyspace), timeout=120)
 
-    def refused(self, code, what, *arguments, texts=(), keyspace="default"):
-        told = self.order(what, *arguments, keyspace=keyspace)
-        equal(told.returncode, code, f"{what} {told.stdout} {told.stderr}")
-        for text in texts:
-            expect(text in told.stderr, f"no {text!r} in {told.stderr!r}")
+    def change(self, line, warning=""):
+        done = self.run(line)
+        assert_ended(done, DONE, warning)
+        assert done.stdout == "done\n" and (warning or "left with" not in done.stderr)
 
-    def done(self, what, *arguments, warns=(), keyspace="default"):
-        told = self.order(what, *arguments, keyspace=keyspace)
-        equal((told.returncode, told.stdout), (DONE, "done\n"), f"{what} {told.stderr}")
-        for text in warns:
-            expect(text in told.stderr, f"no {text!r} in {told.stderr!r}")
-        if not warns:
-            expect("left with" not in told.stderr, told.stderr)
+    def group(self, keyspace="default"):
+        done = self.run("list --json", keyspace)
+        assert_ended(done, DONE)
+        return json.loads(done.stdout)
 
     def members(self, keyspace="default"):
-        told = run("replica", "list", "--keyspace", keyspace, "--json", *self.door())
-        equal(told.returncode, DONE, told.stderr)
-        return json.loads(told.stdout)
+        return sorted(member["node"] for member in self.group(keyspace)["members"])
 
-    def nodes(self, keyspace="default"):
-        return [member["node"] for member in self.members(keyspace)["members"]]
+    def wait_for_why(self, code, *parts):
+        def is_reported():
+            done = finished(self.asked, "why")
+            return done.returncode == code and all(part in done.stdout.decode() for part in parts)
 
-    def why(self, *arguments):
-        return run("why", "--node", f"{HOST}:{self.at.http[1]}", *arguments)
+        poll(is_reported, 20, f"exit code {code} of why, with {parts}")
 
-    def says(self, *texts):
-        told = self.why()
-        return told.returncode == CHECK_FAILED and all(text in told.stdout for text in texts)
+    def kill(self, number):
+        """Kills a node, and waits until all others have noticed."""
 
-    def disconnected(self, number):
-        """All that run have noticed that this one is gone."""
-        return all(
-            not member["connected"]
-            for node in self.cluster.running()
-            for member in node.status()["members"]
-            if member["node"] == number
-        )
+        def is_connected():
+            views = [node.status()["members"] for node in self.cluster.running()]
+            return any(one["connected"] for view in views for one in view if one["node"] == number)
+
+        self.node[number].kill()
+        self.asked = self.asked if self.asked.alive() else self.cluster.running()[0]
+        poll(lambda: not is_connected(), 20, f"the loss of node {number}")
 
 
-class Following:
-    """A command that waits for its change; what it says is read as it comes."""
-
-    def __init__(self, *arguments):
-        self.process = subprocess.Popen(
-            [ASTERIAS, *map(str, arguments)],
-            text=True,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-        )
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.process.kill()
-        self.process.wait()
-        self.process.stdout.close()
-        self.process.stderr.close()
-
-    def until_says(self, text):
-        heard = []
-        while not heard or text not in heard[-1]:
-            line = self.process.stderr.readline()
-            expect(line, f"it ended without {text!r}: {heard}")
-            heard.append(line)
-
-    def ends(self, code):
-        out, told = self.process.communicate(timeout=120)
-        equal(self.process.returncode, code, f"exit code with {out} {told}")
-        return out, told
+@pytest.fixture
+def me(cluster):
+    return Operator(cluster)
 
 
-def wanted_copies(_):
-    """what leaves fewer copies than at the founding needs --force, is warned of, and stays told"""
-    with Cluster(nodes=4, options=["--log-level", "info"]) as cluster:
-        me = Operator(cluster, cluster.nodes[0])
-        poll(lambda: me.why().returncode == DONE, 20, "all is well")
-        first, second, third = me.nodes()
-        free = ({1, 2, 3, 4} - {first, second, third}).pop()
-        more = f"asterias replica add --keyspace default --node {free}"
-        both = "2 of 3 replicas: both are needed, so the keyspace stops if one fails"
-        texts = [both, more, "--force"]
-        me.refused(REFUSED, "remove", "--node", third, texts=texts)
-        equal(me.nodes(), [first, second, third])
-        me.done("remove", "--node", third, "--force", warns=["is left with 2 of 3 replicas"])
-        fewer = ["warning:", "keyspace default: 2 of 3 replicas", f"next: {more[:-1]}"]
-        poll(lambda: me.says(*fewer), 20, "two are fewer than wanted")
-        me.refused(REFUSED, "remove", "--node", second, texts=["1 of 3 replicas: if it is lost"])
-        me.done("remove", "--node", second, "--force", warns=["1 of 3 replicas: if it is lost"])
-        alone = "keyspace default: 1 of 3 replicas: if it is lost, the data is lost"
-        poll(lambda: me.says("critical:", alone), 20, "one is fewer than wanted")
+def test_replicas_are_listed_added_replaced_and_removed_and_the_lead_is_transferred(me):
+    (first, *others), spare = me.first_members, me.spare
+    assert set(send(me.asked.resp, [("SET", f"key{i}", i) for i in range(500)])) == {"OK"}
+    listed = me.run("list", keyspace=None).stdout
+    assert_contains(listed, "system: led by node", "default: led by", "orders: led by", "  voter  ")
+    assert_ended(me.run(f"add --node {first}"), REFUSED, f"node {first} is a member already")
+    assert_ended(me.run(f"remove --node {spare}"), REFUSED, f"node {spare}")
+    assert_ended(me.run("add --node 9"), USAGE, "there is no node 9", "1, 2, 3, 4")
+    assert_ended(me.run(f"add --node {spare}", keyspace="none"), USAGE, "no keyspace 'none'")
+    me.change(f"replace --from {first} --node {spare}")
+    assert me.members() == sorted([spare, *others])
+    me.change(f"add --node {first}")
+    assert me.members() == [1, 2, 3, 4]
+    me.change(f"transfer --node {spare}")
+    assert me.group()["leader"] == spare
+    me.change("transfer")
+    assert me.group()["leader"] != spare
+    me.change(f"remove --node {spare}")
+    assert me.members() == me.first_members
+    assert send(me.node[spare].resp, [("GET", "key499")]) == [b"499"]
 
-        def severities():
-            found = json.loads(me.why("--json").stdout)["findings"]
-            return [each["severity"] for each in found]
+    # While one of three replicas is down, only that one may be taken away.
+    dead, other, *_ = (number for number in me.first_members if me.node[number] is not me.asked)
+    me.node[dead].kill()
 
-        # The removed copy may still be on its way out, which is a warning of its own.
-        poll(lambda: severities() == ["critical"], 20, "it is critical, and nothing else is told")
-        listed = run("replica", "list", *me.door()).stdout
-        expect("default: led by node" in listed and "1 of 3 replicas" in listed, listed)
-        told = run("status", "--node", f"{HOST}:{me.by_number[first].http[1]}").stdout
-        warning = "replicas: if it is lost, the data is lost. Next: asterias replica add"
-        for text in (" 1/3", warning):
-            expect(text in told, f"no {text!r} in {told}")
+    def silent():
+        return [member["node"] for member in me.group()["members"] if not member["heard"]]
 
-        # Removed in order, and started for the first time: neither is an error.
-        gone = me.by_number[third]
-        poll(lambda: "its data on this node was deleted" in gone.log(), 20, "it is gone")
-        why_gone = "replica: group 2: deleting the replica: this replica was removed"
-        expect(why_gone in gone.log(), gone.log())
-        for node in cluster.nodes:
-            expect(" error " not in node.log(), node.log())
-
-        me.done("add", "--node", free)
-        me.done("add", "--node", third)
-        poll(lambda: me.why().returncode == DONE, 20, "all is well again")
-        me.done("add", "--node", second)
-        me.done("remove", "--node", free)  # of four, three are left
-        cluster.expect_serving()
+    poll(lambda: silent() == [dead], 20, "the leader noticing the loss")
+    assert_ended(me.run(f"remove --node {other}"), REFUSED, "2 of 3 replicas", "--force")
+    too_few = "of the 2 voters that would remain only 1 were heard lately"
+    assert_ended(me.run(f"remove --node {other} --force"), REFUSED, too_few)
+    me.change(f"replace --from {dead} --node {spare}")
+    assert me.members() == sorted(me.node.keys() - {dead})
+    me.cluster.expect_serving()
 
 
-def dead_newcomer(_):
-    """a node that is down takes no copy; forced, it bars other changes (code 1) until removed"""
-    with Cluster(nodes=4) as cluster:
-        me = Operator(cluster, cluster.nodes[0])
-        holders = me.nodes()
-        dead = ({1, 2, 3, 4} - set(holders)).pop()
-        if me.by_number[dead] is me.at:
-            me.at = cluster.nodes[1]
-        me.by_number[dead].kill()
-        poll(lambda: me.disconnected(dead), 20, "they notice")
-        goes = holders[-1]
-        unreachable = [f"node {dead} is not connected", "Start the node", "--force"]
-        me.refused(REFUSED, "add", "--node", dead, texts=unreachable)
-        me.refused(REFUSED, "replace", "--from", goes, "--node", dead, texts=unreachable)
-        equal(me.nodes(), holders)
+@pytest.mark.cluster(nodes=4, options=["--log-level", "info"])
+def test_fewer_replicas_than_wanted_need_force_and_are_reported(me):
+    first, second, third = me.first_members
+    advice = "asterias replica add --keyspace default --node "
+    two = "2 of 3 replicas: both are needed, so the keyspace stops if one fails"
+    one = "1 of 3 replicas: if it is lost, the data is lost"
+    me.wait_for_why(DONE)
+    assert_ended(me.run(f"remove --node {third}"), REFUSED, two, f"{advice}{me.spare}", "--force")
+    assert me.members() == me.first_members
+    me.change(f"remove --node {third} --force", warning="is left with 2 of 3 replicas")
+    finding = "warning:", "keyspace default: 2 of 3 replicas", f"next: {advice}"
+    me.wait_for_why(CHECK_FAILED, *finding)
+    assert_ended(me.run(f"remove --node {second}"), REFUSED, one)
+    me.change(f"remove --node {second} --force", warning=one)
+    me.wait_for_why(CHECK_FAILED, "critical:", f"keyspace default: {one}")
 
-        for order in (["add"], ["replace", "--from", goes]):
-            under_way = me.order(*order, "--node", dead, "--force", "--no-wait")
-            equal((under_way.returncode, under_way.stdout), (DONE, "under way\n"), under_way.stderr)
-            barred = [f"node {dead} is still catching up: wait for it, or remove it"]
-            me.refused(FAILED, "remove", "--node", goes, "--force", texts=barred)
-            me.refused(FAILED, "add", "--node", dead, "--force", texts=barred)
-            expect(dead in me.nodes(), "it is there as a learner")
-            me.done("remove", "--node", dead)
-            equal(me.nodes(), holders)
-        me.done("transfer")
-        cluster.expect_serving()
+    def severities():
+        return [each["severity"] for each in told(me.asked, "why", code=CHECK_FAILED)["findings"]]
 
+    # The removed replica causes a warning of its own until it is deleted.
+    poll(lambda: severities() == ["critical"], 20, "a single finding")
+    assert_contains(me.run("list", keyspace=None).stdout, "default: led by node", "1 of 3 replicas")
+    status = asterias(me.node[first], "status")
+    assert_contains(status, " 1/3", f"{one[7:]}. Next: asterias replica add")
 
-def asked_node_dies(_):
-    """who waits for a change is told when the asked node dies, and follows it through the others"""
-    with Cluster(nodes=4) as cluster:
-        me = Operator(cluster, cluster.nodes[0])
-        holders = me.nodes()
-        late = ({1, 2, 3, 4} - set(holders)).pop()
-        asked = next(n for n in holders if n != me.members()["leader"])
-        me.at = me.by_number[asked]
-        me.by_number[late].kill()
-        poll(lambda: me.disconnected(late), 20, "they notice")
-        words = ["replica", "add", "--keyspace", "default", "--node", late, "--force"]
-        words += ["--timeout", 60]
-        with Following(*words, *me.door()) as command:
-            command.until_says(f"node {late} catches up")
-            me.at.kill()
-            command.until_says("; asking ")
-            me.by_number[late].start()
-            out, _ = command.ends(DONE)
-            equal(out, "done\n")
+    # Neither an orderly removal nor a first start is logged as an error.
+    removed = me.node[third]
+    poll(lambda: "its data on this node was deleted" in removed.log(), 20, "the deletion")
+    assert "replica: group 2: deleting the replica: this replica was removed" in removed.log()
+    for node in me.cluster.nodes:
+        assert " error " not in node.log()
 
-        # All of them are gone: it says what is known and what is not.
-        me.at.start()
-        me.by_number[late].kill()
-        me.at = me.by_number[asked]
-        poll(lambda: cluster.answers(me.at), 30, "it serves again")
-        me.done("remove", "--node", late)
-        poll(lambda: me.disconnected(late), 20, "they notice")
-        began = time.monotonic()
-        with Following(*words, *me.door(), "--json") as command:
-            command.until_says(f"node {late} catches up")
-            for node in cluster.nodes:
-                node.kill()
-            out, told = command.ends(UNREACHABLE)
-            print(f"  it ended {time.monotonic() - began:.0f} s after the order", flush=True)
-            for text in ("no node answers", "The request was accepted", "asterias replica list"):
-                expect(text in told, f"no {text!r} in {told}")
-            equal(json.loads(out)["exit_code"], UNREACHABLE)
-        told = run(*words, *me.door())
-        equal(told.returncode, UNREACHABLE, told.stderr)
+    me.change(f"add --node {me.spare}")
+    me.change(f"add --node {third}")
+    me.wait_for_why(DONE)
+    me.change(f"add --node {second}")
+    me.change(f"remove --node {me.spare}")  # three of four remain, so this needs no --force
+    me.cluster.expect_serving()
 
 
-def partial_list(_):
-    """list shows the keyspaces that it can, names the others and why, and ends with 4"""
-    with Cluster(nodes=4, keyspaces=["orders"]) as cluster:
-        me = Operator(cluster, cluster.nodes[0])
-        everyone = run("replica", "list", *me.door())
-        equal(everyone.returncode, DONE, everyone.stderr)
-        # Of two nodes that end, `default` has one: it goes on, and `system` does not.
-        outside = ({1, 2, 3, 4} - set(me.nodes())).pop()
-        inside = next(n for n in me.nodes("orders") if n != outside and n in me.nodes())
-        for number in (outside, inside):
-            me.by_number[number].kill()
-        me.at = cluster.running()[0]
-        cluster.leader()
-
-        # Its leader lives, and learns within a moment that it has no majority any more.
-        def told():
-            listed = run("replica", "list", *me.door())
-            parts = ("default: led by node", "system: could not be asked: no leader of keyspace")
-            return listed.returncode == CHECK_FAILED and all(p in listed.stdout for p in parts)
-
-        poll(told, 30, "a partial answer")
-        listed = json.loads(run("replica", "list", "--json", *me.door()).stdout)
-        expect("system" in [each["of"] for each in listed["not_asked"]], listed)
-        expect("default" in [each["keyspace"] for each in listed["groups"]], listed)
+@pytest.mark.cluster(nodes=4)
+def test_a_replica_on_a_dead_node_needs_force_and_blocks_other_changes_until_it_is_removed(me):
+    dead, leaving = me.spare, me.first_members[-1]
+    me.kill(dead)
+    for line in (f"add --node {dead}", f"replace --from {leaving} --node {dead}"):
+        refusal = f"node {dead} is not connected", "Start the node", "--force"
+        assert_ended(me.run(line), REFUSED, *refusal)
+        assert me.members() == me.first_members
+        begun = me.run(f"{line} --force --no-wait")
+        assert (begun.returncode, begun.stdout) == (DONE, "under way\n")
+        blocked = f"node {dead} is still catching up: wait for it, or remove it"
+        assert_ended(me.run(f"remove --node {leaving} --force"), FAILED, blocked)
+        assert_ended(me.run(f"add --node {dead} --force"), FAILED, blocked)
+        assert dead in me.members()  # as a learner
+        me.change(f"remove --node {dead}")
+        assert me.members() == me.first_members
+    me.change("transfer")
+    me.cluster.expect_serving()
 
 
-def main():
-    claims = Claims()
-    claims.run([wanted_copies, dead_newcomer, asked_node_dies, partial_list], None)
-    claims.end()
+@pytest.mark.cluster(nodes=4)
+def test_a_waiting_command_asks_other_nodes_when_its_node_dies(me):
+    late, leader = me.spare, me.group()["leader"]
+    me.asked = me.node[next(number for number in me.first_members if number != leader)]
+    add = me.words(f"add --node {late} --force --timeout 60")
+    me.kill(late)
+    with Background(*add) as command:
+        assert any(f"node {late} catches up" in line for line in command.stderr)
+        me.asked.kill()
+        assert any("; asking " in line for line in command.stderr)
+        me.node[late].start()
+        assert (command.communicate(timeout=120)[0], command.returncode) == ("done\n", DONE)
+
+    # When all nodes are gone, the command says what is known of the change.
+    me.asked.start()
+    poll(lambda: me.cluster.answers(me.asked), 30, f"{me.asked} serving again")
+    me.kill(late)
+    me.change(f"remove --node {late}")
+    with Background(*add, "--json") as command:
+        assert any(f"node {late} catches up" in line for line in command.stderr)
+        for node in me.cluster.nodes:
+            node.kill()
+        output, errors = command.communicate(timeout=120)
+    assert command.returncode == json.loads(output)["exit_code"] == UNREACHABLE
+    assert_contains(errors, "no node answers", "The request was accepted", "asterias replica list")
+    assert_ended(run(*add), UNREACHABLE)
 
 
-if __name__ == "__main__":
-    main()
+def test_list_names_the_keyspaces_that_it_cannot_ask_and_ends_with_4(me):
+    assert_ended(me.run("list", keyspace=None), DONE)
+    # Only one of these two nodes has `default`, which keeps its majority. `system` loses it.
+    member = next(number for number in me.members("orders") if number in me.first_members)
+    for number in (me.spare, member):
+        me.node[number].kill()
+    me.asked = me.cluster.running()[0]
+    me.cluster.leader()
+
+    def is_partial():
+        done = me.run("list", keyspace=None)
+        parts = ("default: led by node", "system: could not be asked: no leader of keyspace")
+        return done.returncode == CHECK_FAILED and all(part in done.stdout for part in parts)
+
+    poll(is_partial, 30, "a partial list")
+    listed = json.loads(me.run("list --json", keyspace=None).stdout)
+    assert "system" in [each["of"] for each in listed["not_asked"]]
+    assert "default" in [each["keyspace"] for each in listed["groups"]]

@@ -5,9 +5,8 @@ import random
 
 import pytest
 from _cluster import run
-from _resp import Error, encode
+from _resp import Error, encode, send
 from _tap import poll
-from import_export import send
 
 ACCOUNTS = [f"{prefix}account{i}" for prefix in ("", "bank:") for i in range(5)]
 MANY = range(3000)

@@ -1,12 +1,9 @@
-#!/usr/bin/python3
-"""The README and the manual: every block of commands is run, and prints what the text says.
-
-    docs_blocks.py [NAME...]      only the sessions with a page whose path contains one of these
+"""Every block of commands in the README and the manual runs, and prints what the page says.
 
 The blocks of a session run in order, in one shell and one new directory. A session is one page, or
-the pages of a row of SESSIONS, which continue each other. Fences:
+the pages of a row of SESSIONS, which continue each other. `-k quickstart` chooses one. The fences:
 
-    ```sh         one script that has to end well (set -e)
+    ```sh         one script that has to succeed (set -e)
     ```console    lines `$ ` are commands (`> ` continues one), the others what they print; a line
                   `...` stands for any lines
     ```python     a script for Debian's python3
@@ -14,46 +11,44 @@ the pages of a row of SESSIONS, which continue each other. Fences:
 
 Any other fence is a failure. HTML comments before a fence say more:
 
-    <!-- not run: reason -->  it needs what a test has not: a package manager, systemd, the network
-    <!-- goes on -->          its one command stays; what it is to print is waited for
-    <!-- ended -->            behind it everything that goes on was ended (Ctrl-C in its terminal)
-    <!-- until -->            asked again until it prints that
-    <!-- machine 2 -->        typed there: its /var/lib is not that of machine 1
+    <!-- not run: reason -->  the block needs a package manager, systemd, the network or the like
+    <!-- goes on -->          its one command keeps running, and the test waits for its output
+    <!-- ended -->            all commands that kept running get a SIGTERM here
+    <!-- until -->            the block is repeated until it prints what the page says
+    <!-- machine 2 -->        the block is typed on this machine, which has its own /var/lib
 
-What a text says and what is run differ in this, and in nothing else:
+The test changes a block in these ways, and in no other:
 
-    1883 to 1885,
-    2379 to 2381, 5672 to 5674, 8000 to 8002, 8600 to 8602, 9000 to 9002, 9092 to 9094,
-    5432 to 5434, 5442 to 5444,
-    7500 to 7502,
-    6379 to 6383, 8079 to 8084, 7400 to 7404     free ports, also where the program's defaults are
-    10.0.0.1 to 10.0.0.3                         127.0.0.1 to 127.0.0.3
-    /var/lib/asterias, /etc/asterias             directories of the session; /var/lib of a machine
-    redis-cli                                    redis-cli --no-raw: as it prints on a terminal
-    a shortened join token                       the one that was printed in its place
-    ./dev up                                     asterias dev --nodes 3: it is built already
+    the ports in PORTS                 free ports, also for the defaults of the program
+    10.0.0.1 to 10.0.0.3               127.0.0.1 to 127.0.0.3
+    /var/lib/asterias, /etc/asterias   directories of the session
+    redis-cli                          redis-cli --no-raw, which prints as on a terminal
+    a shortened join token             the token that was printed in its place
+    ./dev up                           asterias dev --nodes 3
 
-A page shows real output. Where that differs from run to run, such as a time or a process ID,
-another value of the same kind is accepted: CHANGES. Everything else has to be the same, also counts
-and (after the translation above) ports. Two kinds of lines are not compared: NOISE.
+A page shows real output. For what differs from run to run, such as a time or a process ID, CHANGES
+accepts another value of the same kind. The lines of NOISE are not compared.
 """
 import concurrent.futures
 import contextlib
+import dataclasses
 import os
 import pathlib
 import re
-import selectors
+import select
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 
+import pytest
 from _cluster import ASTERIAS, ROOT, free_ports
-from _tap import Claims, Failure, expect, poll
+from _tap import poll
 
-SECONDS_MAX = 240  # of one command: only a hang meets it
+pytestmark = [pytest.mark.together, pytest.mark.long]
+
+SECONDS_MAX = 240  # only a command that hangs takes this long
 UNTIL_SECONDS_MAX = 30
 # Most sessions have three nodes. Together they must not delay a command beyond its timeout of 5 s.
 SESSIONS_AT_ONCE = 6
@@ -70,13 +65,12 @@ SESSIONS = (
     ("README.md", "docs/guide/clients.md", "docs/guide/http.md", "docs/guide/feed.md"),
     ("docs/operate/deploy.md", "docs/operate/scale.md", "docs/operate/recover.md"),
 )
-RUN = ("sh", "console", "python")
 DATA = ("toml", "ini", "text")
 TOKEN = re.compile(r"ast1\.\w+\.\w+")
-SAYS = re.compile(r"not run: .+|goes on|ended|until|machine [123]")
+COMMENT = re.compile(r"goes on|ended|until|machine [123]")
 
 PROGRAM = """#!/bin/bash
-# The program, at the ports of the test where none is named.
+# Runs the program with the ports of the session, unless the command names others.
 names() { local flag="$1"; shift; [[ " $* " == *" $flag "* ]]; }
 flags=()
 case "$1" in
@@ -113,20 +107,15 @@ CALLED=build/release/asterias exec asterias dev --nodes 3 "${@:2}"
 """
 
 
+@dataclasses.dataclass
 class Block:
-    def __init__(self, path, line, language, says, lines):
-        self.path, self.line, self.language, self.says = path, line, language, says
-        self.lines = lines
-
-    def __str__(self):
-        first = self.lines[0] if self.lines else ""
-        return f"{self.path}:{self.line} {first.removeprefix('$ ')[:60]}"
-
-    def reason(self):
-        return next((s[9:] for s in self.says if s.startswith("not run: ")), None)
+    place: str
+    language: str
+    comments: list[str]
+    lines: list[str]
 
     def commands(self):
-        """Of a console: [(command, what it prints)]."""
+        """Returns each command of a console, with the lines that it prints."""
         out = []
         for line in self.lines:
             if line.startswith("$ "):
@@ -134,32 +123,33 @@ class Block:
             elif line.startswith("> ") and out and not out[-1][1]:
                 out[-1] = (out[-1][0] + "\n" + line[2:], [])
             else:
-                expect(out, f"{self}: prints before anything was asked")
+                assert out, f"{self.place}: output precedes the first command"
                 out[-1][1].append(line)
         return out
 
 
 def blocks_of(path):
-    """The fences of a document, each with the comments that stand right before it."""
-    found, says, fence = [], [], None
-    for number, line in enumerate((ROOT / path).read_text(encoding="utf-8").splitlines(), 1):
-        if fence is not None:
-            if line.startswith("```"):
-                found.append(fence)
-                fence, says = None, []
-            else:
-                fence.lines.append(line)
+    """Yields the blocks of a page that are to be run, with the comments right before them."""
+    comments, block = [], None
+    for number, line in enumerate((ROOT / path).read_text().splitlines(), 1):
+        place = f"{path}:{number}"
+        if block and line.startswith("```"):
+            is_excused = any(comment.startswith("not run: ") for comment in comments)
+            if block.language not in DATA and not is_excused:
+                yield block
+            comments, block = [], None
+        elif block:
+            block.lines.append(line)
         elif line.startswith("```"):
-            fence = Block(path, number, line[3:].strip(), says, [])
+            block = Block(place, line[3:].strip(), comments, [])
         elif comment := re.fullmatch(r"<!-- (.+) -->", line):
-            says = says + [comment.group(1)]
-            if comment.group(1) == "ended":
-                found.append(Block(path, number, "ended", [], []))
+            comments.append(comment[1])
+            if comment[1] == "ended":
+                yield Block(place, "ended", [], [])
         elif line.strip():
-            expect("```" not in line, f"{path}:{number}: a fence begins its line")
-            says = []
-    expect(fence is None, f"{path}: a fence is not closed")
-    return found
+            assert "```" not in line, f"{place}: a fence has to begin its line"
+            comments = []
+    assert not block, f"{block.place}: the fence is not closed"
 
 
 # Another value of the same kind is accepted for these. A size or time without a space before its
@@ -190,12 +180,12 @@ def matches(output, lines):
     """Whether a command printed these lines of a page."""
     wanted = "".join(
         r"(?:.*\n)*?" if line.strip() == "..." else re.escape(line.rstrip()) + r" *\n"
-        for line in without_changes("\n".join(lines)).split("\n")
+        for line in without_changes(lines).split("\n")
     )
     return re.fullmatch(wanted, without_changes(output))
 
 
-# The shell's own words on jobs, and those of a node on a busy machine, or one of few descriptors.
+# The shell reports ended jobs. A node warns of a busy machine, and of a low limit of descriptors.
 NOISE = re.compile(
     r"^(?:(?:/\S+|bash): line \d+: +\d+ (?:Killed|Terminated).*"
     r"|\S+ \S+ warning (?:runtime: a turn of shard|serve: maxclients is) .*)\n",
@@ -203,50 +193,30 @@ NOISE = re.compile(
 )
 
 
-def clean(output):
-    return NOISE.sub("", output).rstrip() + "\n"
-
-
 class Session:
-    """A shell in a directory of its own, and what goes on beside it."""
+    """A shell in a directory of its own, and the commands that keep running beside it."""
 
     def __init__(self, ports):
-        self.directory = tempfile.mkdtemp(prefix="asterias-test-")
+        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="asterias-test-"))
         self.ports = {str(shown): str(free) for shown, free in zip(PORTS, ports)}
-        self.machine = "1"
-        self.going_on = []
-        self.marks = 0
-        self.tokens = {}
-        self.make_programs()
-        environment = {k: v for k, v in os.environ.items() if not k.startswith("ASTERIAS")}
-        self.environment = dict(environment, PATH=f"{self.directory}/bin:/usr/bin:/bin", LC_ALL="C")
+        self.machine, self.going_on, self.tokens = "1", [], {}
+        for folder in ("bin", "place", "etc", "var1", "var2", "var3"):
+            (self.directory / folder).mkdir()
+        defaults = {"resp": "6379", "http": "8080", "dashboard": "8079", "peer": "7400"}
+        values = {name: self.ports[port] for name, port in defaults.items()}
+        values["program"] = os.path.abspath(ASTERIAS)
+        for name, text in ("bin/asterias", PROGRAM), ("bin/redis-cli", CLIENT), ("place/dev", DEV):
+            (self.directory / name).write_text(text % values)
+            (self.directory / name).chmod(0o755)
+        self.environment = {k: v for k, v in os.environ.items() if not k.startswith("ASTERIAS")}
+        self.environment |= {"PATH": f"{self.directory}/bin:/usr/bin:/bin", "LC_ALL": "C"}
         self.environment["XDG_CONFIG_HOME"] = f"{self.directory}/config"
-        self.place = f"{self.directory}/place"
         self.shell = self.spawn(["bash", "--norc"], subprocess.PIPE, subprocess.PIPE)
-        self.selector = selectors.DefaultSelector()
-        self.selector.register(self.shell.stdout, selectors.EVENT_READ)
-
-    def make_programs(self):
-        values = {
-            "resp": self.ports["6379"],
-            "http": self.ports["8080"],
-            "dashboard": self.ports["8079"],
-            "peer": self.ports["7400"],
-            "program": os.path.abspath(ASTERIAS),
-        }
-        for place in ("bin", "place", "etc", "var1", "var2", "var3"):
-            os.mkdir(f"{self.directory}/{place}")
-        programs = {"bin/asterias": PROGRAM, "bin/redis-cli": CLIENT}
-        for name, text in programs.items():
-            pathlib.Path(self.directory, name).write_text(text % values, encoding="utf-8")
-            os.chmod(f"{self.directory}/{name}", 0o755)
-        pathlib.Path(self.directory, "place/dev").write_text(DEV, encoding="utf-8")
-        os.chmod(f"{self.directory}/place/dev", 0o755)
 
     def spawn(self, words, stdin, stdout):
         return subprocess.Popen(
             words,
-            cwd=self.place,
+            cwd=self.directory / "place",
             env=self.environment,
             stdin=stdin,
             stdout=stdout,
@@ -254,107 +224,81 @@ class Session:
             start_new_session=True,
         )
 
-    def close(self, failed):
+    def close(self):
         self.end_going_on()
-        end_group(self.shell)
-        self.shell.wait()
-        self.selector.close()
-        self.shell.stdin.close()
-        self.shell.stdout.close()
-        if failed:
-            print(f"  data and logs: {self.directory}", flush=True)
-        else:
-            shutil.rmtree(self.directory, ignore_errors=True)
+        with self.shell:
+            end_group(self.shell)
 
     def here(self, text):
-        """What the document says, at the ports and paths of this session."""
+        """Translates a text of a page to the ports and paths of this session."""
         text = re.sub(r"(?<!\d)\d{4}(?!\d)", lambda m: self.ports.get(m[0], m[0]), text)
         text = TOKEN.sub(lambda m: self.tokens.get(m[0], m[0]), text)
         text = re.sub(r"\b10\.0\.0\.([123])\b", r"127.0.0.\1", text)
         text = text.replace("/var/lib/asterias", f"{self.directory}/var{self.machine}/asterias")
         return text.replace("/etc/asterias", f"{self.directory}/etc")
 
-    def shell_does(self, command, strict=False):
-        """Output and exit code of one command of the session's shell."""
-        self.marks += 1
-        mark = f"=== {self.marks} ends "
-        script = f"{{ {command}\n}} < /dev/null 2>&1\nprintf '\\n%s%d\\n' '{mark}' $?\n"
-        if strict:
-            script = f"set -e\n{script}set +e\n"
-        self.shell.stdin.write(script.encode())
+    def execute(self, command, strict=False):
+        """Returns the output and the exit code of one command of the shell."""
+        script = f"{{ {command}\n}} < /dev/null 2>&1\nprintf '\\n=== exit code %d\\n' $?\n"
+        self.shell.stdin.write((f"set -e\n{script}set +e\n" if strict else script).encode())
         self.shell.stdin.flush()
         output, deadline = b"", time.monotonic() + SECONDS_MAX
-        ends = re.compile(rb"\n" + mark.encode() + rb"(\d+)\n")
-        while not (end := ends.search(output)):
-            left = deadline - time.monotonic()
-            expect(left > 0, f"`{command}` goes on after {SECONDS_MAX} s: {output.decode()}")
-            if self.selector.select(min(left, 0.2)):
-                part = os.read(self.shell.stdout.fileno(), 65536)
-                expect(part, f"`{command}` failed: {output.decode()}")
-                output += part
-            elif self.shell.poll() is not None:  # what goes on may hold its output open
-                raise Failure(f"`{command}` failed: {output.decode()}")
-        return output[: end.start()].decode(errors="replace"), int(end.group(1))
+        pipe = select.poll()
+        pipe.register(self.shell.stdout, select.POLLIN)
+        while not (end := re.search(rb"\n=== exit code (\d+)\n", output)):
+            assert time.monotonic() < deadline, f"`{command}` hangs: {output.decode()}"
+            part = os.read(self.shell.stdout.fileno(), 65536) if pipe.poll(200) else b""
+            # A command in the background may keep the pipe open after the shell has ended.
+            assert part or self.shell.poll() is None, f"`{command}` failed: {output.decode()}"
+            output += part
+        return output[: end.start()].decode(errors="replace"), int(end[1])
 
     def run(self, block):
-        for said in block.says:
-            expect(SAYS.fullmatch(said), f"the comment '{said}' means nothing")
-            expect(said != "until" or block.language == "console", "until is for what is printed")
-            if said.startswith("machine"):
-                self.machine = said.split()[1]
+        assert block.language in ("sh", "console", "python", "ended"), "the fence is unknown"
+        for comment in block.comments:
+            assert COMMENT.fullmatch(comment)
+            assert comment != "until" or block.language == "console"
+            if comment.startswith("machine"):
+                self.machine = comment.split()[1]
         if block.language == "ended":
-            return self.end_going_on()
-        if "goes on" in block.says:
-            return self.begin(block)
-        if block.language == "console":
-            if "until" not in block.says:
-                return self.converse(block)
-            return self.converse_until(block)
-        script = self.here("\n".join(block.lines))
-        if block.language == "python":
-            script = f"/usr/bin/python3 - <<'END OF SCRIPT'\n{script}\nEND OF SCRIPT"
-        output, code = self.shell_does(script, strict=block.language == "sh")
-        return expect(code == 0, f"exit code {code}: {output}")
+            self.end_going_on()
+        elif "goes on" in block.comments:
+            self.begin(*block.commands()[0])
+        elif block.language == "console":
+            deadline = time.monotonic() + UNTIL_SECONDS_MAX * ("until" in block.comments)
+            while difference := self.first_difference(block):
+                assert time.monotonic() < deadline, difference
+                time.sleep(0.05)  # between two attempts
+        else:
+            script = self.here("\n".join(block.lines))
+            if block.language == "python":
+                script = f"/usr/bin/python3 - <<'END OF SCRIPT'\n{script}\nEND OF SCRIPT"
+            output, code = self.execute(script, strict=block.language == "sh")
+            assert code == 0, output
 
-    def converse(self, block):
+    def first_difference(self, block):
+        """Runs the commands of a console until one prints something else than the page says."""
         for command, prints in block.commands():
-            output = clean(self.shell_does(self.here(command))[0])
-            wanted = self.here("\n".join(prints)).split("\n")
+            output = NOISE.sub("", self.execute(self.here(command))[0]).rstrip() + "\n"
+            wanted = self.here("\n".join(prints))
             if not matches(output, wanted):
-                raise Failure(f"`{command}` printed {output!r}, not {wanted}")
+                return f"`{command}` printed\n{output}instead of\n{wanted}"
             self.tokens.update(zip(TOKEN.findall("\n".join(prints)), TOKEN.findall(output)))
+        return None
 
-    def converse_until(self, block):
-        last = []
-
-        def agrees():
-            try:
-                self.converse(block)
-            except Failure as error:
-                last[:] = [error]
-                return False
-            return True
-
-        try:
-            poll(agrees, UNTIL_SECONDS_MAX, "it")
-        except Failure:
-            raise last[0] from None
-
-    def begin(self, block):
-        command, prints = block.commands()[0]
-        path = f"{self.directory}/goes-on-{len(self.going_on)}"
+    def begin(self, command, prints):
+        path = self.directory / f"goes-on-{len(self.going_on)}"
         with open(path, "wb") as out:
-            words = ["bash", "-c", self.here(command)]
-            self.going_on.append(self.spawn(words, subprocess.DEVNULL, out))
-        wanted = [*self.here("\n".join(prints)).split("\n"), "..."]
+            process = self.spawn(["bash", "-c", self.here(command)], subprocess.DEVNULL, out)
+        self.going_on.append(process)
+        wanted = self.here("\n".join(prints)) + "\n..."
 
-        def printed():
-            text = pathlib.Path(path).read_text(encoding="utf-8", errors="replace")
-            if self.going_on[-1].poll() is not None:
-                raise Failure(f"it ended: {text}")
-            return matches(text, wanted)
+        def has_printed():
+            output = path.read_text(errors="replace")
+            assert process.poll() is None, output
+            return matches(output, wanted)
 
-        poll(printed, SECONDS_MAX, f"what `{command}` prints")
+        poll(has_printed, SECONDS_MAX, f"the output of `{command}`")
 
     def end_going_on(self):
         for process in self.going_on:
@@ -372,51 +316,35 @@ def end_group(process):
 
 
 def run_session(pages, ports):
-    """[(claim, why it does not hold or None)]: behind the first that fails nothing is run."""
-    results, session = [], None
-    try:
-        blocks = [block for path in pages for block in blocks_of(path)]
-    except Failure as error:
-        return [(pages[-1], error)]
-    for block in blocks:
-        try:
-            if block.language in DATA:
-                continue
-            if block.reason():
-                results.append((f"{block} (not run: {block.reason()})", None))
-                continue
-            known = block.language in RUN or block.language == "ended"
-            expect(known, f"a fence '{block.language}' is neither run nor says why not")
-            session = session or Session(ports)
-            session.run(block)
-            if block.language != "ended":
-                results.append((str(block), None))
-        except Exception as error:  # also of a client's process: it is told below
-            results.append((str(block), error))
-            break
-    if session:
-        session.close(bool(results and results[-1][1]))
-    return results
+    """Stops at the first block that fails, and then keeps the directory."""
+    blocks = [block for path in pages for block in blocks_of(path)]
+    with contextlib.closing(Session(ports)) as session:
+        for block in blocks:
+            try:
+                session.run(block)
+            except Exception as error:
+                error.add_note(f"block: {block.place}; data and logs: {session.directory}")
+                raise
+    shutil.rmtree(session.directory, ignore_errors=True)
 
 
-def main():
+def sessions():
     pages = {str(path.relative_to(ROOT)) for path in (ROOT / "docs").rglob("*.md")}
     pages = {p for p in pages if not p.startswith("docs/internals/") or "lab-protocols" in p}
-    sessions = [*SESSIONS, *((page,) for page in sorted(pages.difference(*SESSIONS)))]
-    if len(sys.argv) > 1:
-        sessions = [s for s in sessions if any(word in " ".join(s) for word in sys.argv[1:])]
-    claims = Claims()
-    each = len(PORTS)
-    ports = free_ports(each * len(sessions))  # of all at once, so that no two have the same
-    runs = [ports[i : i + each] for i in range(0, len(ports), each)]
-    with concurrent.futures.ThreadPoolExecutor(SESSIONS_AT_ONCE) as pool:
-        for results in pool.map(run_session, sessions, runs):
-            for text, error in results:
-                with claims.claim(text):
-                    if error:
-                        raise error
-    claims.end()
+    return [*SESSIONS, *((page,) for page in sorted(pages.difference(*SESSIONS)))]
 
 
-if __name__ == "__main__":
-    main()
+@pytest.fixture(scope="module")
+def runs(request):
+    """Runs the sessions of all chosen tests in the background, and maps each to its future."""
+    tests = [item for item in request.session.items if item.path == request.path]
+    chosen = [test.callspec.params["pages"] for test in tests]
+    ports = iter(free_ports(len(PORTS) * len(chosen)))  # at once, so that no two sessions share one
+    pool = concurrent.futures.ThreadPoolExecutor(SESSIONS_AT_ONCE)
+    yield {pages: pool.submit(run_session, pages, [next(ports) for _ in PORTS]) for pages in chosen}
+    pool.shutdown(cancel_futures=True)
+
+
+@pytest.mark.parametrize("pages", sessions(), ids="+".join)
+def test_every_block_prints_what_its_page_says(runs, pages):
+    runs[pages].result()

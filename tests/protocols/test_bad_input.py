@@ -1,517 +1,327 @@
-#!/usr/bin/python3
-"""Bytes that no honest client sends, and honest ones that come in odd ways, on every port of a
-node: each is answered in the protocol's own form or closed, nothing behind it runs, and the cluster
-goes on serving."""
+"""Input that is damaged, half sent, endless or in another protocol harms no other client.
+
+Each port answers such input in its own protocol or closes the connection, and runs nothing that
+follows it. The cluster must serve after every test.
+"""
 import concurrent.futures
 import contextlib
+import pathlib
 import random
 import resource
 import socket
 import ssl
 
-import _frames
-from _cluster import Cluster, fetch
-from _resp import Closed, Error, Resp, encode
-from _tap import Claims, Failure, equal, expect, poll
+import pytest
+from _cluster import fetch
+from _frames import CALL, CALL_REPLY, FORWARD, FORWARD_REPLY, HELLO, RAFT, frame, hello
+from _resp import Error, Resp, encode, send
+from _tap import poll
 
-SEED = 20
+pytestmark = [pytest.mark.together, pytest.mark.long]
+
 MIB = 1 << 20
+BAD_FRAMES = "asterias_rpc_bad_frames_total"
+GET_STATUS = b"GET /status HTTP/1.1\r\nHost: x\r\n"
 
 
-def connect(address, timeout=20):
-    link = socket.create_connection(address, timeout=timeout)
-    link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    return link
+@pytest.fixture
+def cluster(shared_cluster):
+    yield shared_cluster
+    shared_cluster.expect_serving(20)
 
 
-def read_to_end(link):
-    """Everything up to the end of the stream; a reset is an end, too."""
-    out = b""
-    while True:
-        try:
-            data = link.recv(65536)
-        except ConnectionResetError:
-            return out
-        if not data:
-            return out
-        out += data
+@pytest.fixture
+def node(cluster):
+    return cluster.nodes[0]
 
 
-def said_to(address, data, finish=False):
-    """What the port answers until it closes; a port that waits for more must close on our FIN."""
-    with connect(address) as link:
-        try:
-            link.sendall(data)
-            if finish:
-                link.shutdown(socket.SHUT_WR)
-        except OSError:
-            pass  # closed before all of it was sent: then its answer is lost, too
-        return read_to_end(link)
+@pytest.fixture
+def hold():
+    """A function that opens connections, sends data on each, and keeps them until the test ends."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (min(max(soft, 4096), hard), hard))
+
+    def open_links(address, count, data=b""):
+        for _ in range(count):
+            link = stack.enter_context(Resp(address, 20))
+            with contextlib.suppress(OSError):  # the node may refuse it
+                link.send(data)
+
+    with contextlib.ExitStack() as stack:
+        open_links.close = stack.close
+        yield open_links
 
 
-def poll_for(link, text):
-    """Reads until this text was in it."""
-    seen = b""
-    while text not in seen:
-        data = link.recv(65536)
-        if not data:
-            raise Failure(f"closed after {seen!r}")
-        seen += data
+def answer_to(address, data, half_close=False, timeout=20, piece=None):
+    """Sends the data, in pieces of this size, and returns all bytes until the port closes."""
+    answer, piece = b"", piece or len(data)
+    with Resp(address, timeout) as link:
+        with contextlib.suppress(OSError):  # the port may close before it has read everything
+            for at in range(0, len(data), piece):
+                link.send(data[at : at + piece])
+            if half_close:
+                link.socket.shutdown(socket.SHUT_WR)
+        with contextlib.suppress(ConnectionResetError):
+            while more := link.socket.recv(65536):
+                answer += more
+    return answer
 
 
-def memory(node):
-    """Resident bytes."""
-    with open(f"/proc/{node.process.pid}/statm", encoding="ascii") as statm:
-        return int(statm.read().split()[1]) * resource.getpagesize()
+def resident_bytes(node):
+    pages = pathlib.Path(f"/proc/{node.process.pid}/statm").read_text().split()[1]
+    return int(pages) * resource.getpagesize()
 
 
-def counter(node, name):
-    for line in fetch(node.http, "/metrics").splitlines():
-        if line.split(" ")[0].split("{")[0] == name:
-            return int(float(line.split()[-1]))
-    raise Failure(f"no metric {name}")
+def assert_serves(node):
+    with node.resp_client(20) as client:
+        for i in range(20):
+            assert (client.call("SET", "good", i), client.call("GET", "good")) == ("OK", b"%d" % i)
 
 
-def tls_hello():
-    """The first flight of a TLS client."""
-    incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-    context = ssl.create_default_context()
-    try:
-        context.wrap_bio(incoming, outgoing, server_hostname="localhost").do_handshake()
-    except ssl.SSLWantReadError:
-        pass
-    return outgoing.read()
+def start_again(cluster, node):
+    node.start()
+    poll(lambda: cluster.answers(node), 30, f"{node} serving again")
 
 
-def answers(node, count=20):
-    """A good connection, while the bad ones are there."""
-    with node.resp_client(20) as good:
-        for i in range(count):
-            equal(good.call("SET", "good", i), "OK")
-            equal(good.call("GET", "good"), str(i).encode())
+@pytest.mark.parametrize(
+    "data, error",
+    [
+        (b"*1\r\n$999999999999\r\n\r\n", "invalid bulk length"),
+        (b"*1\r\n$33554433\r\n\r\n", "invalid bulk length"),
+        (b"*1\r\n$-5\r\n\r\n", "invalid bulk length"),
+        (b"*1\r\n$x\r\n\r\n", "invalid bulk length"),
+        (b"*99999999999\r\n\r\n", "invalid multibulk length"),
+        (b"*2000000\r\n\r\n", "invalid multibulk length"),
+        (b"*x\r\n\r\n", "invalid multibulk length"),
+        (b"*1\r\n:1\r\n\r\n", "expected '$', got ':'"),
+        (b"*" + b"1" * 70000, "too big mbulk count string"),
+        (b"*1\r\n$" + b"1" * 70000, "too big bulk count string"),
+        (b"x" * 70000, "too big inline request"),
+        (b"set 'a\r\n\r\n", "unbalanced quotes in request"),
+    ],
+    ids=lambda value: value[:30],
+)
+def test_a_broken_resp_request_gets_the_error_of_redis_and_ends_the_connection(node, data, error):
+    with node.resp_client(20) as link:
+        link.send(data + encode("SET", "behind", "1"))
+        reply = link.reply()
+        assert isinstance(reply, Error) and str(reply).startswith(f"ERR Protocol error: {error}")
+        assert link.at_end()
+    assert send(node.resp, [("GET", "behind")]) == [None]
 
 
-# ---------------------------------------------------------------------------------- the RESP port
-
-BAD_REQUESTS = [
-    (b"*1\r\n$999999999999\r\n", "invalid bulk length"),
-    (b"*1\r\n$33554433\r\n", "invalid bulk length"),
-    (b"*1\r\n$-5\r\n", "invalid bulk length"),
-    (b"*1\r\n$x\r\n", "invalid bulk length"),
-    (b"*99999999999\r\n", "invalid multibulk length"),
-    (b"*2000000\r\n", "invalid multibulk length"),
-    (b"*x\r\n", "invalid multibulk length"),
-    (b"*1\r\n:1\r\n", "expected '$', got ':'"),
-    (b"*" + b"1" * 70000, "too big mbulk count string"),
-    (b"*1\r\n$" + b"1" * 70000, "too big bulk count string"),
-    (b"x" * 70000, "too big inline request"),
-    (b"set 'a\r\n", "unbalanced quotes in request"),
-]
+def test_empty_resp_requests_are_skipped(node):
+    assert answer_to(node.resp, b"*0\r\n*-1\r\n\r\n" + encode("PING"), True) == b"+PONG\r\n"
 
 
-def resp_lengths(cluster):
-    """RESP: lengths out of bounds and broken frames get Redis' error, then the end"""
-    node = cluster.nodes[0]
-    for data, text in BAD_REQUESTS:
-        with Resp(node.resp, 20) as link:
-            link.send(data + b"\r\n" * (len(data) < 100) + encode("SET", "behind", "1"))
-            found = link.reply()
-            expect(isinstance(found, Error) and text in str(found), f"{data[:40]!r}: {found!r}")
-            expect(str(found).startswith("ERR Protocol error: "), found)
-            expect(link.at_end(), f"{data[:40]!r}: open after the error")
-    with node.resp_client() as link:
-        equal(link.call("GET", "behind"), None, "what stood behind a bad frame")
+def test_an_announced_length_takes_no_memory_before_its_bytes_arrive(node, hold):
+    before = resident_bytes(node)
+    hold(node.resp, 200, b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$16777216\r\n" + b"x" * 1000)
+    assert_serves(node)
+    assert resident_bytes(node) - before < 200 * MIB
 
 
-def resp_nothing(cluster):
-    """RESP: empty requests and lengths of nothing are skipped, as in Redis"""
-    with cluster.nodes[0].resp_client() as link:
-        link.send(b"*0\r\n*-1\r\n\r\n" + encode("PING"))
-        equal(link.reply(), "PONG")
+def test_a_resp_request_may_arrive_byte_by_byte(node):
+    data = encode("SET", "slow", "a\r\nb") + b"GET slow\r\n"
+    assert answer_to(node.resp, data, True, piece=1) == b"+OK\r\n$4\r\na\r\nb\r\n"
 
 
-def resp_announced(cluster):
-    """RESP: 200 connections that announce 16 MiB each cost what they sent, not that"""
-    node = cluster.nodes[0]
-    before = memory(node)
-    with contextlib.ExitStack() as open_links:
-        for _ in range(200):
-            link = open_links.enter_context(connect(node.resp))
-            link.sendall(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$16777216\r\n" + b"x" * 1000)
-        answers(node)
-        expect(memory(node) - before < 200 * MIB, f"{(memory(node) - before) // MIB} MiB more")
-
-
-def resp_bytes(cluster):
-    """RESP: a request that comes byte by byte is the same request"""
-    with cluster.nodes[0].resp_client() as link:
-        for byte in encode("SET", "slow", "a\r\nb") + b"GET slow\r\n":
-            link.send(bytes([byte]))
-        equal([link.reply(), link.reply()], ["OK", b"a\r\nb"])
-
-
-def resp_pipelined(cluster):
-    """RESP: 10,000 and 40,000 requests sent before a reply is read are answered in order"""
-    for node, count in ((cluster.nodes[0], 10000), (cluster.nodes[1], 40000)):
-        with node.resp_client(60) as link:
-            link.call("DEL", "in-order")
-            # One thread writes while another reads: past the bound the node stops reading.
-            with concurrent.futures.ThreadPoolExecutor(1) as pool:
-                sent = pool.submit(link.send, encode("INCR", "in-order") * count)
-                if count == 10000:
-                    sent.result(60)
-                found = [link.reply() for _ in range(count)]
+@pytest.mark.parametrize("index, count", [(0, 10_000), (1, 40_000)])
+def test_a_deep_pipeline_is_answered_in_order(cluster, index, count):
+    with cluster.nodes[index].resp_client(60) as link:
+        # Beyond its limit the node stops reading, so another thread has to send.
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            sent = pool.submit(link.send, encode("INCR", f"ordered-{count}") * count)
+            if count == 10_000:
                 sent.result(60)
-            expect(found == list(range(1, count + 1)), f"{count} increments in another order")
+            assert [link.reply() for _ in range(count)] == list(range(1, count + 1))
 
 
-def resp_unread(cluster):
-    """RESP: replies that nobody reads are bounded; read at last they are whole and in order"""
-    node = cluster.leader()
-    value = bytes(MIB)
-    with node.resp_client() as link:
-        link.call("SET", "big", value)
-    before = memory(node)
+def test_unread_replies_take_bounded_memory_and_arrive_whole_and_in_order(cluster):
+    node, value = cluster.leader(), bytes(MIB)
     with node.resp_client(60) as link:
+        link.call("SET", "big", value)
+        before = resident_bytes(node)
         link.send(b"".join(encode("GET", "big") + encode("ECHO", i) for i in range(400)))
-        answers(node)
-        expect(
-            memory(node) - before < 200 * MIB,
-            f"{(memory(node) - before) // MIB} MiB for 400 MiB of replies",
-        )
+        assert_serves(node)
+        assert resident_bytes(node) - before < 200 * MIB
         for i in range(400):
-            expect(link.reply() == value, f"value {i}")
-            equal(link.reply(), str(i).encode())
+            assert (link.reply(), link.reply()) == (value, b"%d" % i)
 
 
-def resp_half_closed(cluster):
-    """RESP: who closes its half after the requests still gets every answer"""
+def test_a_half_closed_resp_client_gets_every_reply(cluster):
+    data = encode("SET", "half", "1") + encode("INCR", "half") + encode("GET", "half")
     for node in cluster.nodes:
-        equal(said_to(node.resp, encode("PING") * 3, finish=True), b"+PONG\r\n" * 3)
-        data = encode("SET", "half", "1") + encode("INCR", "half") + encode("GET", "half")
-        equal(said_to(node.resp, data, finish=True), b"+OK\r\n:2\r\n$1\r\n2\r\n")
+        assert answer_to(node.resp, encode("PING") * 3, True) == b"+PONG\r\n" * 3
+        assert answer_to(node.resp, data, True) == b"+OK\r\n:2\r\n$1\r\n2\r\n"
 
 
-def resp_half_closed_many(cluster):
-    """RESP: 15,000 requests and a closed half: more than wait at once, none forgotten"""
-    node = cluster.nodes[0]
-    found = said_to(node.resp, encode("DEL", "many") + encode("INCR", "many") * 15000, finish=True)
-    equal(found.count(b":"), 15001, "replies")
-    with node.resp_client() as link:
-        equal(link.call("GET", "many"), b"15000")
+def test_a_half_closed_client_may_send_more_requests_than_can_wait_at_once(node):
+    assert answer_to(node.resp, encode("INCR", "many") * 15000, True).count(b":") == 15000
+    assert send(node.resp, [("GET", "many")]) == [b"15000"]
 
 
-def resp_cut_off(cluster):
-    """RESP: connections that are reset in the middle of everything leave nothing behind"""
-    node = cluster.nodes[0]
+def test_connections_that_are_reset_or_closed_within_a_request_are_released(node):
     for i in range(200):
-        link = connect(node.resp)
-        link.sendall(encode("INCR", "cut") * 50 + encode("SET", "k", "v")[: 7 + i % 20])
-        link.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
-        link.close()
-    poll(lambda: counter(node, "asterias_resp_connections") == 0, 20, "all connections gone")
+        with node.resp_client(20) as link:
+            link.send(encode("INCR", "cut") * 50 + encode("SET", "k", "v")[: 7 + i % 20])
+            link.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
+    for i in range(3000):
+        with node.resp_client(20) as link:
+            link.send(encode("PING")[: i % 15] if i % 3 else b"")
+    poll(lambda: node.metric("asterias_resp_connections") == 0, 20, "no connections")
 
 
-# --------------------------------------------------------------------- foreign bytes, on all ports
+def test_each_port_closes_on_the_protocol_of_another(node):
+    write, get = encode("SET", "evil", "1"), b"GET / HTTP/1.1\r\nHost: x\r\n\r\n"
+    post = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 20\r\n\r\n"
+    assert answer_to(node.resp, post + write) == b""
+    assert answer_to(node.resp, get + b"SET evil 1\r\n").count(b"\r\n") <= 1
+    assert answer_to(node.http, write + b"\r\n\r\n").startswith(b"HTTP/1.1 4")
+    assert answer_to(node.peer, write * 10) == answer_to(node.peer, get * 5) == b""
+    assert send(node.resp, [("GET", "evil")]) == [None]
 
 
-def foreign_protocols(cluster):
-    """HTTP on the RESP port, RESP on the others, TLS everywhere: closed, not crashed"""
-    node = cluster.nodes[0]
-    post = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 20\r\n\r\n" + encode("SET", "evil", "1")
-    equal(said_to(node.resp, post), b"", "HTTP POST on the RESP port")
-    got = said_to(node.resp, b"GET / HTTP/1.1\r\nHost: x\r\n\r\nSET evil 1\r\n")
-    expect(got.count(b"\r\n") <= 1, f"HTTP GET on the RESP port: {got!r}")
-    expect(
-        said_to(node.http, encode("SET", "evil", "1") + b"\r\n\r\n").startswith(b"HTTP/1.1 4"),
-        "RESP on the HTTP port",
-    )
-    equal(said_to(node.peer, encode("SET", "evil", "1") * 10), b"", "RESP on the peer port")
-    equal(
-        said_to(node.peer, b"GET / HTTP/1.1\r\nHost: x\r\n\r\n" * 5), b"", "HTTP on the peer port"
-    )
-    hello = tls_hello()
-    for address in (node.resp, node.http, node.peer):
-        expect(len(said_to(address, hello, finish=True)) < 500, "TLS")
-    with node.resp_client() as link:
-        equal(link.call("GET", "evil"), None, "what a foreign protocol has set")
-
-
-def garbage(cluster):
-    """random bytes, 60 times on each port"""
-    prng = random.Random(SEED)
-    for address in (cluster.nodes[0].resp, cluster.nodes[0].http, cluster.nodes[1].peer):
+def test_each_port_closes_on_tls_and_on_random_bytes(cluster, node):
+    context, outgoing, draw = ssl.create_default_context(), ssl.MemoryBIO(), random.Random(20)
+    with pytest.raises(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname="localhost").do_handshake()
+    client_hello = outgoing.read()
+    for address in (node.resp, node.http, cluster.nodes[1].peer):
+        assert len(answer_to(address, client_hello, True)) < 500
         for _ in range(60):
-            said_to(address, prng.randbytes(prng.choice((1, 43, 44, 200, 5000))), finish=True)
+            answer_to(address, draw.randbytes(draw.choice((1, 43, 44, 200, 5000))), True)
 
 
-def half_sent(cluster):
-    """300 connections that stop in the middle, on each port, while a good one works"""
-    node = cluster.nodes[0]
-    with contextlib.ExitStack() as open_links:
-        for address, data in (
-            (node.resp, b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$5\r\nab"),
-            (node.http, b"GET /status HTTP/1.1\r\nHo"),
-            (node.peer, b"\x40\0\0\0\1\2\3\4\1\0"),
-        ):
-            for _ in range(300):
-                link = open_links.enter_context(connect(address))
-                with contextlib.suppress(OSError):  # refused is fine
-                    link.sendall(data)
-        answers(node)
-        expect("asterias_" in fetch(node.http, "/metrics"), "metrics")
+def test_half_sent_requests_on_every_port_block_no_other_client(node, hold):
+    hold(node.resp, 300, b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$5\r\nab")
+    hold(node.http, 300, b"GET /status HTTP/1.1\r\nHo")
+    hold(node.peer, 300, b"\x40\0\0\0\1\2\3\4\1\0")
+    assert_serves(node)
+    assert "asterias_" in fetch(node.http, "/metrics")
 
 
-# ---------------------------------------------------------------------------------- the HTTP port
-
-
-def http_requests(cluster):
-    """HTTP: refused by number: bodies, no Host, bad lines, long heads, other methods and pages"""
-    address = cluster.nodes[0].http
-    for data, code in (
+@pytest.mark.parametrize(
+    "data, status",
+    [
         (b"POST /status HTTP/1.1\r\nHost: x\r\n\r\n", 405),
         (b"GET /status HTTP/1.1\r\n\r\n", 400),
         (b"GET\r\n\r\n", 400),
         (b"GET /status HTTP/2.0\r\nHost: x\r\n\r\n", 505),
         (b"GET /status HTTP/1.1\r\nHost : x\r\n\r\n", 400),
-        (b"GET /status HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nGET /", 413),
-        (b"GET /status HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 413),
-        (b"GET /status HTTP/1.1\r\nHost: x\r\nX: " + b"y" * 100000, 431),
-    ):
-        got = said_to(address, data)
-        expect(got.startswith(b"HTTP/1.1 %d " % code), f"{data[:60]!r}: {got[:60]!r}")
-    got = said_to(
-        address, b"GET /../../etc/passwd HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
-    )
-    expect(got.startswith(b"HTTP/1.1 404 "), got[:60])
+        (GET_STATUS + b"Content-Length: 5\r\n\r\nGET /", 413),
+        (GET_STATUS + b"Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 413),
+        (GET_STATUS + b"X: " + b"y" * 100000, 431),
+        (b"GET /../../etc/passwd HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", 404),
+        (b"\x16\x03\x01\x02", 400),
+        (b"\n", 400),
+        (b"GET /status HTTP/1.1\nHost: x\n\n", 400),
+        (b"*3\r\n", 400),
+    ],
+    ids=lambda value: value[:50] if isinstance(value, bytes) else value,
+)
+def test_a_bad_http_request_gets_its_status_before_the_timeout_of_the_port(node, data, status):
+    assert answer_to(node.http, data, timeout=5).startswith(b"HTTP/1.1 %d " % status)
 
 
-def http_no_request(cluster):
-    """HTTP: bytes that can be no request are answered with 400 at once, not waited for"""
-    address = cluster.nodes[0].http
-    for data in (b"\x16\x03\x01\x02", b"\n", b"GET /status HTTP/1.1\nHost: x\n\n", b"*3\r\n"):
-        with connect(address, 5) as link:  # less than the door's own deadline
-            link.sendall(data)
-            got = read_to_end(link)
-        expect(got.startswith(b"HTTP/1.1 400 "), f"{data!r}: {got[:60]!r}")
-
-
-def http_pipelined(cluster):
-    """HTTP: pipelined requests are answered in order, also byte by byte, also half-closed"""
-    address = cluster.nodes[0].http
-    one = b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n"
-    other = b"GET /status HTTP/1.1\r\nHost: x\r\n\r\n"
+def test_http_requests_are_answered_in_order_when_pipelined_split_or_half_closed(node):
+    both = b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n" + GET_STATUS + b"\r\n"
     last = b"GET /nothing HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
-    for pieces in (1, 1000):
-        with connect(address) as link:
-            data = one + other + one + other + last
-            size = len(data) if pieces == 1 else 1
-            for at in range(0, len(data), size):
-                link.sendall(data[at : at + size])
-            got = read_to_end(link)
-        equal(got.count(b"HTTP/1.1 200 OK"), 4, "answers")
-        at = [got.find(text) for text in (b"ok\n", b'{"cluster"', b" 404 ")]
-        expect(at == sorted(at) and at[0] > 0, f"the order of {got!r}")
-    got = said_to(address, other, finish=True)
-    expect(got.startswith(b"HTTP/1.1 200"), f"half-closed after /status: {got!r}")
+    for piece in (None, 1):
+        answer = answer_to(node.http, 2 * both + last, piece=piece)
+        assert answer.count(b"HTTP/1.1 200 OK") == 4
+        assert 0 < answer.find(b"ok\n") < answer.find(b'{"cluster"') < answer.find(b" 404 ")
+    assert answer_to(node.http, GET_STATUS + b"\r\n", True).startswith(b"HTTP/1.1 200")
 
 
-# ---------------------------------------------------------------------------------- the peer port
+def test_the_peer_port_counts_and_drops_foreign_and_damaged_frames(node):
+    ours, before = int(node.status()["cluster"]), node.metric(BAD_FRAMES)
+    bad = [hello(ours ^ 1, 2), frame(99, ours), frame(0, ours), hello(ours, 2, form=9)]
+    bad += [hello(ours, 2, crc=1), hello(ours, 2, length_crc=1)]
+    bad += [hello(ours, 2, length=length) for length in (0, 2**31, 49 * MIB)]
+    assert [answer_to(node.peer, data) for data in bad] == len(bad) * [b""]
+    assert node.metric(BAD_FRAMES) - before == len(bad)
 
 
-def peer_frames(cluster):
-    """peer port: foreign cluster, format or type, and damaged frames: counted and closed"""
-    node = cluster.nodes[0]
+def test_a_peer_must_begin_with_a_hello_of_the_same_incarnation(node):
     ours = int(node.status()["cluster"])
-    before = counter(node, "asterias_rpc_bad_frames_total")
-    bad = [
-        _frames.hello(ours ^ 1, 2),
-        _frames.hello(ours, 2, form=9),
-        _frames.hello(ours, 2, crc=1),
-        _frames.hello(ours, 2, length_crc=1),
-        _frames.frame(99, ours),
-        _frames.frame(0, ours),
-        _frames.hello(ours, 2, length=0),
-        _frames.hello(ours, 2, length=2**31),
-        _frames.hello(ours, 2, length=49 * MIB),
-    ]
-    for data in bad:
-        equal(said_to(node.peer, data), b"", f"an answer to {data[:24]!r}")
-    equal(counter(node, "asterias_rpc_bad_frames_total") - before, len(bad), "bad frames counted")
-    refusal = said_to(node.peer, _frames.hello(ours, 2, incarnation=7))
-    expect(b"do not know of the same recovery" in refusal, f"another incarnation: {refusal!r}")
-    for data in (
-        _frames.frame(_frames.RAFT, ours, b"x"),
-        _frames.frame(_frames.CALL, 0, b"x"),
-        _frames.frame(_frames.HELLO, ours, b"\1\xff\xff\xff\xff\xff\xff\xff\xff\xff\1"),
-    ):
-        equal(said_to(node.peer, data), b"", "a connection that does not begin with Hello")
+    refusal = answer_to(node.peer, hello(ours, 2, incarnation=7))
+    assert b"do not know of the same recovery" in refusal
+    malformed = frame(HELLO, ours, b"\1" + 9 * b"\xff" + b"\1")
+    for data in (frame(RAFT, ours, b"x"), frame(CALL, 0, b"x"), malformed):
+        assert answer_to(node.peer, data) == b""
 
 
-def peer_strangers(cluster):
-    """peer port: who names no cluster may call, and do nothing else, whatever node it says it is"""
-    node = cluster.nodes[0]
+def test_a_peer_that_names_no_cluster_may_only_call(node):
     for number in (0, 2):
-        for kind in (_frames.RAFT, _frames.FORWARD, _frames.FORWARD_REPLY):
-            before = counter(node, "asterias_rpc_bad_frames_total")
-            said_to(node.peer, _frames.hello(0, number) + _frames.frame(kind, 0, b"\2\1"))
-            expect(
-                counter(node, "asterias_rpc_bad_frames_total") > before,
-                f"a frame of type {kind} by a stranger that says it is node {number}",
-            )
-    # Asking is allowed: that is how a node joins.
-    name = b"nonsense"
-    call = _frames.frame(_frames.CALL, 0, bytes([len(name)]) + name + b"\0")
-    with connect(node.peer) as link:
-        link.sendall(_frames.hello(0, 0) + call)
-        poll_for(link, b"no call named 'nonsense'")
+        for kind in (RAFT, FORWARD, FORWARD_REPLY):
+            before = node.metric(BAD_FRAMES)
+            answer_to(node.peer, hello(0, number) + frame(kind, 0, b"\2\1"))
+            assert node.metric(BAD_FRAMES) > before, (number, kind)
+    with Resp(node.peer, 20) as link:  # a new node joins by such a call
+        link.send(hello(0, 0) + frame(CALL, 0, b"\x08nonsense\0"))
+        answer = b""
+        while b"no call named 'nonsense'" not in answer:
+            assert (more := link.socket.recv(65536)), answer
+            answer += more
 
 
-def peer_unknown(cluster):
-    """peer port: a node number outside the founding record is refused and told why"""
-    node = cluster.nodes[0]
-    ours = int(node.status()["cluster"])
-    before = counter(node, "asterias_rpc_refused_peers_total")
-    for number in (77, node.status()["node"]):
-        got = said_to(node.peer, _frames.hello(ours, number))
-        expect(f"node {number}".encode() in got, f"no reason for node {number} in {got!r}")
-    equal(counter(node, "asterias_rpc_refused_peers_total") - before, 2, "refused peers counted")
+def test_a_peer_with_an_unknown_number_or_that_of_the_node_is_told_why_it_is_refused(node):
+    status, before = node.status(), node.metric("asterias_rpc_refused_peers_total")
+    for number in (77, status["node"]):
+        assert b"node %d" % number in answer_to(node.peer, hello(int(status["cluster"]), number))
+    assert node.metric("asterias_rpc_refused_peers_total") - before == 2
 
 
-def peer_bodies(cluster):
-    """peer port: 2,000 frames of a member with bodies that are noise: dropped, no process ends"""
-    node = cluster.nodes[0]
-    ours = int(node.status()["cluster"])
-    member = cluster.nodes[1].status()["node"]
-    prng = random.Random(SEED)
-    for kind in (1, _frames.RAFT, _frames.FORWARD, _frames.FORWARD_REPLY, _frames.CALL, 6):
-        for _ in range(20):
-            data = _frames.hello(ours, member, shard=9)
-            for _ in range(20):
-                data += _frames.frame(
-                    kind, ours, prng.randbytes(prng.choice((0, 1, 2, 9, 40, 300)))
-                )
-            said_to(node.peer, data, finish=True)
-    cluster.expect_alive()
+def test_frames_of_a_member_with_random_bodies_end_no_node(cluster, node):
+    ours, draw = int(node.status()["cluster"]), random.Random(20)
+    greeting = hello(ours, cluster.nodes[1].status()["node"], shard=9)
+    for kind in 20 * (HELLO, RAFT, FORWARD, FORWARD_REPLY, CALL, CALL_REPLY):
+        bodies = [draw.randbytes(draw.choice((0, 1, 2, 9, 40, 300))) for _ in range(20)]
+        answer_to(node.peer, greeting + b"".join(frame(kind, ours, body) for body in bodies), True)
 
 
-def peer_storm(cluster):
-    """peer port: 1,000 connections that come and go, then 500 that stay: members still get in"""
-    node = cluster.leader()
+def peers_of_leader(cluster):
+    """Maps the number of each follower of `default` to what its leader knows of it."""
+    (group,) = (one for one in cluster.leader().status()["groups"] if one["keyspace"] == "default")
+    return {peer["node"]: peer for peer in group.get("peers", [])}
+
+
+def test_a_member_gets_through_a_flood_of_connections_to_the_peer_port(cluster, hold):
+    leader, follower = cluster.leader(), cluster.followers()[0]
     for _ in range(1000):
-        connect(node.peer).close()
-    with contextlib.ExitStack() as open_links:
-        other = cluster.followers()[0]
-        other.kill()
-        for _ in range(500):  # more than there are places, so the places of the dead are taken, too
-            open_links.enter_context(connect(node.peer))
-        other.start()
-        poll(lambda: cluster.answers(other), 30, f"{other}, started again, serves")
-        cluster.expect_serving(30)
+        Resp(leader.peer, 20).close()
+    follower.kill()
+    hold(leader.peer, 500)  # more than the port admits, so they also take the follower's place
+    start_again(cluster, follower)
+    cluster.expect_serving(30)
 
-        def heard():
-            return all(
-                peer["heard"] and peer["match"] > 0
-                for group in node.status()["groups"]
-                if group["role"] == "Leader" and group["keyspace"] == "default"
-                for peer in group["peers"]
-            )
+    def all_follow():
+        return all(peer["heard"] and peer["match"] for peer in peers_of_leader(cluster).values())
 
-        poll(heard, 30, f"{other} is a follower that keeps up")
+    poll(all_follow, 30, f"{follower} following")
 
 
-# ------------------------------------------------------------------------------------------ storms
-
-
-def resp_storm(cluster):
-    """RESP: 3,000 connections that come and go"""
-    node = cluster.nodes[0]
-    for i in range(3000):
-        with connect(node.resp) as link:
-            if i % 3:
-                link.sendall(encode("PING")[: i % 15])
-    poll(lambda: counter(node, "asterias_resp_connections") == 0, 20, "all connections gone")
-
-
-def matched(cluster, number):
-    """How far the log of a node is, as the leader of `default` knows it; -1: it is not there."""
-    for group in cluster.leader().status()["groups"]:
-        if group["role"] == "Leader" and group["keyspace"] == "default":
-            return max((p["match"] for p in group["peers"] if p["node"] == number), default=-1)
-    return -1
-
-
-def descriptors(cluster):
-    """more clients than descriptors are refused; the journal and other nodes have theirs"""
+def test_clients_cannot_take_the_descriptors_of_the_journal_and_of_other_nodes(cluster, hold):
     node, other = cluster.followers()
     node.kill()
     node.prefix = ["prlimit", "--nofile=256:256"]
-    node.start()
-    poll(lambda: cluster.answers(node), 30, f"{node} serves with 256 descriptors")
+    start_again(cluster, node)
     number = node.status()["node"]
-    with contextlib.ExitStack() as open_links:
-        for address in (node.resp, node.http, node.peer):
-            for _ in range(400):
-                open_links.enter_context(connect(address))
-        # Its peers wait for room among the silent ones; then it takes part, by a snapshot or the
-        # log, and its journal needs more than one segment.
-        with cluster.leader().resp_client(30) as good:
-            before = matched(cluster, number)
-            equal(good.call("SET", "before", "x"), "OK")
-            poll(lambda: matched(cluster, number) > before, 20, f"{node} follows")
-            for i in range(80):
-                equal(good.call("SET", f"segment{i}", bytes(MIB)), "OK")
-        other.kill()
-        other.start()
-        poll(lambda: cluster.answers(other), 30, f"{other}, started again, serves")
-        cluster.expect_alive()
-    poll(lambda: cluster.answers(node), 30, f"{node} takes connections again")
-    written = counter(node, "asterias_journal_bytes_total")
-    expect(written > 64 * MIB, f"{written} bytes are one segment: nothing was shown")
+    for address in (node.resp, node.http, node.peer):
+        hold(address, 400)
 
+    def log_end():
+        return peers_of_leader(cluster).get(number, {"match": -1})["match"]
 
-CASES = [
-    resp_lengths,
-    resp_nothing,
-    resp_announced,
-    resp_bytes,
-    resp_pipelined,
-    resp_unread,
-    resp_half_closed,
-    resp_half_closed_many,
-    resp_cut_off,
-    foreign_protocols,
-    garbage,
-    half_sent,
-    http_requests,
-    http_no_request,
-    http_pipelined,
-    peer_frames,
-    peer_strangers,
-    peer_unknown,
-    peer_bodies,
-    peer_storm,
-    resp_storm,
-    descriptors,
-]
-
-
-def main():
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (min(max(soft, 4096), hard), hard))
-    claims = Claims()
-    with Cluster() as cluster:
-        for case in CASES:
-            with claims.claim(case.__doc__.strip()):
-                try:
-                    case(cluster)
-                except Closed as error:
-                    raise Failure(f"closed too early: {error}") from error
-                cluster.expect_serving(20)
-        if claims.failed:
-            print(f"  logs: {cluster.directory}")
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+    with cluster.leader().resp_client(30) as client:
+        before = log_end()
+        client.call("SET", "before", "x")
+        poll(lambda: log_end() > before, 20, f"{node} following")
+        for i in range(80):
+            client.call("SET", f"segment{i}", bytes(MIB))
+    other.kill()
+    start_again(cluster, other)
+    hold.close()
+    poll(lambda: cluster.answers(node), 30, f"{node} accepting connections again")
+    assert node.metric("asterias_journal_bytes_total") > 64 * MIB, "it opened no second segment"

@@ -1,4 +1,5 @@
-// DUMP and RESTORE against the state. tests/import_export.py exchanges payloads with a real Redis.
+// DUMP and RESTORE against the state. tests/cli/test_import_export.py exchanges payloads with a
+// real Redis.
 #include "wire/rdb/dump.h"
 
 #include "facet/all/calls_test_bench.h"

@@ -1,5 +1,5 @@
-// Files of real servers, whole and damaged. tests/import_export.py compares their content with a
-// Redis.
+// Files of real servers, whole and damaged. tests/cli/test_import_export.py compares their content
+// with a Redis.
 #include "wire/rdb/file.h"
 
 #include <cmath>

@@ -1,36 +1,43 @@
-#!/usr/bin/python3
-"""Who reaches what on the HTTP port: web pages, users, TLS, the command line; and bad requests."""
+"""The HTTP port refuses other origins and bad requests, and enforces users, rights and TLS."""
 import os
-import pathlib
 import signal
 import socket
 import ssl
 
+import pytest
+from _cli import DONE, REFUSED, USAGE, assert_ended
 from _cluster import Cluster, run
 from _http import Http, basic, raw
-from _resp import encode
-from _tap import Claims, equal, expect, poll
-from doors_locked import hashed
-from doors_tls import Sealed, TlsResp
+from _resp import refusal
+from _tap import poll
+from _tls import Sealed
+from _users import configure_users, write_users
+
+pytestmark = pytest.mark.together
 
 JSON = "application/json"
 POST = b"POST /v1/command HTTP/1.1\r\nHost: localhost\r\n"
-PROTECTED = [
+CHUNKED = b"Transfer-Encoding: chunked\r\n\r\n"
+USERS = {"ann": "a:é", "bob": "wow"}
+ANN, BOB = (basic(*login) for login in USERS.items())
+WRITES = [
     ("POST", "/v1/command", ["SET", "mine", "stolen"]),
     ("POST", "/v1/transaction", [["SET", "mine", "stolen"]]),
     ("PUT", "/v1/kv/mine", "stolen"),
     ("DELETE", "/v1/kv/mine"),
     ("POST", "/v1/admin/upgrade?op=finalize"),
     ("POST", "/v1/node?op=drain&node=1"),
-    ("GET", "/v1/kv/mine"),
-    ("GET", "/v1/kv"),
-    ("GET", "/v1/admin/why"),
-    ("GET", "/v1/events"),
 ]
+READS = [("GET", "/v1/kv/mine"), ("GET", "/v1/kv"), ("GET", "/v1/admin/why")]
+PROTECTED = [*WRITES, *READS, ("GET", "/v1/events")]
 
 
-def web_pages(node):
-    """a page of another origin, and one that rebinds DNS, can neither read nor write"""
+@pytest.fixture(scope="module")
+def node(start_node):
+    return start_node(options=["--http-names", "other.test, db.test", "--http-request-timeout=1s"])
+
+
+def test_a_page_of_another_origin_or_with_rebound_dns_can_neither_read_nor_write(node):
     api, own = Http(node, content_type=JSON), "%s:%d" % node.http
     api.call("SET", "mine", "secret")
     pages = [{"origin": o} for o in ("http://evil.test", "null", f"http://{own}.evil.test")]
@@ -41,36 +48,36 @@ def web_pages(node):
         for request in PROTECTED:
             api.ask(*request, **headers).refused(403)
     preflight = api.ask("OPTIONS", "/v1/command", origin="http://evil.test").refused(405)
-    equal(preflight.headers["Access-Control-Allow-Origin"], None)
-    api.ask(*PROTECTED[0], origin=f"http://{own}", content_type="text/plain").refused(415)
+    assert "Access-Control-Allow-Origin" not in preflight.headers
+    api.ask(*WRITES[0], origin=f"http://{own}", content_type="text/plain").refused(415)
     for host in (own, "localhost:9", "DB.test", "[::1]:80"):
-        equal(api.call("GET", "mine", host=host, origin=f"http://{host}"), "secret")
-    equal(api.call("GET", "mine", content_type="application/x-www-form-urlencoded"), "secret")
+        assert api.call("GET", "mine", host=host, origin=f"http://{host}") == "secret"
+    assert api.call("GET", "mine", content_type="application/x-www-form-urlencoded") == "secret"
     for page in ("/metrics", "/status", "/v1/why"):
         api.ask("GET", page, host="any.test").ok()
 
 
-def behind_a_proxy(node):
-    """a page behind a proxy that changes Host is served, if its own name is known"""
+def test_a_page_behind_a_proxy_that_changes_the_host_is_served_if_its_name_is_known(node):
     api = Http(node, content_type=JSON, asterias_page="1")
-    equal(api.call("PING", origin="https://db.test:8443"), "PONG")
+    assert api.call("PING", origin="https://db.test:8443") == "PONG"
     api.command("PING", origin="http://evil.test").refused(403, "'evil.test' is not a name")
-    for headers in ({"origin": "null"}, {"origin": "http://db.test", "sec_fetch_site": "same-site"}):
-        api.command("PING", **headers).refused(403, "another origin")
+    for more in ({"origin": "null"}, {"origin": "http://db.test", "sec_fetch_site": "same-site"}):
+        api.command("PING", **more).refused(403, "another origin")
 
 
-def bad_requests(node):
-    """two lengths, slow bytes, huge bodies, deep JSON and mistyped words are refused by name"""
-    chunked = b"Transfer-Encoding: chunked\r\n\r\n"
+def test_an_ambiguous_huge_or_slow_body_is_refused_and_ends_the_connection(node):
     for rest, status, words in [
         (b"Content-Length: 2\r\nContent-Length: 3\r\n\r\n", 400, "two lengths"),
-        (b"Content-Length: 2\r\n" + chunked, 400, "two lengths"),
+        (b"Content-Length: 2\r\n" + CHUNKED, 400, "two lengths"),
         (b"Content-Length: 99999999999\r\nExpect: 100-continue\r\n\r\n", 413, "body-bytes-max"),
-        (chunked + b"ffffffffffffffff\r\n", 413, "body-bytes-max"),
-        (chunked + b"1\r\nabc\r\n", 400, "chunk"),
+        (CHUNKED + b"ffffffffffffffff\r\n", 413, "body-bytes-max"),
+        (CHUNKED + b"1\r\nabc\r\n", 400, "chunk"),
         (b"Content-Length: 9\r\n\r\n[", 408, "http-request-timeout"),
     ]:
-        equal(raw(node, POST + rest).refused(status, words).headers["Connection"], "close")
+        assert raw(node, POST + rest).refused(status, words).headers["Connection"] == "close"
+
+
+def test_a_malformed_command_is_refused_with_its_cause(node):
     api = Http(node)
     for body, words in [
         ("[" * 100_000, "json-depth-max"),
@@ -87,138 +94,111 @@ def bad_requests(node):
     api.command("GET", "k", db=65536).refused(400, "out of range")
     api.ask("PUT", "/v1/kv/k?tll=5", "v").refused(400, "'tll'")
     api.ask("PUT", "/v1/kv/100%", "v").refused(400, "%25")
-    equal(api.call("EXISTS", "k"), 0)
+    assert api.call("EXISTS", "k") == 0
 
 
-def descriptors(node):
-    """the HTTP port uses the descriptors of the Redis port only while that does not need them"""
-    node.kill()
-    node.prefix = ["prlimit", "--nofile=600"]
-    node.start()
-    poll(lambda: Cluster.written(node, "again"), 30, "the restart")
+def test_the_http_port_borrows_descriptors_only_while_the_redis_port_does_not_need_them(
+    start_cluster,
+):
+    cluster = Cluster(nodes=1)
+    cluster.nodes[0].prefix = ["prlimit", "--nofile=600"]
+    (node,) = start_cluster(cluster).nodes
     with node.resp_client() as redis:
         most = int(redis.call("INFO", "clients").split(b"maxclients:")[1].split()[0]) - 2
     apis = [Http(node) for _ in range(most)]
     for api in 2 * apis:
         api.call("PING")
     clients = [node.resp_client() for _ in range(most)]
-    equal({client.call("PING") for client in clients}, {"PONG"})
-    expect(node.status(), "the HTTP port keeps its own share")
+    assert {client.call("PING") for client in clients} == {"PONG"}
+    assert node.status(), "the HTTP port has lost its own share"
 
 
 class Secured(Sealed):
-    """A node with TLS, and with the users ann and bob; bob may only read."""
+    """A node with TLS, and with the users ann and bob. Bob may only read."""
 
-    def __init__(self):
-        super().__init__()
-        self.users = "[users]\n" + hashed("ann", "a:é") + hashed("bob", "wow")
-        self.file = pathlib.Path(self.files, "node.toml")
-        self.configure('read-only-users = "bob"')
-        self.node.options += ["--config", str(self.file)]
-        self.node.resp_client = lambda _=None: self.redis("ann", "a:é")
+    def __init__(self, *options):
+        super().__init__(*options)
+        self.file = configure_users(self.node, USERS, 'read-only-users = "bob"')
         self.tls = ssl.create_default_context(cafile=f"{self.files}/ca.crt")
 
-    def configure(self, line):
-        self.file.write_text(f"{line}\n{self.users}", encoding="utf-8")
-
-    def redis(self, *login):
-        client = TlsResp(self.node, self.files)
-        client.call("AUTH", *login)
-        return client
-
-    def run(self, words, password=""):
+    def run(self, line, password=""):
         address = ["--node-address", "%s:%d" % self.node.http, "--tls-ca", f"{self.files}/ca.crt"]
         environment = os.environ | {"ASTERIAS_PASSWORD": password}
-        done = run(*words.split(), *address, env=environment, start_new_session=True)
-        return done.returncode, done.stderr
+        return run(*line.split(), *address, env=environment, start_new_session=True)
 
 
-def pool(secured):
-    """50 first requests at once are all served; a page is not asked for the scheme Basic"""
-    clients = [Http(secured.node, authorization=basic("bob", "wow")) for _ in range(50)]
+@pytest.fixture(scope="module")
+def secured(start_shared):
+    return start_shared(Secured("--tls-handshake-timeout=1s", "--tls-handshakes-max=4"))
+
+
+def test_50_first_logins_at_once_are_all_served(secured):
+    clients = [Http(secured.node, authorization=BOB) for _ in range(50)]
     for client in clients:  # one by one, because this node takes four new connections at a time
         client.ask("GET", "/livez").ok()
     for client in clients:
         client.send("GET", "/v1/whoami")
-    equal({client.answer().status for client in clients}, {200})
+    assert {client.answer().status for client in clients} == {200}
+
+
+def test_a_web_page_is_not_asked_for_the_scheme_basic(secured):
     for headers, scheme in (({}, "Basic"), ({"asterias_page": "1"}, "Asterias-Page")):
         answer = Http(secured.node, **headers).command("PING").refused(401)
-        equal(answer.headers["WWW-Authenticate"].split()[0], scheme)
+        assert answer.headers["WWW-Authenticate"].split()[0] == scheme
 
 
-def users(secured):
-    """data needs a user, with and without TLS on one port; the pages that were open stay open"""
+def test_data_needs_a_user_with_and_without_tls_and_the_open_pages_need_none(secured):
     for api in (Http(secured.node), Http(secured.node, secured.tls)):
         for request in PROTECTED:
             api.ask(*request).refused(401, "NOAUTH")
         for token in ("Bearer x", "Basic ***", basic("ann", "wow")):
             api.command("PING", authorization=token).refused(401)
-        api.call("SET", "mine", "secret", authorization=basic("ann", "a:é"))
+        api.call("SET", "mine", "secret", authorization=ANN)
         api.ask("GET", "/v1/kv/mine").refused(401)
         for page in ("/livez", "/metrics", "/status", "/v1/keyspace"):
             api.ask("GET", page).ok()
     raw(secured.node, POST + b"Content-Length: 1000000\r\n\r\n").refused(401)
-    with socket.create_connection(secured.node.http):
-        equal(secured.run("upgrade finalize"), (0, ""))
+    with socket.create_connection(secured.node.http):  # a silent client blocks no handshake
+        done = secured.run("upgrade finalize")
+    assert (done.returncode, done.stderr) == (DONE, "")
 
 
-def readers(secured):
-    """a user who may only read changes nothing, over either port"""
-    api = Http(secured.node, authorization=basic("bob", "wow"))
-    equal(api.ask("GET", "/v1/whoami")["rights"], "read")
-    for request in PROTECTED[:6]:
+def test_a_read_only_user_changes_nothing_over_either_port(secured):
+    api = Http(secured.node, authorization=BOB)
+    api.call("SET", "mine", "secret", authorization=ANN)
+    assert api.ask("GET", "/v1/whoami")["rights"] == "read"
+    for request in WRITES:
         api.ask(*request).refused(403, "NOPERM")
-    for request in PROTECTED[6:-1]:
+    for request in READS:
         api.ask(*request).ok()
     lines = ["getdel mine", "flushall", "asterias.request c 1 del mine", "publish c m"]
-    with secured.redis("bob", "wow") as redis:
+    with secured.node.resp_client(login=("bob", "wow")) as redis:
         for line in [*lines, "config set timeout 1", "client pause 1", "sort l store mine"]:
-            redis.send(encode(*line.split()))
-            api.command(*line.split()).refused(403, str(redis.reply()))
-        equal(redis.call("GET", "mine"), b"secret")
-    wrong = run("config", "--config", secured.file, "--read-only-users", "bbo")
-    expect(wrong.returncode == 2 and "'bbo'" in wrong.stderr, wrong.stderr)
+            api.command(*line.split()).refused(403, refusal(redis, *line.split()))
+        assert redis.call("GET", "mine") == b"secret"
+    assert_ended(run("config", "--config", secured.file, "--read-only-users=bbo"), USAGE, "'bbo'")
 
 
-def command_line(secured):
-    """with http-open=none every page needs a user, and the command line logs in over TLS"""
-    secured.node.kill()
-    secured.node.options += ["--http-open", "none"]
-    secured.node.start()
-    secured.cluster.wait_ready()
+def test_with_http_open_none_every_page_and_command_needs_a_user(start_cluster):
+    secured = start_cluster(Secured("--http-open", "none"))
     for page in ("/livez", "/metrics", "/status", "/v1/why"):
         Http(secured.node).ask("GET", page).refused(401)
-    for words in ("status", "why", "node list", "config list", "top --once --interval 100"):
-        code, said = secured.run(words)
-        expect(code == 5 and "--user NAME" in said, f"{words}: {code} {said}")
-        equal(secured.run(words + " --user bob", "wow"), (0, ""), words)
-    for words in ("keyspace create a", "replica transfer --keyspace default", "upgrade finalize"):
-        for password, why in (("wow", "NOPERM"), ("wrong", "WRONGPASS")):
-            code, said = secured.run(words + " --user bob", password)
-            expect(code == 5 and why in said, f"{words}: {code} {said}")
-    equal(secured.run("keyspace create a --user ann", "a:é")[0], 0)
+    for line in ("status", "why", "node list", "config list", "top --once --interval 100"):
+        assert_ended(secured.run(line), REFUSED, "--user NAME")
+        done = secured.run(line + " --user bob", "wow")
+        assert (done.returncode, done.stderr) == (DONE, ""), done
+    for line in ("keyspace create a", "replica transfer --keyspace default", "upgrade finalize"):
+        assert_ended(secured.run(line + " --user bob", "wow"), REFUSED, "NOPERM")
+        assert_ended(secured.run(line + " --user bob", "wrong"), REFUSED, "WRONGPASS")
+    assert_ended(secured.run("keyspace create a --user ann", "a:é"), DONE)
 
 
-def client_certificates(secured):
-    """SIGHUP changes rights; with tls-client-ca, plain HTTP is no way around the certificate"""
-    secured.configure(f'tls-client-ca = "{secured.files}/ca.crt"')
-    secured.node.process.send_signal(signal.SIGHUP)
-    poll(lambda: "SIGHUP: 2 users" in secured.node.log(), 20, "the reload")
-    bob = basic("bob", "wow")
-    Http(secured.node, authorization=bob).command("PING").refused(403, "needs TLS")
-    secured.tls.load_cert_chain(f"{secured.files}/client.crt", f"{secured.files}/client.key")
-    equal(Http(secured.node, secured.tls, authorization=bob).call("DEL", "mine"), 1)
-
-
-def main():
-    claims = Claims()
-    options = ["--http-names", "other.test, db.test", "--http-request-timeout", "1s"]
-    with Cluster(nodes=1, options=options) as cluster:
-        claims.run([web_pages, behind_a_proxy, bad_requests, descriptors], cluster.nodes[0])
-    with Secured() as secured:
-        claims.run([pool, users, readers, command_line, client_certificates], secured)
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+def test_sighup_changes_rights_and_plain_http_does_not_bypass_tls_client_ca(start_cluster):
+    secured = start_cluster(Secured())
+    node, files = secured.node, secured.files
+    write_users(secured.file, USERS, f'tls-client-ca = "{files}/ca.crt"')
+    node.process.send_signal(signal.SIGHUP)
+    poll(lambda: "SIGHUP: 2 users" in node.log(), 20, "the reload")
+    Http(node, authorization=BOB).command("PING").refused(403, "needs TLS")
+    secured.tls.load_cert_chain(f"{files}/client.crt", f"{files}/client.key")
+    assert Http(node, secured.tls, authorization=BOB).call("SET", "mine", "changed") == "OK"

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """The HTTP API of a cluster: commands, transactions, keys with conditions, pages and traces."""
 import email.utils
 import json
@@ -8,12 +7,14 @@ import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
 import jsonschema
-
-from _cluster import Cluster, fetch, run
+import pytest
+from _cluster import fetch
 from _drawn import Draw, names
 from _http import Http, as_json, raw
 from _replies import Client
-from _tap import Claims, equal, expect, poll
+from _tap import poll
+
+pytestmark = pytest.mark.together
 
 OWN_CONNECTION = set(
     """auth hello quit reset select monitor multi exec discard watch unwatch subscribe psubscribe
@@ -21,14 +22,14 @@ OWN_CONNECTION = set(
     client|id client|info client|reply client|caching client|tracking client|trackinginfo
     client|getredir asterias.consistency asterias.evidence""".split()
 )
-# Their replies depend on the time, on chance, or on the commands before them.
+# The replies of these commands depend on the time, on chance, or on the commands before them.
 VARYING = re.compile(
     r"rand|spop|time|ttl|grant|\.id$|genpass|^info|^latency|^slowlog|^memory\|[sd]|client\|list"
     r"|^file\.(put|info|copy|begin|create|stats)"
     r"|^queue\.put|^vhost\.[cd]|^flow\.(call|list|signal|cancel)|^proxy\.set"
 )
 RUN = ["k", '{"step": [{"name": "a", "signal": "1"}, {"name": "b", "signal": "2"}]}', "ID", "1"]
-# Where the arguments that COMMAND DOCS suggests would only cause an error.
+# For these commands, the arguments that COMMAND DOCS suggests would only cause an error.
 ARGUMENTS = {
     "asterias.with": ["age=1s", "SET", "k", "6"],
     **{f"file.{verb}": ["k/a"] for verb in ("get", "info", "delete", "begin")},
@@ -47,6 +48,7 @@ ARGUMENTS = {
     "topic.reset": ["k", "1", "latest"],
     "topic.trim": ["k", "latest"],
 }
+# The command that gives the key `k` a value for each group of commands.
 FILLED = {
     "file": ["file.put", "k/a", "5"],
     "flow": ["flow.start", *RUN],
@@ -65,8 +67,13 @@ TEXTS = [b"<script>alert(1)</script>", b"\"'\\\r\n\t\0%+?#/ ", "Ключ 鍵 �
 TEXTS += [bytes(range(256)), b"\xed\xa0\x80", b'{"base64":"AA=="}', b"base64", b"007"]
 
 
+@pytest.fixture(scope="module")
+def cluster(start_shared):
+    return start_shared(keyspaces=["orders"], shards=2, slots=True)
+
+
 def expected(reply):
-    """A reply of RESP3 as openapi.json says that it is shown."""
+    """Converts a reply of RESP3 to JSON, by the rules of openapi.json."""
     if isinstance(reply, list):
         items = [expected(item) for item in reply[1:]]
         if reply[0] != b"%":
@@ -84,13 +91,13 @@ def expected(reply):
 
 def compare(name, reply, answer):
     if reply[:1] == b"-":
-        equal(answer["detail"], reply[1:].decode(errors="replace"), name)
+        assert answer["detail"] == reply[1:].decode(errors="replace"), name
         return
     found = json.loads(answer.ok().body, parse_int=float)["result"]
     if VARYING.search(name):
-        equal(type(answer["result"]), type(expected(reply)), name)
+        assert type(answer["result"]) == type(expected(reply)), name
     else:
-        equal(found, expected(reply), name)
+        assert found == expected(reply), name
 
 
 def arguments_of(parts):
@@ -108,8 +115,7 @@ def arguments_of(parts):
             yield "k" if part["type"] == "key" else "99999" if is_time else "1"
 
 
-def every_row(cluster):
-    """every command answers the same over both ports, or says that it needs a connection"""
+def test_every_command_answers_alike_over_both_ports_or_needs_a_connection(cluster):
     node = cluster.leader()
     api = Http(node)
     schema = api.ask("GET", "/v1/openapi.json")["components"]["schemas"]["Command"]
@@ -124,7 +130,7 @@ def every_row(cluster):
             words[1:] = ARGUMENTS.get(name, words[1:])
             if name in OWN_CONNECTION:
                 api.command(*words).refused(400, f"'{name}' needs a connection of its own")
-                expect(name not in described, f"OpenAPI has {name}")
+                assert name not in described
                 continue
             clear = ["flushall"] if name == "move" else ["del", "k", "1"]
             if row["group"] == "file":
@@ -140,12 +146,11 @@ def every_row(cluster):
             succeeded += answer.status == 200
             if "subcommands" not in row:
                 jsonschema.validate(words, described[name])
-    api.call("ACL", "DELUSER", "1")  # it has closed the routes for operators
-    expect(succeeded > 0.7 * len(rows), f"only {succeeded} of {len(rows)} commands ran")
+    api.call("ACL", "DELUSER", "1")  # a stored user closes the routes for operators
+    assert succeeded > 0.7 * len(rows)
 
 
-def drawn_commands(cluster):
-    """300 random commands on collections, with binary arguments, answer the same over both ports"""
+def test_random_commands_with_binary_arguments_answer_alike_over_both_ports(cluster):
     node = cluster.leader()
     api, draw = Http(node), Draw(23, names())
     with Client(node.resp, 3) as redis:
@@ -157,44 +162,42 @@ def drawn_commands(cluster):
                 compare(name, redis.ask(*words), api.command(*words, db=2))
 
 
-def text_stays_text(cluster):
-    """markup, quotes, other scripts, binary and 16 MiB come back unchanged as keys and values"""
+def test_markup_binary_and_16_mib_come_back_unchanged(cluster):
     api = Http(cluster.followers()[0])
     with cluster.nodes[0].resp_client() as redis:
         for text in TEXTS:
             path = "/v1/kv/" + urllib.parse.quote(text, safe="+/")
             api.ask("PUT", path, text, content_type="text/html").ok()
-            equal(redis.call("GET", text), text)
-            equal(api.call("GET", text), as_json(text))
+            assert redis.call("GET", text) == text
+            assert api.call("GET", text) == as_json(text)
             page = api.ask("GET", path)
-            equal((page.body, page.headers["Content-Type"]), (text, "application/octet-stream"))
-            equal(page.headers["X-Content-Type-Options"], "nosniff")
+            assert (page.body, page.headers["Content-Type"]) == (text, "application/octet-stream")
+            assert page.headers["X-Content-Type-Options"] == "nosniff"
             listed = api.ask("GET", "/v1/kv?prefix=" + urllib.parse.quote(text))
-            equal(listed["keys"], [as_json(text)])
+            assert listed["keys"] == [as_json(text)]
     api.call("HSET", "odd", "base64", "AA==")
-    equal(api.call("HGETALL", "odd"), [["base64", "AA=="]])
-    equal(api.call("INCRBY", "wide", 2**53 - 1), 2**53 - 1)
-    equal(api.call("INCRBY", "wide", 2), str(2**53 + 1))
+    assert api.call("HGETALL", "odd") == [["base64", "AA=="]]
+    assert api.call("INCRBY", "wide", 2**53 - 1) == 2**53 - 1
+    assert api.call("INCRBY", "wide", 2) == str(2**53 + 1)
     for value in (b"", '"é\n'.encode() * 2**18, bytes(range(256)) * 2**16):
         api.ask("PUT", "/v1/kv/large", iter([value[:5], value[5:]])).ok()
-        equal(api.ask("GET", "/v1/kv/large").ok().body, value)
-        equal(api.call("GET", "large"), as_json(value))
+        assert api.ask("GET", "/v1/kv/large").ok().body == value
+        assert api.call("GET", "large") == as_json(value)
     api.ask("PUT", "/v1/kv/large", value + b"x").refused(413, "value-bytes-max")
-    equal(api.ask("DELETE", "/v1/kv/large")["result"], 1)
+    assert api.ask("DELETE", "/v1/kv/large")["result"] == 1
 
 
-def transactions(cluster):
-    """a transaction reports each command; if one of them is malformed, none of them runs"""
+def test_a_transaction_reports_each_command_and_runs_none_if_one_is_malformed(cluster):
     api = Http(cluster.followers()[0])
     done = api.ask("POST", "/v1/transaction", [["incr", "t"], ["lpop", "t"], ["get", "t"]])
-    equal(done["results"][::2], [{"result": 1}, {"result": "1"}])
-    expect(done["results"][1]["error"].startswith("WRONGTYPE"), done.body)
-    equal((done["term"], done["leader"]), cluster.groups()["default"])
+    assert done["results"][::2] == [{"result": 1}, {"result": "1"}]
+    assert done["results"][1]["error"].startswith("WRONGTYPE"), done.body
+    assert (done["term"], done["leader"]) == cluster.groups()["default"]
     for wrong in (["exec"], ["get"], ["post"], ["keys", "*"]):
-        equal(api.ask("POST", "/v1/transaction", [["incr", "t"], wrong]).refused(400)["index"], 1)
+        assert api.ask("POST", "/v1/transaction", [["incr", "t"], wrong]).refused(400)["index"] == 1
     many = api.ask("POST", "/v1/transaction", 10_000 * [["incr", "t"]]).ok()
-    equal(many["results"][-1], {"result": 10_001})
-    expect(done["revision"] < many["revision"] <= api.command("GET", "no")["revision"], "revisions")
+    assert many["results"][-1] == {"result": 10_001}
+    assert done["revision"] < many["revision"] <= api.command("GET", "no")["revision"]
     document = json.loads(fetch(cluster.nodes[0].http, "/v1/openapi.json"))
     shapes = {"Results": done, "Result": api.command("PING"), "Problem": api.command("GET")}
     for name, answer in (shapes | {"Page": api.ask("GET", "/v1/kv")}).items():
@@ -202,36 +205,33 @@ def transactions(cluster):
         jsonschema.validate(json.loads(answer.body), schema)
 
 
-def idempotency(cluster):
-    """a request with an Idempotency-Key takes effect once over all nodes; another one is refused"""
+def test_a_request_with_an_idempotency_key_takes_effect_once_over_all_nodes(cluster):
     for node in cluster.nodes:
         api = Http(node)
-        equal(api.call("INCR", "once", idempotency_key="a"), 1)
+        assert api.call("INCR", "once", idempotency_key="a") == 1
         both = api.ask("POST", "/v1/transaction", 2 * [["INCR", "once"]], idempotency_key="b")
-        equal(both["results"], [{"result": 2}, {"result": 3}])
+        assert both["results"] == [{"result": 2}, {"result": 3}]
         api.ask("PUT", "/v1/kv/new", "v", if_none_match="*", idempotency_key="c").ok()
     api.ask("POST", "/v1/transaction", 3 * [["INCR", "once"]], idempotency_key="b").refused(422)
     api.command("DECR", "once", idempotency_key="a").refused(422, "different request")
     api.command("FLUSHDB", idempotency_key="d").refused(400, "name their keys")
-    equal(api.call("BLPOP", "nothing", 0, idempotency_key="e"), None)
-    equal(api.call("GET", "once", idempotency_key="a"), "3")
+    assert api.call("BLPOP", "nothing", 0, idempotency_key="e") == None
+    assert api.call("GET", "once", idempotency_key="a") == "3"
 
 
-def quoted_idempotency_keys(cluster):
-    """an Idempotency-Key in quotes is the same key as without them"""
+def test_an_idempotency_key_is_the_same_with_and_without_quotes(cluster):
     api = Http(cluster.nodes[0])
     for key, count in [("q", 1), ('"q"', 1), ('"q', 2), (r'"\"q"', 2), ('"q"r', 3)]:
-        equal(api.call("INCR", "quoted", idempotency_key=key), count, key)
+        assert api.call("INCR", "quoted", idempotency_key=key) == count, key
     api.command("INCR", "quoted", idempotency_key='""').refused(400, "1 to 256")
 
 
-def key_in_query(cluster):
-    """?key= names any key, also one that a proxy would rewrite in a path"""
+def test_the_query_can_name_a_key_that_a_proxy_would_rewrite_in_a_path(cluster):
     api = Http(cluster.nodes[0])
     for key in (b"page:http://a/b", b"u/../v", b"..", b"a+b &\xff", b""):
         path = "/v1/kv?" + urllib.parse.urlencode({"key": key})
         tag = api.ask("PUT", path + "&ttl=100", "v", if_none_match="*").ok().headers["ETag"]
-        equal((api.call("GET", key), api.ask("GET", path).ok().body), ("v", b"v"))
+        assert (api.call("GET", key), api.ask("GET", path).ok().body) == ("v", b"v")
         api.ask("DELETE", path, if_match=tag).ok()
         api.ask("GET", path).refused(404)
     api.ask("DELETE", "/v1/kv?prefix=a").refused(400, "key is missing")
@@ -239,16 +239,14 @@ def key_in_query(cluster):
         api.ask("GET", path).refused(400, "unknown parameter")
 
 
-def forms_of_the_standard(cluster):
-    """answers have a Date; an empty line may precede a request; two If-Match lines are a list"""
+def test_a_date_a_leading_empty_line_and_repeated_headers_follow_the_standard(cluster):
     node, head = cluster.nodes[0], b" HTTP/1.1\r\nHost: localhost\r\n"
     date = raw(node, b"\r\nGET /livez" + head + b"\r\n").ok().headers["Date"]
-    equal(email.utils.format_datetime(email.utils.parsedate_to_datetime(date), True), date)
+    assert email.utils.format_datetime(email.utils.parsedate_to_datetime(date), True) == date
     raw(node, b"GET /v1/kv/a" + head + b"If-Match: a\r\nIf-Match: b\r\n\r\n").refused(400, "one")
 
 
-def conditions(cluster):
-    """an ETag matches until its key changes, and never after a deletion or a move"""
+def test_an_etag_matches_until_its_key_changes_moves_or_is_deleted(cluster):
     api, path, tags = Http(cluster.nodes[0]), "/v1/kv/cart:1", []
 
     def expect_new_tag():
@@ -256,54 +254,47 @@ def conditions(cluster):
         for old in [*tags, *("W/" + t for t in tags), '"1' + tag[1:]]:
             for method in ("PUT", "DELETE", "GET"):
                 api.ask(method, path, if_match=old).refused(412)
-        equal(api.ask("GET", path, if_none_match=tag).status, 304)
+        assert api.ask("GET", path, if_none_match=tag).status == 304
         api.ask("GET", path, if_match="W/" + tag).ok()
         tags.append(tag)
-
-    def keyspace(*words):
-        done = run("keyspace", *words, "--node", "%s:%d" % cluster.nodes[0].http)
-        equal(done.returncode, 0, done.stderr)
 
     api.ask("PUT", path, "v", if_match="*").refused(412)
     api.ask("PUT", path, "v", content_range="bytes 3-3/9").refused(400, "SETRANGE")
     made = api.ask("PUT", path + "?ttl=1000", "v", if_none_match="*").ok()
     api.ask("PUT", path, "v", if_none_match="*").refused(412)
-    expect(0 < api.call("TTL", "cart:1") <= 1000, "ttl")
+    assert 0 < api.call("TTL", "cart:1") <= 1000
     expect_new_tag()
-    equal(tags, [made.headers["ETag"]])
+    assert tags == [made.headers["ETag"]]
     api.ask("DELETE", path, if_match=tags[0]).ok()
     api.ask("GET", path).refused(404)
     api.ask("PUT", path, "v", if_match=tags[0]).refused(412)
     made = api.ask("PUT", path, "v").ok()
     expect_new_tag()
-    equal(tags[-1], made.headers["ETag"])
+    assert tags[-1] == made.headers["ETag"]
     for _ in range(2):
-        keyspace("create", "cart", "--move")
+        cluster.keyspace("create", "cart", "--move")
         expect_new_tag()
-        keyspace("drop", "cart", "--force")
+        cluster.keyspace("drop", "cart", "--force")
         api.ask("PUT", path, "v").ok()
         expect_new_tag()
 
 
-def no_lost_update(cluster):
-    """six clients that count with GET and If-Match through three nodes lose no update"""
-
+def test_clients_that_count_with_if_match_lose_no_update(cluster):
     def count(node):
         api, done = Http(node), 0
         while done < 15:
             old = api.ask("GET", "/v1/kv/n").ok()
             put = api.ask("PUT", "/v1/kv/n", str(int(old.body) + 1), if_match=old.headers["ETag"])
-            expect(put.status in (200, 412), put.body)
+            assert put.status in (200, 412), put.body
             done += put.status == 200
 
     Http(cluster.nodes[0]).call("SET", "n", 0)
     with ThreadPoolExecutor(6) as pool:
         list(pool.map(count, 2 * cluster.nodes))
-    equal(Http(cluster.nodes[0]).call("GET", "n"), "90")
+    assert Http(cluster.nodes[0]).call("GET", "n") == "90"
 
 
-def pages(cluster):
-    """pages list each key once, over keyspaces and nodes, and a page can be asked for again"""
+def test_pages_list_each_key_once_over_all_nodes_and_can_be_repeated(cluster):
     apis = [Http(node) for node in cluster.nodes]
     keys = [f"{prefix}:{i:03}" for prefix in ("a", "orders") for i in range(130)]
     for part in (keys[:130], keys[130:]):
@@ -313,16 +304,15 @@ def pages(cluster):
         path = f"/v1/kv?db=5&limit=10&match=*[05]&cursor={cursor}"
         api = apis[len(found) // 20 % 3]
         page = api.ask("GET", path).ok()
-        equal(api.ask("GET", path).ok()["keys"], page["keys"])
-        expect(len(page["keys"]) <= 10, page.body)
+        assert api.ask("GET", path).ok()["keys"] == page["keys"]
+        assert len(page["keys"]) <= 10, page.body
         found, cursor = found + page["keys"], page["cursor"]
-    equal(found, keys[::5])
-    equal(apis[0].ask("GET", "/v1/kv?db=5&type=hash")["keys"], [])
+    assert found == keys[::5]
+    assert apis[0].ask("GET", "/v1/kv?db=5&type=hash")["keys"] == []
     apis[0].ask("GET", "/v1/kv?type=map").refused(400, "type takes")
 
 
-def waiting(cluster):
-    """BLPOP waits for an element, and takes none after its client has gone"""
+def test_blpop_waits_for_an_element_only_while_its_client_is_connected(cluster):
     node = cluster.nodes[0]
     waiter, api = Http(node), Http(node)
 
@@ -332,7 +322,7 @@ def waiting(cluster):
     waiter.send("POST", "/v1/command", ["BLPOP", "jobs", 0])
     blocked(1)
     api.call("RPUSH", "jobs", "one")
-    equal(waiter.answer()["result"], ["jobs", "one"])
+    assert waiter.answer()["result"] == ["jobs", "one"]
     waiter.send("POST", "/v1/command", ["BLPOP", "jobs", 0])
     blocked(1)
     api.call("CLIENT", "KILL", "%s:%d" % waiter.link.sock.getsockname())
@@ -345,8 +335,7 @@ def waiting(cluster):
         blocked(0)
 
 
-def traces(cluster):
-    """a sampled traceparent is logged by the node that was asked and by the leader"""
+def test_the_asked_node_and_the_leader_log_a_sampled_traceparent(cluster):
     gateway, leader = cluster.followers()[0], cluster.leader()
     for trace, flags in (("a" * 32, "00"), ("B" * 32, "01"), ("c" * 32, "01")):
         Http(gateway).call("SET", "traced", 1, traceparent=f"00-{trace}-{'1' * 16}-{flags}")
@@ -354,46 +343,31 @@ def traces(cluster):
         poll(lambda: re.findall(r"trace (\w{32}-\w{16})", node.log()), 20, f"a span of {node}")
         for node in (gateway, leader)
     ]
-    equal(spans[0], spans[1])
-    equal([span[:32] for span in spans[0]], ["c" * 32])
+    assert spans[0] == spans[1]
+    assert [span[:32] for span in spans[0]] == ["c" * 32]
 
 
-def durations(cluster):
-    """the commands of both ports are counted in the histogram of their family, in seconds"""
+def test_the_histogram_of_a_family_counts_the_commands_of_both_ports(cluster):
     node = cluster.nodes[0]
     name = 'asterias_command_duration_seconds_bucket{family="set",le="67.108864"}'
     before = node.metric(re.escape(name))
     Http(node).call("SCARD", "none")
     with node.resp_client() as redis:
         redis.call("SCARD", "none")
-    equal(node.metric(re.escape(name)) - before, 2)
+    assert node.metric(re.escape(name)) - before == 2
 
 
-def stopping(cluster):
-    """a node that stops answers its waiting requests; without a majority the status is 503"""
+def test_a_stopping_node_answers_waiting_requests_and_a_minority_answers_503(start_cluster):
+    cluster = start_cluster(shards=2)
     node, second, last = cluster.leader(), *cluster.followers()
     waiter, viewer = Http(node), Http(node)
     viewer.send("GET", "/v1/events")
     stream = viewer.link.getresponse()
     waiter.send("POST", "/v1/command", ["BLPOP", "jobs", 0])
     poll(lambda: node.metric("asterias_resp_blocked_clients"), 20, "a blocked client")
-    equal(node.terminate(), 0)
-    equal(waiter.answer().ok()["result"], None)
-    expect(stream.read().startswith(b"retry:"), "the stream ends in order")
+    assert node.terminate() == 0
+    assert waiter.answer().ok()["result"] == None
+    assert stream.read().startswith(b"retry:")
     second.kill()
     Http(last).call("CONFIG", "SET", "command-timeout", "100ms")
     Http(last).ask("GET", "/v1/kv/n").refused(503, "nothing was")
-
-
-def main():
-    claims = Claims()
-    with Cluster(keyspaces=["orders"], shards=2, slots=True) as cluster:
-        claims.run([every_row, drawn_commands, transactions, idempotency, conditions], cluster)
-        claims.run([quoted_idempotency_keys, key_in_query, forms_of_the_standard], cluster)
-        claims.run([no_lost_update, pages, waiting, traces, durations], cluster)
-        claims.run([text_stays_text, stopping], cluster)
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()

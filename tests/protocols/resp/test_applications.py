@@ -1,44 +1,45 @@
-#!/usr/bin/python3
-"""A job queue (python3-rq), a session store and a leaderboard work on three nodes while the leader
-is killed. Queue and leaderboard use the two other nodes and repeat nothing. The session store
-begins at the leader, and moves on when its connection breaks."""
+"""A job queue (python3-rq), a session store and a leaderboard stay exact when the leader is killed.
+
+Queue and leaderboard use the two other nodes, and repeat no command. The session store begins at
+the leader, and changes to another node when its connection breaks.
+"""
 import collections
-import concurrent.futures
 import itertools
 import random
 import threading
 
+import _jobs
+import pytest
 import redis
 import rq
+from _tap import poll
 
-import _jobs
-from _cluster import Cluster
-from _tap import Claims, equal, expect, poll
-
-STEPS = 20  # of each application, at least: before the kill, and again after it
+STEPS = 20  # the least number of steps before the kill, and again after it
 HOUR = 3600
 
 
-class Steps:
-    """Numbers from 0, until STEPS after the kill."""
+@pytest.fixture
+def steps(cluster):
+    """Counts from 0. Another thread kills the leader while the application runs one step."""
+    killer = threading.Thread(target=cluster.leader().kill)
 
-    def __init__(self, killed):
-        self.killed, self.done = killed, 0
+    def count():
+        numbers = itertools.count()
+        yield from itertools.islice(numbers, STEPS)
+        killer.start()
+        while killer.is_alive():
+            yield next(numbers)
+        yield from itertools.islice(numbers, STEPS)
 
-    def __iter__(self):
-        left = STEPS
-        while left:
-            left -= self.killed.is_set()
-            yield self.done
-            self.done += 1
+    return count()
 
 
 def connect(node):
     return redis.Redis(*node.resp, socket_timeout=60)
 
 
-def job_queue(steps, _, survivors):
-    """two rq workers run each job once, and keep its result or its exception"""
+def test_two_rq_workers_run_each_job_once_and_keep_its_result_or_exception(cluster, steps):
+    survivors = cluster.followers()
     client = connect(survivors[0])
     queue, jobs = rq.Queue(connection=client), []
     with _jobs.worker(survivors[0]) as one, _jobs.worker(survivors[1]) as other:
@@ -48,18 +49,18 @@ def job_queue(steps, _, survivors):
             poll(lambda: queue.count < 5, 60, "the workers take jobs")
         poll(lambda: queue.finished_job_registry.count == len(jobs) - 1, 60, "all jobs end")
         poll(lambda: queue.failed_job_registry.get_job_ids() == [jobs[0].id], 60, "one job fails")
-        equal((one.poll(), other.poll()), (None, None), "exit codes of the workers")
-    equal([job.return_value() for job in jobs[1:]], [10**6 // n for n in range(1, len(jobs))])
-    equal(client.hgetall("runs"), {b"%d" % n: b"1" for n in range(len(jobs))}, "runs")
+        assert (one.poll(), other.poll()) == (None, None)
+    assert [job.return_value() for job in jobs[1:]] == [10**6 // n for n in range(1, len(jobs))]
+    assert client.hgetall("runs") == {b"%d" % n: b"1" for n in range(len(jobs))}
     jobs[0].refresh()
-    expect("ZeroDivisionError" in jobs[0].exc_info, "the exception of the first job is lost")
+    assert "ZeroDivisionError" in jobs[0].exc_info
     queue.enqueue(_jobs.divide, 1, 1)
-    equal((queue.empty(), queue.count), (1, 0), "the script that empties a queue")
+    assert (queue.empty(), queue.count) == (1, 0)  # empty() runs a script
 
 
-def session_store(steps, leader, survivors):
-    """a session store moves to another node, and keeps every session, deadline and logout"""
-    client, sessions, draw = connect(leader), {}, random.Random(1)
+def test_a_session_store_keeps_every_session_deadline_and_logout(cluster, steps):
+    client, survivors = connect(cluster.leader()), cluster.followers()
+    sessions, draw = {}, random.Random(1)
 
     def store(name, fields):
         if fields:
@@ -78,47 +79,22 @@ def session_store(steps, leader, survivors):
         except redis.ConnectionError:
             client = connect(survivors[0])
             found = store(name, fields)
-        equal(found, sessions[name], name)
-    reader = connect(survivors[1]).pipeline(transaction=False)
-    for name in sessions:
-        reader.hgetall(name).ttl(name)
-    *found, listed = reader.smembers("sessions").execute()
-    equal(found[::2], list(sessions.values()), "sessions")
-    equal([0 < ttl <= HOUR for ttl in found[1::2]], list(map(bool, found[::2])), "deadlines")
-    equal(listed, {name for name in sessions if sessions[name]}, "the set of sessions")
+        assert found == sessions[name]
+    reader = connect(survivors[1])
+    for name, fields in sessions.items():
+        assert (reader.hgetall(name), 0 < reader.ttl(name) <= HOUR) == (fields, bool(fields))
+    assert reader.smembers("sessions") == {name for name in sessions if sessions[name]}
 
 
-def leaderboard(steps, _, survivors):
-    """a leaderboard counts each point once, and every rank is right"""
-    clients, draw = itertools.cycle(map(connect, survivors)), random.Random(2)
+def test_a_leaderboard_counts_each_point_once_and_ranks_correctly(cluster, steps):
+    clients, draw = itertools.cycle(map(connect, cluster.followers())), random.Random(2)
     scores = collections.Counter({b"player:%d" % n: n for n in range(300)})
     next(clients).zadd("board", scores)
     for _ in steps:
         player, points = b"player:%d" % draw.randrange(400), draw.randint(1, 100)
         scores[player] += points
         ranking = sorted(scores.items(), key=lambda pair: pair[::-1], reverse=True)
-        equal(next(clients).zincrby("board", points, player), scores[player], "score")
-        equal(ranking[next(clients).zrevrank("board", player)][0], player, "player of that rank")
-        equal(next(clients).zrevrange("board", 0, 9, withscores=True), ranking[:10], "top ten")
-    equal(next(clients).zrevrange("board", 0, -1, withscores=True), ranking, "the board")
-
-
-def main():
-    claims, killed = Claims(), threading.Event()
-    with Cluster() as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
-        leader, survivors = cluster.leader(), cluster.followers()
-        steps = {app: Steps(killed) for app in (job_queue, session_store, leaderboard)}
-        runs = {app: pool.submit(app, steps[app], leader, survivors) for app in steps}
-        try:
-            poll(lambda: all(steps[a].done >= STEPS or runs[a].done() for a in runs), 120, "start")
-            leader.kill()
-        finally:
-            killed.set()
-        for app, running in runs.items():
-            with claims.claim(app.__doc__):
-                running.result()
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+        assert next(clients).zincrby("board", points, player) == scores[player]
+        assert ranking[next(clients).zrevrank("board", player)][0] == player
+        assert next(clients).zrevrange("board", 0, 9, withscores=True) == ranking[:10]
+    assert next(clients).zrevrange("board", 0, -1, withscores=True) == ranking

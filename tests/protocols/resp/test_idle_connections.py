@@ -7,8 +7,8 @@ import pytest
 from _idle import PING, Idle, allow_descriptors, pss, refusal
 from _resp import Error, Resp, encode
 from _tap import poll
-from doors_locked import SECRET, write_users
-from doors_tls import TlsResp, certificate
+from _tls import TlsResp, certificate
+from _users import configure_users
 
 pytestmark = pytest.mark.cluster(nodes=1)
 
@@ -91,20 +91,12 @@ def test_idle_tls_connections_hold_little_memory_and_delay_no_handshake(cluster)
 
 def test_only_authenticated_connections_may_stay_idle(cluster):
     node = cluster.nodes[0]
-    file = node.data + ".toml"
-    write_users(file, {"default": SECRET})
     node.terminate()
-    node.options = [*node.options, "--config", file, "--auth-timeout", "5s"]
-
-    def client(timeout=10.0):
-        link = Resp(node.resp, timeout)
-        link.call("AUTH", SECRET)
-        return link
-
-    node.resp_client = client
+    configure_users(node, {"default": "secret"})
+    node.options += ["--auth-timeout", "5s"]
     node.start()
     cluster.wait_ready()
-    greeting = {"hello": encode("AUTH", SECRET) + PING, "answer": b"+OK\r\n+PONG\r\n"}
+    greeting = {"hello": encode("AUTH", "secret") + PING, "answer": b"+OK\r\n+PONG\r\n"}
     # One at a time: a busy machine must not make one of them late.
     with Idle(node.resp, at_once=1, **greeting) as links, Resp(node.resp, 30) as stranger:
         links.open(USERS)

@@ -1,146 +1,95 @@
-#!/usr/bin/python3
-"""Messages and clients of the Redis door where a node is pressed: many names in one turn, a node
-that does not read, an orderly stop with something in flight."""
-import contextlib
+"""Pub/sub and the commands about clients work on a node under pressure, and across its shards."""
 import select
 
-from _cluster import Cluster
-from _resp import Resp, encode
-from _tap import Claims, equal, expect, poll
+import pytest
+from _cluster import port_is_free
+from _resp import encode, pipeline
+from _tap import poll
 
-BIG = b"x" * 4_000_000
-NAMES = 14_000  # of 1,000 bytes: almost pubsub-names-bytes-max
-
-
-def begun_with_names(node, first):
-    """A connection whose EXEC will subscribe to many long names, twice, and keep none."""
-    client = Resp(node.resp, 60)
-    client.call("MULTI")
-    for i in range(2):
-        names = [b"%d-%d-%d" % (first, i, j) + b"x" * 985 for j in range(NAMES)]
-        equal(client.call("SUBSCRIBE", *names), "QUEUED")
-        equal(client.call("UNSUBSCRIBE"), "QUEUED")
-    return client
+NAMES = 14_000  # of 1,000 bytes each, which is almost pubsub-names-bytes-max
 
 
-def answered(client):
-    found = client.socket.recv(262144)
-    expect(found, "the connection ended")
-    return found.startswith(b"*4\r\n")
-
-
-def names_in_a_turn(cluster):
-    """names that come and go in one turn end no node, however many they are"""
+def test_many_subscriptions_in_one_turn_of_the_event_loop_end_no_node(cluster):
     node = cluster.nodes[0]
-    with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(begun_with_names(node, i)) for i in range(3)]
-        node.stop()  # so that all come in one turn
-        for client in clients:
-            client.send(encode("EXEC"))
-        node.carry_on()
-        for client in clients:
-            expect(answered(client), "EXEC is not answered")
+    clients = [node.resp_client(60) for _ in range(3)]
+    for number, client in enumerate(clients):
+        client.call("MULTI")
+        for i in range(2):
+            names = [b"%d-%d-%d" % (number, i, j) + b"x" * 985 for j in range(NAMES)]
+            assert pipeline(client, ("SUBSCRIBE", *names), ("UNSUBSCRIBE",)) == 2 * ["QUEUED"]
+    node.stop()  # so that it reads all transactions in one turn
+    for client in clients:
+        client.send(encode("EXEC"))
+    node.carry_on()
+    assert all(client.socket.recv(262144).startswith(b"*4\r\n") for client in clients)
+    for client in clients:
+        client.close()
     cluster.expect_serving()
     for other in cluster.nodes:
         with other.resp_client() as client:
-            poll(lambda: client.call("PUBSUB", "CHANNELS") == [], 20, f"no names at {other}")
+            poll(lambda: client.call("PUBSUB", "CHANNELS") == [], 20, f"no channels at {other}")
 
 
-def no_room(cluster):
-    """a subscription that one node could not be told of reaches it when it reads again"""
-    here, there = cluster.nodes[0], cluster.nodes[2]
-    with here.resp_client() as hears, here.resp_client(60) as says, there.resp_client() as far:
-        with there.resp_client() as wants:
-            wants.call("SUBSCRIBE", "big")
-            poll(lambda: says.call("PUBLISH", "big", "x") == 1, 20, "its subscription is known")
-            there.stop()
-            try:
-                for _ in range(50):
-                    says.call("PUBLISH", "big", BIG)
-                hears.call("SUBSCRIBE", "late")
-            finally:
-                there.carry_on()
-            poll(lambda: far.call("PUBLISH", "late", "x") == 1, 20, "the other node knows of it")
-            equal(hears.reply(), [b"message", b"late", b"x"])
+def test_a_node_that_did_not_read_learns_of_a_subscription_later(cluster):
+    here, _, there = cluster.nodes
+    publisher, subscriber = here.resp_client(60), here.resp_client()
+    far_publisher, far_subscriber = there.resp_client(), there.resp_client()
+    far_subscriber.call("SUBSCRIBE", "big")
+    poll(lambda: publisher.call("PUBLISH", "big", "x") == 1, 20, "the first subscription")
+    there.stop()
+    for _ in range(50):  # fills the connection between the nodes
+        publisher.call("PUBLISH", "big", b"x" * 4_000_000)
+    subscriber.call("SUBSCRIBE", "late")
+    there.carry_on()
+    poll(lambda: far_publisher.call("PUBLISH", "late", "x") == 1, 20, "the second subscription")
+    assert subscriber.reply() == [b"message", b"late", b"x"]
+    cluster.expect_serving()
 
 
-def orderly_stop(cluster):
-    """an orderly stop answers an EXEC in flight that asks about clients"""
-    node, others = cluster.nodes[0], cluster.nodes[1:]
+def test_an_orderly_stop_answers_a_running_transaction_that_asks_about_clients(cluster):
+    node, *others = cluster.nodes
+    queued = ["MULTI", "SET k v", "CLIENT INFO", "CLIENT KILL LADDR x:1"]
     with node.resp_client(60) as client:
         for other in others:
             other.stop()
-        for command in (
-            ["MULTI"],
-            ["SET", "k", "v"],
-            ["CLIENT", "INFO"],
-            ["CLIENT", "KILL", "LADDR", "x:1"],
-            ["EXEC"],
-        ):
-            client.send(encode(*command))
-        for wanted in ("OK", "QUEUED", "QUEUED", "QUEUED"):
-            equal(client.reply(), wanted)
+        client.send(b"".join(encode(*line.split()) for line in [*queued, "EXEC"]))
+        assert [client.reply() for _ in queued] == ["OK", "QUEUED", "QUEUED", "QUEUED"]
         node.process.terminate()
-        poll(lambda: refuses(node), 20, "it listens no more")
+        poll(lambda: port_is_free(node.resp[1]), 20, "the end of its listener")
         for other in others:
             other.carry_on()
-        answer = client.reply()
-        equal(answer[0], "OK")
-        expect(f"laddr=127.0.0.1:{node.resp[1]} ".encode() in answer[1], f"{answer[1]!r}")
-        equal(answer[2], 0)
-        expect(client.at_end(), "the connection ends")
-    equal(node.process.wait(20), 0)
+        written, info, killed = client.reply()
+        assert (written, killed) == ("OK", 0) and b"laddr=127.0.0.1:%d " % node.resp[1] in info
+        assert client.at_end()
+    assert node.process.wait(20) == 0
     node.start()
     cluster.wait_ready(60)
+    cluster.expect_serving()
 
 
-def all_shards(_):
-    """CLIENT PAUSE and MONITOR are of all shards of a node"""
-    with Cluster(nodes=1, shards=2) as cluster, contextlib.ExitStack() as stack:
-        node = cluster.nodes[0]
-        admin, monitor, *clients = [stack.enter_context(Resp(node.resp)) for _ in range(10)]
-        equal(monitor.call("MONITOR"), "OK")
-        for name, client in enumerate(clients):
+@pytest.mark.cluster(nodes=1, shards=2)
+def test_monitor_and_client_pause_cover_all_shards(cluster):
+    admin, monitor, *clients = [cluster.nodes[0].resp_client() for _ in range(10)]
 
-            def shown(name=name, client=client):
-                client.call("ECHO", f"from {name}")
-                return select.select([monitor.socket], [], [], 0.1)[0] or monitor.unread
+    def is_monitored(client, name):
+        client.call("ECHO", name)
+        return select.select([monitor.socket], [], [], 0.1)[0] or monitor.unread
 
-            poll(shown, 10, "a monitor sees it")
-            while f'"ECHO" "from {name}"' not in monitor.reply():
-                pass
-
-        def blocked():
-            for client in clients:
-                if select.select([client.socket], [], [], 0)[0]:  # it came before the pause
-                    equal(client.reply(), "OK")
-                    client.send(encode("SET", "k", "v"))
-            return b"blocked_clients:%d\r\n" % len(clients) in admin.call("INFO", "clients")
-
-        equal(admin.call("CLIENT", "PAUSE", 60000, "WRITE"), "OK")
+    def all_are_blocked():
         for client in clients:
-            client.send(encode("SET", "k", "v"))
-        poll(blocked, 20, "all wait")
-        equal(admin.call("CLIENT", "UNPAUSE"), "OK")
-        for client in clients:
-            equal(client.reply(), "OK")
+            if select.select([client.socket], [], [], 0)[0]:  # its write preceded the pause
+                assert client.reply() == "OK"
+                client.send(encode("SET", "k", "v"))
+        return b"blocked_clients:%d\r\n" % len(clients) in admin.call("INFO", "clients")
 
-
-def refuses(node):
-    try:
-        node.resp_client(1).close()
-    except OSError:
-        return True
-    return False
-
-
-def main():
-    claims = Claims()
-    with Cluster(nodes=3) as cluster:
-        claims.run([names_in_a_turn, no_room, orderly_stop, all_shards], cluster)
-        cluster.expect_serving()
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+    assert monitor.call("MONITOR") == "OK"
+    for number, client in enumerate(clients):
+        poll(lambda: is_monitored(client, f"from {number}"), 10, "a line for the monitor")
+        while f'"ECHO" "from {number}"' not in monitor.reply():
+            pass
+    assert admin.call("CLIENT", "PAUSE", 60000, "WRITE") == "OK"
+    for client in clients:
+        client.send(encode("SET", "k", "v"))
+    poll(all_are_blocked, 20, "the pause of all clients")
+    assert admin.call("CLIENT", "UNPAUSE") == "OK"
+    assert {client.reply() for client in clients} == {"OK"}

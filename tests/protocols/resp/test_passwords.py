@@ -1,159 +1,85 @@
-#!/usr/bin/python3
-"""Passwords of the Redis door with real clients: redis-cli and python3-redis."""
-import pathlib
+"""Real clients log in at the Redis port as the users of a node's configuration file."""
 import signal
 import socket
 import subprocess
 
+import pytest
 import redis
-
 from _cluster import Cluster, run
 from _redis8 import has_code
 from _resp import Resp
-from _tap import Claims, equal, expect, poll
+from _tap import poll
+from _users import configure_users, write_users
 
 SECRET, OTHER = "correct horse", "battery staple"
 
 
-def hashed(user, password):
-    made = run("user", "hash", "--name", user, input=password + "\n")
-    equal(made.returncode, 0, made.stderr)
-    expect(password not in made.stdout, "a hash shows its password")
-    return made.stdout
+@pytest.fixture
+def node(start_cluster):
+    cluster = Cluster(nodes=1)
+    (node,) = cluster.nodes
+    node.file = configure_users(node, {"default": SECRET, "bob": OTHER})
+    node.prefix = ["prlimit", "--nofile=400"]
+    start_cluster(cluster)
+    return node
 
 
-def write_users(path, users):
-    lines = [hashed(user, password) for user, password in users.items()]
-    pathlib.Path(path).write_text("[users]\n" + "".join(lines), encoding="utf-8")
-
-
-def cli(node, *arguments, env=None):
-    done = subprocess.run(
-        ["redis-cli", "-p", str(node.resp[1]), *arguments],
-        capture_output=True,
-        text=True,
-        timeout=30,
-        check=False,
-        env=env,
-    )
+def cli(node, *words):
+    line = ["redis-cli", "-p", str(node.resp[1]), "--no-auth-warning", *words]
+    done = subprocess.run(line, capture_output=True, text=True, timeout=30)
     return (done.stdout + done.stderr).strip()
 
 
-class Locked:
-    """A node with users, and the file that names them."""
-
-    def __init__(self):
-        self.cluster = Cluster(nodes=1)
-        self.node = self.cluster.nodes[0]
-        self.file = self.node.data + ".toml"
-        write_users(self.file, {"default": SECRET, "bob": OTHER})
-        self.node.options += ["--config", self.file]
-        self.node.resp_client = self.client  # also who waits until it serves has the password
-
-    def client(self, timeout=10.0):
-        client = Resp(self.node.resp, timeout)
-        client.call("AUTH", SECRET)
-        return client
-
-    def __enter__(self):
-        self.cluster.__enter__()
-        return self
-
-    def __exit__(self, *error):
-        return self.cluster.__exit__(*error)
-
-
-def clients(locked):
-    """redis-cli and redis-py get in with the password, as default and by name, and not without"""
-    node = locked.node
-    equal(cli(node, "get", "k"), "NOAUTH Authentication required.")
-    equal(cli(node, "--no-auth-warning", "-a", SECRET, "set", "k", "v"), "OK")
-    equal(cli(node, "--no-auth-warning", "--user", "bob", "-a", OTHER, "get", "k"), "v")
-    expect("WRONGPASS" in cli(node, "-a", OTHER, "get", "k"), "a wrong password")
-    expect("NOAUTH" in cli(node, "-a", OTHER, "get", "k"), "nothing after a wrong password")
-    client = redis.Redis(port=node.resp[1], username="bob", password=OTHER)
-    equal(client.get("k"), b"v")
+def test_redis_cli_and_redis_py_need_the_right_password(node):
+    assert cli(node, "get", "k") == "NOAUTH Authentication required."
+    assert cli(node, "-a", SECRET, "set", "k", "v") == "OK"
+    assert cli(node, "--user", "bob", "-a", OTHER, "get", "k") == "v"
+    refused = cli(node, "-a", OTHER, "get", "k")
+    assert "WRONGPASS" in refused and "NOAUTH" in refused
+    assert redis.Redis(*node.resp, username="bob", password=OTHER).get("k") == b"v"
     for wrong in ({}, {"password": OTHER}, {"username": "eve", "password": OTHER}):
-        try:
-            redis.Redis(port=node.resp[1], **wrong).get("k")
-        except redis.exceptions.RedisError as error:
-            expect(has_code(error, "WRONGPASS") or "required" in str(error), str(error))
-            continue
-        raise AssertionError(f"{wrong} came in")
+        with pytest.raises(redis.RedisError) as raised:
+            redis.Redis(*node.resp, **wrong).get("k")
+        assert has_code(raised.value, "WRONGPASS") or "required" in str(raised.value)
 
 
-def small_before(locked):
-    """what is not authenticated may send small requests only, and is told so as by Redis"""
-    for request, answer in (
-        (b"*11\r\n", b"unauthenticated multibulk length"),
-        (b"*2\r\n$4\r\nAUTH\r\n$16385\r\n", b"unauthenticated bulk length"),
+def test_only_small_requests_are_read_before_the_login(node):
+    for request, error in (
+        (b"*11\r\n", "unauthenticated multibulk length"),
+        (b"*2\r\n$4\r\nAUTH\r\n$16385\r\n", "unauthenticated bulk length"),
     ):
-        with Resp(locked.node.resp, 10) as raw:
-            raw.socket.sendall(request)
-            expect(answer in raw.socket.recv(1000), f"{request} is not refused")
-            equal(raw.socket.recv(1), b"", "the connection ends")
+        with Resp(node.resp) as client:
+            client.send(request)
+            assert error in str(client.reply()) and client.at_end()
 
 
-def again(locked):
-    """SIGHUP takes the users of the file again; a file with an error in it changes nothing"""
-    node = locked.node
-    write_users(locked.file, {"default": OTHER})
+def test_sighup_reloads_the_users_unless_the_file_is_wrong_and_no_secret_is_shown(node):
+    write_users(node.file, {"default": OTHER})
     node.process.send_signal(signal.SIGHUP)
-    quiet = ("--no-auth-warning", "-a")
-    poll(lambda: cli(node, *quiet, OTHER, "get", "k") == "v", 20, "the new password")
-    expect("WRONGPASS" in cli(node, *quiet, SECRET, "get", "k"), "the old password is gone")
-    pathlib.Path(locked.file).write_text('[users]\ndefault = "plain"\n', encoding="utf-8")
+    poll(lambda: cli(node, "-a", OTHER, "ping") == "PONG", 20, "the new password")
+    assert "WRONGPASS" in cli(node, "-a", SECRET, "ping")
+    shown = run("config", "--config", node.file).stdout
+    assert "default" in shown.splitlines()[-1]
+
+    node.file.write_text('[users]\ndefault = "plain"\n')
     node.process.send_signal(signal.SIGHUP)
-    poll(lambda: "nothing was changed" in node.log(), 20, "the log tells")
-    equal(cli(node, *quiet, OTHER, "get", "k"), "v")
-    expect("plain" not in node.log(), "the log shows what stands for a hash")
-    # A file that was cut off before the users, or is empty, opens no door.
-    for number, text in enumerate(("", "[users]\n", "insecure = true\n")):
-        pathlib.Path(locked.file).write_text(text, encoding="utf-8")
+    poll(lambda: "nothing was changed" in node.log(), 20, "the error in the log")
+    assert cli(node, "-a", OTHER, "ping") == "PONG" and "plain" not in node.log()
+    # A file that is empty, or was cut off before its users, must not open the port.
+    for count, text in enumerate(("", "[users]\n", "insecure = true\n"), 1):
+        node.file.write_text(text)
         node.process.send_signal(signal.SIGHUP)
-        poll(lambda n=number: node.log().count("[users] is empty") == n + 1, 20, "it tells")
-        expect("NOAUTH" in cli(node, "get", "k"), "SIGHUP opened the door")
+        poll(lambda: node.log().count("[users] is empty") == count, 20, "the error in the log")
+        assert "NOAUTH" in cli(node, "get", "k")
+
+    client = redis.Redis(*node.resp, password=OTHER)
+    shown += str(client.info()) + str(client.config_get("*")) + node.log()
+    assert [word for word in (SECRET, OTHER, "scrypt") if word in shown] == []
 
 
-def nothing_told(locked):
-    """no password and no hash stands in the log, in INFO, in CONFIG GET or on a page"""
-    node = locked.node
-    client = redis.Redis(port=node.resp[1], password=OTHER)
-    text = str(client.info()) + str(client.config_get("*")) + node.log()
-    for word in (SECRET, OTHER, "scrypt"):
-        expect(word not in text, f"{word!r} is told")
-    write_users(locked.file, {"default": OTHER})
-    shown = run("config", "--config", locked.file)
-    expect("default" in shown.stdout.splitlines()[-1], shown.stdout + shown.stderr)
-    expect("scrypt" not in shown.stdout, "config shows a hash")
-
-
-def crowd(locked):
-    """clients that come in numbers and say nothing leave room for HTTP and for other nodes"""
-    node = locked.node
-    write_users(locked.file, {"default": SECRET})
-    node.terminate()
-    node.prefix = ["prlimit", "--nofile=400"]
-    node.start()
-    poll(lambda: cli(node, "--no-auth-warning", "-a", SECRET, "ping") == "PONG", 30, "it serves")
+def test_many_silent_clients_leave_descriptors_for_http_and_for_other_nodes(node):
     silent = [socket.create_connection(node.resp, 10) for _ in range(300)]
-    try:
-        # Accepted in order: when the last is refused, all before it have their answer.
-        equal(silent[-1].recv(100), b"-ERR max number of clients reached\r\n")
-        equal(silent[-1].recv(100), b"", "who is refused is closed at once")
-        expect(node.status(10.0) is not None, "HTTP has no room")
-        expect("max_connections" not in node.log(), "connections of all ports ran out")
-    finally:
-        for connection in silent:
-            connection.close()
-
-
-def main():
-    claims = Claims()
-    with Locked() as locked:
-        claims.run([clients, small_before, again, nothing_told, crowd], locked)
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+    # Connections are accepted in order, so the last one is refused after all others are handled.
+    assert silent[-1].recv(100) == b"-ERR max number of clients reached\r\n"
+    assert silent[-1].recv(100) == b""
+    assert node.status(10.0) and "max_connections" not in node.log()

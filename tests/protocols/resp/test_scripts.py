@@ -9,10 +9,9 @@ import redis
 from _cli import asterias
 from _cluster import run
 from _redis8 import has_code
-from _resp import Error
+from _resp import Error, send
 from _tap import poll
-from doors_locked import hashed
-from import_export import send
+from _users import hashed
 
 COUNT = "return redis.call('incr', KEYS[1])"
 FILL = "local s = 'x' while true do s = s .. s end"

@@ -2,8 +2,8 @@
 or partitions, their answer is whole or a refusal."""
 import pytest
 from _locks import code_of, surely
+from _resp import send
 from _users import close, logged_in
-from import_export import send
 
 pytestmark = pytest.mark.cluster(nodes=1, keyspaces=["cache"], options=["--script-timeout", "30s"])
 REFUSED = "CROSSKEYSPACE"

@@ -6,10 +6,10 @@ import random
 
 import pytest
 from _cluster import HOST, run
+from _rdb import redis, transfer
 from _replies import Client
-from _resp import Error, encode
+from _resp import Error, encode, send
 from _tap import Failure, poll
-from import_export import redis, send, transfer
 from redis_compat import Server
 
 COUNT = int(os.environ.get("COMMANDS", "4000"))

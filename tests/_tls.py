@@ -1,0 +1,56 @@
+"""Certificates, and a node and a client that use TLS."""
+import ssl
+import subprocess
+
+from _cluster import HOST, Cluster
+from _resp import Resp
+
+
+def openssl(*words):
+    line = ["openssl", *map(str, words)]
+    done = subprocess.run(line, input="", capture_output=True, text=True, timeout=60)
+    assert done.returncode == 0, done
+    return done.stdout
+
+
+def certificate(name, subject, signer=None, days=90, valid_for=f"IP:{HOST}"):
+    """Writes NAME.crt and NAME.key. Without a signer, the certificate is that of a CA."""
+    openssl(
+        *["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"],
+        *["-keyout", f"{name}.key", "-out", f"{name}.crt", "-subj", f"/CN={subject}"],
+        *["-days", days, "-addext", f"subjectAltName={valid_for}"],
+        # Python 3.13 refuses a CA without keyUsage.
+        *["-addext", "basicConstraints=critical,CA:FALSE" if signer else "keyUsage=keyCertSign"],
+        *(["-CA", f"{signer}.crt", "-CAkey", f"{signer}.key"] if signer else []),
+    )
+
+
+class TlsResp(Resp):
+    """A client that trusts the CA in the folder `files`."""
+
+    def __init__(self, node, files, timeout=30.0, version=None):
+        super().__init__(node.resp, timeout)
+        context = ssl.create_default_context(cafile=f"{files}/ca.crt")
+        if version:
+            context.minimum_version = context.maximum_version = version
+        self.socket = context.wrap_socket(self.socket, server_hostname=HOST)
+
+
+class Sealed(Cluster):
+    """One node with TLS. The folder `files` has NAME.crt and NAME.key of ca, node and client."""
+
+    def __init__(self, *options):
+        super().__init__(nodes=1, options=options)
+        self.node, self.files = node, files = self.nodes[0], self.directory
+        certificate(f"{files}/ca", "Authority")
+        for name in ("node", "client"):
+            certificate(f"{files}/{name}", name, f"{files}/ca")
+        node.options += ["--tls-cert", f"{files}/node.crt", "--tls-key", f"{files}/node.key"]
+        node.resp_client = lambda timeout=30.0: TlsResp(node, files, timeout)
+
+    def cli(self, *words):
+        """Returns what redis-cli prints."""
+        line = ["redis-cli", "-p", str(self.node.resp[1]), "--tls"]
+        line += ["--cacert", f"{self.files}/ca.crt", *words]
+        done = subprocess.run(line, capture_output=True, text=True, timeout=30)
+        return (done.stdout + done.stderr).strip()

@@ -1,0 +1,104 @@
+"""The health probes and `asterias why` name missing nodes and a hung event loop."""
+import concurrent.futures
+import contextlib
+import ctypes
+import os
+import pathlib
+
+import pytest
+from _cli import CHECK_FAILED, DONE, USAGE, assert_contains, asterias, finished, told
+from _http import Http
+from _tap import poll
+
+OK = (200, "ok\n")
+
+
+def probe(node, path, timeout=30):
+    api = Http(node)
+    api.link.timeout = timeout
+    answer = api.ask("GET", path)
+    return answer.status, answer.body.decode()
+
+
+def wait_for_ok(node, path):
+    poll(lambda: probe(node, path) == OK, 20, f"success of {path}")
+
+
+@pytest.mark.cluster(keyspaces=["orders"], shards=2)
+def test_without_a_majority_a_node_is_live_but_not_ready(cluster):
+    node, second, third = cluster.nodes
+    assert [probe(node, path) for path in ("/livez", "/readyz", "/health")] == 3 * [OK]
+    second.kill()
+    wait_for_ok(node, "/readyz")
+    third.kill()
+    poll(lambda: probe(node, "/readyz")[1].count("to node 2, node 3") == 2, 20, "both keyspaces")
+    status, text = probe(node, "/readyz")
+    assert status == probe(node, "/health")[0] == 503 and text.endswith("\nreadyz check failed\n")
+    assert_contains(
+        text,
+        "[+]loops ok\n[+]running ok\n[+]disk ok\n[+]copies ok\n[-]keyspaces failed: default: ",
+        "2 of 3 replicas are needed, and this node is not connected to node 2, node 3; orders: ",
+    )
+    assert probe(node, "/livez?verbose") == (200, "[+]loops ok\nok\n")
+    assert probe(node, "/readyz?exclude=keyspaces") == OK
+    second.start()
+    wait_for_ok(node, "/readyz")
+
+
+@contextlib.contextmanager
+def thread_stopped(pid, name):
+    """Stops one thread of another process with ptrace."""
+    attach, detach, wait_all = 16, 17, 0x40000000
+    libc = ctypes.CDLL(None, use_errno=True)
+    tasks = pathlib.Path(f"/proc/{pid}/task").iterdir()
+    thread = next(int(task.name) for task in tasks if (task / "comm").read_text().strip() == name)
+    assert libc.ptrace(attach, thread, None, None) == 0, os.strerror(ctypes.get_errno())
+    os.waitpid(thread, wait_all)
+    try:
+        yield
+    finally:
+        libc.ptrace(detach, thread, None, None)
+
+
+@pytest.mark.cluster(nodes=1, shards=2)
+def test_the_probes_name_a_hung_event_loop_and_do_not_wait_for_it(cluster):
+    (node,) = cluster.nodes
+
+    def any_answer(path):
+        """A connection that reaches the hung shard gets no answer, so this opens many."""
+        tries = [pool.submit(probe, node, path, 4) for _ in range(24)]
+        ended = concurrent.futures.as_completed(tries)
+        return next((one.result() for one in ended if not one.exception()), None)
+
+    wait_for_ok(node, "/readyz")
+    with concurrent.futures.ThreadPoolExecutor(48) as pool:
+        with thread_stopped(node.process.pid, "ast-shard-1"):
+            for page in ("livez", "readyz"):
+                status, text = poll(lambda: any_answer("/" + page), 30, page)
+                assert status == 503 and text.endswith(f"\n{page} check failed\n")
+                assert text.startswith("[-]loops failed: the event loop of shard 1 did not ")
+    wait_for_ok(node, "/livez")
+    wait_for_ok(node, "/readyz")
+
+
+@pytest.mark.cluster(keyspaces=["orders"])
+def test_why_says_which_node_is_missing_since_when_and_what_to_do(cluster):
+    first, node, third = cluster.nodes
+
+    def why_says(code, *parts):
+        done = finished(node, "why")
+        return done.returncode == code and all(part in done.stdout.decode() for part in parts)
+
+    poll(lambda: why_says(DONE, "All is well: 3 nodes"), 20, "a healthy cluster")
+    third.kill()
+    weak = ["orders: 2 of 3 replicas are up", "stops if one more fails", "not connected since 2"]
+    weak += [f":{third.peer[1]}: connect", "next: Start the node", "exit code 5"]
+    poll(lambda: why_says(CHECK_FAILED, *weak), 20, "the report of one loss")
+    assert f":{third.peer[1]} is not connected" in asterias(node, "status")
+    first.kill()
+    lost = "orders: no leader, so nothing is served: 2 of 3 replicas are needed"
+    poll(lambda: why_says(CHECK_FAILED, lost), 20, "the report of two losses")
+    findings = told(node, "why", "--keyspace", "orders", code=CHECK_FAILED)["findings"]
+    assert {each["keyspace"] for each in findings} == {"orders", ""}
+    refusal = asterias(node, "why", "--keyspace", "none", code=USAGE)
+    assert_contains(refusal, "no keyspace 'none'", "orders")
