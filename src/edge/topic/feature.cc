@@ -26,7 +26,8 @@ struct TopicFeature final : Feature {
 void TopicFeature::start(Client& client, const resp::CommandSpec& spec, kv::Command&& command,
                          Show show) {
     using enum resp::CommandId;
-    if (!topic_commands::takes_steps(spec)) return client.send(std::move(command), show);
+    if (spec.id == TopicAppend || spec.id == TopicCommit)
+        return client.send(std::move(command), show);
     const bool surveys = spec.id == TopicList || spec.id == TopicInfo || spec.id == TopicGroups;
     const bool is_numbered = !command.request.client.empty() || !client.may_wait;
     if (is_numbered && !surveys && spec.id != TopicRead)

@@ -41,12 +41,4 @@ bool has_words(const kv::Command& command);
 // Requires: has_words().
 Request request_in(const kv::Command& command);
 
-// These two become one call each, and so can stand in a transaction. The others take several steps.
-inline bool is_one_call(resp::CommandId command) {
-    return command == resp::CommandId::TopicAppend || command == resp::CommandId::TopicCommit;
-}
-inline bool takes_steps(const resp::CommandSpec& spec) {
-    return spec.group == resp::CommandGroup::Topic && !is_one_call(spec.id);
-}
-
 }  // namespace asterias::topic_commands
