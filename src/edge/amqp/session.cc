@@ -18,6 +18,21 @@ constexpr Duration kLongestPauseOfRetry = milliseconds(160), kRoomPause = millis
 bool settles(Verb verb) { return verb >= Verb::Ack && verb <= Verb::Return; }
 bool publishes(const Session::Item& item) { return item.step.verb == Verb::Publish; }
 
+// The sentence of an error of the kind Amqp begins with its reply code.
+amqp::Fault fault_in(std::string_view error) {
+    uint16_t code = 0;
+    const char* end = std::from_chars(errors::sentence(error).data(), error.end(), code).ptr;
+    return {static_cast<amqp::Code>(code),
+            std::string(std::min(end + 1, error.end()), error.end())};
+}
+
+// Clients read a closed channel as a refusal, and a closed connection as an unknown outcome.
+amqp::Fault refusal_for(std::string_view error, bool is_in_doubt) {
+    if (!is_in_doubt) return {amqp::Code::PreconditionFailed, std::string(error)};
+    return {amqp::Code::ConnectionForced,
+            "the last methods may or may not have taken effect: " + std::string(error)};
+}
+
 }  // namespace
 
 Session::Session(Holder& holder, Bytes id, Bytes connection, Listener& listener)
@@ -237,26 +252,32 @@ void Session::on_error(std::string_view error) {
                                "the store has ended this session; connect again"};
         return end(is_closing_ ? nullptr : &lost);
     }
-    const errors::Kind kind = errors::classify(error);
-    const bool is_full = is_growing() && errors::is(error, errors::OutOfMemory, errors::DiskFull);
-    const bool passes = is_full || errors::is_passing(error);
-    is_in_doubt_ |= kind == errors::Unknown;
-    if (!passes && kind != errors::Unknown && !is_closing_) {
-        amqp::Fault fault{amqp::Code::PreconditionFailed, std::string(error)};
-        if (kind == errors::Amqp) {
-            uint16_t code = 0;
-            const char* end =
-                std::from_chars(errors::sentence(error).data(), error.end(), code).ptr;
-            fault = {static_cast<amqp::Code>(code),
-                     std::string(std::min(end + 1, error.end()), error.end())};
-        } else if (is_in_doubt_) {
-            // Clients take a closed channel for a refusal, and a closed connection for a doubt.
-            fault = {amqp::Code::ConnectionForced,
-                     "the last methods may or may not have taken effect: " + std::string(error)};
-        }
+    bool is_full = false;
+    std::optional<amqp::Fault> fault;  // without one, the methods are sent again
+    switch (errors::classify(error, {errors::DiskFull})) {
+        case errors::TryAgain:
+        case errors::ClusterDown:
+            break;
+        case errors::Unknown:
+            is_in_doubt_ = true;
+            break;
+        case errors::DiskFull:
+            is_full = is_growing();
+            break;
+        case errors::OutOfMemory:
+            is_full = is_growing();
+            if (!is_full) fault = refusal_for(error, is_in_doubt_);
+            break;
+        case errors::Amqp:
+            fault = fault_in(error);
+            break;
+        default:
+            fault = refusal_for(error, is_in_doubt_);
+    }
+    if (fault && !is_closing_) {
         command_.reset();
         is_in_doubt_ = false;
-        fail(fault);
+        fail(*fault);
         return flush_later();
     }
     if (is_full) set_blocked(error);

@@ -181,14 +181,19 @@ void Holder::form_orders() {
 void Holder::send_orders(mqtt::Call call) {
     lease_->writes.run(command_of(call, lease_->orders), [this, call](const kv::Reply& reply) {
         if (lease_->held.is_lost_by(reply)) return;
-        if (!is_error(reply)) {
-            const auto report = members::decode<mqtt::Report>(reply.text);
-            const bool fits = report && report->outcomes.size() <= lease_->orders.steps.size();
-            return fits ? on_report(*report) : lose("this node cannot read the leader's reply");
+        switch (errors::classify(reply, {errors::DiskFull})) {
+            case errors::None:
+                if (const auto report = members::decode<mqtt::Report>(reply.text);
+                    report && report->outcomes.size() <= lease_->orders.steps.size())
+                    return on_report(*report);
+                return lose("this node cannot read the leader's reply");
+            case errors::OutOfMemory:
+            case errors::DiskFull:
+                if (call == mqtt::Call::Orders) return send_orders(mqtt::Call::FrugalOrders);
+                [[fallthrough]];
+            default:
+                lease_->write_again.start(kRetryPause, [this, call] { send_orders(call); });
         }
-        if (call == mqtt::Call::Orders && errors::is(reply, errors::OutOfMemory, errors::DiskFull))
-            return send_orders(mqtt::Call::FrugalOrders);
-        lease_->write_again.start(kRetryPause, [this, call] { send_orders(call); });
     });
 }
 

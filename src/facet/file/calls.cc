@@ -69,9 +69,18 @@ std::string_view text_of(Refusal why) {
 }
 
 Refusal refusal_in_error(std::string_view text) {
-    if (errors::is(text, errors::Unknown)) return Refusal::Unknown;
-    if (errors::is(text, errors::OutOfMemory, errors::DiskFull)) return Refusal::Full;
-    return errors::is_passing(text) ? Refusal::Unavailable : Refusal::Invalid;
+    switch (errors::classify(text, {errors::DiskFull})) {
+        case errors::Unknown:
+            return Refusal::Unknown;
+        case errors::OutOfMemory:
+        case errors::DiskFull:
+            return Refusal::Full;
+        case errors::TryAgain:
+        case errors::ClusterDown:
+            return Refusal::Unavailable;
+        default:
+            return Refusal::Invalid;
+    }
 }
 
 kv::Command renewal_of(Table table, uint64_t id) {
