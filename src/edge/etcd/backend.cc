@@ -36,6 +36,7 @@ Status status_of(std::string_view error) {
         case errors::LeaderChanged:
             return etcd::kLeaderChanged.status();
         case errors::TryAgain:
+        case errors::Loading:  // ends with the restore of the keyspace
             return own(Code::Unavailable);
         default:
             return own(Code::FailedPrecondition);

@@ -53,6 +53,11 @@ TEST_F(EtcdDoorTest, AnErrorThatEtcdLacksKeepsItsText) {
     EXPECT_TRUE(is_http(put_fails_with(execute::kTooLarge), 412, "asterias: nothing was done"));
 }
 
+TEST_F(EtcdDoorTest, AKeyspaceThatIsBeingRestoredIsUnavailable) {
+    begin();
+    EXPECT_TRUE(is_http(put_fails_with(edge::kLoadingError), 503, "is being restored"));
+}
+
 TEST_F(EtcdDoorTest, AnUnknownOutcomeIsATimeOutAndIsNotRepeated) {
     begin();
     const size_t before = store.asked.size();

@@ -36,6 +36,14 @@ TEST_F(S3DoorTest, AWriteThatWasNotDoneIsRepeatedUntilTheCommandTimeout) {
     EXPECT_TRUE(is_http(client.received, 503, "<Code>ServiceUnavailable<"));
 }
 
+TEST_F(S3DoorTest, AKeyspaceThatIsBeingRestoredIsUnavailable) {
+    begin();
+    fail_with({edge::kLoadingError});
+    const std::string response = response_to(kDelete, gateway_options.command_timeout);
+    EXPECT_TRUE(is_http(response, 503, "<Code>ServiceUnavailable<"));
+    EXPECT_GT(store.asked.size(), 2u);
+}
+
 // A second deletion could remove an object that another client has stored in between.
 TEST_F(S3DoorTest, ADeletionInDoubtIsAnInternalErrorAndIsNotRepeated) {
     begin();

@@ -14,6 +14,9 @@ namespace asterias::edge {
 inline constexpr std::string_view kQuotaError =
     "OOM this write does not fit into keyspace k (bytes-max)";
 
+inline constexpr std::string_view kLoadingError =
+    "LOADING nothing was done: this keyspace is being restored from a backup";
+
 // It accepts the password "secret" for every user.
 struct FakeGuard : Guard {
     DirectoryPtr users;  // if this is null, every client has to log in
