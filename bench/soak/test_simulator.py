@@ -23,7 +23,7 @@ def scenarios(**seeds: int) -> Commands:
 
 def required(output: str) -> list[list[str]]:
     """The name, the median and the least median of each figure that the simulator requires."""
-    block = output.split("\n  required ", 1)[1].split("\n\n", 1)[0]
+    block = output.partition("\n  required ")[2].partition("\n\n")[0]  # a small sample has none
     return [line.split() for line in block.splitlines()[1:]]
 
 
