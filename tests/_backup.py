@@ -1,4 +1,4 @@
-"""What tests/backup.py and its soak part share: the commands, and the content of a cluster."""
+"""Commands with JSON output, and the content of a cluster, for the tests of backups."""
 import json
 import subprocess
 

@@ -150,8 +150,8 @@ class Node:
     def log(self):
         return pathlib.Path(self.log_path()).read_text(errors="replace")
 
-    def start(self):
-        with open(self.log_path(), "ab") as log:
+    def start(self, new_log=False):
+        with open(self.log_path(), "wb" if new_log else "ab") as log:
             self.process = subprocess.Popen(
                 self.command(), stdout=log, stderr=log, stdin=subprocess.DEVNULL
             )

@@ -1,14 +1,15 @@
-"""Where a node keeps what, byte by byte: places in its files to damage. Drawn in
-docs/internals/formats/journal.md and identity.md; RocksDB's tables as far as their blocks."""
+"""Places in a node's files that tests damage, and a node to damage them in.
+docs/internals/formats/journal.md and identity.md describe the formats."""
+import collections
 import mmap
+import os
 import pathlib
 import shutil
 import struct
 
-from _cluster import last_lines
-from _tap import equal, expect
-
-REFUSED = 5  # exit code of serve: starting it again does not help
+from _cli import REFUSED
+from _cluster import last_lines, run
+from _tap import Failure, poll
 
 SEGMENT_FIELDS = [
     ("magic", 0),
@@ -168,49 +169,144 @@ def flip(path, offset, bit=1):
         file.write(bytes([byte ^ bit]))
 
 
-class Patient:
-    """A node of the cluster that is down, with a copy of its files from before any damage."""
+# `damage` takes the path of `file`. If `must_refuse` is set, the node may not start afterwards.
+Place = collections.namedtuple("Place", "name file damage must_refuse")
 
-    def __init__(self, cluster):
-        self.cluster = cluster
+
+def flipped(name, file, offset, must_refuse=False, bit=1):
+    return Place(f"{name}: a bit flipped", file, lambda path: flip(path, offset, bit), must_refuse)
+
+
+def cut(name, file, size, must_refuse=False):
+    return Place(f"{name}: cut to {size}", file, lambda path: os.truncate(path, size), must_refuse)
+
+
+def deleted(name, file, must_refuse=False):
+    return Place(f"{name}: deleted", file, os.unlink, must_refuse)
+
+
+def whole_tables(directory):
+    """The node may have died while it wrote a table."""
+    return [path for path in pathlib.Path(directory).glob("*.sst") if is_table(path)]
+
+
+def engine_places(root):
+    tables = sorted(whole_tables(root / "engine"), key=lambda path: path.stat().st_size)
+    for path, title in {tables[0]: "smallest table", tables[-1]: "largest table"}.items():
+        yield from file_places(title, root, path, table_places(path))
+    for path in sorted((root / "engine").iterdir()):
+        kind, size = path.name.split("-")[0], path.stat().st_size
+        if kind in ("MANIFEST", "CURRENT", "OPTIONS", "IDENTITY") and size:
+            offsets = [(f"byte {at}", at) for at in (0, 5, size // 2, size - 2)]
+            yield from file_places(f"engine's {kind}", root, path, offsets)
+
+
+def file_places(title, root, path, offsets):
+    file = path.relative_to(root)
+    for name, at in offsets:
+        yield flipped(f"{title}, {name}", file, at)
+    yield cut(title, file, path.stat().st_size // 2)
+    yield cut(title, file, 0)
+    yield deleted(title, file)
+
+
+def check_content(cluster, content, *nodes):
+    """Each of the nodes returns these values."""
+    keys = list(content)
+    for node in nodes:
+        poll(lambda: cluster.answers(node), 30, f"an answer of {node}")
+        with node.resp_client(60) as client:
+            for at in range(0, len(keys), 50):
+                found = zip(keys[at:], client.call("MGET", *keys[at : at + 50]))
+                assert [key for key, value in found if value != content[key]] == [], str(node)
+
+
+def serves(cluster, node):
+    """Waits until a starting node serves or has ended, and returns which."""
+    try:
+        return poll(lambda: cluster.answers(node), 30, f"an answer or the end of {node}")
+    except Failure:
+        if node.alive():
+            raise
+        return False
+
+
+def expect_refusal(node, *texts):
+    """The node ends with the exit code that tells a supervisor not to start it again."""
+    assert node.process.wait(60) == REFUSED, last_lines(node.log())
+    node.kill()
+    for text in texts:
+        assert text in node.log()
+
+
+def expect_refusal_twice(node, file):
+    for is_first in (True, False):
+        expect_refusal(node, "serve:", file)
+        assert "CHECK" not in node.log()
+        if is_first:
+            node.start(new_log=True)
+
+
+class Patient:
+    """Kills the third node of a cluster that has this content, and keeps a copy of its files."""
+
+    def __init__(self, cluster, content):
+        self.cluster, self.content = cluster, content
         self.node = cluster.nodes[2]
         self.node.kill()
-        self.healthy = self.node.data + ".healthy"
-        shutil.copytree(self.node.data, self.healthy)
+        self.healthy = shutil.copytree(self.node.data, f"{self.node.data}.healthy")
         self.served = False
 
     def path(self, name):
         return pathlib.Path(self.node.data) / name
 
     def journal(self):
-        """The segment with the acknowledged records, and how far it is written."""
-        found = max(
-            pathlib.Path(self.node.data, "journal-0").glob("*.journal"),
-            key=lambda path: len(path.read_bytes().rstrip(b"\0")),
-        )
-        return found, len(found.read_bytes().rstrip(b"\0"))
+        """The segment with the acknowledged records, and the number of its written bytes."""
+        paths = self.path("journal-0").glob("*.journal")
+        written = {path: len(path.read_bytes().rstrip(b"\0")) for path in paths}
+        return max(written.items(), key=lambda item: item[1])
 
     def heal(self):
-        """As it was before any damage, but for the file that says how often it was started: the
-        others would take it for what it is, an old copy."""
+        """Restores the copy. The identity counts the node's starts, and with an old one the other
+        nodes would refuse it, so the newest identity stays."""
         self.node.kill()
         if self.served:
             shutil.copy(self.path("identity"), self.healthy)
         self.served = False
-        shutil.rmtree(self.node.data)
+        shutil.rmtree(self.node.data, ignore_errors=True)
         shutil.copytree(self.healthy, self.node.data)
-        pathlib.Path(self.node.log_path()).write_text("", encoding="ascii")
-
-    def refuses(self, *texts):
-        self.node.start()
-        self.node.process.wait(timeout=30)
-        told = self.node.log()
-        equal(self.node.process.returncode, REFUSED, f"exit code with {last_lines(told)}")
-        self.node.process = None
-        for text in texts:
-            expect(text in told, f"no {text!r} in {last_lines(told)}")
 
     def start(self):
-        """For a start that may succeed: the others see it."""
-        self.node.start()
+        """A start that may succeed, so that the other nodes count it."""
+        self.node.start(new_log=True)
         self.served = True
+
+    def refuses(self, *texts):
+        self.node.start(new_log=True)
+        expect_refusal(self.node, *texts)
+
+    def check(self, *nodes):
+        check_content(self.cluster, self.content, *nodes)
+
+    def verdict(self, place):
+        """Damages a place, starts the node, and checks all keys. Returns "refused", "served", or
+        "stopped" if the node serves without one of its replicas."""
+        print(place.name)
+        self.heal()
+        place.damage(self.path(place.file))
+        self.start()
+        if not serves(self.cluster, self.node):
+            self.served = False
+            expect_refusal_twice(self.node, pathlib.Path(place.file).parts[0].split("-")[0])
+            self.check(*self.cluster.nodes[:2])
+            return "refused"
+        assert not place.must_refuse, "the node serves, although it lost what it acknowledged"
+        self.check(*self.cluster.nodes)
+        # Only a leader reads its engine for clients. A node that cannot lead refuses the transfer.
+        order = ["--keyspace", "default", "--node", (self.node.status() or {}).get("node", 0)]
+        order += ["--node-address", "%s:%d" % self.node.http, "--timeout", 5]
+        run("replica", "transfer", *order)
+        self.check(*self.cluster.nodes)
+        assert self.node.alive(), last_lines(self.node.log())
+        groups = (self.node.status() or {}).get("groups", [])
+        return "stopped" if any(group["role"] == "stopped" for group in groups) else "served"

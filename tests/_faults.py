@@ -1,6 +1,5 @@
-"""The menu of tests/chaos.py: what can befall a cluster of real processes. A fault is a context: it
-begins, says in words what it did, and heals at its end. It counts as hit only if something came of
-it: packets vanished, syncs waited, a process ended."""
+"""The faults of faults/test_chaos.py. Each is a context manager that yields a description, and
+heals the fault at its end. A fault counts only if it had an effect, such as dropped packets."""
 import contextlib
 import dataclasses
 import threading
@@ -17,25 +16,19 @@ BULK = "b" * MIB
 BULK_KEYS, BULK_MIB = 8, 160  # more than a journal holds in the segments that it has prepared
 LEAVE = 2 * MIB  # on a disk that is full
 
-# What the program promises and does not do yet, finding: why. Such a finding is counted and told,
-# and fails the run only with --strict.
-NOT_YET = {}
-
 
 class Arena:
     """A cluster, and everything around it that can be made to fail."""
 
-    def __init__(self, cluster, network, disks, volumes, prng, strict):
+    def __init__(self, cluster, network, disks, volumes, prng):
         self.cluster = cluster
         self.network = network
         self.disks = disks
         self.volumes = volumes
         self.prng = prng
-        self.strict = strict
         self.load = None  # of this round
         self.busy = set()  # nodes that something happens to in this stage
         self.mortal = set()  # nodes that may end by themselves
-        self.gaps = {}  # finding of NOT_YET: how often
         self.trouble = []  # of background threads
         self.longest_stop = 0  # seconds
 
@@ -78,13 +71,6 @@ class Arena:
 
     def others(self, node):
         return [other for other in self.cluster.nodes if other is not node]
-
-    def finding(self, name, holds):
-        if holds:
-            return
-        expect(not self.strict, name)
-        expect(name in NOT_YET, name)
-        self.gaps[name] = self.gaps.get(name, 0) + 1
 
     @staticmethod
     def revive(*nodes):
@@ -484,7 +470,7 @@ def clear_disks(arena, nodes):
     """By itself: whoever is alive stays the same process."""
     for node in nodes:
         arena.volumes[node.index].clear()
-        arena.finding("full disk: the node stays up", node.alive())
+        assert node.alive(), "a full disk has ended the node"
         arena.revive(node)
         arena.mortal.discard(node)
     for node in nodes:
@@ -520,13 +506,8 @@ def full_everywhere(arena):
     attempt(nodes[0], "SET", "spare", "1")
     done, errors = full_disk(arena, nodes)
     print(f"    writes ended with {errors[-1:]}", flush=True)
-    refused = errors and all(error.split()[0] in NEVER_HAPPENED for error in errors)
-    arena.finding(
-        "full disk: writes are refused, and certainly so, where every disk is full", refused
-    )
-    answers = [attempt(node, "GET", "spare")[1] for node in nodes if node.alive()]
-    deleted = attempt(nodes[0], "DEL", "spare")[1]
-    good = len(answers) == len(nodes) and not any(answers) and deleted is None
-    arena.finding("full disk: reads and deletes go on where every disk is full", good)
+    assert errors and all(error.split()[0] in NEVER_HAPPENED for error in errors)
+    assert [attempt(node, "GET", "spare")[1] for node in nodes] == [None] * len(nodes)
+    assert attempt(nodes[0], "DEL", "spare")[1] is None
     yield f"every disk is full; {done} MiB written since"
     clear_disks(arena, nodes)

@@ -1,9 +1,8 @@
-"""A world of its own for one script: its processes, mounts and network interfaces live in
-namespaces that end with it, however it ends, so nothing is left to be cleaned up.
+"""Linux namespaces for a test. Its processes, mounts and network interfaces end with it.
 
-`enter()` starts the script again in there. `Network` gives every node an interface on a bridge and
-cuts, loses and slows what they send to each other; `Volume` is a small file system. The kernel's
-netem is not needed: a packet filter of eight instructions drops what a node hears from another."""
+`Network` gives each node an interface on a bridge, and cuts or slows the links between them. A
+packet filter drops the packets, so the kernel needs no netem. `Volume` is a small file system.
+"""
 import contextlib
 import os
 import signal
@@ -195,3 +194,13 @@ class Volume:
     def clear(self):
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self.ballast)
+
+
+def put_on_volumes(cluster, mib):
+    """Gives each node of a cluster that has not started a Volume, and returns the volumes."""
+    volumes = [Volume(node.data, mib) for node in cluster.nodes]
+    for node, volume in zip(cluster.nodes, volumes):
+        cluster.when_ended.append(volume.end)
+        node.log_to = node.log_path()
+        node.data += "/data"
+    return volumes

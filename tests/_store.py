@@ -75,6 +75,7 @@ class S3:
 
     @contextlib.contextmanager
     def serve(self):
+        assert shutil.which("weed"), "put weed, the program of SeaweedFS, on the PATH"
         os.mkdir("weed")
         user = {"name": KEY, "credentials": [{"accessKey": KEY, "secretKey": SECRET}]}
         users = {"identities": [user | {"actions": ["Admin", "Read", "Write", "List"]}]}

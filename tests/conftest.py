@@ -4,6 +4,7 @@ import os
 import pathlib
 import random
 import signal
+import tempfile
 import threading
 import uuid
 
@@ -100,6 +101,13 @@ def shared_cluster(request, start_shared):
 def start_node(start_shared):
     """A function that starts a cluster of one for all tests of a file, and returns its node."""
     return lambda **arguments: start_shared(nodes=1, **arguments).nodes[0]
+
+
+@pytest.fixture(scope="module")
+def scratch_directory():
+    """The tests of the file run in a directory that is empty at first."""
+    with tempfile.TemporaryDirectory(prefix="asterias-test-") as path, contextlib.chdir(path):
+        yield
 
 
 @pytest.fixture

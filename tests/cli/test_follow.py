@@ -11,6 +11,7 @@ import _redis8
 import pytest
 from _cluster import ASTERIAS, HOST, free_ports, run
 from _rdb import LARGE, SAMPLE, fill, relay
+from _redis_server import redis_server
 from _resp import Error, Resp, send
 from _tap import poll
 
@@ -68,29 +69,11 @@ def assert_equal_content(cluster, redis):
 
 
 @pytest.fixture(name="start_redis")
-def fixture_start_redis(tmp_path):
+def fixture_start_redis():
     """A function that starts a redis-server with these options, and returns its address."""
-    processes = []
-
-    def listens(address):
-        with contextlib.suppress(OSError), Resp(address):
-            return True
-        return False
-
-    def start(*options):
-        address = HOST, free_ports(1)[0]
-        words = ["--bind", HOST, "--port", address[1], "--save", "", "--dir", tmp_path]
-        words += ["--dbfilename", f"{address[1]}.rdb", "--repl-diskless-sync-delay", 0]
-        words += ["--repl-backlog-size", "64mb", "--hz", 100, *options]
-        command = ["redis-server", *map(str, words)]
-        processes.append(subprocess.Popen(command, stdout=subprocess.DEVNULL))
-        poll(lambda: listens(address), 30, "redis-server")
-        return address
-
-    yield start
-    for process in processes:
-        process.kill()
-        process.wait()
+    usual = ["--repl-diskless-sync-delay", 0, "--repl-backlog-size", "64mb", "--hz", 100]
+    with contextlib.ExitStack() as stack:
+        yield lambda *options: stack.enter_context(redis_server(*usual, *options))
 
 
 @pytest.fixture(name="redis")

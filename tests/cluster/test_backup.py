@@ -1,9 +1,4 @@
-#!/usr/bin/python3
-"""asterias backup and asterias restore, with real nodes that serve, change and are killed.
-
-    backup.py                   all claims
-    backup.py write FILE.tar    makes backups for tests/released with the program at hand
-"""
+"""`asterias backup` and `asterias restore`, while nodes serve, change and are killed."""
 import concurrent.futures
 import contextlib
 import itertools
@@ -11,39 +6,44 @@ import json
 import os
 import pathlib
 import random
-import shutil
 import signal
-import subprocess
-import sys
-import tarfile
-import tempfile
+import statistics
 import threading
+import time
 import urllib.request
 
+import pytest
 from _backup import Running, ask, content_of, done, http, refused, resp, same, write
+from _backup_sample import SECRET, fill, restored
+from _cli import CHECK_FAILED, FAILED, REFUSED, USAGE
 from _clock import WallClock
-from _cluster import HOST, Cluster, fetch_json, free_ports, port_is_free, run
-from _released import FOLDER, Released, archives, clusters_in, content, differences
+from _cluster import Cluster, fetch_json, run
 from _released_keys import DEADLINE, REQUEST, YEAR, collections, expired
-from _tap import Claims, equal, expect, poll
+from _store import WebDav
+from _tap import poll
 from _tls import Sealed
 
-FAILED, USAGE, DAMAGED, REFUSED = 1, 2, 4, 5
+pytestmark = [pytest.mark.together, pytest.mark.long, pytest.mark.usefixtures("scratch_directory")]
+
 SLOW = ("--rate", "3MiB")
-SECRET = dict(os.environ, ASTERIAS_BACKUP_PASSPHRASE="open sesame")
 
 
-def fill(cluster):
-    """Every type, small and large. The backups in tests/released hold this, so it stays."""
-    write(cluster, REQUEST, ("SET", "", ""), ("SET", b"\xff\0\r\n", b"\0"))
-    write(cluster, ("SELECT", 15), *collections(0)[0])
-    write(cluster, ("RPUSH", "cart:long", "", "x" * 300_000), ("SETRANGE", "holes", 900_000, "x"))
-
-
-def fill_much(cluster, prefix):
-    prng = random.Random(prefix)
-    write(cluster, *[("SET", f"{prefix}{i}", prng.randbytes(5000)) for i in range(500)])
-    write(cluster, ("SET", f"{prefix}large", prng.randbytes(1_500_000)))
+@pytest.fixture(scope="module")
+def source(start_shared, scratch_directory):
+    """Three nodes with every type, and with several MiB in each of two keyspaces. The directory
+    `all` has a backup of their first content, which is `source.saved`."""
+    cluster = start_shared(keyspaces=["cart"])
+    fill(cluster)
+    write(cluster, *[(verb, "cart:" + key, *rest) for verb, key, *rest in collections(0)[0]])
+    for prefix in ("key", "cart:"):
+        prng = random.Random(prefix)
+        write(cluster, *[("SET", f"{prefix}{i}", prng.randbytes(5000)) for i in range(500)])
+        write(cluster, ("SET", f"{prefix}large", prng.randbytes(1_500_000)))
+    cluster.keyspace("set", "cart", "--bytes-max", "1GiB", "--evict", "--copies", 3)
+    done("config", "set", "command-timeout", "7s", *http(cluster))
+    cluster.saved = content_of(cluster)
+    assert done("backup", "all", *resp(cluster))["keys"] == len(cluster.saved)
+    return cluster
 
 
 def chunks(directory):
@@ -56,7 +56,7 @@ def views(cluster):
 
 def loaded(cluster, name):
     """The position of the unfinished restore of a keyspace."""
-    for keyspace in done("keyspace", "list", *http(cluster))["keyspaces"]:
+    for keyspace in cluster.keyspace("list")["keyspaces"]:
         if keyspace["name"] == name and keyspace["settled"]:
             return ask(cluster, ("ASTERIAS.RESTORE", keyspace["id"], 2**60, b"\1\0\0\0"))[0][1]
     return 0
@@ -84,88 +84,75 @@ def restore_midway(cluster, name, *words):
         yield restore
 
 
-def restored(*words, **keywords):
-    with Cluster(nodes=1, keyspaces=["cart"]) as new:
-        done("restore", *words, *resp(new), **keywords)
-        return content_of(new)
-
-
-def killed_backup(source):
-    """a backup that is killed leaves no backup, and prune deletes its files, but not before"""
+@pytest.fixture(scope="module")
+def killed(source):
+    """The directory of a backup that was killed."""
     with backup_midway(source, "killed"):
-        expect(views(source) > 0, "no view is counted")
+        assert views(source) > 0
         refused(REFUSED, "a backup is running", "backup", "prune", "killed")
-    equal(done("backup", "list", "killed")["backups"], [])
-    refused(USAGE, "no complete backup", "restore", "killed", *resp(source))
-    left = chunks("killed")
-    done("backup", "prune", "killed")
-    equal(chunks("killed"), left, "chunks in a directory that shows no backup")
-    with Cluster(nodes=1) as empty:
-        done("backup", "killed", *resp(empty))
-    done("backup", "prune", "killed")
-    equal(chunks("killed"), [])
+    return "killed"
 
 
-def round_trip(source):
-    """three nodes are restored into one: types, deadlines, settings, numbered requests"""
-    done("keyspace", "set", "cart", "--bytes-max", "1GiB", "--evict", "--copies", 3, *http(source))
-    done("config", "set", "command-timeout", "7s", *http(source))
-    wanted = content_of(source)
-    equal(done("backup", "all", *resp(source))["keys"], len(wanted))
+def test_a_killed_backup_is_not_listed_and_pruned_after_the_next(source, killed, start_cluster):
+    assert done("backup", "list", killed)["backups"] == []
+    refused(USAGE, "no complete backup", "restore", killed, *resp(source))
+    left = chunks(killed)
+    done("backup", "prune", killed)
+    assert chunks(killed) == left
+    done("backup", killed, *resp(start_cluster(nodes=1)))
+    done("backup", "prune", killed)
+    assert chunks(killed) == []
+
+
+def test_one_node_gets_the_types_deadlines_settings_and_requests_of_three(source, start_cluster):
     new = Cluster(nodes=1, shards=2)
     clock = WallClock(new.directory)
     new.nodes[0].prefix = clock.prefix()
-    with new:
-        (note,) = done("restore", "all", *resp(new))["notes"]
-        expect("cart had 3 replicas" in note, note)
-        config = fetch_json(new.nodes[0].http, "/v1/config", 10)
-        equal(config["settings"], {"command-timeout": "7s"})
-        same(content_of(new), wanted)
-        equal(ask(new, REQUEST, ("DBSIZE",)), [1, *ask(source, ("DBSIZE",))])
-        cart = done("keyspace", "list", *http(new))["keyspaces"][1]
-        equal((cart["name"], cart["bytes_max"], cart["evict"]), ("cart", 2**30, True))
-        clock.set((DEADLINE + YEAR) / 1000)
-        poll(lambda: expired(new) == 20, 60, "expiry of keys that no client reads")
-        write(new, ("FLUSHALL",))
-        done("restore", "all", *resp(new))
-        poll(lambda: expired(new) == 40, 60, "expiry of keys that were restored too late")
+    (note,) = done("restore", "all", *resp(start_cluster(new)))["notes"]
+    assert "cart had 3 replicas" in note
+    assert fetch_json(new.nodes[0].http, "/v1/config", 10)["settings"] == {"command-timeout": "7s"}
+    same(content_of(new), source.saved)
+    assert ask(new, REQUEST, ("DBSIZE",)) == [1, sum(database == 0 for database, _ in source.saved)]
+    cart = new.keyspace("list")["keyspaces"][1]
+    assert (cart["name"], cart["bytes_max"], cart["evict"]) == ("cart", 2**30, True)
+    clock.set((DEADLINE + YEAR) / 1000)
+    poll(lambda: expired(new) == 20, 60, "expiry of keys that no client reads")
+    write(new, ("FLUSHALL",))
+    done("restore", "all", *resp(new))
+    poll(lambda: expired(new) == 40, 60, "expiry of keys that were restored too late")
 
 
-def replaced_results(_source):
-    """a restore replaces the results of requests, also by none; a refused one keeps them"""
+@pytest.mark.cluster(nodes=1)
+def test_a_restore_replaces_the_results_of_requests_unless_it_is_refused(cluster):
     first, second = [("ASTERIAS.REQUEST", name, 1, "INCR", "sold") for name in ("first", "second")]
-    with Cluster(nodes=1) as new:
-        done("backup", "of-nothing", *resp(new))
-        equal(ask(new, first), [1])
-        done("backup", "of-first", *resp(new))
-        equal(ask(new, second), [2])
-        refused(REFUSED, "holds keys", "restore", "of-first", *resp(new))
-        equal(ask(new, second, ("GET", "sold")), [2, b"2"], "after a refusal")
-        for name, sold in (("of-first", b"1"), ("of-nothing", None)):
-            write(new, ("FLUSHALL",))
-            done("restore", name, *resp(new))
-            equal(ask(new, ("GET", "sold")), [sold], name)
-            equal(ask(new, first, second, ("GET", "sold")), [1, 2, b"2"], name)
+    done("backup", "of-nothing", *resp(cluster))
+    assert ask(cluster, first) == [1]
+    done("backup", "of-first", *resp(cluster))
+    assert ask(cluster, second) == [2]
+    refused(REFUSED, "holds keys", "restore", "of-first", *resp(cluster))
+    assert ask(cluster, second, ("GET", "sold")) == [2, b"2"]
+    for name, sold in (("of-first", b"1"), ("of-nothing", None)):
+        write(cluster, ("FLUSHALL",))
+        done("restore", name, *resp(cluster))
+        assert ask(cluster, ("GET", "sold"), first, second, ("GET", "sold")) == [sold, 1, 2, b"2"]
 
 
-def increments(source):
-    """a backup writes only what has changed, and prune keeps what the others need"""
+def test_a_backup_writes_only_changes_and_prune_keeps_what_other_backups_need(source):
     first = done("backup", "steps", *resp(source))
-    expect(done("backup", "steps", *resp(source))["written_bytes"] < 2000, "nothing has changed")
+    assert done("backup", "steps", *resp(source))["written_bytes"] < 2000
     write(source, ("DEL", "key1"))
     last = done("backup", "steps", *resp(source))
-    expect(2000 < last["written_bytes"] < first["written_bytes"] / 4, f"{first}, {last}")
+    assert 2000 < last["written_bytes"] < first["written_bytes"] / 4
     before = chunks("steps")
-    equal(done("backup", "prune", "steps", "--keep-days", 1)["deleted"], [])
-    equal(len(done("backup", "prune", "steps", "--keep", 1, "--dry-run")["deleted"]), 2)
-    equal(chunks("steps"), before)
+    assert done("backup", "prune", "steps", "--keep-days", 1)["deleted"] == []
+    assert len(done("backup", "prune", "steps", "--keep", 1, "--dry-run")["deleted"]) == 2
+    assert chunks("steps") == before
     done("backup", "prune", "steps", "--keep", 1)
-    expect(len(chunks("steps")) < len(before), "no chunk was deleted")
-    equal(done("backup", "verify", "steps")["whole"], [last["id"]])
+    assert len(chunks("steps")) < len(before)
+    assert done("backup", "verify", "steps")["whole"] == [last["id"]]
 
 
-def one_moment(source):
-    """under writes, a keyspace is saved at one moment, with all that was acknowledged before"""
+def test_a_keyspace_is_saved_at_one_moment_after_all_acknowledged_writes(source):
     keys, acknowledged, stop = ("a", "key250-", "z"), [], threading.Event()
 
     def count():
@@ -182,34 +169,32 @@ def one_moment(source):
             stop.set()
         writer.result()
     found = restored("moment")
-    values = {int(found[0, key.encode()][0]) for key in keys}
-    expect(len(values) == 1 and before <= min(values) < acknowledged[-1], f"{before}: {values}")
+    (value,) = {int(found[0, key.encode()][0]) for key in keys}
+    assert before <= value < acknowledged[-1]
 
 
-def damage(source):
-    """damage is named, a half-restored cluster does not serve, and --cancel empties it"""
+def test_damage_is_named_and_a_half_restored_node_serves_after_cancel(source, start_cluster):
     done("backup", "damaged", *resp(source))
     victim = chunks("damaged")[0]
     with victim.open("r+b") as file:
         file.seek(100)
         file.write(b"damage")
-    (problem,) = done("backup", "verify", "damaged", code=DAMAGED)["problems"]
-    expect(victim.name in problem, problem)
-    with Cluster(nodes=1, keyspaces=["cart"]) as new:
-        refused(DAMAGED, victim.name, "restore", "damaged", *resp(new))
-        expect(loading(new, "key") and loading(new, "cart:1"), "it serves")
-        refused(REFUSED, "another restore", "restore", "all", *resp(new))
-        refused(FAILED, "is not finished", "backup", "of-half", *resp(new))
-        equal(done("restore", "--cancel", *resp(new))["cancelled"], ["default", "cart"])
-        victim.unlink()
-        refused(DAMAGED, "missing", "restore", "damaged", *resp(new))
-        equal(content_of(new), {})
-    done("backup", "damaged", *resp(source))
-    equal(len(done("backup", "verify", "damaged")["whole"]), 2, "backups, one of them repaired")
+    (problem,) = done("backup", "verify", "damaged", code=CHECK_FAILED)["problems"]
+    assert victim.name in problem
+    new = start_cluster(nodes=1, keyspaces=["cart"])
+    refused(CHECK_FAILED, victim.name, "restore", "damaged", *resp(new))
+    assert loading(new, "key") and loading(new, "cart:1")
+    refused(REFUSED, "another restore", "restore", "all", *resp(new))
+    refused(FAILED, "is not finished", "backup", "of-half", *resp(new))
+    assert done("restore", "--cancel", *resp(new))["cancelled"] == ["default", "cart"]
+    victim.unlink()
+    refused(CHECK_FAILED, "missing", "restore", "damaged", *resp(new))
+    assert content_of(new) == {}
+    done("backup", "damaged", *resp(source))  # writes the chunk again, which repairs the first one
+    assert len(done("backup", "verify", "damaged")["whole"]) == 2
 
 
-def mistakes(source):
-    """mistakes are refused with the way out, and change nothing"""
+def test_mistakes_are_refused_with_advice_and_change_nothing(source, start_cluster):
     before = content_of(source)
     restore = ("restore", "all", *resp(source))
     refused(REFUSED, "--as NEW_NAME", *restore)
@@ -221,111 +206,67 @@ def mistakes(source):
     refused(USAGE, "100MiB", "backup", "all", "--rate", "fast", *resp(source))
     refused(REFUSED, "not encrypted", "backup", "all", *resp(source), env=SECRET)
     same(content_of(source), before)
-    with Cluster(nodes=1, keyspaces=["HSET"]) as new:
-        refused(REFUSED, "would hide", "restore", "all", *resp(new))
+    new = start_cluster(nodes=1, keyspaces=["HSET"])
+    refused(REFUSED, "would hide", "restore", "all", *resp(new))
 
 
-def remote(source):
-    """an encrypted backup goes through rclone to a server, and back"""
-    (port,) = free_ports(1)
-    os.mkdir("served")
-    config = pathlib.Path("rclone.conf").absolute()
-    config.write_text(f"[far]\ntype = webdav\nurl = http://{HOST}:{port}\n")
-    env = dict(SECRET, RCLONE_CONFIG=str(config), TMPDIR=os.getcwd())
-    serve = ["rclone", "serve", "webdav", "served", "--addr", f"{HOST}:{port}"]
-    target = "rclone:far:my backups"
-    with subprocess.Popen(serve, env=env, stderr=subprocess.DEVNULL) as server:
-        try:
-            poll(lambda: not port_is_free(port), 30, "the server")
-            done("backup", target, *resp(source), env=env)
-            write(source, ("DEL", "key2"))
-            done("backup", target, *resp(source), env=env)
-            before = chunks("served/my backups")
-            done("backup", "prune", target, "--keep", 1, env=env)
-            same(restored(target, env=env), content_of(source))
-        finally:
-            server.kill()
-    left = chunks("served/my backups")
-    expect(len(left) < len(before), "no chunk was deleted")
+def test_an_encrypted_backup_goes_through_rclone_to_a_server_and_back(source):
+    server = WebDav()
+    env = SECRET | server.environment(server.port)
+    target, served = "rclone:far:bucket/my backups", server.download("my backups")
+    with server.serve():
+        done("backup", target, *resp(source), env=env)
+        write(source, ("DEL", "key2"))
+        done("backup", target, *resp(source), env=env)
+        before = chunks(served)
+        done("backup", "prune", target, "--keep", 1, env=env)
+        same(restored(target, env=env), content_of(source))
+    assert len(chunks(served)) < len(before)
     (value,) = ask(source, ("GET", "key3"))
-    expect(any(value[:50] in file.read_bytes() for file in chunks("all")), "not in a plain one")
-    expect(not any(value[:50] in file.read_bytes() for file in left), "a value can be read")
-    refused(FAILED, "install rclone", "backup", "list", target, env=dict(env, PATH="/nowhere"))
-    listing = ("backup", "list", "served/my backups")
-    refused(REFUSED, "wrong", *listing, env=dict(env, ASTERIAS_BACKUP_PASSPHRASE="barley"))
-    refused(REFUSED, "--passphrase-file", *listing, start_new_session=True)
-    equal(list(pathlib.Path().glob("asterias-rclone-*")), [], "temporary files")
+    assert any(value[:50] in file.read_bytes() for file in chunks("all"))
+    assert not any(value[:50] in file.read_bytes() for file in chunks(served))
+    refused(FAILED, "install rclone", "backup", "list", target, env=env | {"PATH": "/nowhere"})
+    wrong = env | {"ASTERIAS_BACKUP_PASSPHRASE": "barley"}
+    refused(REFUSED, "wrong", "backup", "list", served, env=wrong)
+    refused(REFUSED, "--passphrase-file", "backup", "list", served, start_new_session=True)
+    assert list(pathlib.Path().glob("asterias-rclone-*")) == []
 
 
-def by_name(source):
-    """a node is reached by a name that is not in http-names"""
-    # The resolver reads this as 127.0.0.1 without asking DNS, and the node takes it for a name.
-    done("backup", "named", "--node", f"0x7f.0.0.1:{source.nodes[0].resp[1]}")
+def test_a_second_run_finishes_a_restore_that_was_killed_with_all_nodes(source, cluster):
+    with restore_midway(cluster, "default", "all"):
+        for node in cluster.nodes:
+            node.kill()
+    for node in cluster.nodes:
+        node.start()
+    poll(lambda: all(node.status() for node in cluster.nodes), 60, "the nodes")
+    poll(lambda: loading(cluster, "key") and loading(cluster, "cart:1"), 60, "LOADING")
+    done("restore", "all", *resp(cluster))
+    same(content_of(cluster), source.saved)
 
 
-def killed_restore(_source):
-    """a restore into three nodes is killed with all of them, and a second run finishes it"""
-    with Cluster() as new:
-        with restore_midway(new, "default", "all"):
-            for node in new.nodes:
-                node.kill()
-        for node in new.nodes:
-            node.start()
-        poll(lambda: all(node.status() for node in new.nodes), 60, "the nodes")
-        poll(lambda: loading(new, "key") and loading(new, "cart:1"), 60, "LOADING")
-        done("restore", "all", *resp(new))
-        same(content_of(new), restored("all"))
-
-
-def released_views(source):
-    """the views of all backups are released, also those of the one that was killed"""
+def test_the_views_of_all_backups_are_released_even_after_a_kill(source, killed):
     poll(lambda: views(source) == 0, 60, "no views")
 
 
-def moving_keys(source):
-    """keys that move to a new keyspace during a backup are saved once, also if a leader dies"""
-    for name, dies in (("SADD", False), ("ZADD", True)):
-        with backup_midway(source, name) as backup:
-            done("keyspace", "create", name, "--move", *http(source))
-            leader = source.leader()
-            if dies:
-                leader.kill()
-            backup.send_signal(signal.SIGCONT)
-            made, errors = backup.finish()
-        if dies:
-            expect("is read again" in errors, errors)
-            leader.start()
-            source.wait_ready()
-        wanted = content_of(source)
-        equal(made["keys"], len(wanted), "keys")
-        same(restored(name), wanted)
-
-
-def moving_copy(source):
-    """a backup continues if the copy that it reads is removed, or a keyspace is dropped"""
-    with backup_midway(source, "moved") as backup:
-        leader = source.leader("cart").status()["node"]
-        done("replica", "remove", "--keyspace", "cart", "--node", leader, "--force", *http(source))
+@pytest.mark.parametrize("prefix, leader_dies", [("SADD", False), ("ZADD", True)])
+def test_keys_that_move_to_a_new_keyspace_meanwhile_are_saved_once(source, prefix, leader_dies):
+    with backup_midway(source, prefix) as backup:
+        source.keyspace("create", prefix, "--move")
+        leader = source.leader()
+        if leader_dies:
+            leader.kill()
         backup.send_signal(signal.SIGCONT)
         made, errors = backup.finish()
-    expect("cart is read again" in errors, errors)
-    equal(made["keys"], len(content_of(source)), "keys")
-    with backup_midway(source, "dropped") as backup:
-        done("keyspace", "drop", "SADD", "--force", *http(source))
-        backup.send_signal(signal.SIGCONT)
-        out, errors = backup.communicate(timeout=120)
-    if "is read again" in errors:  # a leader has changed, and the new moment is after the drop
-        equal(backup.returncode, 0, f"exit code ({errors})")
-        return
-    equal(backup.returncode, DAMAGED, f"exit code ({errors})")
-    made = json.loads(out)
-    equal(made["left_out"], ["SADD"])
-    refused(REFUSED, "lacks keyspace SADD", "restore", "dropped", *resp(source))
-    same(restored("dropped", "--id", made["id"]), content_of(source))
+    if leader_dies:
+        leader.start()
+        source.wait_ready()
+        assert "is read again" in errors
+    wanted = content_of(source)
+    assert made["keys"] == len(wanted)
+    same(restored(prefix), wanted)
 
 
-def another_name(source):
-    """a keyspace is restored under another name, while the command and its leader are killed"""
+def test_a_keyspace_is_restored_under_another_name_while_command_and_leader_die(source):
     words = ("all", "--keyspace", "cart", "--as", "old")
     size = ask(source, ("DBSIZE",))
     # As if the command had been killed while it created a keyspace.
@@ -333,12 +274,12 @@ def another_name(source):
     order = urllib.request.Request(create, b"", {"Asterias-Command": "test"})
     urllib.request.urlopen(order, timeout=30).close()
     poll(lambda: loading(source, "born:1"), 30, "LOADING from the beginning")
-    done("keyspace", "drop", "born", *http(source))
+    source.keyspace("drop", "born")
     with restore_midway(source, "old", *words):
-        equal(ask(source, ("DBSIZE",)), size, "keys of the other keyspaces")
-    expect(loading(source, "old:1"), "it serves")
-    expect("is not finished" in run("why", *http(source)).stdout, "why does not report it")
-    equal(done("backup", "without", *resp(source), code=DAMAGED)["left_out"], ["old"])
+        assert ask(source, ("DBSIZE",)) == size
+    assert loading(source, "old:1")
+    assert "is not finished" in run("why", *http(source)).stdout
+    assert done("backup", "without", *resp(source), code=CHECK_FAILED)["left_out"] == ["old"]
     with restore_midway(source, "old", *words) as restore:
         leader = source.leader("old")
         leader.kill()
@@ -348,13 +289,42 @@ def another_name(source):
     same(content_of(source, "old:"), content_of(source, "cart:"))
 
 
-def locked():
-    """both commands need a user if there are users, and work over TLS"""
-    sealed = Sealed()
+def test_a_node_is_reached_by_a_name_that_is_not_in_http_names(source):
+    # The resolver reads this as 127.0.0.1 without asking DNS, and the node takes it for a name.
+    done("backup", "named", "--node", f"0x7f.0.0.1:{source.nodes[0].resp[1]}")
+
+
+def test_a_backup_continues_if_the_replica_that_it_reads_is_removed(source):
+    with backup_midway(source, "moved") as backup:
+        leader = source.leader("cart").status()["node"]
+        done("replica", "remove", "--keyspace", "cart", "--node", leader, "--force", *http(source))
+        backup.send_signal(signal.SIGCONT)
+        made, errors = backup.finish()
+    assert "cart is read again" in errors
+    assert made["keys"] == len(content_of(source))
+
+
+def test_a_backup_leaves_out_a_keyspace_that_is_dropped_meanwhile(source):
+    source.keyspace("create", "HSET", "--move")
+    with backup_midway(source, "dropped") as backup:
+        source.keyspace("drop", "HSET", "--force")
+        backup.send_signal(signal.SIGCONT)
+        out, errors = backup.communicate(timeout=120)
+    if "is read again" in errors:  # a leader has changed, and the new moment is after the drop
+        assert backup.returncode == 0, errors
+        return
+    assert backup.returncode == CHECK_FAILED, errors
+    made = json.loads(out)
+    assert made["left_out"] == ["HSET"]
+    refused(REFUSED, "lacks keyspace HSET", "restore", "dropped", *resp(source))
+    same(restored("dropped", "--id", made["id"]), content_of(source))
+
+
+def test_both_commands_need_a_user_if_there_are_users_and_work_over_tls(source, start_cluster):
+    sealed = Sealed("--config", "users.toml")
     hashed = run("user", "hash", "--name", "ann", input="a long password\n").stdout
     pathlib.Path("users.toml").write_text("[users]\n" + hashed)
     pathlib.Path("password").write_text("a long password\r\n")
-    sealed.node.options += ["--config", "users.toml"]
     plain = sealed.node.resp_client
 
     def as_ann(timeout):
@@ -363,94 +333,61 @@ def locked():
         return client
 
     sealed.node.resp_client = as_ann
-    with sealed:
-        door = (*resp(sealed.cluster), "--tls-ca", f"{sealed.files}/ca.crt")
-        user = ("--user", "ann", "--password-file", "password")
-        refused(REFUSED, "password", "backup", "locked", *door, start_new_session=True)
-        expect("NOAUTH" in sealed.cli("ASTERIAS.BACKUP", "1", "0", "0", "1"), "a view is opened")
-        keys = done("restore", "all", *door, *user)["keys"]
-        equal(done("backup", "locked", *door, *user)["keys"], keys)
+    port = (*resp(start_cluster(sealed)), "--tls-ca", f"{sealed.files}/ca.crt")
+    user = ("--user", "ann", "--password-file", "password")
+    refused(REFUSED, "password", "backup", "locked", *port, start_new_session=True)
+    assert "NOAUTH" in sealed.cli("ASTERIAS.BACKUP", "1", "0", "0", "1")
+    keys = done("restore", "all", *port, *user)["keys"]
+    assert done("backup", "locked", *port, *user)["keys"] == keys
 
 
-def released_backups():
-    """the backups in tests/released are restored"""
-    with Cluster(nodes=1) as model:
-        fill(model)
-        wanted = content_of(model)
-    files = sorted(FOLDER.glob("backup-*.tar"))
-    expect(files, "there are none")
-    for file in files:
-        shutil.unpack_archive(file, file.stem)
-        same(restored(f"{file.stem}/plain"), wanted)
-        same(restored(f"{file.stem}/encrypted", env=SECRET), wanted)
+def mebibyte(number):
+    """Keys with values that can be compressed to half."""
+    prng = random.Random(number)
+    return {f"data:{number:05}:{i}": prng.randbytes(512).hex().encode() for i in range(1024)}
 
 
-def released_directory(archive, name):
-    with Released(archive, name) as old, Cluster(nodes=1) as new:
-        directory = f"{old.directory}/backups"
-        done("backup", directory, *resp(old))
-        done("restore", directory, *resp(new))
-        equal(differences(new.nodes[0], content(archive, name)), [], "differences")
-        equal(ask(new, REQUEST), [1], "a numbered request")
-        if archive.name == "nodes.tar.xz":
-            done("backup", directory, *resp(new))
-            refused(REFUSED, "several clusters", "restore", directory, *resp(new))
-        if (archive.name, name) == ("a61f4af.tar.xz", "one"):
-            for words in ((), ("--keyspace", "default", "--as", "beside")):
-                refused(REFUSED, "upgrade finalize", "restore", directory, *words, *resp(old))
+def mean_p99(name, runs):
+    p99, rate = (statistics.mean(run[field] for run in runs) for field in ("p99_us", "per_second"))
+    worst = max(run["p99_us"] for run in runs)
+    print(f"figure: {name}: p99 {p99:.0f} us (mean of {len(runs)} runs, worst {worst:.0f})", end="")
+    print(f", {rate:.0f} operations/s")
+    return p99
 
 
-def released_grows(archive, name):
-    """Node 1 is drained, so that the backup also reads what the new nodes have received."""
-    with Released(archive, name) as old, Cluster(nodes=1) as new:
-        done("upgrade", "finalize", *http(old))
-        while len(old.nodes) < 4:
-            old.add_node()
-        done("node", "drain", 1, *http(old))
-        done("replica", "transfer", "--keyspace", "default", "--node", 4, *http(old))
-        done("backup", f"{old.directory}/backups", *resp(old))
-        done("restore", f"{old.directory}/backups", *resp(new))
-        equal(differences(new.nodes[0], content(archive, name)), [], "differences")
+@pytest.mark.soak("backup")
+def test_a_large_backup_slows_clients_little_and_is_restored(cluster, start_cluster):
+    """a backup of 1 GiB under load at most doubles the 99th percentile, and its restore is equal
 
+    $MIB is its size, and $RATE its --rate.
+    """
+    mib, directory = int(os.environ.get("MIB", 1024)), f"{cluster.directory}/backups"
+    rate = ("--rate", os.environ["RATE"]) if "RATE" in os.environ else ()
 
-def released(claims):
-    claims.run([released_backups])
-    for archive in archives():
-        for name in clusters_in(archive):
-            with claims.claim(f"{archive.name}, {name}: opened, backed up, restored and equal"):
-                released_directory(archive, name)
-            if archive.name == "a61f4af.tar.xz":
-                with claims.claim(f"{archive.name}, {name}: the same after growing to four nodes"):
-                    released_grows(archive, name)
+    def load():
+        words = ("--connections", 16, "--seconds", 2, "--warmup", 0.1, "--keys", 1000, "--keep")
+        return done("bench", "mixed", *words, *resp(cluster))
 
+    for number in range(mib):
+        write(cluster, ("MSET", *itertools.chain(*mebibyte(number).items())))
+    for _ in range(mib // 100):  # until the compactions of these writes have ended
+        load()
+    usual, during, began = [load() for _ in range(3)], [], time.monotonic()
+    with Running("backup", directory, *rate, *resp(cluster)) as backup:
+        while backup.poll() is None:
+            during.append(load())
+        first, _ = backup.finish()
+    seconds = time.monotonic() - began
+    print(f"figure: backup of {mib} MiB: {seconds:.0f} s, {first['written_bytes'] >> 20} MiB")
+    usual += [load() for _ in range(3)]
+    slowdown = mean_p99("with backup", during[:-1] or during) / mean_p99("without", usual)
+    again = done("backup", directory, "--rate", 0, *resp(cluster), timeout=3600)
+    print(f"figure: the next backup: {again['written_bytes'] >> 10} KiB")
 
-def main():
-    if sys.argv[1:2] == ["write"]:
-        with Cluster(nodes=1, keyspaces=["cart"]) as cluster:
-            fill(cluster)
-            with tarfile.open(sys.argv[2], "w") as tar:
-                for name, env in (("plain", None), ("encrypted", SECRET)):
-                    done("backup", f"{cluster.directory}/{name}", *resp(cluster), env=env)
-                    tar.add(f"{cluster.directory}/{name}", name)
-        return
-    claims = Claims()
-    directory = tempfile.mkdtemp(prefix="asterias-test-")
-    os.chdir(directory)
-    beside = threading.Thread(target=released, args=[claims])
-    beside.start()
-    with Cluster(keyspaces=["cart"]) as source:
-        fill(source)
-        write(source, *[(verb, "cart:" + key, *rest) for verb, key, *rest in collections(0)[0]])
-        fill_much(source, "key")
-        fill_much(source, "cart:")
-        claims.run([killed_backup, round_trip, increments, one_moment, damage, mistakes], source)
-        claims.run([remote, killed_restore, released_views, moving_keys, another_name], source)
-        claims.run([by_name, moving_copy, replaced_results], source)
-    claims.run([locked])
-    beside.join()
-    shutil.rmtree(directory)
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+    new, began = start_cluster(), time.monotonic()
+    keys = done("restore", directory, "--id", first["id"], *resp(new), timeout=3600)["keys"]
+    print(f"figure: restore into three nodes: {time.monotonic() - began:.0f} s")
+    assert keys == mib * 1024 + 1000
+    for wanted in map(mebibyte, range(mib)):
+        assert ask(new, ("MGET", *wanted)) == [list(wanted.values())]
+    assert slowdown <= 2

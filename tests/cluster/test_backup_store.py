@@ -1,10 +1,6 @@
-#!/usr/bin/python3
-"""Backups in a store that fails: nothing is lost, and no command reports what is not so.
-
-    backup_store.py                         the requests that decide most fail in turn; locks
-    backup_store.py webdav|s3 [COMMAND...]  every request fails in turn, in several ways
-"""
+"""If the storage of backups fails, no backup is lost and no command reports a false result."""
 import contextlib
+import functools
 import itertools
 import json
 import os
@@ -13,20 +9,22 @@ import re
 import shutil
 import signal
 import socket
-import subprocess
-import sys
-import tempfile
 import time
 
+import pytest
 from _backup import Running, ask, done, refused, resp, write
+from _cli import CHECK_FAILED, FAILED, REFUSED
 from _clock import WallClock
-from _cluster import ASTERIAS, Cluster, run
+from _cluster import ASTERIAS, run
 from _store import EMPTY, LOST, READS, S3, SILENT, Proxy, WebDav, is_listing
-from _tap import Claims, Failure, equal, expect, poll
+from _tap import poll
 
-FAILED, DAMAGED, REFUSED = 1, 4, 5
+pytestmark = [pytest.mark.together, pytest.mark.long]
+
 DAY = 24 * 3600
-COMMANDS = ("prune", "backup", "first backup", "verify", "list", "restore")
+LONG = [pytest.param(kind, marks=pytest.mark.soak("backup_store")) for kind in (S3, WebDav)]
+also_long = pytest.mark.parametrize("store", [WebDav, *LONG], indirect=True)
+only_long = pytest.mark.parametrize("store", LONG, indirect=True)
 
 
 def files(directory):
@@ -42,17 +40,42 @@ def locks(directory):
     return sorted(path.name for path in pathlib.Path(directory).glob("locks/*[0-9]"))
 
 
-class World:
-    """The directory `model` has three backups of one chunk each. `kept` lacks the oldest one."""
+@pytest.fixture(scope="module")
+def cluster(start_shared, scratch_directory):
+    """The directory `model` has three backups of it, of one chunk each. `kept` lacks the oldest."""
+    started = start_shared(nodes=1)
+    for value in range(3):
+        write(started, ("SET", "key", value))
+        done("backup", "model", *resp(started))
+    shutil.copytree("model", "kept")
+    done("backup", "prune", "kept", "--keep", 2)
+    return started
+
+
+@pytest.fixture(scope="module")
+def stores(cluster):
+    """A function that returns the Store of a kind of server, which starts at its first use."""
+    with contextlib.ExitStack() as stack:
+
+        @functools.cache
+        def store_of(kind):
+            stack.enter_context((server := kind()).serve())
+            return Store(cluster, server)
+
+        yield store_of
+
+
+@pytest.fixture
+def store(request, stores):
+    return stores(getattr(request, "param", WebDav))
+
+
+class Store:
+    """Runs commands against a server of backups, through a proxy that injects faults."""
 
     def __init__(self, cluster, server):
         self.cluster, self.server = cluster, server
         self.names = (f"copy{i}" for i in itertools.count())
-        for value in range(3):
-            write(cluster, ("SET", "key", value))
-            done("backup", "model", *resp(cluster))
-        shutil.copytree("model", "kept")
-        done("backup", "prune", "kept", "--keep", 2)
 
     @contextlib.contextmanager
     def remote(self, fault, model="model"):
@@ -86,8 +109,8 @@ class World:
         copy = self.server.download(far.name)
         found = files(copy)
         for name, content in files(model).items() if model else ():
-            expect(found.get(name) == content, f"{name} is lost: {result}")
-            expect(not any(c.endswith(name) for c in far.changes), f"{name} was written: {result}")
+            assert found.get(name) == content, (name, result)
+            assert not any(change.endswith(name) for change in far.changes), (name, result)
         if ids(copy):
             done("backup", "verify", copy)
         if not lies:
@@ -95,20 +118,20 @@ class World:
         return result
 
     def judge(self, command, result, copy):
-        expect(result["code"] not in (DAMAGED, REFUSED), f"a false report: {result}")
+        assert result["code"] not in (CHECK_FAILED, REFUSED), result
         new = sorted({*ids(copy)} - {*ids("model")})
         if result["code"]:
-            expect(not new or "It is not known" in result["error"], f"it made {new}: {result}")
+            assert not new or "It is not known" in result["error"], result
         elif command == "prune":
-            equal({name for name in files(copy) if "locks/" not in name}, {*files("kept")}, "files")
+            assert {name for name in files(copy) if "locks/" not in name} == {*files("kept")}
         elif command == "verify":
-            equal(result["whole"], ids("model"))
+            assert result["whole"] == ids("model")
         elif command == "list":
-            equal([backup["id"] for backup in result["backups"]], ids("model"))
+            assert [backup["id"] for backup in result["backups"]] == ids("model")
         elif command == "restore":
-            equal(ask(self.cluster, ("GET", "key")), [b"2"])
+            assert ask(self.cluster, ("GET", "key")) == [b"2"]
         else:
-            equal(new, [result["id"]])
+            assert new == [result["id"]]
 
     def sweep(self, command, fault, chosen=lambda request: True, length=1, **env):
         """Each chosen request in turn is the first of `length` that fail. Returns their number."""
@@ -123,63 +146,51 @@ class World:
 
             try:
                 result = self.attempt(command, decide, lies=fault == EMPTY, **env)
-            except Failure as failure:
-                raise Failure(f"{fault} at {hit[:1]}: {failure}") from None
+            except AssertionError as error:
+                error.add_note(f"{fault} at {hit[:1]}")
+                raise
             if not hit:
-                expect(first > 0 and result["code"] == 0, f"without a fault: {result}")
+                assert first > 0 and result["code"] == 0, result
                 return first
 
 
-def until_written(files_written):
-    """404 for everything, until the client begins to write this number of further files."""
-    left = [files_written]
-
-    def decide(request):
-        left[0] -= request.startswith("PUT")
-        return 404 if left[0] >= 0 else None
-
-    return decide
+def failing(fault, pattern):
+    """The requests that match the pattern get the fault."""
+    return lambda request: fault if re.search(pattern, request) else None
 
 
-def hidden(word):
-    """Reads that name this word fail with 404. Writes succeed."""
-    return lambda r: 404 if r.startswith((*READS, "LIST")) and re.search(word, r) else None
+@pytest.mark.parametrize("fault", [404, EMPTY])
+def test_prune_deletes_nothing_that_is_needed_whichever_listing_fails(store, fault):
+    store.sweep("prune", fault, lambda request: is_listing(request) and "manifests" in request)
 
 
-def prune(w):
-    """prune deletes nothing that is needed, whichever listing of the backups is 404 or empty"""
-    for fault in (404, EMPTY):
-        w.sweep("prune", fault, lambda r: is_listing(r) and "manifests" in r)
-
-
-def verify(w):
-    """verify reports no damage, whichever request for a chunk fails"""
-    w.sweep("verify", 404, lambda request: "chunks/" in request and request.startswith("GET"))
+def test_verify_reports_no_damage_whichever_request_for_a_chunk_fails(store):
+    store.sweep("verify", 404, lambda request: "chunks/" in request and request.startswith("GET"))
     for status in (403, 404, 500):
-        result = w.attempt("verify", lambda request: status if "chunks/" in request else None)
-        equal(result["code"], FAILED, f"exit code after {status}")
+        assert store.attempt("verify", failing(status, "chunks/"))["code"] == FAILED
 
 
-def header(w):
-    """a backup does not replace the header of a directory that seems to be new"""
-    w.attempt("backup", until_written(1), RCLONE_RETRIES="3")
-    w.attempt("backup", hidden(r"/$|chunks$|asterias-backups$"))
-    w.attempt("backup", lambda request: EMPTY if is_listing(request) else None, lies=True)
+@also_long
+def test_a_backup_keeps_the_header_of_a_directory_that_seems_to_be_new(store):
+    puts = []
+
+    def missing_until_the_second_put(request):
+        puts.append(request.startswith("PUT"))
+        return 404 if sum(puts) < 2 else None
+
+    store.attempt("backup", missing_until_the_second_put, RCLONE_RETRIES="3")
+    reads = "|".join((*READS, "LIST"))
+    store.attempt("backup", failing(404, f"^({reads}).*(/|chunks|asterias-backups)$"))
+    store.attempt("backup", failing(EMPTY, "^LIST "), lies=True)
 
 
-def lost_answer(w):
-    """a backup whose last write is done, but answered with an error, is reported as made"""
-    result = w.attempt("backup", lambda request: LOST if request.startswith("MOVE") else None)
-    equal(result["code"], 0, f"exit code ({result})")
-
-
-def many_errors(w):
-    """verify ends if the store refuses many chunks at once, and if it does not answer"""
-    write(w.cluster, *[("SET", f"large{i}", bytes([i]) * 2**20) for i in range(40)])
-    done("backup", "many", *resp(w.cluster), "--rate", 0)
-    write(w.cluster, ("FLUSHALL",))
-    expect(len(files("many/chunks")) > 16, "too few chunks to stop all workers of rclone")
-    with w.remote(lambda request: 403 if "chunks/" in request else None, "many") as far:
+@also_long
+def test_verify_ends_if_the_store_refuses_many_chunks_or_does_not_answer(store, tmp_path):
+    write(store.cluster, *[("SET", f"large{i}", bytes([i]) * 2**20) for i in range(40)])
+    done("backup", tmp_path, *resp(store.cluster), "--rate", 0)
+    write(store.cluster, ("FLUSHALL",))
+    assert len(files(tmp_path / "chunks")) > 16, "too few chunks to stop all workers of rclone"
+    with store.remote(failing(403, "chunks/"), tmp_path) as far:
         refused(FAILED, "403", "backup", "verify", far.target, env=far.env)
         far.fault = lambda request: None
         done("backup", "verify", far.target, env=far.env)
@@ -188,118 +199,98 @@ def many_errors(w):
         refused(FAILED, "raise --store-timeout", *words, env=far.env)
 
 
-def few_rights(w):
-    """a refusal of S3 is shown with its cause and the way out"""
-    with w.remote(lambda request: 403, model=None) as far:
+def test_a_backup_is_reported_as_made_if_only_the_answer_to_its_last_write_is_lost(store):
+    assert store.attempt("backup", failing(LOST, "^MOVE"))["code"] == 0
+
+
+def test_a_refusal_of_s3_is_shown_with_its_cause_and_advice(store):
+    with store.remote(lambda request: 403, model=None) as far:
         env = S3.environment(far.server_address[1])
-        error = done("backup", far.target, *resp(w.cluster), env=env, code=FAILED)["error"]
-    expect("AccessDenied: injected" in error and "no_check_bucket" in error, error)
+        error = done("backup", far.target, *resp(store.cluster), env=env, code=FAILED)["error"]
+    assert "AccessDenied: injected" in error and "no_check_bucket" in error
 
 
-def plant_lock(directory, age, process):
-    """As a prune on this machine leaves it. The shell may replace `process`."""
-    machine = f"{socket.gethostname()}-{os.stat('/proc/self/ns/pid').st_ino}"
-    name = f"{directory}/locks/prune_{int(time.time()) - age}_{process}_{machine}"
-    return ["sh", "-c", f'echo > "{name}" && exec "$@"', "sh"]
-
-
-def stale_locks(w):
-    """a lock is stale if it is a day old or has the own process ID, as in the next container"""
-    shutil.copytree("model", "locked")
-    backup = [ASTERIAS, "backup", "locked", *resp(w.cluster)]
-    alive = os.getpid()
-    cases = ((0, "$$", 0), (2 * DAY, alive, 0), (-2 * DAY, alive, 0), (0, alive, REFUSED))
-    for age, process, code in cases:
-        command = plant_lock("locked", age, process) + backup
-        ended = subprocess.run(command, capture_output=True, timeout=60, check=False)
-        equal((ended.returncode, len(locks("locked"))), (code, code > 0), f"{age}, {process}")
-
-
-def signals(w):
-    """SIGTERM and SIGINT delete the lock of a prune that waits for the store"""
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT], ids=["SIGTERM", "SIGINT"])
+def test_a_signal_deletes_the_lock_of_a_prune_that_waits_for_the_store(store, number):
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell may have it ignored
-    for number in (signal.SIGTERM, signal.SIGINT):
-        with w.remote(lambda request: SILENT if "manifests" in request else None) as far:
-            with Running("backup", "prune", far.target, env=far.env) as command:
-                poll(lambda: locks(w.server.download(far.name)), 60, "the lock")
-                command.send_signal(number)
-                equal(command.wait(60), -number, "exit code")
-            equal(locks(w.server.download(far.name)), [])
+    with store.remote(failing(SILENT, "manifests")) as far:
+        with Running("backup", "prune", far.target, env=far.env) as command:
+            poll(lambda: locks(store.server.download(far.name)), 60, "the lock")
+            command.send_signal(number)
+            assert command.wait(60) == -number
+        assert locks(store.server.download(far.name)) == []
 
 
-def long_backup(w):
-    """a long backup renews its lock, and makes no backup if the lock was taken from it"""
+def is_write(request):
+    return not request.startswith((*READS, "LIST"))
+
+
+SWEEPS = {
+    "404": {"fault": 404},
+    "403": {"fault": 403},
+    "500": {"fault": 500},
+    "an empty listing": {"fault": EMPTY, "chosen": is_listing},
+    "404 for 12 requests": {"fault": 404, "length": 12, "RCLONE_RETRIES": "3"},
+    "a lost answer": {"fault": LOST, "chosen": is_write},
+}
+READERS, WRITERS = ("verify", "list", "restore"), ("prune", "backup", "first backup")
+
+
+@only_long
+@pytest.mark.parametrize(
+    "command, sweep",
+    [*itertools.product(WRITERS, SWEEPS), *itertools.product(READERS, list(SWEEPS)[:-1])],
+)
+def test_no_backup_is_lost_whichever_request_fails(store, command, sweep):
+    """backups survive a WebDAV and an S3 server that fail at each request in turn"""
+    faults = store.sweep(command, **SWEEPS[sweep])
+    print(f"figure: {type(store.server).__name__}, {command}, {sweep}: {faults} faults")
+
+
+@only_long
+@pytest.mark.parametrize("command", ["first backup", "backup"])
+def test_a_key_that_may_not_delete_makes_backups_and_its_lock_stays(store, command):
+    result = store.attempt(command, failing(403, "^DELETE"))
+    assert result["code"] == 0 and "could not be deleted" in result["stderr"]
+
+
+@pytest.mark.parametrize(
+    "age, process, is_stale",
+    [(0, "$$", True), (2 * DAY, "$PPID", True), (-2 * DAY, "$PPID", True), (0, "$PPID", False)],
+    ids=["own process ID, as in the next container", "old", "from the future", "living process"],
+)
+def test_a_stale_lock_is_removed_and_another_one_refuses(cluster, tmp_path, age, process, is_stale):
+    directory = shutil.copytree("model", tmp_path / "locked")
+    machine = f"{socket.gethostname()}-{os.stat('/proc/self/ns/pid').st_ino}"
+    lock = f"{directory}/locks/prune_{int(time.time()) - age}_{process}_{machine}"
+    backup = [ASTERIAS, "backup", directory, *resp(cluster)]
+    ended = run("-c", f'echo > "{lock}" && exec "$@"', "sh", *backup, program="sh")
+    assert (ended.returncode, len(locks(directory))) == ((0, 0) if is_stale else (REFUSED, 1))
+
+
+def test_a_long_backup_renews_its_lock_and_fails_if_the_lock_is_taken_away(cluster):
     clock = WallClock(os.getcwd())
     env = os.environ | dict(word.split("=") for word in clock.prefix()[1:])
     os.mkfifo("passphrase")  # the backup waits for it, with the lock
-    words = ("backup", "long", *resp(w.cluster), "--passphrase-file", "passphrase")
-    with Running(*words, env=env) as command, open("passphrase", "w", encoding="ascii") as pipe:
-        first = locks("long")
-        equal(len(first), 1, "locks")
-        clock.set(time.time() + 2 * 3600)
-        (lock,) = poll(lambda: first[0] not in locks("long") and locks("long"), 60, "a new lock")
-        os.remove(f"long/locks/{lock}")
-        pipe.write("open sesame\n")
-        pipe.close()
-        expect("does not list the lock" in command.finish(FAILED)[1], "no reason")
-    equal(ids("long"), [])
+    words = ("backup", "long", *resp(cluster), "--passphrase-file", "passphrase")
+    with Running(*words, env=env) as command:
+        with open("passphrase", "w", encoding="ascii") as pipe:
+            (first,) = locks("long")
+            clock.set(time.time() + 2 * 3600)
+            (lock,) = poll(lambda: first not in locks("long") and locks("long"), 60, "a new lock")
+            os.remove(f"long/locks/{lock}")
+            pipe.write("open sesame\n")
+        assert "does not list the lock" in command.finish(FAILED)[1]
+    assert ids("long") == []
 
 
-def two_first_backups(w):
-    """a first backup that waits for its passphrase does not replace the header of a faster one"""
+def test_a_first_backup_that_waits_for_its_passphrase_keeps_the_header_of_a_faster_one(cluster):
     os.mkfifo("slow")
-    words = ("backup", "raced", *resp(w.cluster))
+    words = ("backup", "raced", *resp(cluster))
     env = dict(os.environ, ASTERIAS_BACKUP_PASSPHRASE="open sesame")
     with Running(*words, "--passphrase-file", "slow") as slow:
         with open("slow", "w", encoding="ascii") as pipe:
             done(*words, env=env)
             pipe.write("open sesame\n")
         slow.finish()
-    equal(len(done("backup", "verify", "raced", env=env)["whole"]), 2, "whole backups")
-
-
-def every_request(claims, w, commands):
-    def writes(request):
-        return not request.startswith((*READS, "LIST"))
-
-    ways = {
-        "404": (404,),
-        "403": (403,),
-        "500": (500,),
-        "an empty listing": (EMPTY, is_listing),
-        "404 for 12 requests": (404, lambda request: True, 12),
-    }
-    for command in commands:
-        more = {"a lost answer": (LOST, writes)} if command.endswith(("prune", "backup")) else {}
-        for text, way in (ways | more).items():
-            with claims.claim(f"{command}: {text}, at each request in turn"):
-                retries = {"RCLONE_RETRIES": "3"} if len(way) == 3 else {}
-                print(f"  {w.sweep(command, *way, **retries)} faults")
-
-
-def without_deletion(w):
-    """a key that may not delete makes backups, and is told that its lock stays"""
-    for command in ("first backup", "backup"):
-        result = w.attempt(command, lambda request: 403 if request.startswith("DELETE") else None)
-        expect(result["code"] == 0 and "could not be deleted" in result["stderr"], f"{result}")
-
-
-def main():
-    claims = Claims()
-    directory = tempfile.mkdtemp(prefix="asterias-test-")
-    os.chdir(directory)
-    server = {"webdav": WebDav, "s3": S3}[sys.argv[1]]() if sys.argv[1:] else WebDav()
-    with Cluster(nodes=1) as cluster, server.serve():
-        world = World(cluster, server)
-        if sys.argv[1:]:
-            claims.run([header, many_errors, without_deletion], world)
-            every_request(claims, world, sys.argv[2:] or COMMANDS)
-        else:
-            claims.run([prune, verify, header, lost_answer, many_errors, few_rights], world)
-            claims.run([stale_locks, signals, long_backup, two_first_backups], world)
-    shutil.rmtree(directory)
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+    assert len(done("backup", "verify", "raced", env=env)["whole"]) == 2

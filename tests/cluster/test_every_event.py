@@ -1,7 +1,7 @@
 """Every facet lives through every event in the life of a cluster. The samples of tests/samples
 share one cluster for each event, and their clients connect before it and go on after it.
 
-`./dev soak every_event` sets $EVERY_EVENT_IN_FULL, which adds PostgreSQL and pauses for 30 s.
+The long check adds PostgreSQL, and pauses for 30 s.
 """
 import concurrent.futures
 import contextlib
@@ -32,12 +32,11 @@ from samples.sql import Postgres
 from samples.topics import Groups, Topics
 from samples.work import Flows, Programs
 
-IN_FULL = "EVERY_EVENT_IN_FULL" in os.environ
 SAMPLES: list[type[Sample]] = [Keys, MergedKeys, Locks, Etcd, Names, Routes, Queues, Amqp, Devices]
-SAMPLES += [Topics, Groups, Files, Flows, Programs, *[Postgres] * IN_FULL]
-DOORS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3", *["sql"] * IN_FULL)
+SAMPLES += [Topics, Groups, Files, Flows, Programs]
+DOORS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3")
 SHORT_SECONDS, LONG_SECONDS = 6, 600  # of leases; the first is also that of AMQP and MQTT
-PAUSE_SECONDS = 30 if IN_FULL else SHORT_SECONDS + 1
+SOAK = pytest.mark.soak("every_event")
 
 pytestmark = needs_sandbox
 
@@ -46,8 +45,8 @@ class Applications:
     """All samples at one node. Each step runs in all of them at once."""
 
     def __init__(self, cluster: Cluster, node: Node) -> None:
-        self.samples = [kind(cluster, node) for kind in SAMPLES]
-        self.threads = concurrent.futures.ThreadPoolExecutor(len(SAMPLES))
+        self.samples = [kind(cluster, node) for kind in SAMPLES + [Postgres] * bool(node.sql)]
+        self.threads = concurrent.futures.ThreadPoolExecutor(len(self.samples))
 
     def close(self) -> None:
         self.each(lambda sample: sample.closing.close())
@@ -121,10 +120,19 @@ def expect_going_on(apps: Applications, numbers: dict[str, int], *items: str) ->
     apps.each(lambda sample: expect_items(sample, *items * sample.is_durable, "after"))
 
 
-def new_cluster(nodes: int, jobs_lease: int = 15) -> Cluster:
+@pytest.fixture(params=[False, pytest.param(True, marks=SOAK)], ids=["short", "with PostgreSQL"])
+def with_sql(request: pytest.FixtureRequest) -> bool:
+    return request.param
+
+
+def new_cluster(nodes: int, with_sql: bool, jobs_lease: int = 15) -> Cluster:
     options = ["--jobs", "--jobs-nice", "0", "--jobs-memory", "4GiB"]
-    options += ["--jobs-lease", f"{15 if IN_FULL else jobs_lease}s"]
-    return Cluster(nodes=nodes, options=options, **dict.fromkeys(DOORS, True))
+    options += ["--jobs-lease", f"{15 if with_sql else jobs_lease}s"]
+    return Cluster(nodes=nodes, options=options, sql=with_sql, **dict.fromkeys(DOORS, True))
+
+
+def doors_of(node: Node) -> list[str]:
+    return [door for door in (*DOORS, "sql") if getattr(node, door)]
 
 
 @contextlib.contextmanager
@@ -148,8 +156,9 @@ def test_every_facet_has_a_sample() -> None:
     assert facets == {name for kind in SAMPLES for name in kind.keyspaces}
 
 
-def test_a_node_that_restarts_gives_no_answer_before_it_has_caught_up() -> None:
-    with serving(cluster := new_cluster(3)) as apps:
+def test_a_node_that_restarts_gives_no_answer_before_it_has_caught_up(with_sql: bool) -> None:
+    """all features and PostgreSQL outlive restarts, pauses, restores, recoveries and full disks"""
+    with serving(cluster := new_cluster(3, with_sql)) as apps:
         other, _, node = cluster.nodes
         node.kill()
         with contextlib.closing(Applications(cluster, other)) as others:
@@ -161,13 +170,15 @@ def test_a_node_that_restarts_gives_no_answer_before_it_has_caught_up() -> None:
 
 
 # Three nodes mostly elect new leaders after a pause, which would hide a leader that counts it.
-@pytest.mark.parametrize("nodes", [1, 3] if IN_FULL else [1])
-def test_no_lease_ends_while_the_whole_cluster_pauses(nodes: int) -> None:
-    with serving(cluster := new_cluster(nodes, jobs_lease=SHORT_SECONDS)) as apps:
+@pytest.mark.parametrize(
+    "nodes, with_sql", [(1, False), *(pytest.param(n, True, marks=SOAK) for n in (1, 3))]
+)
+def test_no_lease_ends_while_the_whole_cluster_pauses(nodes: int, with_sql: bool) -> None:
+    with serving(cluster := new_cluster(nodes, with_sql, jobs_lease=SHORT_SECONDS)) as apps:
         apps.hold(SHORT_SECONDS)
         for node in cluster.nodes:
             node.stop()
-        time.sleep(PAUSE_SECONDS)  # the event itself
+        time.sleep(30 if with_sql else SHORT_SECONDS + 1)  # the event itself
         for node in cluster.nodes:
             node.carry_on()
         apps.finish()
@@ -194,7 +205,7 @@ def test_a_node_that_pauses_alone_gives_up_its_connections(cluster: Cluster) -> 
 @contextlib.contextmanager
 def without_clients(node: Node) -> Iterator[None]:
     """Starts the node at other ports, and then again at those that its clients know."""
-    ports = {door: getattr(node, door) for door in DOORS}
+    ports = {door: getattr(node, door) for door in doors_of(node)}
     for door, port in zip(ports, free_ports(len(ports))):
         setattr(node, door, (node.host, port))
     node.start()
@@ -214,8 +225,10 @@ def drop_all(node: Node) -> None:
 
 
 @pytest.mark.parametrize("target", ["new", "older", "same"])
-def test_a_restore_aborts_open_work_and_no_number_goes_back(target: str, tmp_path: Path) -> None:
-    cluster = new_cluster(1, jobs_lease=SHORT_SECONDS)
+def test_a_restore_aborts_open_work_and_no_number_goes_back(
+    target: str, with_sql: bool, tmp_path: Path
+) -> None:
+    cluster = new_cluster(1, with_sql, jobs_lease=SHORT_SECONDS)
     (node,) = cluster.nodes
     if target == "older":
         cluster.found()
@@ -244,10 +257,10 @@ def test_a_restore_aborts_open_work_and_no_number_goes_back(target: str, tmp_pat
         expect_going_on(apps, numbers, "before")
 
 
-def test_a_part_of_a_facet_is_neither_dropped_nor_restored(tmp_path: Path) -> None:
-    with serving(cluster := new_cluster(1)) as apps:
+def test_a_part_of_a_facet_is_neither_dropped_nor_restored(with_sql: bool, tmp_path: Path) -> None:
+    with serving(cluster := new_cluster(1, with_sql)) as apps:
         (node,) = cluster.nodes
-        used = {name for kind in SAMPLES for name in kind.keyspaces}
+        used = {name for sample in apps.samples for name in sample.keyspaces}
         poll(lambda: used <= set(keyspaces_of(node)), PATIENCE, "the keyspaces of all samples")
         asterias(node, "backup", tmp_path / "backups")
         parts = [name for name in keyspaces_of(node) if "." in name]
@@ -271,8 +284,8 @@ def catch_up(cluster: Cluster, node: Node) -> None:
     )
 
 
-def test_every_facet_serves_after_a_recovery_and_with_new_nodes() -> None:
-    with serving(cluster := new_cluster(3)) as apps:
+def test_every_facet_serves_after_a_recovery_and_with_new_nodes(with_sql: bool) -> None:
+    with serving(cluster := new_cluster(3, with_sql)) as apps:
         *lost, survivor = cluster.nodes
         apps.hold(LONG_SECONDS)
         numbers = apps.numbers()
@@ -282,12 +295,12 @@ def test_every_facet_serves_after_a_recovery_and_with_new_nodes() -> None:
         poll(lambda: b"asterias recover" in finished(survivor, "why").stdout, PATIENCE, "advice")
         asterias(survivor, "recover", "--stopped", "1,2")
         for _ in lost:
-            cluster.add_node(*survivor.options, doors=DOORS)
+            cluster.add_node(*survivor.options, doors=doors_of(survivor))
         expect_going_on(apps, numbers, "before")
 
 
-def test_every_facet_serves_after_all_disks_were_full(tmp_path: Path) -> None:
-    cluster, library = new_cluster(3), _disk.build(tmp_path)
+def test_every_facet_serves_after_all_disks_were_full(with_sql: bool, tmp_path: Path) -> None:
+    cluster, library = new_cluster(3, with_sql), _disk.build(tmp_path)
     disks = [_disk.Disk(library, f"{node.data}.disk", node.data) for node in cluster.nodes]
     for node, disk in zip(cluster.nodes, disks):
         node.prefix = disk.prefix()

@@ -1,49 +1,42 @@
-#!/usr/bin/python3
 """A cluster of the last release is upgraded one node at a time while clients use all ports. It
 goes forward, back, and forward again, and is then finalized. Nothing acknowledged is lost, no read
-is stale, and no keyspace pauses for more than a second.
-`./dev soak upgrade` runs this.
-
-    _rolling_upgrade.py EARLIER_PROGRAM [SEED]
-"""
+is stale, and no keyspace pauses for more than a second."""
 import random
-import sys
 
+import pytest
 from _backup import content_of, done, http, refused, resp, same, write
+from _cli import REFUSED
 from _cluster import ASTERIAS, Cluster, Node, fetch_json, free_ports, last_lines
 from _door_load import PORTS, DoorLoad
 from _load import History, Load, judge, read_all
 from _released import differences
 from _released_keys import collections
-from _tap import Claims, equal, expect, poll
+from _tap import poll
 
-EARLIER = sys.argv[1]
-SEED = int(sys.argv[2]) if len(sys.argv) > 2 else random.SystemRandom().randrange(1 << 32)
 KEYSPACES = ["default", "orders"]
 OPERATIONS = 500  # answered in each state of the cluster
-GAP_MAX = 1.0  # seconds
-REFUSED = 5  # the exit code
 
 
 class Mixed(Cluster):
     """The earlier program founds it. Database 1 holds collections, which are written anew in each
     state of the cluster."""
 
-    def __init__(self):
+    def __init__(self, earlier, seed):
         super().__init__(keyspaces=KEYSPACES[1:], **dict.fromkeys(PORTS, True))
+        self.earlier, self.seed = earlier, seed
         for node in self.nodes:
-            node.program = EARLIER
+            node.program = earlier
         self.founders = list(self.nodes)
         self.history = History()
         self.keys = []
         self.collections = {}
         self.rounds = 0
         self.doors = None  # the load on the other ports
-        self.gaps = []  # for each step, the longest time in which a keyspace answered nobody
+        self.gaps = []  # for each step, the longest time in which a keyspace gave no answer
 
     def under_load(self, step, *arguments):
         self.rounds += 1
-        with Load(self, self.history, self.rounds, SEED, per_epoch=2000) as load:
+        with Load(self, self.history, self.rounds, self.seed, per_epoch=2000) as load:
             load.wait_for(OPERATIONS, "before the step")
             step(self, load, *arguments)
             load.wait_for_everybody(20, "after the step")
@@ -58,7 +51,7 @@ class Mixed(Cluster):
 
     def check_collections(self):
         for node in self.running():
-            equal(differences(node, {1: self.collections}), [], f"collections through {node}")
+            assert differences(node, {1: self.collections}) == [], str(node)
 
     def write_collections(self, node):
         commands, self.collections = collections(self.rounds)
@@ -87,10 +80,10 @@ def switch(cluster, load, node, program):
     what the other one wrote."""
     cluster.lead(node)
     cluster.write_collections(cluster.founders[node.index - 1])
-    if random.Random(f"{SEED}/{cluster.rounds}").random() < 0.5:
+    if random.Random(f"{cluster.seed}/{cluster.rounds}").random() < 0.5:
         node.kill()
     else:
-        equal(node.terminate(30), 0, "exit code")
+        assert node.terminate(30) == 0
     load.wait_for(OPERATIONS, f"without {node}")
     node.program = program
     node.start()
@@ -104,7 +97,7 @@ def switch(cluster, load, node, program):
 def join(cluster, load):
     """Each program joins through the other one, and receives a copy from it."""
     later, _, earlier = cluster.founders
-    for program, through in ((EARLIER, later), (ASTERIAS, earlier)):
+    for program, through in ((cluster.earlier, later), (ASTERIAS, earlier)):
         node = cluster.newcomer(program, through)
         cluster.nodes.append(node)
         node.start()
@@ -127,12 +120,12 @@ def back_up_and_restore(cluster):
     directory = f"{cluster.directory}/backups"
     done("backup", directory, *resp(cluster))
     words = ("restore", directory, "--keyspace", "orders", "--as", "restored", *resp(cluster))
-    done(*words, program=EARLIER)
+    done(*words, program=cluster.earlier)
     same(content_of(cluster, "restored:"), content_of(cluster, "orders:"))
 
 
 def finalize(cluster, _):
-    expect(done("upgrade", "finalize", *http(cluster))["finalized"], "it is not finalized")
+    assert done("upgrade", "finalize", *http(cluster))["finalized"]
     for node in cluster.founders:
         poll(lambda: cluster.levels(node)["finalized"], 10, f"{node} knows the new level")
     cluster.check_collections()
@@ -142,73 +135,52 @@ def finalize(cluster, _):
 
 def expect_refused(node, text):
     node.start()
-    try:
-        poll(lambda: not node.alive(), 30, f"the end of {node}")
-    finally:
-        node.kill()
-    expect(text in last_lines(node.log(), 2), last_lines(node.log()))
+    node.process.wait(30)
+    node.kill()
+    assert text in last_lines(node.log(), 2)
 
 
 def no_way_back(cluster):
-    expect_refused(cluster.newcomer(EARLIER, cluster.nodes[0]), "runs an earlier version")
-    equal(len(cluster.levels(cluster.nodes[0])["nodes"]), 3, "nodes in the address book")
+    expect_refused(cluster.newcomer(cluster.earlier, cluster.nodes[0]), "runs an earlier version")
+    assert len(cluster.levels(cluster.nodes[0])["nodes"]) == 3
     node = cluster.nodes[2]
     node.terminate(30)
-    node.program = EARLIER
+    node.program = cluster.earlier
     expect_refused(node, "version")
     node.program = ASTERIAS
     node.start()
     cluster.wait_ready(60)
 
 
-def roll(claims, cluster, direction, program, nodes):
-    for node in nodes:
-        with claims.claim(f"{node} goes {direction} while clients are served"):
+@pytest.mark.soak("upgrade")
+def test_nodes_change_their_program_one_at_a_time(start_cluster, earlier_program, seed):
+    """under load, nodes go from the last release to this program and back, one at a time"""
+    cluster = start_cluster(Mixed(earlier_program, seed))
+    first, *others = nodes = cluster.founders
+
+    def roll(program, order):
+        for node in order:
             cluster.under_load(switch, node, program)
-        if claims.failed:
-            raise SystemExit(1)  # keeps the data
 
-
-def main():
-    claims = Claims()
-    print(f"  seed {SEED}", flush=True)
-    with Mixed() as cluster:
-        first, *others = cluster.founders
-        cluster.doors = DoorLoad(cluster)
-        cluster.doors.goes_on()
-        level = cluster.levels(first)["level"]
-        roll(claims, cluster, "forward", ASTERIAS, [first])
-        has_new_level = cluster.levels(first)["newest"] > level
-        if has_new_level:
-            with claims.claim("finalize is refused while a node runs the earlier program"):
-                refused(REFUSED, "runs an earlier version", "upgrade", "finalize", *http(cluster))
-        with claims.claim("nodes of both programs join the mixed cluster, lead and leave"):
-            cluster.under_load(join)
-        with claims.claim("the mixed cluster is backed up, and takes a restore"):
-            back_up_and_restore(cluster)
-        roll(claims, cluster, "forward", ASTERIAS, others)
-        roll(claims, cluster, "back", EARLIER, cluster.founders)
-        roll(claims, cluster, "forward again", ASTERIAS, cluster.founders[::-1])
-        with claims.claim("the level rises only when the upgrade is finalized"):
-            equal(cluster.levels(first)["level"], level, "level")
-            cluster.under_load(finalize)
-        if has_new_level:
-            with claims.claim("after that the earlier program neither joins nor starts"):
-                no_way_back(cluster)
-        with claims.claim("nothing acknowledged was lost, and no read was stale"):
-            read_all(cluster.founders, cluster.history, cluster.keys, 0)
-            judge(cluster.history, f"{cluster.directory}/history.txt", SEED)
-        with claims.claim("nothing that another port has acknowledged was lost"):
-            print(f"figure: acknowledged {cluster.doors.check()}")
-        with claims.claim("no keyspace paused for more than a second"):
-            expect(max(cluster.gaps) <= GAP_MAX, f"gaps of the steps: {cluster.gaps}")
-        if claims.failed:
-            raise SystemExit(1)
-        levels = f"level {level} to {cluster.levels(first)['level']}"
-    print(f"figure: 9 changes of program, {levels}; operations {dict(cluster.history.fates)}")
+    cluster.doors = DoorLoad(cluster)
+    cluster.doors.goes_on()
+    level = cluster.levels(first)["level"]
+    roll(ASTERIAS, [first])
+    has_new_level = cluster.levels(first)["newest"] > level
+    if has_new_level:
+        refused(REFUSED, "runs an earlier version", "upgrade", "finalize", *http(cluster))
+    cluster.under_load(join)
+    back_up_and_restore(cluster)
+    roll(ASTERIAS, others)
+    roll(earlier_program, nodes)
+    roll(ASTERIAS, nodes[::-1])
+    assert cluster.levels(first)["level"] == level
+    cluster.under_load(finalize)
+    if has_new_level:
+        no_way_back(cluster)
+    read_all(nodes, cluster.history, cluster.keys, 0)
+    judge(cluster.history, f"{cluster.directory}/history.txt", seed)
+    print(f"figure: 9 changes of program, level {level} to {cluster.levels(first)['level']}")
+    print(f"figure: operations {dict(cluster.history.fates)}; other ports {cluster.doors.check()}")
     print(f"figure: longest gap {max(cluster.gaps) * 1000:.0f} ms")
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+    assert max(cluster.gaps) <= 1

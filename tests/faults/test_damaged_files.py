@@ -1,231 +1,169 @@
-#!/usr/bin/python3
-"""What a disk does to a node that is down: flipped bits, torn tails, lost and foreign files. A
-node that has lost what it acknowledged refuses to start and names the file; one that has not,
-starts and has everything. Either way the other two go on."""
+"""The files of a node are damaged while it is down, and automatic repair is off. If the node has
+lost data that it acknowledged, it refuses to start and names the file. Otherwise it has every key.
+The other two nodes serve all the while."""
 import os
-import pathlib
 import random
 import shutil
 
-from _cluster import HOST, Cluster, last_lines, run
-from _damage import Patient, flip
-from _tap import Claims, equal, expect, poll
+import pytest
+from _cluster import run
+from _damage import Patient, flip, serves
+from _tap import poll
 
-KEYS = 300
+pytestmark = [pytest.mark.together, pytest.mark.long]
+
+CONTENT = {f"key{i}": b"value%d." % i * 50 for i in range(300)}
 SEED = 20
 
 
-def write_everything(cluster):
-    for i in range(KEYS):
+def new_patient(start):
+    cluster = start(options=["--repair", "off"])
+    for i, pair in enumerate(CONTENT.items()):
         with cluster.nodes[i % 3].resp_client() as client:
-            equal(client.call("SET", f"key{i}", f"value{i}." * 50), "OK")
+            client.call("SET", *pair)
+    return Patient(cluster, CONTENT)
 
 
-def read_everything(cluster, node):
-    poll(lambda: cluster.answers(node), 30, f"{node} serves")
-    with node.resp_client() as client:
-        for i in range(KEYS):
-            equal(client.call("GET", f"key{i}"), f"value{i}.".encode() * 50, f"key{i} at {node}")
+@pytest.fixture(scope="module")
+def shared_patient(start_shared):
+    return new_patient(start_shared)
 
 
-def starts_with_everything(patient):
-    patient.start()
-    read_everything(patient.cluster, patient.node)
+@pytest.fixture
+def patient(shared_patient):
+    shared_patient.heal()
+    return shared_patient
 
 
-# ------------------------------------------------------------------------------------------- cases
-
-
-def untouched(patient):
-    """untouched files: the node starts and has everything"""
-    starts_with_everything(patient)
-
-
-def flipped_journal(patient):
-    """a flipped bit in an acknowledged record, 12 places: refused, with file and offset"""
+def test_a_flipped_bit_in_an_acknowledged_record_is_named_by_file_and_offset(patient):
     prng = random.Random(SEED)
     for _ in range(12):
-        patient.heal()
         path, written = patient.journal()
-        flip(path, prng.randrange(64, written * 8 // 10), 1 << prng.randrange(8))
+        offset, bit = prng.randrange(64, written * 8 // 10), 1 << prng.randrange(8)
+        flip(path, offset, bit)
         patient.refuses(path.name, "offset")
+        patient.heal()
 
 
-def flipped_head(patient):
-    """a flipped bit in the head of a segment: refused, with the file"""
+def test_a_flipped_bit_in_the_header_of_a_segment_is_refused(patient):
     path, _ = patient.journal()
     flip(path, 20)
     patient.refuses(path.name)
 
 
-def cut_tail(patient):
-    """garbage behind the last record, as a torn write leaves it: cut, and nothing is lost"""
+def test_a_torn_write_after_the_last_record_is_cut_off(patient):
     path, written = patient.journal()
     with open(path, "r+b") as file:
         file.seek((written + 7) // 8 * 8 + 64)  # the last record may end in zeros
         file.write(random.Random(SEED).randbytes(3000))
-    starts_with_everything(patient)
+    patient.start()
+    patient.check(patient.node)
 
 
-def lost_segment(patient):
-    """a segment with acknowledged records is gone: refused"""
+def test_a_lost_segment_is_refused(patient):
     path, _ = patient.journal()
     path.unlink()
     patient.refuses("journal", path.name, "missing")
 
 
-def lost_journal(patient):
-    """the whole journal is gone, and with it the votes: refused"""
+def test_a_lost_journal_is_refused(patient):
     shutil.rmtree(patient.path("journal-0"))
     patient.refuses("journal", "lost")
 
 
-def lost_engine(patient):
-    """the engine is gone: its state comes back from the journal, or the node refuses"""
+def test_a_lost_engine_is_rebuilt_from_the_journal_or_refused(patient):
     shutil.rmtree(patient.path("engine"))
     patient.start()
-
-    def decided():
-        return not patient.node.alive() or patient.cluster.answers(patient.node)
-
-    poll(decided, 30, "a decision")
-    if patient.node.alive():
-        read_everything(patient.cluster, patient.node)
+    if serves(patient.cluster, patient.node):
+        patient.check(patient.node)
     else:
-        expect("engine" in patient.node.log(), last_lines(patient.node.log()))
-        patient.node.process = None
+        assert "engine" in patient.node.log()
+        patient.node.kill()
 
 
-def flipped_identity(patient):
-    """a flipped bit anywhere in the identity: refused, with the file"""
-    size = patient.path("identity").stat().st_size
-    for offset in range(0, size, 7):
-        patient.heal()
-        flip(patient.path("identity"), offset)
+def test_a_flipped_bit_anywhere_in_the_identity_is_refused(patient):
+    path = patient.path("identity")
+    for offset in range(0, path.stat().st_size, 7):
+        flip(path, offset)
         patient.refuses("identity")
+        flip(path, offset)
 
 
-def short_identity(patient):
-    """an identity that is cut off or empty: refused, with the file"""
-    for size in (100, 3, 0):
-        patient.heal()
-        os.truncate(patient.path("identity"), size)
-        patient.refuses("identity")
+@pytest.mark.parametrize("size", [100, 3, 0])
+def test_a_truncated_identity_is_refused(patient, size):
+    os.truncate(patient.path("identity"), size)
+    patient.refuses("identity")
 
 
-def foreign_journal(patient):
-    """another node's journal in this directory: refused"""
-    theirs = pathlib.Path(patient.cluster.nodes[1].data, "journal-0")
-    shutil.rmtree(patient.path("journal-0"))
-    shutil.copytree(theirs, patient.path("journal-0"))
-    patient.refuses("belongs to node ", "not to node ")
+@pytest.mark.parametrize(
+    "part, texts",
+    [
+        ("journal-0", ["belongs to node ", "not to node "]),
+        ("", ["the address of this node in its cluster is"]),
+    ],
+    ids=["journal", "directory"],
+)
+def test_the_files_of_another_node_are_refused(patient, part, texts):
+    shutil.rmtree(patient.path(part))
+    shutil.copytree(f"{patient.cluster.nodes[1].data}/{part}", patient.path(part))
+    patient.refuses(*texts)
 
 
-def foreign_directory(patient):
-    """a copy of another node's directory: refused, because that node lives elsewhere"""
-    shutil.rmtree(patient.node.data)
-    shutil.copytree(patient.cluster.nodes[1].data, patient.node.data)
-    patient.refuses("the address of this node in its cluster is")
-
-
-def old_copy(patient):
-    """an old copy of its own directory: the others refuse it, it says so and ends; it stays out"""
-    starts_with_everything(patient)
+def test_an_old_copy_of_the_directory_is_refused_each_time(patient):
+    patient.start()
+    patient.check(patient.node)
     patient.node.kill()
     newest = patient.path("identity").read_bytes()
     shutil.rmtree(patient.node.data)
     shutil.copytree(patient.healthy, patient.node.data)
     patient.refuses("is an old copy", "must not take part again", patient.node.data)
-    pathlib.Path(patient.node.log_path()).write_text("", encoding="ascii")
     patient.refuses("is an old copy")
     patient.path("identity").write_bytes(newest)
 
 
-def lost_directory(patient):
-    """an empty disk in the place of a member: refused, with the way to take that place"""
+def test_an_empty_directory_is_refused_with_the_option_to_replace_the_node(patient):
     shutil.rmtree(patient.node.data)
     patient.refuses("--replace 3")
 
 
-CASES = [
-    untouched,
-    flipped_journal,
-    flipped_head,
-    cut_tail,
-    lost_segment,
-    lost_journal,
-    lost_engine,
-    flipped_identity,
-    short_identity,
-    foreign_journal,
-    foreign_directory,
-    old_copy,
-    lost_directory,
-]
+def test_with_undamaged_files_all_nodes_have_every_key(patient):
+    patient.cluster.expect_serving()
+    patient.start()
+    patient.check(*patient.cluster.nodes)
 
 
-def replaced(cluster, patient):
-    """an empty disk takes a lost place by the steps of the first release; the old stays out"""
-    node, door = patient.node, f"{HOST}:{cluster.nodes[0].http[1]}"
-    number = ""
-    for member in cluster.nodes[0].status()["members"]:
-        if member["peer"] == f"{HOST}:{node.peer[1]}":
-            number = str(member["node"])
-    node.kill()
-    old = node.data + ".old"
-    shutil.move(node.data, old)
-    node.options = [*node.options, "--replace", number]
+def test_an_empty_disk_replaces_a_node_by_the_steps_of_the_first_release(start_cluster):
+    patient = new_patient(start_cluster)
+    cluster, (first, second, node) = patient.cluster, patient.cluster.nodes
+    members = {member["peer"]: member["node"] for member in first.status()["members"]}
+    number = str(members["%s:%d" % node.peer])
 
-    def change(what):
+    def change_replicas(verb):
         for keyspace in ("default", "system"):
-            order = ["--keyspace", keyspace, "--node", number, "--node-address", door]
-            done = run("replica", what, *order, timeout=90)
-            equal(done.returncode, 0, f"{what} {keyspace}: {done.stderr}")
+            order = ["--keyspace", keyspace, "--node", number, "--node-address"]
+            done = run("replica", verb, *order, "%s:%d" % first.http, timeout=90)
+            assert done.returncode == 0, done
 
-    node.first_peer = cluster.nodes[0].peer[1]
-    change("remove")
+    shutil.move(node.data, f"{node.data}.old")
+    node.options = [*node.options, "--replace", number]
+    change_replicas("remove")
     node.start()
-    poll(lambda: cluster.answers(node), 30, "it serves")
-    change("add")
-    read_everything(cluster, node)
+    poll(lambda: cluster.answers(node), 30, "the new node")
+    change_replicas("add")
+    patient.check(node)
     cluster.expect_serving()
-    # It counts: with one of the others gone it is the majority that acknowledges.
-    cluster.nodes[1].kill()
+
+    second.kill()  # from here on, a write needs the new node
     cluster.expect_serving()
-    read_everything(cluster, node)
-    cluster.nodes[1].start()
+    patient.check(node)
+    second.start()
+
     node.kill()
-    fresh = node.data + ".fresh"
-    shutil.move(node.data, fresh)
-    shutil.move(old, node.data)
-    pathlib.Path(node.log_path()).write_text("", encoding="ascii")
+    shutil.move(node.data, f"{node.data}.new")
+    shutil.move(f"{node.data}.old", node.data)
     patient.refuses("is an old copy", "--replace")
     shutil.rmtree(node.data)
-    shutil.move(fresh, node.data)
+    shutil.move(f"{node.data}.new", node.data)
     node.start()
     cluster.wait_ready()
-    read_everything(cluster, node)
-
-
-def main():
-    claims = Claims()
-    with Cluster(options=["--repair", "off"]) as cluster:
-        write_everything(cluster)
-        patient = Patient(cluster)
-        for case in CASES:
-            patient.heal()
-            with claims.claim(case.__doc__.strip()):
-                case(patient)
-        patient.heal()
-        with claims.claim("the other two served all the while; healed, the node does, too"):
-            cluster.expect_serving()
-            starts_with_everything(patient)
-            for node in cluster.nodes:
-                read_everything(cluster, node)
-        with claims.claim(replaced.__doc__):
-            replaced(cluster, patient)
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+    patient.check(node)

@@ -1,352 +1,248 @@
-#!/usr/bin/python3
-"""A node on a small file system that its clients have filled: deleting makes room, writes go on,
-and the node starts however often it is killed.
-
-    full_disk.py [--mib N]
-
-Needs root (or user namespaces) and mounts: it runs in namespaces of its own, which end with it.
-Where that cannot be had it is skipped, and says so."""
-import argparse
-import contextlib
+"""Nodes on small file systems that fill up: deleting keys frees space, writes resume, and a node
+starts however often it is killed."""
 import os
 import pathlib
 import subprocess
 import time
 import urllib.error
 
-from _cluster import ASTERIAS, Cluster, fetch, run
+import pytest
+from _cli import REFUSED, asterias, finished, line_of
+from _cluster import Cluster, fetch, run
 from _locks import fields, surely
-from _programs import JOBS, job, lacks_sandbox, show
-from _resp import Error
-from _sandbox import MIB, Unavailable, Volume, enter
-from _tap import Claims, equal, expect, poll
+from _programs import JOBS, job, needs_sandbox, show
+from _resp import Error, attempt
+from _sandbox import MIB, Volume, put_on_volumes
+from _tap import poll
 
-VALUE = MIB
-LEFT = 20 * MIB  # less than the reserve, on a disk that somebody else has filled
-LIFE_MS = 6000  # of keys that expire, and longer than it takes to write them
-SECONDS = 15  # until writes go on; a node takes one or two
+pytestmark = [pytest.mark.namespaces, pytest.mark.long]
 
-
-NOISE = os.urandom(VALUE - 8)  # no compression makes it smaller
+VOLUME_MIB = 600
+LEFT = 20 * MIB  # less than a node's reserve
+SECONDS = 15  # until writes resume; a node needs one or two
+NOISE = os.urandom(MIB - 8)  # it cannot be compressed
 
 
 def value(at):
-    return NOISE + f"{at:08d}".encode()
+    return NOISE + b"%08d" % at
 
 
-class Disk:
-    """One node on a volume, and what a client does to it."""
+class SmallNode:
+    """A cluster of one on a small volume, and the keys that it must have."""
 
-    def __init__(self, cluster, volume):
-        self.cluster = cluster
-        self.node = cluster.nodes[0]
-        self.volume = volume
-        self.kept = {}  # key: its last bytes
+    def __init__(self, start_cluster, *options):
+        self.cluster = Cluster(1, options=options)
+        (self.volume,) = put_on_volumes(self.cluster, VOLUME_MIB)
+        (self.node,) = start_cluster(self.cluster).nodes
+        self.kept = {}  # the number of each key's value
 
-    def fill(self, prefix, *more):
-        """Writes until that stays refused, not only while a compaction takes space: how many keys
-        there are."""
-        at = 0
-        refused_since = None
-        with self.node.resp_client(30) as client:
-            while refused_since is None or time.monotonic() - refused_since < 1:
-                key = f"{prefix}{at}"
-                try:
-                    client.call("SET", key, value(at), *more)
-                except Error as error:
-                    self.is_refusal(error)
-                    refused_since = refused_since or time.monotonic()
-                    time.sleep(0.05)  # between two tries
-                    continue
-                refused_since = None
-                self.kept[key] = f"{at:08d}".encode()
-                at += 1
-        return at
+    def call(self, *words):
+        with self.node.resp_client(60) as client:
+            return attempt(client, *words)
 
-    @staticmethod
-    def is_refusal(error):
-        expect(str(error).startswith("TRYAGAIN"), error)
-        expect("Delete keys" in str(error), error)
+    def accepts(self, *words):
+        """Whether the node accepts a write. The full disk is the only reason to refuse one."""
+        if isinstance(reply := self.call(*words), Error):
+            assert reply.code == "TRYAGAIN" and "Delete keys" in str(reply)
+        return not isinstance(reply, Error)
 
-    def takes(self):
-        try:
-            with self.node.resp_client(30) as client:
-                return client.call("SET", "probe", value(0)) == "OK"
-        except Error as error:
-            self.is_refusal(error)
-            return False
+    def has_room(self):
+        return self.accepts("SET", "probe", value(0))
 
-    def goes_on(self, after):
-        begun = time.monotonic()
-        poll(self.takes, SECONDS, f"writes go on after {after}")
-        print(f"  writes go on {time.monotonic() - begun:.1f} s after {after}", flush=True)
+    def fill(self, prefix, *options):
+        """Writes new keys and returns them. A compaction takes space for a moment, so the disk
+        counts as full after a second of refusals."""
+        keys, accepted_at = {}, time.monotonic()
+
+        def is_full():
+            nonlocal accepted_at
+            while self.accepts("SET", key := f"{prefix}{len(keys)}", value(len(keys)), *options):
+                keys[key], accepted_at = len(keys), time.monotonic()
+            return time.monotonic() - accepted_at > 1
+
+        poll(is_full, 600, "a full disk")
+        self.kept |= {} if options else keys
+        return list(keys)
 
     def delete(self, keys):
-        with self.node.resp_client(30) as client:
-            for key in keys:
-                equal(client.call("DEL", key), 1, f"DEL {key}")
-                self.kept.pop(key)
+        for key in keys:
+            assert self.call("DEL", key) == 1
+            del self.kept[key]
 
-    def check(self):
-        """Every key that is left has its value."""
-        with self.node.resp_client(30) as client:
-            for key, end in self.kept.items():
-                equal(client.call("GETRANGE", key, str(VALUE - 8), "-1"), end, key)
+    def restart(self):
+        self.node.start()
+        self.cluster.wait_ready(20)
 
+    def check_keys(self):
+        for key, at in self.kept.items():
+            assert self.call("GETRANGE", key, len(NOISE), -1) == b"%08d" % at, key
 
-def deletions(disk):
-    """after DEL of some keys a full node takes writes again"""
-    count = disk.fill("a")
-    print(f"  full with {count} MiB, {disk.volume.free() // MIB} MiB are free", flush=True)
-    disk.delete([f"a{at}" for at in range(0, count, 8)])
-    disk.goes_on("DEL of every eighth key")
-    disk.check()
+    def resumes(self, after):
+        poll(self.has_room, SECONDS, f"a write after {after}")
+        self.check_keys()
 
 
-def kills(disk):
-    """a node killed five times on its full disk starts each time, and serves reads and deletions"""
-    disk.fill("b")
-    left = [key for key in disk.kept if key.startswith("a")]
-    for at in range(5):
-        disk.node.kill()
-        disk.node.start()
-        disk.cluster.wait_ready(20)
-        disk.delete([left[at]])
-    disk.check()
+@pytest.fixture
+def small(start_cluster):
+    return SmallNode(start_cluster)
 
 
-def expiry(disk):
-    """after keys expired a full node takes writes again"""
-    disk.delete([key for key in disk.kept if key.startswith("a")][:20])
-    disk.goes_on("DEL of 20 keys")
-    disk.fill("c", "PX", LIFE_MS)
-    disk.kept = {key: end for key, end in disk.kept.items() if not key.startswith("c")}
-    disk.goes_on("the last writes, which expire")
-    disk.check()
+def test_init_refuses_a_disk_that_is_too_small(tmp_path):
+    volume = Volume(f"{tmp_path}/small", 200)
+    made = run("init", "--data", f"{volume.path}/data")
+    assert made.returncode == REFUSED and "needs 512 MiB" in made.stderr
+    assert not os.path.exists(f"{volume.path}/data")
 
 
-def flush(disk):
-    """after FLUSHALL a full node takes writes again, and most of the disk is free"""
-    disk.fill("d")
-    with disk.node.resp_client(30) as client:
-        equal(client.call("FLUSHALL"), "OK")
-    disk.kept = {}
-    disk.goes_on("FLUSHALL")
-    poll(lambda: disk.volume.free() > 300 * MIB, SECONDS, "space is free")
+def test_a_full_node_survives_kills_and_resumes_after_del_expiry_and_flushall(small):
+    small.delete(small.fill("a")[::8])
+    small.resumes("DEL of every eighth key")
+
+    small.fill("b")
+    for key in list(small.kept)[:5]:
+        small.node.kill()
+        small.restart()
+        small.delete([key])
+    small.check_keys()
+
+    small.delete(list(small.kept)[:20])
+    small.resumes("DEL of 20 keys")
+    small.fill("c", "PX", 6000)  # longer than it takes to write them
+    small.resumes("the expiry of keys")
+
+    small.fill("d")
+    assert small.call("FLUSHALL") == "OK"
+    small.kept = {}
+    small.resumes("FLUSHALL")
+    poll(lambda: small.volume.free() > 300 * MIB, SECONDS, "free space")
 
 
-def restore(disk):
-    """a restore that has stopped at a full disk can be cancelled there"""
-    source = [f"{disk.cluster.directory}/backups", "--node", "{}:{}".format(*disk.node.resp)]
-    with disk.node.resp_client(30) as client:
-        for at in range(100):
-            client.call("SET", f"r{at}", value(at))
-    equal(run("backup", *source, "--rate", 0).returncode, 0)
-    with disk.node.resp_client(30) as client:
-        client.call("FLUSHALL")
-    command = [ASTERIAS, "restore", *source, "--rate", "4MiB", "--timeout", "3"]
-    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as restoring:
-        restoring.stderr.readline()  # its progress: a part is loaded
+def test_a_restore_that_has_stopped_at_a_full_disk_can_be_cancelled(small):
+    backups = f"{small.cluster.directory}/backups"
+    assert all(small.accepts("SET", f"r{at}", value(at)) for at in range(100))
+    asterias(small.node, "backup", backups, "--rate", 0)
+    assert small.call("FLUSHALL") == "OK"
+    command = line_of(small.node, "restore", backups, "--rate", "4MiB", "--timeout", 3)
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as restore:
+        restore.stderr.readline()  # the first line of progress: a part is loaded
 
-        def stopped():
-            disk.volume.fill(LEFT)  # also what a compaction frees meanwhile
-            return restoring.poll() is not None
+        def has_stopped():
+            small.volume.fill(LEFT)  # also takes what a compaction frees meanwhile
+            return restore.poll() is not None
 
-        poll(stopped, 60, "the restore gives up")
-        told = restoring.stderr.read()
-    expect("disk of the leader is full" in told and "--cancel" in told, told)
-    disk.volume.fill(LEFT)
-    cancelled = run("restore", *source, "--cancel", "--timeout", SECONDS)
-    equal((cancelled.stdout, cancelled.stderr), ("Cancelled the restore of default.\n", ""))
-    with disk.node.resp_client(30) as client:
-        equal(client.call("KEYS", "*"), [])
-    disk.volume.clear()
-    disk.goes_on("the cancelled restore")
+        poll(has_stopped, 60, "the end of the restore")
+        errors = restore.stderr.read()
+    assert "disk of the leader is full" in errors and "--cancel" in errors
+    small.volume.fill(LEFT)
+    cancelled = finished(small.node, "restore", backups, "--cancel", "--timeout", SECONDS)
+    assert (cancelled.stdout, cancelled.stderr) == (b"Cancelled the restore of default.\n", b"")
+    assert small.call("KEYS", "*") == []
+    small.volume.clear()
+    small.resumes("the cancelled restore")
 
 
-def crash_loop(disk):
-    """a node killed fifteen times as soon as it serves takes no more of its full disk each time"""
-    disk.fill("e")
+def test_a_crash_loop_takes_no_more_of_a_full_disk_with_each_start(small):
+    small.fill("a")
     segments = []
     for _ in range(15):
-        disk.node.kill()
-        disk.volume.fill(45 * MIB)  # below the reserve, also if a compaction has made room
-        disk.node.start()
-        disk.cluster.wait_ready(20)
-        segments.append(int(disk.node.metric("asterias_journal_segments")))
-    disk.volume.clear()
-    print(f"  segments of the journal after each start: {segments}", flush=True)
-    # Free space says little: it rises and falls with each compaction.
-    expect(min(segments[-5:]) <= segments[0] + 3, "each start takes more of the disk")
-    disk.check()
+        small.node.kill()
+        small.volume.fill(45 * MIB)  # below the reserve, even if a compaction has freed space
+        small.restart()
+        segments.append(small.node.metric("asterias_journal_segments"))
+    small.volume.clear()
+    # The free space would say little, since it rises and falls with each compaction.
+    assert min(segments[-5:]) <= segments[0] + 3, segments
+    small.check_keys()
 
 
-def files(disk):
-    """a full node refuses an upload and keeps none of it, and deleted files make room"""
-    content = 4 * NOISE
-    with disk.node.resp_client(60) as client:
+def test_a_full_node_keeps_no_part_of_a_refused_upload_and_deleted_files_free_space(small):
+    def stats():
+        return fields(small.call("FILE.STATS"))
 
-        def stores(path):
-            try:
-                return bool(client.call("FILE.PUT", path, content))
-            except Error as error:
-                disk.is_refusal(error)
-                return False
-
-        client.call("FILE.CREATE", "b")
-        count = 0
-        while stores(f"b/{count}"):
-            count += 1
-        figures = lambda: fields(client.call("FILE.STATS"))  # noqa: E731
-        poll(lambda: figures()["writing"] == figures()["garbage"] == 0, 60, "the collector")
-        equal(figures()["files"], count, "files")
-        for at in range(0, count, 2):
-            expect(client.call("FILE.GET", f"b/{at}") == content, f"b/{at} differs")
-            equal(client.call("FILE.DELETE", f"b/{at}"), 1)
-        for at in range(15):
-            poll(lambda: stores(f"b/new{at}"), 120, "uploads go on")
+    content, count = 4 * NOISE, 0
+    assert small.accepts("FILE.CREATE", "b")
+    while small.accepts("FILE.PUT", f"b/{count}", content):
+        count += 1
+    poll(lambda: stats()["writing"] == stats()["garbage"] == 0, 60, "the collector")
+    assert stats()["files"] == count
+    for at in range(0, count, 2):
+        assert small.call("FILE.GET", f"b/{at}") == content
+        assert small.call("FILE.DELETE", f"b/{at}") == 1
+    for at in range(15):
+        poll(lambda: small.accepts("FILE.PUT", f"b/new{at}", content), 120, "an upload")
 
 
-def programs(disk):
-    """programs leave the reserve alone, and on a full disk they run, end and are erased"""
-    node, shell = disk.node, ["--", "sh", "-c"]
+@needs_sandbox
+def test_jobs_leave_the_reserve_alone_and_run_end_and_are_erased_on_a_full_disk(start_cluster):
+    if pathlib.Path("/proc/self/uid_map").read_text().split()[2] == "1":
+        pytest.skip("this user namespace has no second user for jobs")
+    small = SmallNode(start_cluster, *JOBS, "--jobs-lease", "8s")
+    node, shell = small.node, ["--", "sh", "-c"]
+
+    def is_registered():
+        return "127.0.0.1" in str(surely(node, "SERVICE.FIND", "NAME", "web"))
+
+    def is_full():
+        small.volume.fill(LEFT)
+        return not small.has_room()
+
+    def lines_of_output():
+        return job(node, "logs", "web").stdout.count("\n")
+
     serve = "python3 -m http.server $PORT --bind 127.0.0.1 & while sleep 0.1; do date +%s%N; done"
     job(node, "run", "--name", "web", "--restart", "--port", *shell, serve)
-    found = lambda: "127.0.0.1" in str(surely(node, "SERVICE.FIND", "NAME", "web"))  # noqa: E731
-    poll(found, 60, "the service")
+    poll(is_registered, 60, "the service")
     hog = "for n in $(seq 700); do head -c 1M /dev/zero >> /data/a; sleep 0.02; done"
-    disk.volume.fill(200 * MIB)
-    done = job(node, "run", "--name", "hog", "--directory", *shell, hog, code=137)
-    expect("nearly full" in done.stderr, done.stderr)
-    expect(disk.takes(), "the store refuses writes")
+    small.volume.fill(200 * MIB)
+    killed = job(node, "run", "--name", "hog", "--directory", *shell, hog, code=137)
+    assert "nearly full" in killed.stderr
+    assert small.has_room()
 
-    def refuses():
-        disk.volume.fill(LEFT)
-        return not disk.takes()
-
-    poll(refuses, SECONDS, "a full disk")
-    lines = lambda: job(node, "logs", "web").stdout.count("\n")  # noqa: E731
-    goal = lines() + 100  # which take longer than the lease
-    poll(lambda: lines() >= goal, 120, "further output")
-    expect(found(), "the service is gone")
-    equal(show(node, "web")["copies"][0]["restarts"], 0, "restarts")
-    expect("web" in job(node, "ps").stdout, "ps")
+    poll(is_full, SECONDS, "a full disk")
+    goal = lines_of_output() + 100  # they take longer than the lease
+    poll(lambda: lines_of_output() >= goal, 120, "further output")
+    assert is_registered()
+    assert show(node, "web")["copies"][0]["restarts"] == 0
+    assert "web" in job(node, "ps").stdout
     job(node, "kill", "web")
     job(node, "kill", "hog", "--erase")
-    disk.goes_on("the erasure")
+    small.resumes("the erasure")
 
 
-def says(node, word):
-    """What the node says about its disk, to an operator and to a probe."""
+def reports_full_disk(node):
+    """Whether both `asterias why` and the readiness probe name the full disk."""
     why = run("why", "--node", "{}:{}".format(*node.http)).stdout
     try:
         ready = fetch(node.http, "/readyz?verbose")
     except urllib.error.HTTPError as error:
         ready = error.read().decode()
-    return word in why and "Delete keys" in why and word in ready
+    return "disk is full" in why and "Delete keys" in why and "disk is full" in ready
 
 
-def one_of_three(cluster, volumes):
-    """where one disk of three is full, writes go on, and why and /readyz name it"""
-    leader = cluster.leader()
+def test_three_nodes_write_with_one_full_disk_and_read_and_delete_with_three(start_cluster):
+    cluster = Cluster()
+    volumes = put_on_volumes(cluster, VOLUME_MIB)
+    leader = start_cluster(cluster).leader()
     volumes[leader.index].fill(LEFT)
 
-    def handed_over():  # a node that writes nothing does not look at its disk
+    def has_handed_over():  # a node looks at its disk only when it writes
         cluster.written(leader, "0")
         return cluster.leader() is not leader
 
-    poll(handed_over, SECONDS, "the full leader hands over")
-    poll(lambda: says(leader, "disk is full"), SECONDS, "the full node says so")
+    poll(has_handed_over, SECONDS, "another leader")
+    poll(lambda: reports_full_disk(leader), SECONDS, "the report of the full node")
     for node in cluster.nodes:
         poll(lambda: cluster.written(node, "1"), SECONDS, f"a write through {node}")
 
-
-def all_of_three(cluster, volumes):
-    """where all disks are full, writes are refused in words, reads and deletions are served"""
     with cluster.nodes[0].resp_client() as client:
-        client.call("SET", "kept", "1")
-        client.call("SET", "deleted", "1")
+        client.call("MSET", "kept", "1", "deleted", "1")
         for volume in volumes:
             volume.fill(LEFT)
-
-        def refused():
-            try:
-                return client.call("SET", "more", "1") != "OK"
-            except Error as error:
-                return "disk of the leader is full. Delete keys" in str(error)
-
-        poll(refused, SECONDS, "writes are refused")
-        equal(client.call("GET", "kept"), b"1")
-        equal(client.call("DEL", "deleted"), 1)
-        for node in cluster.nodes:
-            poll(lambda: says(node, "disk is full"), SECONDS, f"{node} says so")
-        for volume in volumes:
-            volume.clear()
-        poll(lambda: cluster.written(cluster.nodes[0], "2"), SECONDS, "writes go on")
-    cluster.expect_serving(SECONDS)
-
-
-def small(directory):
-    """a disk that is too small is refused in words"""
-    volume = Volume(f"{directory}/small", 200)
-    try:
-        made = run("init", "--data", f"{volume.path}/data")
-        equal(made.returncode, 5, "exit code")
-        expect("needs 512 MiB" in made.stderr, made.stderr)
-        expect(not os.path.exists(f"{volume.path}/data"), "it was made nevertheless")
-    finally:
-        volume.end()
-
-
-@contextlib.contextmanager
-def on_volumes(nodes, mib, options=()):
-    """A cluster whose nodes live on small file systems."""
-    cluster = Cluster(nodes, options=options)
-    volumes = []
+        text = "disk of the leader is full. Delete keys"
+        poll(lambda: text in str(attempt(client, "SET", "more", "1")), SECONDS, "a refusal")
+        assert (client.call("GET", "kept"), client.call("DEL", "deleted")) == (b"1", 1)
     for node in cluster.nodes:
-        volumes.append(Volume(node.data, mib))
-        cluster.when_ended.append(volumes[-1].end)
-        node.log_to = f"{cluster.directory}/n{node.index + 1}.log"
-        node.data += "/data"
-    with cluster:
-        yield cluster, volumes
-
-
-def main():
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("--mib", type=int, default=600)
-    options = parser.parse_args()
-    try:
-        enter()
-    except Unavailable as error:
-        print(f"skip full_disk needs namespaces and mounts: {error}")
-        return
-    claims = Claims()
-    with on_volumes(1, options.mib) as (cluster, volumes):
-        print(f"  data on {volumes[0].kind}", flush=True)
-        claims.run([small], cluster.directory)
-        disk = Disk(cluster, volumes[0])
-        claims.run([deletions, kills, expiry, flush, restore, crash_loop], disk)
-        if claims.failed:
-            raise SystemExit(1)  # keeps the logs
-    with on_volumes(1, options.mib) as (cluster, volumes):
-        claims.run([files], Disk(cluster, volumes[0]))
-        if claims.failed:
-            raise SystemExit(1)
-    # A user namespace with one user has no other one for programs.
-    if not lacks_sandbox() and pathlib.Path("/proc/self/uid_map").read_text().split()[2] != "1":
-        with on_volumes(1, options.mib, [*JOBS, "--jobs-lease", "8s"]) as (cluster, volumes):
-            claims.run([programs], Disk(cluster, volumes[0]))
-            if claims.failed:
-                raise SystemExit(1)
-    with on_volumes(3, options.mib) as (cluster, volumes):
-        claims.run([one_of_three, all_of_three], cluster, volumes)
-        if claims.failed:
-            raise SystemExit(1)
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+        poll(lambda: reports_full_disk(node), SECONDS, f"the report of {node}")
+    for volume in volumes:
+        volume.clear()
+    cluster.expect_serving(SECONDS)

@@ -11,9 +11,8 @@ import pytest
 
 MEMORY = "/dev/shm"
 FREE_BYTES_MIN = 8 << 30  # containers often offer only 64 MiB
-ON_DISK = ["tests/faults/*", "tests/chaos.py*", "tests/damage*", "tests/full_disk.py*"]
-ON_DISK += ["tests/kill_nodes.py*", "tests/cluster/test_released_keys.py*"]
-ON_DISK += ["tests/large_collections.py*"]  # the engine reads tables on tmpfs by another path
+ON_DISK = ["tests/faults/*", "tests/cluster/test_released_keys.py*"]
+ON_DISK += ["*/test_large_collections.py*"]  # the engine reads tables on tmpfs by another path
 CHOSEN_BY_USER = "TMPDIR" in os.environ
 
 

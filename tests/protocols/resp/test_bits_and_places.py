@@ -2,10 +2,9 @@
 redis-server 7.0 give the same replies and the same values."""
 import random
 
+import _redis8
 import pytest
-from _cluster import HOST
 from _replies import Client
-from redis_compat import Server
 
 pytestmark = pytest.mark.cluster(nodes=1)
 
@@ -30,17 +29,14 @@ class Pair:
 
 
 @pytest.fixture(name="pair", params=[2, 3], ids=["resp2", "resp3"])
-def fixture_pair(request, cluster):
-    with Server() as server:
-        if server.port is None:
-            pytest.skip("there is no redis-server to compare with")
-        with Client(cluster.nodes[0].resp, request.param) as ours:
-            with Client((HOST, server.port), request.param) as theirs:
-                if b"redis_version:7.0." not in theirs.ask(b"info", b"server"):
-                    pytest.skip("later versions of Redis check arguments in another order")
-                both = Pair(ours, theirs)
-                both.same([["rpush", "list", "x"]])
-                yield both
+def fixture_pair(request, cluster, peer):
+    if _redis8.IS_PEER:
+        pytest.skip("later versions of Redis check arguments in another order")
+    version = request.param
+    with Client(cluster.nodes[0].resp, version) as ours, Client(peer, version) as theirs:
+        both = Pair(ours, theirs)
+        both.same([["rpush", "list", "x"]])
+        yield both
 
 
 def spoiled(prng, words):

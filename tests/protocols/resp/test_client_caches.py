@@ -1,11 +1,10 @@
 """CLIENT TRACKING and keyspace notifications, across nodes."""
-import pathlib
-import subprocess
 import threading
 
 import pytest
 import redis
-from _cluster import free_ports, run
+from _cluster import run
+from _redis_server import redis_server
 from _resp import Resp, encode
 from _tap import poll
 
@@ -147,15 +146,8 @@ def notifications(listening, writing):
     return events[events.index((b"__keyspace@0__:begin", b"set")):]
 
 
-def test_notifications_are_those_of_redis_whichever_node_writes(cluster, tmp_path):
-    address = ("127.0.0.1", free_ports(1)[0])
-    command = ["redis-server", "--bind", address[0], "--port", str(address[1]), "--save", ""]
-    log = pathlib.Path(tmp_path, "log")
-    with log.open("w") as output, subprocess.Popen(command, cwd=tmp_path, stdout=output) as server:
-        try:
-            poll(lambda: "Ready to accept" in log.read_text(), 20, "Redis serves")
-            wanted = notifications(address, address)
-        finally:
-            server.kill()
+def test_notifications_are_those_of_redis_whichever_node_writes(cluster):
+    with redis_server() as address:
+        wanted = notifications(address, address)
     listening, writing = cluster.followers()
     assert notifications(listening.resp, writing.resp) == wanted

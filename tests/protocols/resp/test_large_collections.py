@@ -1,26 +1,23 @@
-#!/usr/bin/python3
-"""Large and busy collections, and keyspaces with a limit, on three real nodes."""
+"""Large and busy collections, and keyspaces with a size limit."""
+import pytest
 import redis
-
-from _cluster import HOST, Cluster, fetch, run
+from _cluster import fetch
 from _redis8 import has_code
-from _tap import Claims, equal, expect, poll
+from _tap import poll
+
+# On a busy machine, the largest commands may take longer than the default limit.
+pytestmark = [pytest.mark.cluster(options=["--command-timeout", "50s"]), pytest.mark.long]
 
 
-def client_of(node):
-    return redis.Redis(*node.resp, socket_timeout=60)
+@pytest.fixture
+def client(cluster):
+    return redis.Redis(*cluster.followers()[0].resp, socket_timeout=60)
 
 
-def keyspace(node, *words):
-    done = run("keyspace", *words, "--node-address", f"{HOST}:{node.http[1]}", timeout=30)
-    equal(done.returncode, 0, done.stderr)
-    return done.stdout
-
-
-def size(cluster):
-    """Of the default keyspace as its leader has counted it, or None."""
+def counted_bytes(cluster):
+    """The size of the default keyspace, or 0 if its leader has not counted it yet."""
     groups = cluster.leader().status()["groups"]
-    return next(group for group in groups if group["keyspace"] == "default").get("bytes")
+    return next(group for group in groups if group["keyspace"] == "default").get("bytes") or 0
 
 
 def push(client, key, count):
@@ -28,84 +25,59 @@ def push(client, key, count):
         client.rpush(key, *range(first, min(first + 20_000, count)))
 
 
-def long_commands(cluster):
-    """a command on another key overtakes long commands, which all succeed"""
+def test_a_command_on_another_key_overtakes_long_commands(cluster):
     node = cluster.followers()[0]
-    other = client_of(node)
+    other = redis.Redis(*node.resp, socket_timeout=60)
     push(other, "q", 200_000)
     busy = other.connection_pool.get_connection("")
     commands = [("LREM", "q", 1, "absent")] * 20 + [("INCR", "n")]
     busy.send_packed_command(busy.pack_commands(commands))
-    equal(busy.read_response(), 0, "the first LREM")
+    assert busy.read_response() == 0
     fetch(node.http, "/readyz")
-    equal(other.incr("n"), 1, "the other client's INCR")
-    equal([busy.read_response() for _ in range(20)], [0] * 19 + [2], "the pipeline")
-    other.flushall()
+    assert other.incr("n") == 1
+    assert [busy.read_response() for _ in range(20)] == [0] * 19 + [2]
 
 
-def shrinking(cluster):
-    """most of a sorted set, and half of a list, go with one command"""
-    client = client_of(cluster.nodes[0])
+def test_one_command_removes_most_of_a_sorted_set_or_half_of_a_list(cluster, client):
     for first in range(0, 140_000, 10_000):
         client.zadd("z", {f"m{i}": i for i in range(first, first + 10_000)})
-    equal(client.zremrangebyscore("z", 0, 134_999), 135_000)
+    assert client.zremrangebyscore("z", 0, 134_999) == 135_000
     push(client, "q", 540_000)
-    expect(client.ltrim("q", 135_000, 404_999), "LTRIM")
+    assert client.ltrim("q", 135_000, 404_999)
     leader = cluster.leader()
     leader.kill()
     leader.start()
     cluster.wait_ready()
-    client = client_of(cluster.nodes[0])
-    found = client.zcard("z"), client.zscore("z", "m7"), client.zrank("z", "m135007")
-    equal(found, (5000, None, 7))
-    equal(len(list(client.zscan_iter("z", count=1000))), 5000, "members by ZSCAN")
-    equal((client.llen("q"), client.lindex("q", 0), client.lindex("q", -1)),
-          (270_000, b"135000", b"404999"))
-    client.flushall()
+    assert (client.zcard("z"), client.zscore("z", "m7")) == (5000, None)
+    assert client.zrank("z", "m135007") == 7
+    assert len(list(client.zscan_iter("z", count=1000))) == 5000
+    assert client.llen("q") == 270_000
+    assert (client.lindex("q", 0), client.lindex("q", -1)) == (b"135000", b"404999")
 
 
-def exact_size(cluster):
-    """a cache counts a large element once, and evicts nothing below its limit"""
-    client = client_of(cluster.nodes[0])
+def test_a_cache_counts_a_large_element_once_and_evicts_nothing_below_its_limit(cluster, client):
     client.mset({"a": 1, "b": 2})
     push(client, "q", 2000)
-    keyspace(cluster.nodes[0], "set", "default", "--bytes-max", "64MiB", "--evict")
+    cluster.keyspace("set", "default", "--bytes-max", "64MiB", "--evict")
     client.lpush("q", "x" * 1_000_000)
-    usage = client.memory_usage("q")
-    expect(1_000_000 < usage < 1_100_000, f"MEMORY USAGE says {usage}")
-    poll(lambda: 1_000_000 < (size(cluster) or 0) < 1_100_000, 20, "the size of the keyspace")
-    equal(client.exists("a", "b", "q"), 3)
-    client.flushall()
+    assert 1_000_000 < client.memory_usage("q") < 1_100_000
+    poll(lambda: 1_000_000 < counted_bytes(cluster) < 1_100_000, 20, "the size of the keyspace")
+    assert client.exists("a", "b", "q") == 3
 
 
-def full_default(cluster):
-    """a full default keyspace takes the cluster's orders, and a refused request later succeeds"""
-    node = cluster.nodes[0]
-    client = client_of(node)
+def test_a_full_keyspace_blocks_no_operator_and_a_refused_request_succeeds_later(cluster, client):
     client.mset({f"key{i}": "v" * 1000 for i in range(200)} | {"cart:1": "v"})
-    keyspace(node, "set", "default", "--bytes-max", "100KiB", "--no-evict")
-    poll(lambda: size(cluster), 20, "the count")
+    cluster.keyspace("set", "default", "--bytes-max", "100KiB", "--no-evict")
+    poll(lambda: counted_bytes(cluster), 20, "the size of the keyspace")
 
     def request():
         both = client.pipeline(transaction=False)
         both.execute_command("ASTERIAS.REQUEST", "client", 1).incr("sold")
         return both.execute(raise_on_error=False)[1]
 
-    expect(has_code(request(), "OOM"), "INCR in a full keyspace")
-    keyspace(node, "create", "cart", "--move")
-    equal(client.dbsize(), 201)
-    keyspace(node, "drop", "cart", "--force")
+    assert has_code(request(), "OOM")
+    cluster.keyspace("create", "cart", "--move")
+    assert client.dbsize() == 201
+    cluster.keyspace("drop", "cart", "--force")
     client.flushall()
-    equal(request(), 1, "the same request with room")
-
-
-def main():
-    claims = Claims()
-    # On a busy machine, its largest commands may take longer than the usual limit.
-    with Cluster(options=["--command-timeout", "50s"]) as cluster:
-        claims.run([long_commands, shrinking, exact_size, full_default], cluster)
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+    assert request() == 1

@@ -3,9 +3,7 @@ import random
 
 import _redis8
 import pytest
-from _cluster import HOST
 from _replies import Client
-from redis_compat import Server
 
 # One expression on each line. Tables with several names are left out, because their order is open.
 EXPRESSIONS = r"""
@@ -65,22 +63,19 @@ PIECES = "a b . %a %d %S [ab] [^a] [a-c] []] [%d-] * + - ? ( ) () ^ $ %1 %bab %f
 
 
 @pytest.fixture
-def both(start_cluster):
+def both(start_cluster, peer):
     """A function that sends commands to both servers, and expects equal replies."""
     node = start_cluster(nodes=1).nodes[0]
-    with Server() as server:
-        if not server.port:
-            pytest.skip("there is no redis-server to compare with")
 
-        def compare(commands, version=2):
-            found = []
-            for address in (node.resp, (HOST, server.port)):
-                with Client(address, version) as client:
-                    client.post([("FLUSHALL",), *commands])
-                    found.append(client.replies(len(commands) + 1)[1:])
-            assert [pair for pair in zip(commands, *found) if pair[1] != pair[2]] == []
+    def compare(commands, version=2):
+        found = []
+        for address in (node.resp, peer):
+            with Client(address, version) as client:
+                client.post([("FLUSHALL",), *commands])
+                found.append(client.replies(len(commands) + 1)[1:])
+        assert [pair for pair in zip(commands, *found) if pair[1] != pair[2]] == []
 
-        yield compare
+    return compare
 
 
 def test_libraries_conversions_and_errors_are_those_of_redis(both):

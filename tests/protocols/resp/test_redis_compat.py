@@ -1,23 +1,18 @@
-#!/usr/bin/python3
-"""The same commands to Asterias and to a real redis-server 7.0: the bytes of the replies are equal,
-in RESP2 and in RESP3. _redis8.py has what differs if the server is 8.0. With any other version the
-claims are skipped."""
+"""Asterias and a redis-server 7.0 reply to the same commands with the same bytes, in RESP2 and in
+RESP3. _redis8.py lists what differs if the server is 8.0."""
 import random
 import shlex
-import socket
-import subprocess
-import sys
-import tempfile
 
 import _redis8
-from _cluster import HOST, Cluster, free_ports
-from _resp import Resp, encode
-from _tap import Claims, Failure, equal, expect, poll
+import pytest
+from _resp import Resp, encode, refusal
 
-FAR = 4_000_000_000  # seconds since 1970: deadlines that are told, and do not pass
+DEBUG = ["--enable-debug-command", "local"]
+pytestmark = [pytest.mark.together, pytest.mark.cluster(options=DEBUG)]
 
-# One connection each; a line is a command as in a terminal. What they differ in on purpose is in
-# docs/reference/redis.md, and not here.
+FAR = 4_000_000_000  # a deadline in Unix seconds that does not pass during the test
+
+# Each script runs on one connection. docs/reference/redis.md lists the intended differences.
 SCRIPTS = {
     "set": """
         set k v | get k | set k w nx | set k w xx get | get k | set absent v xx
@@ -229,7 +224,7 @@ SCRIPTS = {
 
 
 class Raw(Resp):
-    """Replies as bytes: what follows of a reply is known from its first line."""
+    """A client that returns the bytes of each reply."""
 
     def raw(self):
         line = self._line()
@@ -245,64 +240,46 @@ class Raw(Resp):
         return self.raw()
 
 
-DEBUG = ["--enable-debug-command", "local"]
+@pytest.fixture
+def ours(shared_cluster):
+    with Raw(shared_cluster.nodes[0].resp) as client:
+        client.call("flushall")
+        yield client
 
 
-def words_of(line):
-    line = line.replace("FAR", str(FAR))
-    return [w.encode().decode("unicode_escape").encode("latin-1") for w in shlex.split(line)]
+@pytest.fixture
+def theirs(peer):
+    with Raw(peer) as client:
+        yield client
 
 
-def lines(script):
-    for text in script.strip().splitlines():
-        for line in text.split(" | "):
-            yield words_of(line)
+def commands_of(script):
+    for line in script.replace("FAR", str(FAR)).strip().splitlines():
+        for words in map(shlex.split, line.split(" | ")):
+            yield [word.encode().decode("unicode_escape").encode("latin-1") for word in words]
 
 
-def compared(ours, theirs, commands):
-    for done, words in enumerate(commands):
-        found, wanted = ours.ask(words), theirs.ask(words)
-        if found != wanted:
-            before = list(commands)[max(0, done - 8) : done]
-            differ = f"found {found[:300]!r}, wanted {wanted[:300]!r}"
-            raise Failure(f"{words}: {differ}; before: {before}")
+def compare(ours, theirs, commands):
+    for at, words in enumerate(commands):
+        assert ours.ask(words) == theirs.ask(words), commands[max(0, at - 8) : at + 1]
 
 
-def compared_with_8(ours, theirs, commands):
+def compare_with_8(ours, theirs, commands):
     commands = _redis8.answered(commands)
     found = [ours.ask(words) for words in commands]
     wanted = [_redis8.REPLIES_OF_7.get(b" ".join(words), theirs.ask(words)) for words in commands]
-    for one, other in zip(*(_redis8.comparable(commands, side) for side in (found, wanted))):
-        equal(one, other)
+    assert _redis8.comparable(commands, found) == _redis8.comparable(commands, wanted)
 
 
-def everything(ours):
-    names = set("abcdefghijklmnopqrstuvwxyz")
-    for script in SCRIPTS.values():
-        names |= {w.decode("latin-1") for words in lines(script) for w in words}
-    for database in range(16):
-        ours.call("select", database)
-        ours.call("del", *sorted(names))
-    ours.call("select", 0)
+@pytest.mark.parametrize("name", SCRIPTS)
+@pytest.mark.parametrize("version", [2, 3], ids=["resp2", "resp3"])
+def test_corner_cases_have_the_same_replies(ours, theirs, version, name):
+    for client in ours, theirs:
+        client.ask(["hello", version])
+    (compare_with_8 if _redis8.IS_PEER else compare)(ours, theirs, [*commands_of(SCRIPTS[name])])
 
 
-def scripts(cluster, server):
-    """scripted corner cases: string keys, transactions, messages, clients: the same bytes"""
-    compare = compared_with_8 if _redis8.IS_PEER else compared
-    for version in (2, 3):
-        for name, script in SCRIPTS.items():
-            with Raw(cluster.nodes[0].resp) as ours, Raw((HOST, server)) as theirs:
-                everything(ours)
-                theirs.call("flushall")
-                ours.ask([b"hello", str(version).encode()])
-                theirs.ask([b"hello", str(version).encode()])
-                try:
-                    compare(ours, theirs, list(lines(script)))
-                except Failure as failure:
-                    raise Failure(f"RESP{version} {name}: {failure}") from failure
-
-
-# Sent at once; all bytes up to the last word, or to the end of the connection, are compared.
+# Each line is sent at once. The bytes up to the last word or to the connection's end are compared.
 SILENCES = """
     client reply off | reset | echo last
     client reply skip | reset | echo last
@@ -315,23 +292,19 @@ SILENCES = """
 """
 
 
-def sent_at_once(address, text):
-    with Resp(address) as client:
-        client.send(text.replace(" | ", "\r\n").encode() + b"\r\n")
-        found = b""
-        while not found.endswith(b"last\r\n"):
-            data = client.socket.recv(65536)
-            if not data:
-                return found + b" and its end"
-            found += data
-        return found
+def sent_at_once(client, line):
+    client.send(line.replace(" | ", "\r\n").encode() + b"\r\n")
+    found = b""
+    while not found.endswith(b"last\r\n"):
+        if not (data := client.socket.recv(65536)):
+            return found + b" and its end"
+        found += data
+    return found
 
 
-def silences(cluster, server):
-    """CLIENT REPLY: what is silent and what comes all the same, byte for byte"""
-    for text in SILENCES.strip().splitlines():
-        found = sent_at_once(cluster.nodes[0].resp, text.strip())
-        equal(found, sent_at_once((HOST, server), text.strip()), text.strip())
+@pytest.mark.parametrize("line", [line.strip() for line in SILENCES.strip().splitlines()])
+def test_client_reply_suppresses_the_same_replies(ours, theirs, line):
+    assert sent_at_once(ours, line) == sent_at_once(theirs, line)
 
 
 class Draw:
@@ -377,130 +350,59 @@ class Draw:
         )
 
 
-def drawn(cluster, server):
-    """random commands and transactions, four connections: the same bytes"""
+def test_random_commands_and_transactions_have_the_same_replies(shared_cluster, peer):
     draw = Draw(7)
-    for round_ in range(4):
-        with Raw(cluster.nodes[round_ % 3].resp) as ours, Raw((HOST, server)) as theirs:
-            everything(ours)
-            theirs.call("flushall")
-            commands = []
-            for _ in range(250):
-                commands.append(draw.command())
-                if draw.prng.random() < 0.06:
-                    inside = [draw.command() for _ in range(draw.prng.randrange(8))]
-                    watched = [["watch", draw.key(), draw.key()], draw.command()]
-                    commands += [*watched, ["multi"], *inside, ["exec"]]
-            compared(ours, theirs, [[w.encode() for w in words] for words in commands])
+    for node in [*shared_cluster.nodes, shared_cluster.nodes[0]]:
+        commands = [["flushall"]]
+        for _ in range(250):
+            commands.append(draw.command())
+            if draw.prng.random() < 0.06:
+                inside = [draw.command() for _ in range(draw.prng.randrange(8))]
+                watched = [["watch", draw.key(), draw.key()], draw.command()]
+                commands += [*watched, ["multi"], *inside, ["exec"]]
+        with Raw(node.resp) as ours, Raw(peer) as theirs:
+            compare(ours, theirs, commands)
 
 
-def dumps(cluster, server):
-    """DUMP of one, RESTORE at the other, both ways, also of what Redis compresses"""
+def test_each_server_restores_the_dumps_of_the_other_even_if_compressed(ours, theirs):
     values = [b"", b"0", b"-129", b"2147483648", bytes(range(256)), b"ab" * 20_000, b"x" * 100_000]
     values += [random.Random(i).randbytes(i * 37) + b"same" * i for i in range(40)]
-    with Resp(cluster.nodes[0].resp) as ours, Resp((HOST, server)) as theirs:
-        for value in values:
-            for one, other in ((ours, theirs), (theirs, ours)):
-                one.call("set", "dumped", value)
-                dumped = one.call("dump", "dumped")
-                equal(other.call("restore", "dumped", 0, dumped, "replace"), "OK")
-                equal(other.call("get", "dumped"), value)
+    for value in values:
+        for one, other in ((ours, theirs), (theirs, ours)):
+            one.call("set", "k", value)
+            assert other.call("restore", "k", 0, one.call("dump", "k"), "replace") == "OK"
+            assert other.call("get", "k") == value
 
 
-def idle(cluster, server):
-    """OBJECT IDLETIME is a number of seconds; each server has its own clock, so they may differ"""
-    for address in (cluster.nodes[0].resp, (HOST, server)):
-        with Resp(address) as client:
-            before = int(client.call("time")[0])
-            client.call("set", "idle", "v")
-            seconds = client.call("object", "idletime", "idle")
-            passed = int(client.call("time")[0]) - before
-            # Redis stamps a key with a cached clock, which may still be in the second before.
-            expect(0 <= seconds <= passed + 1, f"idle for {seconds} s of {passed} s")
+def test_the_idle_time_is_in_seconds(ours, theirs):
+    for client in ours, theirs:
+        before = int(client.call("time")[0])
+        client.call("set", "idle", "v")
+        seconds = client.call("object", "idletime", "idle")
+        # Redis stamps a key with a cached clock, which may still be in the second before.
+        assert 0 <= seconds <= int(client.call("time")[0]) - before + 1
 
 
-def told(cluster, server):
-    """COMMAND INFO: arity, flags, keys and categories are those of Redis"""
-
-    def described(resp):
+def test_commands_have_the_arity_flags_keys_and_categories_of_redis(ours, theirs):
+    def described(client):
         found = {}
-        for info in resp.call("command"):
+        for info in client.call("command"):
             for one in [info, *(info[9] if len(info) > 9 else [])]:
                 found[one[0]] = [one[1], sorted(one[2]), one[3:6], sorted(one[6])]
         return found
 
-    with Resp(cluster.nodes[0].resp) as ours, Resp((HOST, server)) as theirs:
-        wanted = described(theirs)
-        if _redis8.IS_PEER:
-            wanted = {name: _redis8.described_as_in_7(name, *one) for name, one in wanted.items()}
-        for name, found in described(ours).items():
-            if name in wanted:
-                equal(found, wanted[name], name)
+    wanted = described(theirs)
+    if _redis8.IS_PEER:
+        wanted = {name: _redis8.described_as_in_7(name, *one) for name, one in wanted.items()}
+    for name, found in described(ours).items():
+        assert found == wanted.get(name, found), name
 
 
-NO_CLUSTER = "ERR This instance has cluster support disabled"  # redis-cli 8 compares this text
+def test_a_command_that_only_redis_has_is_refused_with_a_reason(ours, theirs, peer):
+    def names(client):
+        return {info[0].decode() for info in client.call("command")}
 
-
-def refusal(client, *words):
-    client.send(encode(*words))
-    return str(client.reply())
-
-
-def refused(cluster, server):
-    """what Redis 7.0 has and this has not is refused with a reason; what is unknown, as unknown"""
-    with Resp((HOST, server)) as theirs:
-        names = {info[0].decode() for info in theirs.call("command")}
-        equal(refusal(theirs, "readonly"), NO_CLUSTER)
-    names -= _redis8.later_commands((HOST, server))
-    with Resp(cluster.nodes[0].resp) as ours:
-        known = {info[0].decode() for info in ours.call("command")}
-        equal(refusal(ours, "readonly"), NO_CLUSTER)
-        for name in sorted(names - known - {"readonly"}):
-            answer = refusal(ours, name, "x", "y")
-            expect(answer.startswith(f"ERR '{name}' is not supported: "), answer)
-
-
-class Server:
-    """A redis-server without persistence; `port` is None if there is none of version 7.0 or 8.0."""
-
-    def __enter__(self):
-        self.port = self.process = None
-        self.directory = tempfile.TemporaryDirectory()
-        if not _redis8.CAN_COMPARE:
-            return self
-        self.port = free_ports(1)[0]
-        self.process = subprocess.Popen(
-            ["redis-server", "--port", str(self.port), "--bind", HOST, "--save", ""]
-            + ["--dir", self.directory.name, *DEBUG],
-            stdout=subprocess.DEVNULL,
-        )
-        poll(self.answers, 20, "redis-server")
-        return self
-
-    def answers(self):
-        try:
-            socket.create_connection((HOST, self.port), timeout=1).close()
-        except OSError:
-            return False
-        return True
-
-    def __exit__(self, *_):
-        if self.process:
-            self.process.terminate()
-            self.process.wait(timeout=10)
-        self.directory.cleanup()
-
-
-def main():
-    claims = Claims()
-    with Server() as server:
-        if server.port is None:
-            print("ok # SKIP there is no redis-server 7.0 or 8.0 to compare with")
-            return sys.exit(0)
-        with Cluster(options=DEBUG) as cluster:
-            claims.run([scripts, silences, drawn, dumps, idle, told, refused], cluster, server.port)
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+    for client in ours, theirs:  # redis-cli 8 compares this text
+        assert refusal(client, "readonly") == "ERR This instance has cluster support disabled"
+    for name in sorted(names(theirs) - _redis8.later_commands(peer) - names(ours) - {"readonly"}):
+        assert refusal(ours, name, "x", "y").startswith(f"ERR '{name}' is not supported: ")

@@ -1,23 +1,26 @@
-#!/usr/bin/python3
-"""The same random commands on hashes, lists, sets and sorted sets to three nodes and to a
-redis-server 7.0: the replies are the same. $COMMANDS (20,000) are drawn from $SEED (1).
-_redis8.py has what differs if the server is 8.0. With any other version the claims are skipped."""
+"""Three nodes and a redis-server 7.0 give the same replies to commands on hashes, lists, sets and
+sorted sets. _redis8.py lists what differs if the server is 8.0."""
 import collections
-import os
-import sys
 
 import _redis8
-from _cluster import HOST, Cluster
+import pytest
 from _drawn import ANY_KEY, TYPES, Draw, names
 from _replies import Client, Step
-from _tap import Claims, Failure, equal, expect, poll, shorten
-from redis_compat import Server
+from _tap import Failure, poll, shorten
 
-COUNT = int(os.environ.get("COMMANDS", "20000"))
-SEED = int(os.environ.get("SEED", "1"))
-CATEGORIES = ["hash", "list", "set", "sortedset"]
+pytestmark = pytest.mark.together
+
 REFUSED = (b"-CLUSTERDOWN", b"-TRYAGAIN", b"-SKIPPED", b"-UNKNOWN")
 BATCHES_PER_SEASON = 8
+
+
+@pytest.fixture(scope="module", params=[1, 8], ids=["whole", "8 partitions"])
+def cluster(request, start_shared):
+    started = start_shared()
+    started.is_divided = request.param > 1
+    if started.is_divided:
+        started.divide(request.param)
+    return started
 
 
 class Run:
@@ -27,7 +30,7 @@ class Run:
         self.first = first  # the number of its first step
         self.is_done = len(unit) > 1 and isinstance(replies[-1], list)
         if self.is_done:
-            equal(len(replies[-1]), len(unit) - 1, f"replies and one for {unit}")
+            assert len(replies[-1]) == len(unit) - 1, unit
             unit, replies, self.first = unit[1:-1], replies[-1][1:], first + 1
         self.steps = [Step(*one) for one in zip(unit, replies)]
         self.mirrors = [step.mirror() for step in self.steps]
@@ -36,7 +39,7 @@ class Run:
             self.mirror = [[b"multi"], *self.mirror, [b"exec"]]
 
     def faults(self, wanted):
-        """By Redis' replies to `mirror`: numbers of steps, their commands, and what is wrong."""
+        """Takes the replies of Redis to `mirror`, and yields (step, command, what is wrong)."""
         if self.is_done:
             wanted = wanted[-1][1:] if isinstance(wanted[-1], list) else wanted[-1:] * len(wanted)
         for i, (step, mirror) in enumerate(zip(self.steps, self.mirrors)):
@@ -49,17 +52,16 @@ class Run:
 class Comparison:
     """Sends the same commands to the nodes and to Redis."""
 
-    def __init__(self, cluster, port, draw):
+    def __init__(self, cluster, peer, draw):
         self.cluster = cluster
         nodes = [node.resp for node in cluster.nodes]
         self.ours = [Client(address, version) for address in nodes for version in (2, 3)]
-        self.theirs = [Client((HOST, port), version) for version in (2, 3)]
+        self.theirs = [Client(peer, version) for version in (2, 3)]
         self.draw = draw
         self.sent = collections.deque(maxlen=20_000)
         self.count = 0
         self.restarts = 0
         self.succeeded = set()
-        self.theirs[0].ask(b"config", b"set", b"hz", b"500")  # how often it looks at time-outs
         self.start_over()
 
     def start_over(self):
@@ -89,7 +91,7 @@ class Comparison:
                 if words == [b"exec"] and self.cluster.groups() != self.groups:
                     self.restarts += 1  # another leader may count an absent key as changed
                     return self.start_over()
-                raise Failure(self.told(step, words, fault))
+                raise Failure(self.describe(step, words, fault))
             wanted = wanted[len(run.mirror) :]
             self.succeeded |= {s.words[0].decode() for s in run.steps if s.reply[:1] != b"-"}
 
@@ -100,18 +102,17 @@ class Comparison:
             return self.ours[at].exchange(commands)
         except Failure as failure:
             left = self.ours[at].unanswered
-            raise Failure(self.told(self.count - len(left), left[0], failure)) from failure
+            raise Failure(self.describe(self.count - len(left), left[0], failure)) from failure
 
-    def told(self, step, words, fault):
-        """With the commands just before, and the last ones on the same keys."""
+    def describe(self, step, words, fault):
+        """Describes a fault, and prints the commands before it and the last ones on its keys."""
         keys = set(words) & set(ANY_KEY)
         before = [one for one in self.sent if one[0] < step]
         before = [one for one in before if one[0] >= step - 6 or keys & set(one[2])][-12:]
-        print(f"  seed {SEED}, step {step}: {fault}")
         for number, at, sent in [*before, (step, self.sent[-1][1], words)]:
             line = b" ".join(word[:40] or b'""' for word in sent)
             print(f"  {number}: node {at // 2 + 1}, RESP{at % 2 + 2}: {shorten(line)[2:-1]}")
-        return f"seed {SEED}, step {step}, {shorten(b' '.join(words))}: {fault}"
+        return f"step {step}, {shorten(b' '.join(words))}: {fault}"
 
     def units(self):
         """Commands for one pipeline; often it is a single one."""
@@ -156,7 +157,7 @@ class Comparison:
             poll(lambda: server.ask(b"exists", key) == b":0", 10, f"the end of {key}")
 
     def scan(self, key):
-        """In parts, each from another node."""
+        """Scans a collection in parts, each through another node."""
         name = {b"+hash": b"hscan", b"+set": b"sscan", b"+zset": b"zscan"}
         name = name.get(self.theirs[0].ask(b"type", key))
         if not name:
@@ -171,10 +172,10 @@ class Comparison:
             found += reply[2][1:]
         step = Step([name, key], [b"*", b'"0', found])
         fault = step.fault([self.theirs[0].ask(name, key, b"0", b"count", b"100000")])
-        expect(not fault, f"seed {SEED}, step {self.count}: {name.decode()} {key}: {fault}")
+        assert not fault, f"step {self.count}: {name.decode()} {key}"
 
     def contents(self):
-        """Everything, from each node."""
+        """Compares all keys through each node."""
         for key in ANY_KEY:
             questions = [[b"type", key], [b"get", key], [b"smembers", key], [b"hgetall", key]]
             questions += [[b"lrange", key, b"0", b"-1"], [b"pexpiretime", key]]
@@ -189,16 +190,14 @@ def known_commands(address):
     return {name[1:].decode() for name in Client(address).ask(b"command", b"list")[1:]}
 
 
-def complete(cluster, port):
-    """every command of Redis on hashes, lists, sets and sorted sets is there, and is tested"""
-    redis = Client((HOST, port))
+def test_every_command_of_redis_on_collections_exists_and_is_drawn(cluster, peer):
     wanted = set()
-    for category in CATEGORIES:
-        found = redis.ask(b"command", b"list", b"filterby", b"aclcat", category.encode())
+    for category in ("hash", "list", "set", "sortedset"):
+        found = Client(peer).ask("command", "list", "filterby", "aclcat", category)
         wanted |= {name[1:].decode() for name in found[1:]}
-    wanted -= _redis8.later_commands((HOST, port))
-    equal(sorted(wanted - names()), [], "not tested")
-    equal(sorted(wanted - known_commands(cluster.nodes[0].resp)), [], "not there")
+    wanted -= _redis8.later_commands(peer)
+    assert wanted <= names()
+    assert wanted <= known_commands(cluster.nodes[0].resp)
 
 
 class DrawFor8(Draw):
@@ -208,25 +207,29 @@ class DrawFor8(Draw):
         return words
 
 
-def drawn(cluster, port, count=COUNT, left_out=frozenset()):
-    """random commands, alone, in pipelines and in transactions: the same replies from all nodes"""
-    known = (names() & known_commands(cluster.nodes[0].resp)) - left_out
-    draw = DrawFor8 if _redis8.IS_PEER else Draw
-    comparison = Comparison(cluster, port, draw(SEED, known))
-    try:
-        while comparison.count < count:
-            comparison.season()
-        comparison.contents()
-    except Failure:
-        cluster.expect_alive()
-        raise
-    print(f"  {comparison.count} commands, {comparison.restarts} restarts after refusals")
-    expect(comparison.restarts <= 5 + comparison.count // 2000, "too many refusals")
+LONG = [pytest.param(seed, 500_000, marks=pytest.mark.soak("types")) for seed in range(1, 21)]
+
+
+@pytest.mark.parametrize("seed, count", [(1, 20_000), *LONG])
+def test_random_commands_pipelines_and_transactions_have_the_same_replies(
+    cluster, peer, seed, count
+):
+    """10,000,000 random commands on hashes, lists, sets and sorted sets are answered as by Redis"""
+    known = names() & known_commands(cluster.nodes[0].resp)
+    if cluster.is_divided:
+        known -= {"sort", "sort_ro"}  # their patterns reach only the keys of one partition
+        count //= 2
+    comparison = Comparison(cluster, peer, (DrawFor8 if _redis8.IS_PEER else Draw)(seed, known))
+    while comparison.count < count:
+        comparison.season()
+    comparison.contents()
+    print(f"figure: {comparison.count} commands, {comparison.restarts} restarts after refusals")
+    assert comparison.restarts <= 5 + comparison.count // 2000
     if comparison.count >= 20_000:
-        equal(sorted(known - comparison.succeeded), [], "commands that never succeeded")
+        assert known <= comparison.succeeded
 
 
-# What waits, and what another client does meanwhile. `q3` is a string.
+# A command that blocks, and the commands of another client meanwhile. `q3` is a string.
 WAITS = """
     blpop q1 q2 0 | rpush q2 a b
     brpop q1 0 | rpush q1 a b
@@ -259,7 +262,7 @@ def commands_of(line):
 
 
 def queues(client):
-    """What is in them now; then they are deleted."""
+    """Returns the content of QUEUES, and deletes them."""
     found = []
     for key in QUEUES:
         found += client.exchange([[b"lrange", key, b"0", b"-1"], [b"zrange", key, b"0", b"-1"]])
@@ -268,21 +271,21 @@ def queues(client):
 
 
 def wait_blocked(client, count):
-    """Until so many clients wait at the server of this one."""
     line = b"\r\nblocked_clients:%d\r\n" % count
     poll(lambda: line in client.ask(b"info", b"clients"), 10, f"{count} blocked clients")
 
 
+# Each story takes a function that connects to a node by its index, and yields what it receives.
+
+
 def served_at_once(connect):
-    """commands that block, with something there: the same replies"""
     for line in WAITS.strip().splitlines():
         waiting, *others = commands_of(line)
         connect(1).exchange([[b"set", b"q3", b"x"], *others])
         yield line, connect(0).ask(*waiting), queues(connect(2))
 
 
-def served_later(connect):
-    """commands that block, served by another client of another node: the same replies"""
+def served_through_another_node(connect):
     for line in WAITS.strip().splitlines():
         if _redis8.IS_PEER and line.strip() in _redis8.OTHER_WAITS:
             continue
@@ -295,8 +298,7 @@ def served_later(connect):
         yield line, waiter.replies(2), queues(connect(2))
 
 
-def served_once(connect):
-    """of several clients that wait, each gets an element of its own"""
+def each_gets_its_own_element(connect):
     waiters = [connect(at) for at in (0, 0, 1, 2)]
     for waiter in waiters:
         waiter.post([[b"blpop", b"q1", b"0"]])
@@ -306,7 +308,6 @@ def served_once(connect):
 
 
 def timed_out(connect):
-    """commands that block until their time is over, in both versions of the protocol"""
     for version in (2, 3):
         client = connect(0, version)
         for line in TIMED.strip().splitlines():
@@ -316,7 +317,6 @@ def timed_out(connect):
 
 
 def unblocked(connect):
-    """CLIENT UNBLOCK ends the wait of a client, which then goes on"""
     admin = connect(0)
     for how in ([], [b"timeout"], [b"error"]):
         for waiting in (b"blpop q1 0", b"blmove q1 q2 left left 0", b"bzpopmin q1 0"):
@@ -330,7 +330,7 @@ def unblocked(connect):
 
 
 def disconnected(connect):
-    """what comes after a waiting client has disconnected stays"""
+    """An element stays if it arrives after the waiting clients have disconnected."""
     admin = connect(0)
     for waiting, other in ((b"blpop q1 0", b"rpush q1 a"), (b"bzpopmin q2 0", b"zadd q2 1 a")):
         waiters = [connect(0) for _ in range(4)]
@@ -346,36 +346,11 @@ def disconnected(connect):
         yield connect(2).ask(b"blpop", b"q3", b"0.3"), queues(admin)
 
 
-STORIES = [served_at_once, served_later, served_once, timed_out, unblocked, disconnected]
+STORIES = [served_at_once, served_through_another_node, each_gets_its_own_element]
 
 
-def same_story(story, cluster, port):
-    """What the clients of a story receive at Asterias, they receive at Redis."""
+@pytest.mark.parametrize("story", [*STORIES, timed_out, unblocked, disconnected])
+def test_blocked_clients_receive_the_same_replies(cluster, peer, story):
     ours = story(lambda at, version=2: Client(cluster.nodes[at].resp, version))
-    theirs = story(lambda at, version=2: Client((HOST, port), version))
-    for found, wanted in zip(ours, theirs):
-        equal(found, wanted)
-
-
-def main():
-    claims = Claims()
-    with Server() as server:
-        if server.port is None:
-            print("ok # SKIP there is no redis-server 7.0 or 8.0 to compare with")
-            return sys.exit(0)
-        with Cluster() as cluster:
-            claims.run([complete, drawn], cluster, server.port)
-            for story in STORIES:
-                with claims.claim(story.__doc__):
-                    same_story(story, cluster, server.port)
-            cluster.divide(8)
-            with claims.claim("the same with 8 partitions"):
-                # The patterns of SORT reach only the keys of one partition.
-                drawn(cluster, server.port, COUNT // 2, {"sort", "sort_ro"})
-                for story in STORIES:
-                    same_story(story, cluster, server.port)
-    claims.end()
-
-
-if __name__ == "__main__":
-    main()
+    theirs = story(lambda at, version=2: Client(peer, version))
+    assert list(ours) == list(theirs)

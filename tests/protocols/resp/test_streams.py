@@ -4,13 +4,13 @@ import contextlib
 import os
 import random
 
+import _redis8
 import pytest
-from _cluster import HOST, run
+from _cluster import run
 from _rdb import redis, transfer
 from _replies import Client
 from _resp import Error, encode, send
 from _tap import Failure, poll
-from redis_compat import Server
 
 COUNT = int(os.environ.get("COMMANDS", "4000"))
 
@@ -91,11 +91,10 @@ def whole(client, key):
 
 
 @pytest.fixture
-def peer():
-    with Server() as server:
-        if not server.port or b"version:7.0." not in Client((HOST, server.port)).ask(b"info"):
-            pytest.skip("there is no redis-server 7.0 to compare with")
-        yield HOST, server.port
+def peer(peer):
+    if _redis8.IS_PEER:
+        pytest.skip("there is no redis-server 7.0 to compare with")
+    return peer
 
 
 def test_random_commands_and_payloads_are_as_in_redis(cluster, peer, seed):
