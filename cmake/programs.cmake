@@ -20,6 +20,6 @@ target_link_libraries(sim-traffic PRIVATE asterias_sim_world)
 add_executable(raft-explore sim/explore/main.cc)
 target_link_libraries(raft-explore PRIVATE asterias_sim_explore)
 
-# Judges histories that real clients recorded: tests/kill_nodes.py.
+# Judges histories that real clients recorded: tests/faults/test_kill_nodes.py.
 add_executable(check-history sim/check/main.cc)
 target_link_libraries(check-history PRIVATE asterias_sim_check)

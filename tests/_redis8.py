@@ -20,7 +20,7 @@ VERSION = installed_version()
 CAN_COMPARE = VERSION in ("7.0", "8.0")
 IS_PEER = VERSION == "8.0"
 
-# What 7.0 answers in tests/redis_compat.py, where 8.0 answers something else.
+# What 7.0 answers in tests/protocols/resp/test_redis_compat.py, where 8.0 answers something else.
 GETKEYS_ARITY = b"-ERR wrong number of arguments for 'command|getkeys' command\r\n"
 REPLIES_OF_7 = {
     b"command getkeys multi": GETKEYS_ARITY,

@@ -1,5 +1,5 @@
 // check-history: judges a history of clients that is kept as text (sim/check/history.h), such as
-// the one that tests/kill_nodes.py records from real clients.
+// the one that tests/faults/test_kill_nodes.py records from real clients.
 //   check-history FILE   exit codes: 0 explained · 1 a violation · 2 wrong use or no history ·
 //                        3 undecided within the search's bound, which is not a pass
 #include <cstdio>

@@ -1,5 +1,5 @@
 // Corner cases of the commands on strings, numbers, deadlines and keys. That the door shows them as
-// Redis does is tests/redis_compat.py.
+// Redis does is tests/protocols/resp/test_redis_compat.py.
 #include <gtest/gtest.h>
 
 #include "core/store/evaluation.h"
