@@ -2,10 +2,9 @@
 import json
 
 import pytest
+from _cli import DONE, REFUSED, UNREACHABLE
 from _cluster import run
 from _relay import Relay
-
-DONE, UNREACHABLE, REFUSED = 0, 3, 5
 
 
 def named(*addresses):

@@ -5,12 +5,11 @@ import pathlib
 import ssl
 
 import pytest
+from _cli import DONE, FAILED, UNREACHABLE
 from _cluster import fetch, run
 from _relay import Relay, Server
 
 pytestmark = pytest.mark.cluster(nodes=1)
-
-DONE, FAILED, UNREACHABLE = 0, 1, 3
 
 
 class Web(Server):

@@ -6,13 +6,13 @@ import urllib.request
 
 import pytest
 from _backup import ask, content_of, done, http, refused, resp, same, write
+from _cli import REFUSED
 from _resp import Error
 from _tap import poll
 
 ACCOUNTS = [f"{prefix}account{i}" for prefix in ("", "bank:") for i in range(6)]
 PATIENT = ["--command-timeout", "60s"]
 SLOW = ("--timeout", 120)
-REFUSED = 5
 HOLD, FREEZE, RELEASE = 4, 5, 6
 
 

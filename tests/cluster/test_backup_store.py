@@ -22,7 +22,8 @@ from _tap import poll
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
 DAY = 24 * 3600
-LONG = [pytest.param(kind, marks=pytest.mark.soak("backup_store")) for kind in (S3, WebDav)]
+SOAK = pytest.mark.soak("backup_store", shows="backups survive a store that fails at any request")
+LONG = [pytest.param(kind, marks=SOAK) for kind in (S3, WebDav)]
 also_long = pytest.mark.parametrize("store", [WebDav, *LONG], indirect=True)
 only_long = pytest.mark.parametrize("store", LONG, indirect=True)
 
@@ -242,7 +243,6 @@ READERS, WRITERS = ("verify", "list", "restore"), ("prune", "backup", "first bac
     [*itertools.product(WRITERS, SWEEPS), *itertools.product(READERS, list(SWEEPS)[:-1])],
 )
 def test_no_backup_is_lost_whichever_request_fails(store, command, sweep):
-    """backups survive a WebDAV and an S3 server that fail at each request in turn"""
     faults = store.sweep(command, **SWEEPS[sweep])
     print(f"figure: {type(store.server).__name__}, {command}, {sweep}: {faults} faults")
 

@@ -36,7 +36,7 @@ SAMPLES: list[type[Sample]] = [Keys, MergedKeys, Locks, Etcd, Names, Routes, Que
 SAMPLES += [Topics, Groups, Files, Flows, Programs]
 DOORS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3")
 SHORT_SECONDS, LONG_SECONDS = 6, 600  # of leases; the first is also that of AMQP and MQTT
-SOAK = pytest.mark.soak("every_event")
+SOAK = pytest.mark.soak("every_event", shows="all features outlive every event in a cluster")
 
 pytestmark = needs_sandbox
 
@@ -157,7 +157,6 @@ def test_every_facet_has_a_sample() -> None:
 
 
 def test_a_node_that_restarts_gives_no_answer_before_it_has_caught_up(with_sql: bool) -> None:
-    """all features and PostgreSQL outlive restarts, pauses, restores, recoveries and full disks"""
     with serving(cluster := new_cluster(3, with_sql)) as apps:
         other, _, node = cluster.nodes
         node.kill()

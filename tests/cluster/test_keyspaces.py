@@ -5,11 +5,10 @@ import random
 import threading
 import time
 
+from _cli import DONE, REFUSED, USAGE
 from _cluster import HOST, run
 from _resp import Error, Resp
 from _tap import poll
-
-DONE, FAILED, USAGE, UNREACHABLE, CHECK_FAILED, REFUSED = range(6)
 
 
 def keyspace(node, *words):

@@ -3,12 +3,12 @@ import json
 import shutil
 
 from _backup import ask, done, http, refused, write
+from _cli import REFUSED
 from _cluster import kill_together, run
 from _modes import number_of
 from _tap import poll
 
 KEYS = [f"cart:{i}" for i in range(200)]
-REFUSED = 5
 
 
 def with_cart(cluster, copies):

@@ -1,4 +1,4 @@
-"""The long check of secured clusters. test_secure.py has the short tests."""
+"""A cluster is secured in five commands and under load, and TLS and rights cost little."""
 import json
 import re
 import shlex
@@ -20,7 +20,6 @@ ROUNDS = 5
 
 @pytest.mark.namespaces
 def test_three_empty_machines_become_a_secured_cluster_by_the_lines_that_init_prints(tmp_path):
-    """securing a cluster in five commands and under load, 12 renewals, cost of TLS and rights"""
     network, operator = Network(3), Operator(str(tmp_path))
 
     def start(machine, line):

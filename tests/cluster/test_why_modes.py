@@ -3,10 +3,9 @@ import json
 import urllib.error
 
 from _backup import refused, write
+from _cli import USAGE
 from _cluster import fetch, kill_together, run
 from _tap import poll
-
-USAGE = 2
 
 
 def await_finding(node, keyspace, text):

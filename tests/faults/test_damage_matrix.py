@@ -26,6 +26,7 @@ from _tap import poll
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
+SOAK = pytest.mark.soak("damage", shows="damage to any kind of byte on disk is refused or harmless")
 SEED, SAMPLE = 30, 8  # the short form damages this many places of each kind of file
 
 
@@ -36,9 +37,7 @@ def value_of(i, version):
 CONTENT = {f"key{i}": None if i % 10 == 7 else value_of(i, 2 if i % 3 else 1) for i in range(1000)}
 
 
-@pytest.fixture(
-    scope="module", params=["sample", pytest.param("all", marks=pytest.mark.soak("damage"))]
-)
+@pytest.fixture(scope="module", params=["sample", pytest.param("all", marks=SOAK)])
 def extent(request):
     return request.param
 
@@ -100,7 +99,6 @@ def identity_places(root):
 
 @pytest.mark.parametrize("places_in", [journal_places, identity_places, engine_places])
 def test_damage_is_refused_or_harmless(patient, extent, places_in):
-    """every class of byte of journal, state and snapshot damaged is refused or answered right"""
     places = list(places_in(pathlib.Path(patient.healthy)))
     chosen = places if extent == "all" else random.Random(SEED).sample(places, SAMPLE)
     verdicts = collections.Counter(map(patient.verdict, chosen))

@@ -195,7 +195,6 @@ def staged_places(kill, which):
     "kill, which, damage", staged_places(kill_while_staged, 0) + staged_places(kill_when_begun, -1)
 )
 def test_a_damaged_staged_file_is_discarded(receiver, kill, which, damage):
-    """every class of byte of journal, state and snapshot damaged is refused or answered right"""
     kill(receiver)
     damage([path for path in receiver.staged() if is_table(path)][which])
     receiver.node.start()

@@ -7,6 +7,7 @@ import subprocess
 import threading
 
 import pytest
+from _cli import CHECK_FAILED, DONE, REFUSED
 from _cluster import fetch_json, free_ports, kill_together, run
 from _damage import flip, is_table, records, table_places
 from _released import FOLDER, Released
@@ -14,7 +15,6 @@ from _resp import Error, encode
 from _secure import SecureCluster
 from _tap import poll
 
-DONE, CHECK_FAILED, REFUSED = 0, 4, 5
 KEYS = 200
 DEFAULT, SYSTEM = 1, 0xFFFFFFFF  # the numbers of keyspaces in the engine
 

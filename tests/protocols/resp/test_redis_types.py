@@ -207,14 +207,14 @@ class DrawFor8(Draw):
         return words
 
 
-LONG = [pytest.param(seed, 500_000, marks=pytest.mark.soak("types")) for seed in range(1, 21)]
+SOAK = pytest.mark.soak("types", shows="10,000,000 random commands get the replies of Redis")
+LONG = [pytest.param(seed, 500_000, marks=SOAK) for seed in range(1, 21)]
 
 
 @pytest.mark.parametrize("seed, count", [(1, 20_000), *LONG])
 def test_random_commands_pipelines_and_transactions_have_the_same_replies(
     cluster, peer, seed, count
 ):
-    """10,000,000 random commands on hashes, lists, sets and sorted sets are answered as by Redis"""
     known = names() & known_commands(cluster.nodes[0].resp)
     if cluster.is_divided:
         known -= {"sort", "sort_ro"}  # their patterns reach only the keys of one partition
