@@ -23,8 +23,8 @@ Error error_in_reply(std::string_view text) {
 }
 
 template <typename Answer>
-Result<Answer> answer_in(const kv::Reply& reply) {
-    auto answer = kv::answer_in<Answer>(reply);
+Result<Answer> read_answer(const kv::Reply& reply) {
+    auto answer = kv::read_answer<Answer>(reply);
     if (!answer) return fail(Errc::Unavailable, "ERR this node cannot read a leader's answer");
     return std::move(*answer);
 }
@@ -109,7 +109,7 @@ void Topics::ask_groups(const Call& call, Done<std::vector<Item>> done) {
         std::vector<Item> items(order.size());
         size_t next = 0;
         for (const kv::Reply& reply : replies) {
-            Answer answer = TRY(answer_in<Answer>(reply));
+            Answer answer = TRY(read_answer<Answer>(reply));
             for (Item& item : answer.partitions)
                 if (next < order.size()) items[order[next++]] = std::move(item);
         }
@@ -183,7 +183,7 @@ void Topics::look_up(std::vector<std::string> names, Done<std::vector<TopicPtr>>
         if (!all) return std::unexpected(all.error());
         std::vector<TopicPtr> sorted;
         for (size_t i = 0; i < names.size(); ++i) {
-            topic::Listing page = TRY(answer_in<topic::Listing>((*all)[i]));
+            topic::Listing page = TRY(read_answer<topic::Listing>((*all)[i]));
             if (!page.topics.empty() && page.topics[0].name == names[i])
                 sorted.push_back(std::make_shared<topic::Topic>(std::move(page.topics[0])));
         }
@@ -220,7 +220,7 @@ void Topics::read_list(std::unique_ptr<Listing> listing) {
     kv::Command command = topic::command_of(listing->next);
     run({std::move(command)}, [this, own = std::move(listing)](const auto& replies) mutable {
         if (!replies) return own->done(std::unexpected(replies.error()));
-        auto page = answer_in<topic::Listing>(replies->front());
+        auto page = read_answer<topic::Listing>(replies->front());
         if (!page) return own->done(std::unexpected(page.error()));
         if (own->next.count == 0) {
             if (page->version == listed_version_) return own->done(listed_);
@@ -323,7 +323,7 @@ void Topics::remove_unlisted(std::unique_ptr<Changing> changing) {
         std::vector<kv::Facet> holders;
         TopicPtr left;
         for (size_t i = 0; i < groups.size(); ++i) {
-            const auto page = kv::answer_in<topic::Listing>((*replies)[i]);
+            const auto page = kv::read_answer<topic::Listing>((*replies)[i]);
             if (!page || page->topics.empty() || page->topics[0].name != own->name) continue;
             holders.push_back(groups[i]);
             left = std::make_shared<topic::Topic>(page->topics[0]);
