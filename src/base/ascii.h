@@ -19,6 +19,19 @@ inline std::string lower_case(std::string_view text) {
         c = lower_letter(c);
     return lower;
 }
+inline std::string upper_case(std::string_view text) {
+    std::string upper(text);
+    for (char& c : upper)
+        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
+    return upper;
+}
+
+// Removes `prefix` from the front of `text`, or returns false if it is not there.
+constexpr bool take_prefix(std::string_view& text, std::string_view prefix) {
+    if (!text.starts_with(prefix)) return false;
+    text.remove_prefix(prefix.size());
+    return true;
+}
 
 // Two lower-case digits for each byte.
 inline std::string to_hex(std::string_view bytes) {

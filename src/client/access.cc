@@ -30,9 +30,7 @@ std::expected<RedisDoors, int> RedisDoors::make(const AccessOptions& options,
     const auto nodes = nodes_to_ask(options.nodes);
     if (!nodes) return std::unexpected(caller.fail(kUsage, nodes.error().context));
     doors.named_ = !nodes->empty();
-    auto addresses = addresses_of(doors.named_ ? *nodes : "127.0.0.1:6379", caller);
-    if (!addresses) return std::unexpected(addresses.error());
-    doors.addresses_ = std::move(*addresses);
+    doors.addresses_ = TRY(addresses_of(doors.named_ ? *nodes : "127.0.0.1:6379", caller));
     auto access = login();
     if (!access) return std::unexpected(caller.fail(kUsage, access.error().context));
     doors.access_ = std::move(*access);

@@ -1,20 +1,16 @@
 #include "client/client.h"
 
 #include <algorithm>
-#include <cctype>
 #include <cerrno>
 #include <chrono>
-#include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <sys/time.h>
-#include <unistd.h>
 
 #include "client/http_exchange.h"
 #include "client/login.h"
-#include "runtime/epoll/system.h"
 #include "wire/errors/kinds.h"
 #include "wire/json/json.h"
 
@@ -22,21 +18,18 @@ namespace asterias::app {
 
 Result<std::vector<runtime::SocketAddress>> resolve(const port::Address& address) {
     if (const auto numeric = runtime::numeric_address(address)) return std::vector{*numeric};
-    auto found = TRY(runtime::resolve_name(address));
-    if (found.empty())
-        return fail(Errc::Unavailable, address.describe() + ": this name has no address");
-    return found;
+    return runtime::resolve_name(address);
 }
 
 Result<Socket> Socket::connect(const port::Address& address, Duration timeout,
                                std::shared_ptr<tls::ClientContext> tls) {
-    Result<Socket> socket = Socket(-1);
+    Result<Socket> socket = Socket(runtime::Fd());
     for (const auto& to : TRY(resolve(address)))
         if (socket = connect(to, timeout); socket) break;
     if (!socket)
         return fail(socket.error().code, address.describe() + ": " + socket.error().context);
     if (tls) {
-        auto stream = tls::ClientStream::connect(std::move(tls), socket->fd_, address.host);
+        auto stream = tls::ClientStream::connect(std::move(tls), socket->fd_.get(), address.host);
         if (!stream)
             return fail(Errc::Unavailable, address.describe() + ": " + stream.error().context);
         socket->tls_ = std::move(*stream);
@@ -48,7 +41,7 @@ Result<Socket> Socket::connect(const runtime::SocketAddress& to, Duration timeou
     const int fd = ::socket(to.family(), SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return fail(Errc::Limit, "cannot open a socket: " + std::string(std::strerror(errno)));
-    Socket socket(fd);
+    Socket socket{runtime::Fd(fd)};
     socket.set_timeout(timeout);
     const int on = 1;
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
@@ -58,15 +51,11 @@ Result<Socket> Socket::connect(const runtime::SocketAddress& to, Duration timeou
     return socket;
 }
 
-Socket::~Socket() {
-    if (fd_ >= 0) ::close(fd_);
-}
-
 void Socket::set_timeout(Duration timeout) {
     const auto micros = std::chrono::duration_cast<microseconds>(timeout).count();
     const timeval tv{micros / 1000000, micros % 1000000};
-    setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &tv, sizeof tv);
-    setsockopt(fd_, SOL_SOCKET, SO_SNDTIMEO, &tv, sizeof tv);
+    setsockopt(fd_.get(), SOL_SOCKET, SO_RCVTIMEO, &tv, sizeof tv);
+    setsockopt(fd_.get(), SOL_SOCKET, SO_SNDTIMEO, &tv, sizeof tv);
 }
 
 std::string Socket::trouble() const {
@@ -76,7 +65,7 @@ std::string Socket::trouble() const {
 Result<void> Socket::write(std::string_view text) {
     while (!text.empty()) {
         const ssize_t n =
-            tls_ ? tls_->send(text) : ::send(fd_, text.data(), text.size(), MSG_NOSIGNAL);
+            tls_ ? tls_->send(text) : ::send(fd_.get(), text.data(), text.size(), MSG_NOSIGNAL);
         if (n < 0 && errno == EINTR) continue;
         if (n <= 0) return fail(Errc::Unavailable, "send: " + trouble());
         text.remove_prefix(static_cast<size_t>(n));
@@ -87,8 +76,8 @@ Result<void> Socket::write(std::string_view text) {
 Result<std::string> Socket::read() {
     char buffer[16384];
     for (;;) {
-        const ssize_t n =
-            tls_ ? tls_->receive(buffer, sizeof buffer) : ::recv(fd_, buffer, sizeof buffer, 0);
+        const ssize_t n = tls_ ? tls_->receive(buffer, sizeof buffer)
+                               : ::recv(fd_.get(), buffer, sizeof buffer, 0);
         if (n >= 0) return std::string(buffer, static_cast<size_t>(n));
         if (errno == EINTR) continue;
         if (errno == EAGAIN || errno == EWOULDBLOCK)
@@ -99,20 +88,15 @@ Result<std::string> Socket::read() {
 
 Result<RespClient> RespClient::connect(const port::Address& address, Duration timeout,
                                        const Access& access) {
-    auto socket = Socket::connect(address, timeout, access.tls);
-    if (!socket) return std::unexpected(socket.error());
-    RespClient client(std::move(*socket));
+    RespClient client(TRY(Socket::connect(address, timeout, access.tls)));
     if (access.password.empty()) return client;
-    const auto answer = client.call({"AUTH", access.user, access.password});
-    if (!answer) return std::unexpected(answer.error());
-    if (answer->is_error()) return fail(Errc::Conflict, answer->text.str());
+    const resp::Value answer = TRY(client.call({"AUTH", access.user, access.password}));
+    if (answer.is_error()) return fail(Errc::Conflict, answer.text.str());
     return client;
 }
 
 Result<resp::Value> RespClient::call(const Command& command) {
-    auto answers = call_all({command});
-    if (!answers) return std::unexpected(answers.error());
-    return std::move(answers->front());
+    return std::move(TRY(call_all({command})).front());
 }
 
 std::string request_text(const std::vector<RespClient::Command>& commands) {
@@ -126,8 +110,7 @@ std::string request_text(const std::vector<RespClient::Command>& commands) {
 }
 
 Result<std::vector<resp::Value>> RespClient::call_all(const std::vector<Command>& commands) {
-    const std::string request = request_text(commands);
-    if (auto written = socket_.write(request); !written) return std::unexpected(written.error());
+    TRY(socket_.write(request_text(commands)));
     std::vector<resp::Value> answers;
     while (answers.size() < commands.size())
         answers.push_back(TRY(answer()));
@@ -144,10 +127,9 @@ Result<resp::Value> RespClient::answer() {
         BytesBuilder unread;
         unread.append(received_.view().substr(parsed_));
         do {
-            auto more = socket_.read();
-            if (!more) return std::unexpected(more.error());
-            if (more->empty()) return fail(Errc::Closed, "the node closed the connection");
-            unread.append(*more);
+            const std::string more = TRY(socket_.read());
+            if (more.empty()) return fail(Errc::Closed, "the node closed the connection");
+            unread.append(more);
         } while (unread.size() < wanted);
         received_ = unread.take();
         parsed_ = 0;
@@ -223,19 +205,6 @@ Result<std::string> http_get(const port::Address& address, const std::string& pa
         return fail(Errc::Unavailable, address.describe() + path + " answered with status " +
                                            std::to_string(answer->code));
     return answer->body;
-}
-
-std::string percent_encoded(const std::string& text) {
-    std::string out;
-    for (const char c : text) {
-        char escape[4];
-        std::snprintf(escape, sizeof escape, "%%%02X", static_cast<unsigned char>(c));
-        if (std::isalnum(static_cast<unsigned char>(c)) || std::strchr("-._~", c))
-            out += c;
-        else
-            out += escape;
-    }
-    return out;
 }
 
 }  // namespace asterias::app

@@ -11,11 +11,9 @@
 #include "base/time.h"
 #include "client/tls/client_tls.h"
 #include "port/net.h"
+#include "proto/http/percent.h"
 #include "proto/resp/reply_parser.h"
-
-namespace asterias::runtime {
-struct SocketAddress;
-}
+#include "runtime/epoll/system.h"
 
 namespace asterias::app {
 
@@ -28,13 +26,7 @@ public:
     // A name is resolved, which blocks. `tls`: null for a plain one.
     static Result<Socket> connect(const port::Address& address, Duration timeout,
                                   std::shared_ptr<tls::ClientContext> tls = nullptr);
-    Socket(Socket&& o) noexcept : fd_(std::exchange(o.fd_, -1)), tls_(std::move(o.tls_)) {}
-    Socket& operator=(Socket&& o) noexcept {
-        std::swap(fd_, o.fd_);
-        std::swap(tls_, o.tls_);
-        return *this;
-    }
-    ~Socket();
+    explicit Socket(runtime::Fd connected) : fd_(std::move(connected)) {}
     // From now on.
     void set_timeout(Duration timeout);
     Result<void> write(std::string_view text);
@@ -42,10 +34,9 @@ public:
     Result<std::string> read();
 
 private:
-    explicit Socket(int fd) : fd_(fd) {}
     static Result<Socket> connect(const runtime::SocketAddress& to, Duration timeout);
     std::string trouble() const;  // of the call that just failed
-    int fd_ = -1;
+    runtime::Fd fd_;
     std::optional<tls::ClientStream> tls_;
 };
 
@@ -68,9 +59,11 @@ public:
     // All are sent, then answered, in their order.
     Result<std::vector<resp::Value>> call_all(const std::vector<Command>& commands);
 
-private:
+    // For a caller that has written its request to the socket itself.
     explicit RespClient(Socket socket) : socket_(std::move(socket)) {}
     Result<resp::Value> answer();
+
+private:
     Socket socket_;
     resp::ReplyParser parser_;
     Bytes received_;
@@ -103,7 +96,6 @@ bool denies_access(const HttpAnswer& answer);
 // The body of GET path. Conflict: access is denied. Any other status than 200 is Unavailable.
 Result<std::string> http_get(const port::Address& address, const std::string& path,
                              Duration timeout);
-// For a value in a query.
-std::string percent_encoded(const std::string& text);
+using http::percent_encoded;
 
 }  // namespace asterias::app

@@ -15,9 +15,8 @@ Doors::Doors(port::Address first, const Caller& caller)
     : doors_{std::move(first)}, caller_(caller) {}
 
 Result<void> Doors::learn() {
-    const auto answer = http_ask(present(), "GET", "/v1/nodes", kSoon);
-    if (!answer) return std::unexpected(answer.error());
-    const json::Value page = json::parse_or_null(answer->body);
+    const HttpAnswer answer = TRY(http_ask(present(), "GET", "/v1/nodes", kSoon));
+    const json::Value page = json::parse_or_null(answer.body);
     for (const json::Value& node : page.array("nodes")) {
         const auto address = port::Address::parse(node.string("http"));
         if (address && std::find(doors_.begin(), doors_.end(), *address) == doors_.end())

@@ -14,13 +14,6 @@ struct Endpoint {
     uint16_t other_port = 0;
 };
 
-std::string field_in_info(std::string_view info, const std::string& name) {
-    const size_t at = info.find(name + ":");
-    if (at == std::string_view::npos) return "";
-    info.remove_prefix(at + name.size() + 1);
-    return std::string(info.substr(0, info.find('\r')));
-}
-
 // Like http_ask, this function sends the password only to a server that asks for it.
 Result<Endpoint> ask_redis_port(const port::Address& address) {
     const std::vector<RespClient::Command> questions{{"INFO", "replication"},
@@ -38,7 +31,7 @@ Result<Endpoint> ask_redis_port(const port::Address& address) {
     if (cluster.empty())
         return fail(Errc::NotFound, address.describe() + " is not the Redis port of a node");
     // Nodes of earlier releases report the port only to CONFIG GET, which needs all rights.
-    std::string port = field_in_info(replies[0].text.view(), "asterias_http_port");
+    std::string port(info_field(replies[0].text.view(), "asterias_http_port"));
     if (port.empty() && replies[1].items.size() == 2) port = replies[1].items[1].text.str();
     if (port.empty())
         return fail(Errc::Conflict,
@@ -94,8 +87,15 @@ Result<port::Address> redis_endpoint_of(const port::Address& http) {
     return cross(http, kHttpPort, kRedisPort);
 }
 
+std::string_view info_field(std::string_view info, std::string_view name) {
+    const size_t at = info.find("\n" + std::string(name) + ":");
+    if (at == info.npos) return {};
+    info.remove_prefix(at + name.size() + 2);
+    return info.substr(0, info.find('\r'));
+}
+
 std::string cluster_in_info(std::string_view info) {
-    return field_in_info(info, "asterias_cluster");
+    return std::string(info_field(info, "asterias_cluster"));
 }
 
 }  // namespace asterias::app

@@ -26,9 +26,7 @@ std::expected<resp::Value, int> ask_read(RedisDoors& doors, const RespClient::Co
                                          const Caller& caller) {
     std::string lost;
     for (size_t tried = 0; tried < doors.addresses().size(); ++tried, doors.pass_on()) {
-        auto client = doors.enter();
-        if (!client) return std::unexpected(client.error());
-        auto answer = client->call(command);
+        auto answer = TRY(doors.enter()).call(command);
         if (answer) return std::move(*answer);
         lost = answer.error().context;
     }
@@ -65,9 +63,7 @@ std::expected<std::vector<resp::Value>, int> ReadLink::ask(
 std::expected<KeyScan::Page, int> KeyScan::next() {
     RespClient::Command scan = {"SCAN", cursor_, "COUNT", kKeysOfAPage};
     if (!prefix_.empty()) scan.insert(scan.end(), {"MATCH", pattern_of(prefix_)});
-    auto answers = link_.ask({scan});
-    if (!answers) return std::unexpected(answers.error());
-    const resp::Value& answer = answers->front();
+    const resp::Value answer = std::move(TRY(link_.ask({scan})).front());
     if (answer.is_error()) return link_.refused(answer);
     if (answer.items.size() != 2) {
         link_.trouble = "unexpected answer to SCAN: " + answer.describe();
@@ -88,10 +84,9 @@ std::expected<KeyScan::Page, int> KeyScan::with_values(const std::vector<resp::V
         std::vector<RespClient::Command> commands;
         for (size_t i = from; i < std::min(keys.size(), from + kValuesAtOnce); ++i)
             commands.push_back({"GET", keys[i].text.str()});
-        const auto answers = link_.ask(commands);
-        if (!answers) return std::unexpected(answers.error());
-        for (size_t i = 0; i < answers->size(); ++i) {
-            const resp::Value& value = (*answers)[i];
+        const auto answers = TRY(link_.ask(commands));
+        for (size_t i = 0; i < answers.size(); ++i) {
+            const resp::Value& value = answers[i];
             if (errors::is(value, errors::WrongType)) {
                 page.emplace_back(commands[i][1], std::string(kNoString));
                 continue;

@@ -18,20 +18,10 @@ std::unexpected<Error> local_error(const char* action, const std::string& name) 
     return fail(Errc::Io, action + (" " + shown(name)) + ": " + reason);
 }
 
-LocalFile& LocalFile::operator=(LocalFile&& other) noexcept {
-    std::swap(descriptor_, other.descriptor_);
-    std::swap(name_, other.name_);
-    return *this;
-}
-
-LocalFile::~LocalFile() {
-    if (is_open()) ::close(descriptor_);
-}
-
 Result<LocalFile> LocalFile::of(int descriptor, std::string name, const char* action) {
     if (descriptor < 0) return local_error(action, name);
     LocalFile file;
-    file.descriptor_ = descriptor;
+    file.fd_ = runtime::Fd(descriptor);
     file.name_ = std::move(name);
     return file;
 }
@@ -58,15 +48,15 @@ Result<LocalFile> LocalFile::copy_of(int descriptor, std::string name) {
 
 Result<uint64_t> LocalFile::size() const {
     struct stat status = {};
-    if (::fstat(descriptor_, &status) != 0) return local_error("cannot read", name_);
+    if (::fstat(fd_.get(), &status) != 0) return local_error("cannot read", name_);
     return static_cast<uint64_t>(status.st_size);
 }
 
 Result<size_t> LocalFile::read_some(std::span<char> into, std::optional<uint64_t> offset) const {
     for (;;) {
         const ssize_t count =
-            offset ? ::pread(descriptor_, into.data(), into.size(), static_cast<off_t>(*offset))
-                   : ::read(descriptor_, into.data(), into.size());
+            offset ? ::pread(fd_.get(), into.data(), into.size(), static_cast<off_t>(*offset))
+                   : ::read(fd_.get(), into.data(), into.size());
         if (count >= 0) return static_cast<size_t>(count);
         if (errno != EINTR) return local_error("cannot read", name_);
     }
@@ -85,7 +75,7 @@ Result<size_t> LocalFile::read(std::span<char> into, std::optional<uint64_t> off
 
 Result<> LocalFile::write(std::string_view bytes) {
     while (!bytes.empty()) {
-        const ssize_t count = ::write(descriptor_, bytes.data(), bytes.size());
+        const ssize_t count = ::write(fd_.get(), bytes.data(), bytes.size());
         if (count < 0 && errno != EINTR) return local_error("cannot write", name_);
         bytes.remove_prefix(static_cast<size_t>(std::max<ssize_t>(count, 0)));
     }
@@ -93,13 +83,13 @@ Result<> LocalFile::write(std::string_view bytes) {
 }
 
 Result<> LocalFile::seek(uint64_t offset) {
-    if (::lseek(descriptor_, static_cast<off_t>(offset), SEEK_SET) >= 0) return {};
+    if (::lseek(fd_.get(), static_cast<off_t>(offset), SEEK_SET) >= 0) return {};
     return local_error("cannot seek in", name_);
 }
 
 // Some file systems cannot sync a folder, and say so with EINVAL.
 Result<> LocalFile::sync() {
-    if (::fsync(descriptor_) == 0 || errno == EINVAL) return {};
+    if (::fsync(fd_.get()) == 0 || errno == EINVAL) return {};
     return local_error("cannot write", name_);
 }
 

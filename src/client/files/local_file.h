@@ -9,16 +9,12 @@
 #include <vector>
 
 #include "base/result.h"
+#include "runtime/epoll/system.h"
 
 namespace asterias::app {
 
 class LocalFile {
 public:
-    LocalFile() = default;
-    LocalFile(LocalFile&& other) noexcept { *this = std::move(other); }
-    LocalFile& operator=(LocalFile&& other) noexcept;
-    ~LocalFile();
-
     // For reading.
     static Result<LocalFile> open(const std::string& path);
     // For reading and writing. What the file has already stays.
@@ -28,8 +24,8 @@ public:
     // The descriptor stays open, and shares its position with the result.
     static Result<LocalFile> copy_of(int descriptor, std::string name);
 
-    bool is_open() const { return descriptor_ >= 0; }
-    int descriptor() const { return descriptor_; }
+    bool is_open() const { return fd_.valid(); }
+    int descriptor() const { return fd_.get(); }
     Result<uint64_t> size() const;
     // Fills `into` unless the file ends first, and returns the number of bytes.
     Result<size_t> read(std::span<char> into, std::optional<uint64_t> offset = {}) const;
@@ -42,7 +38,7 @@ public:
 private:
     static Result<LocalFile> of(int descriptor, std::string name, const char* action);
 
-    int descriptor_ = -1;
+    runtime::Fd fd_;
     std::string name_;
 };
 

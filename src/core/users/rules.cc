@@ -23,12 +23,6 @@ constexpr uint64_t kLimitMost = 1'000'000'000;
 constexpr std::array<std::string_view, std::to_underlying(kLastSpace) + 1> kSpaceWords = {
     "", "&", "queue:", "lock:", "topic:", "object:", "service:", "job:"};
 
-bool take_prefix(std::string_view& text, std::string_view prefix) {
-    if (!text.starts_with(prefix)) return false;
-    text.remove_prefix(prefix.size());
-    return true;
-}
-
 void add_once(std::vector<std::string>& items, std::string_view item) {
     if (!std::ranges::count(items, item)) items.emplace_back(item);
 }

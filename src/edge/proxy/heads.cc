@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/ascii.h"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_proxy {
@@ -13,9 +14,8 @@ constexpr std::string_view kVia = "1.1 asterias";
 
 // CGI and WSGI give X_Real_IP and X-Real-IP the same name.
 bool is_alike(std::string_view name, std::string_view lower) {
-    return std::ranges::equal(name, lower, {}, [](char c) {
-        return c == '_' ? '-' : c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
-    });
+    return std::ranges::equal(name, lower, {},
+                              [](char c) { return c == '_' ? '-' : lower_letter(c); });
 }
 
 bool is_among(std::string_view name, const auto& names) {

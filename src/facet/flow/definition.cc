@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/ascii.h"
 #include "base/text.h"
 #include "facet/flow/placeholders.h"
 #include "facet/flow/requests.h"
@@ -327,13 +328,6 @@ std::string error_text(const json::Mistake& mistake) {
 bool is_name(std::string_view text) {
     return !text.empty() && text.size() <= kNameBytesMax && !text.contains(' ') &&
            without_controls(text) == text;
-}
-
-std::string upper_case(std::string_view word) {
-    std::string out(word);
-    for (char& c : out)
-        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-    return out;
 }
 
 // The depth leaves room for the document of the run around the value.

@@ -43,7 +43,6 @@ std::string error_text(const json::Mistake& mistake);
 bool is_name(std::string_view text);
 inline constexpr std::string_view kNameRule =
     "takes 1 to 255 bytes of UTF-8 without blanks and control characters (flow-name-bytes-max)";
-std::string upper_case(std::string_view word);
 // Reads an input, the data of a signal or a result. Errors: InvalidArgument, as in "is not JSON".
 Result<json::Value> read_data(const Bytes& text);
 

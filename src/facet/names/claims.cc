@@ -2,16 +2,12 @@
 
 #include <utility>
 
+#include "base/ascii.h"
+
 namespace asterias::names {
 namespace {
 
 constexpr std::string_view kReachTexts[] = {"", "target", "nothing"};
-
-bool cut_start(std::string_view& text, std::string_view start) {
-    if (!text.starts_with(start)) return false;
-    text.remove_prefix(start.size());
-    return true;
-}
 
 bool cut_digits(std::string_view& text) {
     const size_t digits = std::min(text.find_first_not_of("0123456789"), text.size());
@@ -22,16 +18,16 @@ bool cut_digits(std::string_view& text) {
 }  // namespace
 
 bool is_made_for(std::string_view id, std::string_view service) {
-    if (cut_start(service, "agents/"))
-        return (cut_start(id, "agent-") || cut_start(id, "dead-agent-")) && cut_digits(id) &&
+    if (take_prefix(service, "agents/"))
+        return (take_prefix(id, "agent-") || take_prefix(id, "dead-agent-")) && cut_digits(id) &&
                id.empty();
-    if (!cut_start(service, "sql/")) return false;
+    if (!take_prefix(service, "sql/")) return false;
     const std::string_view server = service.substr(0, service.find('/'));
     const std::string_view rest = service.substr(server.size());
-    if (cut_start(id, "sql-db-")) return rest == "/databases";
-    if (cut_start(id, "sql-new-")) return id == server;
-    return rest == "/copies" && cut_start(id, "sql-copy-") && cut_digits(id) &&
-           cut_start(id, "-") && id == server;
+    if (take_prefix(id, "sql-db-")) return rest == "/databases";
+    if (take_prefix(id, "sql-new-")) return id == server;
+    return rest == "/copies" && take_prefix(id, "sql-copy-") && cut_digits(id) &&
+           take_prefix(id, "-") && id == server;
 }
 
 Rule rule_of_link(const std::string& name, Reach reach) {

@@ -1,5 +1,6 @@
 #include "proto/amqp/frame.h"
 
+#include "base/big_endian.h"
 #include "base/text.h"
 
 namespace asterias::amqp {
@@ -28,8 +29,7 @@ constexpr std::pair<Code, std::string_view> kCodeNames[] = {
 };
 
 void put_number(Chain& out, uint64_t value, size_t bytes) {
-    for (uint8_t* at = out.extend(bytes); bytes > 0; value >>= 8)
-        at[--bytes] = static_cast<uint8_t>(value);
+    write_big_endian(out.extend(bytes), value, bytes);
 }
 
 void begin_frame(Chain& out, FrameType type, uint16_t channel, size_t size) {
@@ -55,9 +55,7 @@ Checked<Frame> read_frame(const Bytes& available, size_t offset, size_t bytes_ma
     const auto type = static_cast<FrameType>(in[0]);
     if (type != FrameType::Heartbeat && (type < FrameType::Method || type > FrameType::Body))
         return fault(Code::FrameError, "there is no frame of type " + std::to_string(in[0]));
-    size_t size = 0;
-    for (const uint8_t byte : in.subspan(3, 4))
-        size = size << 8 | byte;
+    const size_t size = from_big_endian(available.view().substr(offset + 3, 4));
     // Some clients count only the payload, and RabbitMQ lets them.
     if (size > bytes_max)
         return fault(Code::FrameError, "a frame of " + std::to_string(size) +

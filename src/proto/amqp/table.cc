@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cmath>
 
+#include "base/ascii.h"
 #include "base/hash.h"
 #include "wire/json/json.h"
 #include "wire/json/writer.h"
@@ -80,9 +81,7 @@ Result<Field> field_from_json(std::string_view name, const json::Value& value, s
     if (value.kind == Boolean) return Field::of_boolean(name, text == "true");
     if (value.kind == String) return Field::of_text(name, text);
     if (value.kind == Number) {
-        int64_t whole = 0;
-        const auto [end, error] = std::from_chars(text.begin(), text.end(), whole);
-        if (end == text.end() && error == std::errc()) return Field::of_integer(name, whole);
+        if (const auto whole = to_number<int64_t>(text)) return Field::of_integer(name, *whole);
         double real = 0;
         std::from_chars(text.begin(), text.end(), real);
         return Field::of_integer(name, std::bit_cast<int64_t>(real), 'd');

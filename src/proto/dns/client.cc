@@ -7,10 +7,6 @@
 namespace asterias::dns {
 namespace {
 
-void append_u16(std::string& out, size_t number) {
-    out += {static_cast<char>(number >> 8), static_cast<char>(number)};
-}
-
 struct ResponseReader {
     std::string_view message;
     size_t at = 0;
@@ -60,17 +56,17 @@ struct ResponseReader {
 std::string write_query(uint16_t id, std::string_view name, Type type, uint16_t udp_bytes) {
     std::string out;
     for (const int field : {int{id}, 0, 1, 0, 0, udp_bytes ? 1 : 0})
-        append_u16(out, field);
+        out += big_endian(field, 2);
     for (const auto label : std::views::split(name, '.'))
         if (!label.empty())
             out.append(1, static_cast<char>(label.size())).append(std::string_view(label));
     out += '\0';
-    append_u16(out, std::to_underlying(type));
-    append_u16(out, 1);
+    out += big_endian(std::to_underlying(type), 2);
+    out += big_endian(1, 2);
     if (udp_bytes == 0) return out;
     out += '\0';
     for (const int field : {int{std::to_underlying(Type::Opt)}, int{udp_bytes}, 0, 0, 0})
-        append_u16(out, field);
+        out += big_endian(field, 2);
     return out;
 }
 

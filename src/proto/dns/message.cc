@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "base/ascii.h"
 #include "base/text.h"
 
 namespace asterias::dns {
@@ -12,8 +13,6 @@ constexpr uint16_t kResponse = 0x8000, kOpcode = 0x7800, kAuthoritative = 0x0400
                    kTruncated = 0x0200, kRecursionDesired = 0x0100, kCheckingDisabled = 0x0010;
 constexpr uint16_t kInternet = 1, kAnyClass = 255, kDnssecOk = 0x8000;
 constexpr size_t kLabelBytesMost = 63, kFieldsBytes = 10, kOptBytes = 1 + kFieldsBytes;
-
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 'a' - 'A') : c; }
 
 uint16_t u16_at(std::string_view bytes, size_t at) {
     return static_cast<uint16_t>(uint8_t(bytes[at]) << 8 | uint8_t(bytes[at + 1]));
@@ -81,7 +80,7 @@ size_t Name::read(std::string_view wire) {
         starts_[count_] = static_cast<uint8_t>(at);
         if (wire[at] != 0) continue;
         std::ranges::transform(wire.substr(0, at + 1), bytes_.begin(),
-                               lower);  // no length is a letter
+                               lower_letter);  // no length is a letter
         return at + 1;
     }
     return 0;
@@ -132,8 +131,7 @@ size_t Writer::finish(Ending ending) {
 }
 
 Result<std::string> normal_zone(std::string_view text) {
-    std::string zone(text.substr(0, text.size() - text.ends_with('.')));
-    std::ranges::transform(zone, zone.begin(), lower);
+    const std::string zone = lower_case(text.substr(0, text.size() - text.ends_with('.')));
     const auto is_label = [](const auto& label) {
         return !label.empty() && label.size() <= kLabelBytesMost &&
                std::string_view(label).find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") ==

@@ -1,8 +1,9 @@
 #include "proto/psync/handshake.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
+
+#include "base/ascii.h"
 
 namespace asterias::psync {
 namespace {
@@ -14,20 +15,11 @@ bool is_history(std::string_view text) {
     return text.size() == kIdBytes && text.find_first_not_of("0123456789abcdef") == text.npos;
 }
 
-bool take_prefix(std::string_view& text, std::string_view prefix) {
-    if (!text.starts_with(prefix)) return false;
-    text.remove_prefix(prefix.size());
-    return true;
-}
-
 }  // namespace
 
 std::optional<uint64_t> parse_count(std::string_view text) {
-    uint64_t count = 0;
-    const char* const end = text.data() + text.size();
-    const auto parsed = std::from_chars(text.data(), end, count);
-    if (parsed.ec != std::errc{} || parsed.ptr != end || count >> 62) return std::nullopt;
-    return count;
+    const auto count = to_number(text);
+    return count && *count >> 62 == 0 ? count : std::nullopt;
 }
 
 Result<std::optional<std::string>> LineParser::next(std::string_view& input) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "base/ascii.h"
 #include "base/check.h"
 #include "proto/resp/errors.h"
 #include "proto/resp/integer.h"
@@ -106,9 +107,7 @@ std::variant<SetOptions, ArgumentError> parse_words(const Request& request, size
 }  // namespace
 
 bool equals_ignoring_case(std::string_view a, std::string_view b) {
-    const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; };
-    return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                      [&](char x, char y) { return lower(x) == lower(y); });
+    return std::ranges::equal(a, b, {}, lower_letter, lower_letter);
 }
 
 ArgumentError invalid_expire_time(std::string_view command) {

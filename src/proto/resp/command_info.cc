@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "base/ascii.h"
 #include "base/check.h"
 #include "base/glob.h"
 #include "proto/resp/arguments.h"
@@ -14,6 +15,41 @@ namespace {
 
 // No row has these two.
 constexpr uint32_t kSkipMonitor = 1u << 30, kNoMandatoryKeys = 1u << 31;
+
+struct GroupRow {
+    CommandGroup group;
+    std::string_view name, category;  // the category is that of ACL rules, or empty
+};
+constexpr GroupRow kGroupRows[] = {
+    {CommandGroup::Bitmap, "bitmap", "@bitmap"},
+    {CommandGroup::Connection, "connection", "@connection"},
+    {CommandGroup::File, "file", "@file"},
+    {CommandGroup::Flow, "flow", "@flow"},
+    {CommandGroup::Generic, "generic", ""},
+    {CommandGroup::Geo, "geo", "@geo"},
+    {CommandGroup::Hash, "hash", "@hash"},
+    {CommandGroup::HyperLogLog, "hyperloglog", "@hyperloglog"},
+    {CommandGroup::Job, "job", "@job"},
+    {CommandGroup::List, "list", "@list"},
+    {CommandGroup::Lock, "lock", "@lock"},
+    {CommandGroup::PubSub, "pubsub", ""},
+    {CommandGroup::Queue, "queue", "@queue"},
+    {CommandGroup::Scripting, "scripting", "@scripting"},
+    {CommandGroup::Server, "server", ""},
+    {CommandGroup::Service, "service", "@service"},
+    {CommandGroup::Set, "set", "@set"},
+    {CommandGroup::SortedSet, "sorted-set", "@sortedset"},
+    {CommandGroup::Stream, "stream", "@stream"},
+    {CommandGroup::String, "string", "@string"},
+    {CommandGroup::Topic, "topic", "@topic"},
+    {CommandGroup::Transactions, "transactions", "@transaction"},
+};
+
+const GroupRow& row_of(CommandGroup group) {
+    const auto* row = std::ranges::find(kGroupRows, group, &GroupRow::group);
+    CHECK(row != std::end(kGroupRows), "every group of commands has a row");
+    return *row;
+}
 
 struct FlagName {
     uint32_t flag;
@@ -204,25 +240,9 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
             names.insert(names.end(), {"@set", "@sortedset", "@list"});
         else if (spec.group == CommandGroup::Generic || all_keys)
             names.push_back("@keyspace");
-        if (spec.group == CommandGroup::String) names.push_back("@string");
-        if (spec.group == CommandGroup::Bitmap) names.push_back("@bitmap");
-        if (spec.group == CommandGroup::HyperLogLog) names.push_back("@hyperloglog");
-        if (spec.group == CommandGroup::Geo) names.push_back("@geo");
-        if (spec.group == CommandGroup::Hash) names.push_back("@hash");
-        if (spec.group == CommandGroup::List) names.push_back("@list");
-        if (spec.group == CommandGroup::Lock) names.push_back("@lock");
-        if (spec.group == CommandGroup::File) names.push_back("@file");
-        if (spec.group == CommandGroup::Job) names.push_back("@job");
-        if (spec.group == CommandGroup::Flow) names.push_back("@flow");
-        if (spec.group == CommandGroup::Queue) names.push_back("@queue");
-        if (spec.group == CommandGroup::Topic) names.push_back("@topic");
-        if (spec.group == CommandGroup::Service) names.push_back("@service");
-        if (spec.group == CommandGroup::Set) names.push_back("@set");
-        if (spec.group == CommandGroup::SortedSet) names.push_back("@sortedset");
-        if (spec.group == CommandGroup::Stream) names.push_back("@stream");
-        if (spec.group == CommandGroup::Connection || command) names.push_back("@connection");
-        if (spec.group == CommandGroup::Scripting) names.push_back("@scripting");
-        if (spec.group == CommandGroup::Transactions) names.push_back("@transaction");
+        const std::string_view own = row_of(spec.group).category;
+        if (!own.empty()) names.push_back(own);
+        if (command && spec.group != CommandGroup::Connection) names.push_back("@connection");
     }
     if (spec.flags & kPubSub) names.push_back("@pubsub");
     if (spec.flags & kAdmin) names.push_back("@admin");
@@ -232,68 +252,15 @@ std::vector<std::string_view> categories(const CommandSpec& spec) {
     return names;
 }
 
-std::string_view group_name(CommandGroup group) {
-    switch (group) {
-        case CommandGroup::Bitmap:
-            return "bitmap";
-        case CommandGroup::Geo:
-            return "geo";
-        case CommandGroup::HyperLogLog:
-            return "hyperloglog";
-        case CommandGroup::Connection:
-            return "connection";
-        case CommandGroup::Generic:
-            return "generic";
-        case CommandGroup::Hash:
-            return "hash";
-        case CommandGroup::List:
-            return "list";
-        case CommandGroup::Lock:
-            return "lock";
-        case CommandGroup::File:
-            return "file";
-        case CommandGroup::Job:
-            return "job";
-        case CommandGroup::Flow:
-            return "flow";
-        case CommandGroup::Queue:
-            return "queue";
-        case CommandGroup::Topic:
-            return "topic";
-        case CommandGroup::Service:
-            return "service";
-        case CommandGroup::PubSub:
-            return "pubsub";
-        case CommandGroup::Scripting:
-            return "scripting";
-        case CommandGroup::Server:
-            return "server";
-        case CommandGroup::Set:
-            return "set";
-        case CommandGroup::SortedSet:
-            return "sorted-set";
-        case CommandGroup::Stream:
-            return "stream";
-        case CommandGroup::String:
-            return "string";
-        case CommandGroup::Transactions:
-            return "transactions";
-    }
-    return "";
-}
+std::string_view group_name(CommandGroup group) { return row_of(group).name; }
 
 void write_help(ReplyWriter& out, const CommandSpec& container) {
-    const auto upper = [](std::string_view text) {
-        std::string shown(text);
-        for (char& c : shown)
-            if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 32);
-        return shown;
-    };
     const auto children = subcommands(container);
     out.array(1 + 2 * children.size());
-    out.simple(upper(container.name) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:");
+    out.simple(upper_case(container.name) +
+               " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:");
     for (const auto& child : children) {
-        out.simple(upper(child.short_name()));
+        out.simple(upper_case(child.short_name()));
         out.simple("    " + std::string(child.summary) + ".");
     }
 }

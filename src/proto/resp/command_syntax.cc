@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <array>
 
+#include "base/ascii.h"
 #include "base/check.h"
+#include "base/text.h"
 
 namespace asterias::resp {
 namespace {
@@ -122,11 +124,7 @@ public:
     }
 
 private:
-    bool skip(std::string_view what) {
-        if (!text_.starts_with(what)) return false;
-        text_.remove_prefix(what.size());
-        return true;
-    }
+    bool skip(std::string_view what) { return take_prefix(text_, what); }
     bool skip(char c) { return skip(std::string_view(&c, 1)); }
     std::string_view word() {
         const size_t end = std::min(text_.find_first_of(" []{}|."), text_.size());
@@ -149,10 +147,7 @@ private:
             skip(' ');
             if (text_.empty() || text_[0] == '[' || text_[0] == ']' || text_[0] == '|' ||
                 text_[0] == '}') {
-                p = {token, "pure-token", token, false, false, {}};
-                for (char& c : p.name)
-                    if (is_upper(c)) c = static_cast<char>(c + 32);
-                return p;
+                return {lower_case(token), "pure-token", token, false, false, {}};
             }
             if (is_upper(text_[0])) return {token, "block", token, false, false, {part()}};
             p = part();
@@ -179,9 +174,7 @@ private:
     }
     static SyntaxPart one(std::vector<SyntaxPart> parts) {
         if (parts.size() == 1) return std::move(parts[0]);
-        std::string name;
-        for (const auto& p : parts)
-            name += (name.empty() ? "" : "_") + p.name;
+        std::string name = joined(parts, "_", &SyntaxPart::name);
         return {std::move(name), "block", "", false, false, std::move(parts)};
     }
 

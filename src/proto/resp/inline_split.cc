@@ -2,19 +2,14 @@
 
 #include <string>
 
+#include "base/ascii.h"
+
 namespace asterias::resp {
 namespace {
 
 bool is_blank(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 // What ends a word outside quotes: \v and \f separate words, but do not end one (as in Redis).
 bool ends_word(char c) { return c == ' ' || c == '\n' || c == '\r' || c == '\t'; }
-
-int hex_digit(char c) {
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-}
 
 char unescape(char c) {
     switch (c) {
@@ -89,9 +84,8 @@ private:
             return;
         }
         if (line_[at_ + 1] == 'x' && at_ + 3 < line_.size()) {
-            const int high = hex_digit(line_[at_ + 2]), low = hex_digit(line_[at_ + 3]);
-            if (high >= 0 && low >= 0) {
-                word.push_back(static_cast<char>(high * 16 + low));
+            if (const auto byte = from_hex(line_.substr(at_ + 2, 2))) {
+                word += *byte;
                 at_ += 3;
                 return;
             }

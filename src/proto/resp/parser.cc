@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "proto/resp/arguments.h"
 #include "proto/resp/inline_split.h"
 #include "proto/resp/integer.h"
 
@@ -25,12 +26,6 @@ size_t plain_number(std::string_view text, int64_t& number) {
     if (text[1] == '0' && i > 2) return 0;
     number = value;
     return i + 2;
-}
-
-bool equals_ignoring_case(std::string_view text, std::string_view lower) {
-    return std::equal(text.begin(), text.end(), lower.begin(), lower.end(), [](char a, char b) {
-        return (a >= 'A' && a <= 'Z' ? static_cast<char>(a + 32) : a) == b;
-    });
 }
 
 bool is_http(const Bytes& name) {

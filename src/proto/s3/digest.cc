@@ -1,8 +1,5 @@
 #include "proto/s3/digest.h"
 
-#include <array>
-#include <bit>
-#include <cstring>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -12,6 +9,7 @@
 #include "base/big_endian.h"
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/crc64.h"
 #include "proto/http/message.h"
 
 namespace asterias::s3 {
@@ -34,35 +32,6 @@ const EVP_MD* hash_of(Algorithm algorithm) {
     return algorithm == Algorithm::Md5    ? EVP_md5()
            : algorithm == Algorithm::Sha1 ? EVP_sha1()
                                           : EVP_sha256();
-}
-
-// Table i has the CRC of each byte that i zero bytes follow, so one step takes eight bytes.
-constexpr auto kCrc64Tables = [] {
-    std::array<std::array<uint64_t, 256>, 8> tables{};
-    for (size_t byte = 0; byte < 256; ++byte) {
-        uint64_t crc = byte;
-        for (auto& table : tables) {
-            for (int bit = 0; bit < 8; ++bit)
-                crc = (crc >> 1) ^ (crc & 1 ? row_of(Algorithm::Crc64Nvme).polynomial : 0);
-            table[byte] = crc;
-        }
-    }
-    return tables;
-}();
-
-uint64_t crc64(std::string_view bytes, uint64_t seed) {
-    static_assert(std::endian::native == std::endian::little);
-    uint64_t crc = ~seed;
-    for (; bytes.size() >= 8; bytes.remove_prefix(8)) {
-        uint64_t word = 0;
-        std::memcpy(&word, bytes.data(), 8);
-        word ^= std::exchange(crc, 0);
-        for (size_t i = 0; i < 8; ++i)
-            crc ^= kCrc64Tables[7 - i][(word >> (8 * i)) & 255];
-    }
-    for (const char c : bytes)
-        crc = kCrc64Tables[0][(crc ^ static_cast<uint8_t>(c)) & 255] ^ (crc >> 8);
-    return ~crc;
 }
 
 // The product of two polynomials modulo that of the CRC. The highest bit stands for 1.
@@ -106,7 +75,7 @@ void Digest::add(std::string_view bytes) {
     else if (algorithm_ == Algorithm::Crc32c)
         crc_ = crc32c(bytes, static_cast<uint32_t>(crc_));
     else
-        crc_ = crc64(bytes, crc_);
+        crc_ = ~reflected_crc64<row_of(Algorithm::Crc64Nvme).polynomial>(bytes, ~crc_);
 }
 
 std::string Digest::finish() {

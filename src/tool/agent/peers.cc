@@ -4,6 +4,7 @@
 #include <thread>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
@@ -29,9 +30,7 @@ std::string payload_of(const PeersOptions& options) {
 
 std::vector<std::string> request_of(const PeersOptions& options) {
     const std::string& op = options.operation;
-    std::string conditions;
-    for (const std::string& word : options.words)
-        conditions += (conditions.empty() ? "" : ",") + word;
+    const std::string conditions = joined(options.words, ",");
     if (op == "list") return {op, conditions};
     if (op == "sample") return {op, std::to_string(options.count)};
     if (op == "sum" || op == "avg" || op == "max") return {"total", options.name};

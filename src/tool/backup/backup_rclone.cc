@@ -12,6 +12,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "runtime/epoll/system.h"
 #include "tool/backup/backup_store.h"
 #include "tool/backup/rclone.h"
 
@@ -29,12 +30,11 @@ void erase(const fs::path& path) {
     fs::remove_all(path, ignored);
 }
 
-// Returns a descriptor that holds the lock, or -1.
-int lock_directory(const fs::path& path) {
-    const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0 || ::flock(fd, LOCK_EX | LOCK_NB) == 0) return fd;
-    ::close(fd);
-    return -1;
+// The result holds the lock, or is not valid.
+runtime::Fd lock_directory(const fs::path& path) {
+    runtime::Fd fd(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    if (::flock(fd.get(), LOCK_EX | LOCK_NB) != 0) fd.reset();
+    return fd;
 }
 
 // The temporary directories of commands that were killed. An empty one may be about to be locked.
@@ -45,10 +45,7 @@ void erase_abandoned(const fs::path& parent) {
         if (!at->path().filename().string().starts_with(kScratchName) ||
             !fs::exists(at->path() / "errors", ignored))
             continue;
-        if (const int fd = lock_directory(at->path()); fd >= 0) {
-            erase(at->path());
-            ::close(fd);
-        }
+        if (const runtime::Fd lock = lock_directory(at->path()); lock.valid()) erase(at->path());
     }
 }
 
@@ -60,10 +57,7 @@ public:
           timeout_(timeout),
           lock_(lock_directory(scratch)),
           local_(directory_store(scratch, false)) {}
-    ~RcloneStore() override {
-        erase(scratch_);
-        ::close(lock_);
-    }
+    ~RcloneStore() override { erase(scratch_); }
 
     Result<Sizes> list(const std::string& folder) override {
         const auto listed =
@@ -182,7 +176,7 @@ private:
 
     const std::string remote_, scratch_;  // a name can be appended to both
     const Duration timeout_;
-    const int lock_;
+    const runtime::Fd lock_;
     const std::unique_ptr<Store> local_;
     std::set<std::string> fetched_;
     uint64_t unsent_ = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "base/text.h"
 #include "client/console/version.h"
 #include "tool/demo/demo.h"
 
@@ -56,11 +57,8 @@ int DemoRound::run() {
                       .add("pid", cluster_.pid(i)));
     screen_.event("ready", json::Object().add("data", cluster_.data()).add("nodes", nodes));
     if (plan_.drawn) {
-        std::string order;
-        for (const auto& kind : plan_.kinds)
-            order += (order.empty() ? "" : ", ") + kind;
-        screen_.say("  chaos      " + order + " (--seed " + std::to_string(plan_.seed) +
-                    " repeats it)");
+        screen_.say("  chaos      " + joined(plan_.kinds, ", ") + " (--seed " +
+                    std::to_string(plan_.seed) + " repeats it)");
         screen_.event(
             "plan",
             json::Object().add("seed", plan_.seed).add("kinds", json::Array::of(plan_.kinds)));

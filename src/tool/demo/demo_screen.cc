@@ -6,6 +6,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/ascii.h"
 #include "base/text.h"
 #include "client/console/json_output.h"
 #include "client/console/terminal.h"
@@ -19,71 +20,23 @@ std::string rounded(double value) {
     return grouped(static_cast<uint64_t>(std::max(value, 0.0) + 0.5));
 }
 
-const char* name_of(DemoNode state) {
-    switch (state) {
-        case DemoNode::Serves:
-            return "serves";
-        case DemoNode::Leads:
-            return "leads";
-        case DemoNode::Silent:
-            return "silent";
-        case DemoNode::Killed:
-            return "killed";
-        case DemoNode::Stopped:
-            return "stopped";
-        case DemoNode::Starting:
-            return "starting";
-    }
-    return "";
-}
+struct NodeLook {
+    const char *name, *meaning;
+    DemoColour colour;
+    const char *mark, *ascii_mark;
+};
+// In the order of DemoNode.
+constexpr NodeLook kNodeLooks[] = {
+    {"serves", "follows the leader", DemoColour::None, "●", "+"},
+    {"leads", "every increment goes through it", DemoColour::Good, "★", "*"},
+    {"silent", "does not report a leader", DemoColour::Waits, "○", "o"},
+    {"killed", "with kill -9", DemoColour::Bad, "✗", "x"},
+    {"stopped", "with SIGSTOP: alive, but does nothing", DemoColour::Bad, "✗", "x"},
+    {"starting", "reads its disk, and connects", DemoColour::Waits, "○", "o"},
+};
 
-const char* explained(DemoNode state) {
-    switch (state) {
-        case DemoNode::Serves:
-            return "serves    follows the leader";
-        case DemoNode::Leads:
-            return "leads     every increment goes through it";
-        case DemoNode::Silent:
-            return "silent    does not report a leader";
-        case DemoNode::Killed:
-            return "killed    with kill -9";
-        case DemoNode::Stopped:
-            return "stopped   with SIGSTOP: alive, but does nothing";
-        case DemoNode::Starting:
-            return "starting  reads its disk, and connects";
-    }
-    return "";
-}
-
-DemoColour colour_of(DemoNode state) {
-    switch (state) {
-        case DemoNode::Leads:
-            return DemoColour::Good;
-        case DemoNode::Killed:
-        case DemoNode::Stopped:
-            return DemoColour::Bad;
-        case DemoNode::Silent:
-        case DemoNode::Starting:
-            return DemoColour::Waits;
-        case DemoNode::Serves:
-            break;
-    }
-    return DemoColour::None;
-}
-
-const char* mark_of(DemoNode state, bool unicode) {
-    switch (colour_of(state)) {
-        case DemoColour::Bad:
-            return unicode ? "✗" : "x";
-        case DemoColour::Waits:
-            return unicode ? "○" : "o";
-        case DemoColour::Good:
-            return unicode ? "★" : "*";
-        case DemoColour::None:
-            break;
-    }
-    return unicode ? "●" : "+";
-}
+const NodeLook& look_of(DemoNode state) { return kNodeLooks[static_cast<size_t>(state)]; }
+const char* name_of(DemoNode state) { return look_of(state).name; }
 
 std::string bars(const std::vector<double>& rates, bool unicode) {
     static constexpr const char* kBlocks[] = {"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
@@ -103,9 +56,8 @@ bool speaks_utf8() {
     for (const char* name : {"LC_ALL", "LC_CTYPE", "LANG"}) {
         const char* value = std::getenv(name);
         if (!value || !*value) continue;
-        std::string text = value;
-        std::ranges::transform(text, text.begin(), [](unsigned char c) { return std::tolower(c); });
-        return text.find("utf-8") != std::string::npos || text.find("utf8") != std::string::npos;
+        const std::string text = lower_case(value);
+        return text.contains("utf-8") || text.contains("utf8");
     }
     return false;
 }
@@ -154,10 +106,12 @@ std::string in_doubt(const DemoPicture& p) {
 std::vector<DemoLine> drawn(const DemoPicture& p, bool unicode) {
     std::vector<DemoLine> lines = {{}};
     for (size_t i = 0; i < p.nodes.size(); ++i) {
+        const NodeLook& look = look_of(p.nodes[i]);
         char text[160];
-        std::snprintf(text, sizeof text, "  node %zu   %s  %-16s %s", i + 1,
-                      mark_of(p.nodes[i], unicode), p.addresses[i].c_str(), explained(p.nodes[i]));
-        lines.push_back({colour_of(p.nodes[i]), text});
+        std::snprintf(text, sizeof text, "  node %zu   %s  %-16s %-9s %s", i + 1,
+                      unicode ? look.mark : look.ascii_mark, p.addresses[i].c_str(), look.name,
+                      look.meaning);
+        lines.push_back({look.colour, text});
     }
     lines.emplace_back();
     lines.push_back({DemoColour::None, "  words    " + grouped(p.words) + " acknowledged, " +
@@ -171,9 +125,7 @@ std::vector<DemoLine> drawn(const DemoPicture& p, bool unicode) {
 }
 
 std::string line_of(const DemoPicture& p) {
-    std::string nodes;
-    for (const DemoNode node : p.nodes)
-        nodes += std::string(nodes.empty() ? "" : " ") + name_of(node);
+    const std::string nodes = joined(p.nodes, " ", name_of);
     return "  " + fixed(p.seconds, 1) + " s  " + nodes + "; " + grouped(p.words) + " words, " +
            rounded(p.rate) + "/s; gap " + rounded(p.gap_ms) + " ms; " + grouped(p.retries) +
            " retries";

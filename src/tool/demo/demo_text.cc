@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <cctype>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <fstream>
 #include <map>
 #include <numeric>
 
+#include "base/ascii.h"
+#include "base/text.h"
 #include "tool/demo/demo_words.h"
 
 namespace asterias::app {
@@ -108,26 +109,17 @@ private:
     char separator_ = ',';
 };
 
-std::string listed(const std::vector<std::string>& columns) {
-    std::string all;
-    for (const auto& column : columns)
-        all += (all.empty() ? "" : ", ") + column;
-    return all;
-}
-
 // Place of the column from 0; the context of an error lists what there is.
 Result<size_t> place_of(const std::string& column, const std::vector<std::string>& first) {
-    size_t number = 0;
-    const auto [end, ec] = std::from_chars(column.data(), column.data() + column.size(), number);
-    if (ec == std::errc{} && end == column.data() + column.size()) {
-        if (number >= 1 && number <= first.size()) return number - 1;
+    if (const auto number = to_number(column)) {
+        if (*number >= 1 && *number <= first.size()) return *number - 1;
         return fail(Errc::InvalidArgument, "has no column " + column + "; the last one is " +
                                                std::to_string(first.size()));
     }
     const auto found = std::ranges::find(first, column);
     if (found != first.end()) return static_cast<size_t>(found - first.begin());
     return fail(Errc::InvalidArgument,
-                "has no column '" + column + "'. The columns are " + listed(first));
+                "has no column '" + column + "'. The columns are " + joined(first, ", "));
 }
 
 Result<void> check_text(std::string_view text) {
@@ -154,23 +146,22 @@ Result<std::string> read_file(const std::string& file) {
 }
 
 Result<DemoText> read_text(const std::string& file, const std::string& column) {
-    const auto text = read_file(file);
-    if (!text) return std::unexpected(text.error());
-    if (!column.empty()) return column_of(*text, column);
-    if (file.ends_with(".csv") && check_text(*text)) {
+    const std::string text = TRY(read_file(file));
+    if (!column.empty()) return column_of(text, column);
+    if (file.ends_with(".csv") && check_text(text)) {
         std::vector<std::string> first;
-        Rows(*text).next(first);
+        Rows(text).next(first);
         return fail(Errc::InvalidArgument,
                     "is a CSV file. Choose the column to count with --column. The columns are " +
-                        listed(first));
+                        joined(first, ", "));
     }
-    return words_of(*text);
+    return words_of(text);
 }
 
 }  // namespace
 
 Result<DemoText> words_of(std::string_view text) {
-    if (auto checked = check_text(text); !checked) return std::unexpected(checked.error());
+    TRY(check_text(text));
     Counter counter;
     std::string word;
     for (const char c : text) {
@@ -189,7 +180,7 @@ Result<DemoText> words_of(std::string_view text) {
 }
 
 Result<DemoText> column_of(std::string_view csv, const std::string& column) {
-    if (auto checked = check_text(csv); !checked) return std::unexpected(checked.error());
+    TRY(check_text(csv));
     Rows rows(csv);
     Counter counter;
     std::vector<std::string> fields;
@@ -202,9 +193,7 @@ Result<DemoText> column_of(std::string_view csv, const std::string& column) {
             return fail(Errc::InvalidArgument, "has a quote in the row that begins at line " +
                                                    std::to_string(line) + " that is never closed");
         if (first) {
-            const auto found = place_of(column, fields);
-            if (!found) return std::unexpected(found.error());
-            place = *found;
+            place = TRY(place_of(column, fields));
             if (std::ranges::any_of(column, [](char c) { return c < '0' || c > '9'; })) continue;
         }
         if (place < fields.size() && !fields[place].empty())

@@ -23,6 +23,7 @@
 #include "app/config/identity_file.h"
 #include "app/config/memory.h"
 #include "app/config/ports.h"
+#include "base/text.h"
 #include "client/client.h"
 #include "client/console/version.h"
 #include "client/http_exchange.h"
@@ -37,31 +38,22 @@ using SteadyClock = std::chrono::steady_clock;
 
 // The process that lives in a node's directory, as its lock says; empty: none does.
 std::string lives_in(const std::string& directory) {
-    const int fd = ::open((directory + "/lock").c_str(), O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return "";
+    const runtime::Fd fd(::open((directory + "/lock").c_str(), O_RDONLY | O_CLOEXEC));
+    if (::flock(fd.get(), LOCK_SH | LOCK_NB) == 0 || errno != EWOULDBLOCK) return "";
     char pid[32] = {};
-    if (::flock(fd, LOCK_SH | LOCK_NB) == 0 || errno != EWOULDBLOCK ||
-        ::pread(fd, pid, sizeof pid - 1, 0) <= 0)
-        pid[0] = 0;
-    ::close(fd);
-    return pid;
+    return ::pread(fd.get(), pid, sizeof pid - 1, 0) > 0 ? pid : "";
 }
 
-sockaddr_in on_loopback(uint16_t port) {
-    sockaddr_in at{};
-    at.sin_family = AF_INET;
-    at.sin_port = htons(port);
-    at.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    return at;
+bool bind_to_loopback(const runtime::Fd& socket, uint16_t port) {
+    const runtime::SocketAddress at = *runtime::numeric_address({"127.0.0.1", port});
+    return ::bind(socket.get(), at.get(), at.size) == 0;
 }
 
 // The bind fails if any socket has the port. SO_REUSEADDR comes after it, and lets a node listen
 // there. So no other cluster chooses the port while its node starts or is down.
 std::optional<runtime::Fd> reserve(uint16_t port) {
     runtime::Fd fd(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    const sockaddr_in at = on_loopback(port);
-    if (::bind(fd.get(), reinterpret_cast<const sockaddr*>(&at), sizeof at) != 0)
-        return std::nullopt;
+    if (!bind_to_loopback(fd, port)) return std::nullopt;
     const int on = 1;
     ::setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     return fd;
@@ -148,13 +140,10 @@ std::optional<bool> is_ready(const port::Address& http) {
 }  // namespace
 
 int port_trouble(uint16_t port, bool of_udp) {
-    const int fd = ::socket(AF_INET, (of_udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC, 0);
+    const runtime::Fd fd(::socket(AF_INET, (of_udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC, 0));
     const int on = !of_udp;
-    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    sockaddr_in at = on_loopback(port);
-    const int trouble = ::bind(fd, reinterpret_cast<sockaddr*>(&at), sizeof at) == 0 ? 0 : errno;
-    ::close(fd);
-    return trouble;
+    setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    return bind_to_loopback(fd, port) ? 0 : errno;
 }
 
 std::string own_executable() { return std::filesystem::read_symlink("/proc/self/exe").string(); }
@@ -351,18 +340,10 @@ std::vector<std::string> LocalCluster::arguments(size_t node) const {
     return all;
 }
 
-std::string LocalCluster::command_line(size_t node) const {
-    std::string line;
-    for (const auto& a : arguments(node))
-        line += (line.empty() ? "" : " ") + a;
-    return line;
-}
+std::string LocalCluster::command_line(size_t node) const { return joined(arguments(node), " "); }
 
 size_t LocalCluster::running_count() const {
-    size_t n = 0;
-    for (pid_t pid : pids_)
-        n += pid > 0;
-    return n;
+    return std::ranges::count_if(pids_, [](pid_t pid) { return pid > 0; });
 }
 
 Result<void> LocalCluster::spawn(size_t node) {

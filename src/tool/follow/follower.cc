@@ -1,6 +1,7 @@
 #include "tool/follow/follower.h"
 
 #include "client/console/text.h"
+#include "client/endpoints.h"
 #include "tool/follow/snapshot.h"
 #include "tool/follow/source_dump.h"
 

@@ -3,6 +3,7 @@
 #include <ranges>
 
 #include "client/console/text.h"
+#include "client/endpoints.h"
 #include "proto/psync/handshake.h"
 #include "tool/rdb/import.h"
 #include "tool/transfer/transfer_report.h"

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/ascii.h"
 #include "core/catalogue/boundary.h"
 #include "facet/all/translate.h"
 
@@ -11,12 +12,6 @@ namespace {
 using Words = Link::Command;
 
 constexpr size_t kRequestWordsMost = 1024 * 1024;
-
-std::string in_upper_case(std::string text) {
-    for (char& c : text)
-        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
-    return text;
-}
 
 bool is_among(std::string_view name, std::initializer_list<std::string_view> names) {
     return std::ranges::find(names, name) != names.end();
@@ -28,9 +23,9 @@ Plan refused_plan(std::string reason) {
 
 // A library that is there already is replaced, so the command may be repeated.
 Plan plan_functions(Words words) {
-    const std::string verb = words.size() > 1 ? in_upper_case(words[1]) : "";
+    const std::string verb = words.size() > 1 ? upper_case(words[1]) : "";
     if (verb == "LOAD" && words.size() == 3) words.insert(words.begin() + 2, "REPLACE");
-    if (verb == "RESTORE" && words.size() >= 3 && in_upper_case(words.back()) != "FLUSH") {
+    if (verb == "RESTORE" && words.size() >= 3 && upper_case(words.back()) != "FLUSH") {
         words.resize(3);
         words.emplace_back("REPLACE");
     }
@@ -62,7 +57,7 @@ void assign_keys(const std::string& name, std::vector<KeyName> keys, Step& step)
     };
     if (name == "MOVE") keys.push_back({database_at(2), keys[0].key});
     for (size_t i = 3; name == "COPY" && i + 1 < step.words.size(); ++i)
-        if (in_upper_case(step.words[i]) == "DB") keys[1].database = database_at(i + 1);
+        if (upper_case(step.words[i]) == "DB") keys[1].database = database_at(i + 1);
     step.written = keys;
     if (is_among(name, {"PEXPIREAT", "PERSIST", "EXPIRE", "PEXPIRE", "EXPIREAT", "GETEX"}))
         step.probe = {{"PEXPIRETIME", keys[0].key}, 0};
@@ -88,7 +83,7 @@ Plan plan_copies(const Link::Cluster& cluster, const Step& step, std::string rea
 // Redis has sent the SET, so its condition was met there. The key may have expired here.
 void drop_conditions(Words& set) {
     const auto is_condition = [](const std::string& word) {
-        return is_among(in_upper_case(word), {"NX", "XX", "GET"});
+        return is_among(upper_case(word), {"NX", "XX", "GET"});
     };
     set.erase(std::remove_if(set.begin() + 3, set.end(), is_condition), set.end());
 }
@@ -97,7 +92,7 @@ void drop_conditions(Words& set) {
 // accepts there, and ignores.
 void drop_trim_limit(Words& words) {
     for (size_t i = 2; i + 1 < words.size(); ++i) {
-        const std::string option = in_upper_case(words[i]);
+        const std::string option = upper_case(words[i]);
         if (option == "LIMIT") {
             const auto limit = words.begin() + static_cast<ptrdiff_t>(i--);
             words.erase(limit, limit + 2);
@@ -174,7 +169,7 @@ size_t Step::bytes() const {
 
 Plan Planner::plan(psync::Command command) {
     const uint64_t offset = command.end;
-    const std::string name = in_upper_case(command.words[0]);
+    const std::string name = upper_case(command.words[0]);
     Plan plan = plan_named(name, std::move(command));
     plan.name = name;
     for (size_t part = 0; part < plan.steps.size(); ++part) {

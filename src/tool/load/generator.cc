@@ -3,13 +3,11 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cmath>
 #include <cstdio>
 #include <cstring>
 #include <deque>
 #include <fcntl.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <optional>
@@ -42,7 +40,7 @@ struct Generator::Link {
     struct Started {
         uint64_t due, asked, key;
     };
-    int fd = -1;
+    runtime::Fd fd;
     std::optional<tls::ClientStream> tls;
     size_t endpoint = 0;
     std::unique_ptr<Session> session;
@@ -60,27 +58,13 @@ std::string key_name(const std::string& prefix, uint64_t number) {
 }
 
 Result<Generator::Endpoint> Generator::resolve(const std::string& name) {
-    const size_t colon = name.rfind(':');
-    Endpoint endpoint{name, name.substr(0, colon)};
-    std::string& host = endpoint.host;
-    if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-    uint16_t port = 0;
-    const char* const end = name.data() + name.size();
-    if (colon == name.npos || host.empty() ||
-        std::from_chars(name.data() + colon + 1, end, port).ptr != end || port == 0)
-        return fail(Errc::InvalidArgument, "'" + name + "' is not HOST:PORT");
-    const addrinfo hints{.ai_flags = AI_NUMERICSERV, .ai_socktype = SOCK_STREAM};
-    addrinfo* found = nullptr;
-    const int e = getaddrinfo(host.c_str(), name.c_str() + colon + 1, &hints, &found);
-    if (e != 0) return fail(Errc::InvalidArgument, "'" + name + "': " + gai_strerror(e));
-    const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(found, freeaddrinfo);
+    const port::Address named = TRY(port::Address::parse(name));
+    if (named.port == 0) return fail(Errc::InvalidArgument, "'" + name + "' is not HOST:PORT");
+    const auto all = runtime::resolve_name(named);
+    if (!all) return fail(Errc::InvalidArgument, all.error().context);
     // localhost is of both families, and most servers listen at its older address.
-    const addrinfo* best = found;
-    for (const addrinfo* a = found; a && best->ai_family != AF_INET; a = a->ai_next)
-        if (a->ai_family == AF_INET) best = a;
-    std::memcpy(&endpoint.address, best->ai_addr, best->ai_addrlen);
-    endpoint.size = best->ai_addrlen;
-    return endpoint;
+    const auto older = std::ranges::find(*all, AF_INET, &runtime::SocketAddress::family);
+    return Endpoint{name, named.host, older == all->end() ? all->front() : *older};
 }
 
 Result<std::unique_ptr<Generator>> Generator::make(Options options) {
@@ -105,33 +89,29 @@ Generator::Generator(Options options, std::vector<Endpoint> endpoints, int epoll
         c = static_cast<char>('!' + prng_.below(94));
 }
 
-Generator::~Generator() {
-    for (const auto& link : links_)
-        if (link->fd >= 0) close(link->fd);
-    close(epoll_);
-}
+Generator::~Generator() = default;
 
 Result<void> Generator::connect(Link& link) {
     const auto failed = [](const char* what) {
         return fail(Errc::Unavailable, std::string(what) + ": " + std::strerror(errno));
     };
     const Endpoint& to = endpoints_[link.endpoint];
-    link.fd = socket(to.address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (link.fd < 0) return failed("socket");
+    link.fd = runtime::Fd(socket(to.address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
+    if (!link.fd.valid()) return failed("socket");
     const int one = 1;
-    setsockopt(link.fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+    setsockopt(link.fd.get(), IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
     // Blocking, and all links wait meanwhile: a node that is there answers at once.
     const timeval patience{kAnswerTimeout / kSecond, 0};
-    setsockopt(link.fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
-    setsockopt(link.fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-    if (::connect(link.fd, reinterpret_cast<const sockaddr*>(&to.address), to.size) != 0)
-        return failed("connect");
+    setsockopt(link.fd.get(), SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
+    setsockopt(link.fd.get(), SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+    if (::connect(link.fd.get(), to.address.get(), to.address.size) != 0) return failed("connect");
     if (options_.tls) {
-        link.tls = TRY(tls::ClientStream::connect(options_.tls, link.fd, to.host));
-        fcntl(link.fd, F_SETFL, fcntl(link.fd, F_GETFL) | O_NONBLOCK);
+        link.tls = TRY(tls::ClientStream::connect(options_.tls, link.fd.get(), to.host));
+        fcntl(link.fd.get(), F_SETFL, fcntl(link.fd.get(), F_GETFL) | O_NONBLOCK);
     }
     epoll_event event{.events = EPOLLIN, .data = {.ptr = &link}};
-    if (epoll_ctl(epoll_, EPOLL_CTL_ADD, link.fd, &event) != 0) return failed("epoll_ctl");
+    if (epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, link.fd.get(), &event) != 0)
+        return failed("epoll_ctl");
     return {};
 }
 
@@ -150,14 +130,14 @@ void Generator::open(Link& link, uint64_t now) {
 
 ssize_t Generator::take(Link& link, void* to, size_t room) {
     if (link.tls) return link.tls->receive(to, room);
-    return recv(link.fd, to, room, MSG_DONTWAIT);
+    return recv(link.fd.get(), to, room, MSG_DONTWAIT);
 }
 
 ssize_t Generator::give(Link& link, const std::string& from) {
-    if (!link.tls) return send(link.fd, from.data(), from.size(), MSG_NOSIGNAL);
+    if (!link.tls) return send(link.fd.get(), from.data(), from.size(), MSG_NOSIGNAL);
     const ssize_t n = link.tls->send(from);
     if (n >= 0 || errno != EAGAIN) return n;
-    pollfd wait{link.fd, POLLOUT, 0};
+    pollfd wait{link.fd.get(), POLLOUT, 0};
     const int ready = poll(&wait, 1, static_cast<int>(kAnswerTimeout / kMillisecond));
     errno = ready == 0 ? ETIMEDOUT : EINTR;
     return -1;
@@ -171,8 +151,7 @@ void Generator::restart(Link& link, uint64_t now, const std::string& why) {
         for (const auto& lost : link.started)
             again_.push_back(lost.key);
     link.tls.reset();
-    if (link.fd >= 0) close(link.fd);
-    link.fd = -1;
+    link.fd.reset();
     link.started.clear();
     link.endpoint = (link.endpoint + 1) % endpoints_.size();
     link.resume_at = now + kPauseAfterFailure;
@@ -242,7 +221,7 @@ void Generator::offer(uint64_t now) {
     for (size_t without_room = 0; offered_ < due && without_room < links_.size();) {
         Link& link = *links_[next_link_++ % links_.size()];
         const bool room =
-            link.fd >= 0 && link.resume_at == 0 && link.started.size() < options_.pipeline;
+            link.fd.valid() && link.resume_at == 0 && link.started.size() < options_.pipeline;
         without_room = room ? 0 : without_room + 1;
         if (!room) continue;
         const auto at = static_cast<uint64_t>(static_cast<double>(offered_) * 1e9 / options_.rate);
@@ -255,7 +234,7 @@ void Generator::offer(uint64_t now) {
 }
 
 void Generator::flush(Link& link) {
-    while (!link.out.empty() && link.fd >= 0) {
+    while (!link.out.empty() && link.fd.valid()) {
         const ssize_t n = give(link, link.out);
         if (n < 0 && errno == EINTR) continue;
         if (n < 0) return restart(link, clock_ns(), "send: " + std::string(std::strerror(errno)));
@@ -309,7 +288,7 @@ void Generator::tick(uint64_t now) {
         if (link->resume_at != 0) {
             if (now < link->resume_at) continue;
             link->resume_at = 0;
-            if (link->fd < 0) {
+            if (!link->fd.valid()) {
                 open(*link, now);
             } else {
                 ask(*link, now);
@@ -328,14 +307,14 @@ void Generator::tick(uint64_t now) {
 
 void Generator::on_event(Link& link) {
     do
-        if (link.fd >= 0) readable(link);
-    while (link.fd >= 0 && link.tls && link.tls->pending());
+        if (link.fd.valid()) readable(link);
+    while (link.fd.valid() && link.tls && link.tls->pending());
 }
 
 void Generator::wait_for_events(int milliseconds) {
     std::array<epoll_event, 64> events;
     const int count =
-        epoll_wait(epoll_, events.data(), static_cast<int>(events.size()), milliseconds);
+        epoll_wait(epoll_.get(), events.data(), static_cast<int>(events.size()), milliseconds);
     for (int i = 0; i < count; ++i)
         on_event(*static_cast<Link*>(events[static_cast<size_t>(i)].data.ptr));
 }
@@ -344,7 +323,9 @@ void Generator::wait_for_events(int milliseconds) {
 void Generator::drain() {
     draining_ = true;
     const uint64_t end = clock_ns() + kAnswerTimeout;
-    const auto under_way = [](const auto& link) { return link->fd >= 0 && !link->started.empty(); };
+    const auto under_way = [](const auto& link) {
+        return link->fd.valid() && !link->started.empty();
+    };
     while (clock_ns() < end && std::any_of(links_.begin(), links_.end(), under_way))
         wait_for_events(kTickMilliseconds);
 }

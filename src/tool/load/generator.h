@@ -7,16 +7,15 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <netinet/in.h>
 #include <optional>
 #include <string>
-#include <sys/socket.h>
 #include <sys/types.h>
 #include <vector>
 
 #include "base/prng.h"
 #include "base/result.h"
 #include "client/tls/client_tls.h"
+#include "runtime/epoll/system.h"
 #include "tool/load/histogram.h"
 #include "tool/load/session.h"
 
@@ -91,8 +90,7 @@ private:
     struct Link;
     struct Endpoint {
         std::string name, host;  // as it was given
-        sockaddr_storage address{};
-        socklen_t size = 0;
+        runtime::SocketAddress address;
     };
     static Result<Endpoint> resolve(const std::string& name);
     Generator(Options options, std::vector<Endpoint> endpoints, int epoll);
@@ -122,7 +120,7 @@ private:
     Prng prng_;
     const std::vector<Endpoint> endpoints_;
     std::vector<std::unique_ptr<Link>> links_;
-    const int epoll_;
+    const runtime::Fd epoll_;
     std::string value_;
     bool draining_ = false;  // nothing is asked any more
     uint64_t next_fill_ = 0;

@@ -1,1 +1,1 @@
-module(DEPS base proto/resp client/tls)
+module(DEPS base runtime/epoll port proto/resp client/tls)

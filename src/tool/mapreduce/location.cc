@@ -1,6 +1,6 @@
 #include <algorithm>
-#include <cctype>
 
+#include "base/ascii.h"
 #include "client/console/text.h"
 #include "tool/mapreduce/job.h"
 
@@ -32,10 +32,8 @@ Result<Location> location_of(std::string_view text) {
                         "keyspace:NAME, topic:NAME, or - for the standard stream");
     };
     if (text == "-") return Location{Location::Kind::Standard, "-"};
-    const auto lower = [](unsigned char letter) { return static_cast<char>(std::tolower(letter)); };
     for (const Scheme& scheme : kSchemes) {
-        if (!std::ranges::equal(text.substr(0, scheme.prefix.size()), scheme.prefix, {}, lower))
-            continue;
+        if (lower_case(text.substr(0, scheme.prefix.size())) != scheme.prefix) continue;
         std::string_view name = text.substr(scheme.prefix.size());
         while (name.starts_with('/'))
             name.remove_prefix(1);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <csignal>
 #include <cstring>
 #include <deque>
@@ -14,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/ascii.h"
 #include "client/console/text.h"
 
 namespace asterias::mapreduce {
@@ -154,12 +154,9 @@ Result<> Child::take_remark(const std::string& line) {
     if (line.starts_with(kStatusMark)) return {};
     if (const size_t comma = line.rfind(',');
         line.starts_with(kCounterMark) && comma != std::string::npos) {
-        int64_t amount = 0;
-        const char* const end = line.data() + line.size();
         const size_t digits = std::min(line.find_first_not_of(' ', comma + 1), line.size());
-        const auto [stop, error] = std::from_chars(line.data() + digits, end, amount);
-        if (error == std::errc() && stop == end)
-            return state_.count(line.substr(0, comma).substr(kCounterMark.size()), amount);
+        if (const auto amount = to_number<int64_t>(line.substr(digits)))
+            return state_.count(line.substr(0, comma).substr(kCounterMark.size()), *amount);
     }
     state_.relay(line);
     if (remarks_.size() == kReportedLines) remarks_.pop_front();

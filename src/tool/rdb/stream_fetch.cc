@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "client/reply_map.h"
 #include "facet/stream/ids.h"
 #include "wire/errors/kinds.h"
 #include "wire/writer.h"
@@ -13,14 +14,6 @@ namespace {
 using PartKind = rdb::StreamPart::Kind;
 
 constexpr uint64_t kStreamPageMost = 4096, kStreamPageBytes = 2 * 1024 * 1024;
-
-// The value of a field in a reply of XINFO, or null.
-const resp::Value& field_of(const resp::Value& fields, std::string_view name) {
-    static const resp::Value kAbsent;
-    for (size_t i = 0; i + 1 < fields.items.size(); i += 2)
-        if (fields.items[i].text.view() == name) return fields.items[i + 1];
-    return kAbsent;
-}
 
 rdb::StreamId id_of(const resp::Value& text) {
     return kv::parse_id(text.text.view()).value_or(rdb::StreamId{});
@@ -33,9 +26,9 @@ public:
     Result<bool> read(const rdb::Visitor& visit) {
         TRY(read_groups());
         const resp::Value info = TRY(ask({"XINFO", "STREAM", key_}));
-        const rdb::StreamPart head{PartKind::Head, id_of(field_of(info, "last-generated-id")),
-                                   id_of(field_of(info, "max-deleted-entry-id")),
-                                   static_cast<uint64_t>(field_of(info, "entries-added").integer)};
+        const rdb::StreamPart head{PartKind::Head, id_of(part_of(info, "last-generated-id")),
+                                   id_of(part_of(info, "max-deleted-entry-id")),
+                                   static_cast<uint64_t>(part_of(info, "entries-added").integer)};
         if (!TRY(read_entries(head.id, visit)) || is_gone_ || !visit({.stream = head}))
             return false;
         for (const auto& [name, group] : groups_) {
@@ -114,18 +107,18 @@ private:
     Result<> read_groups() {
         const resp::Value groups = TRY(ask({"XINFO", "GROUPS", key_}));
         for (const resp::Value& info : groups.items) {
-            const std::string name = field_of(info, "name").text.str();
-            const resp::Value& read = field_of(info, "entries-read");
+            const std::string name = part_of(info, "name").text.str();
+            const resp::Value& read = part_of(info, "entries-read");
             Group& group = groups_[name];
             group.position = {
                 .kind = PartKind::Group,
-                .id = id_of(field_of(info, "last-delivered-id")),
+                .id = id_of(part_of(info, "last-delivered-id")),
                 .count = read.is_null() ? rdb::kUnknownCount : static_cast<uint64_t>(read.integer)};
             TRY(read_pending(name, group));
             const resp::Value consumers = TRY(ask({"XINFO", "CONSUMERS", key_, name}));
             for (const resp::Value& consumer : consumers.items)
-                group.consumers[field_of(consumer, "name").text.str()].seen.time_ms =
-                    link_.now_ms() - field_of(consumer, "idle").integer;
+                group.consumers[part_of(consumer, "name").text.str()].seen.time_ms =
+                    link_.now_ms() - part_of(consumer, "idle").integer;
         }
         return {};
     }

@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <set>
 
+#include "base/text.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
@@ -22,10 +23,7 @@ std::string masters_among(const std::vector<port::Address>& nodes, uint16_t port
         node.port = port;
         places.insert(node.describe());
     }
-    std::string all;
-    for (const std::string& place : places)
-        all += (all.empty() ? "" : ",") + place;
-    return all;
+    return joined(places, ",");
 }
 
 size_t copies_in_state(const json::Value& program, std::string_view state) {

@@ -2,6 +2,7 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "base/text.h"
 #include "client/console/json_output.h"
 #include "client/console/private_file.h"
 #include "client/console/version.h"
@@ -35,9 +36,7 @@ Outcome<std::string> add_input(const Site& site, job::Spec& spec, const std::str
 
 // The driver and its tasks act as the user of this command.
 Outcome<void> add_login(const Site& site, job::Spec& spec) {
-    std::string nodes;
-    for (const port::Address& node : site.nodes())
-        nodes += (nodes.empty() ? "" : ",") + node.describe();
+    const std::string nodes = joined(site.nodes(), ",", &port::Address::describe);
     const auto login = app::profile_of_login(nodes);
     if (!login) return site.fail(app::kUsage, login.error().context);
     if (!login->tls_cert.empty())

@@ -1,4 +1,5 @@
 // asterias sql list.
+#include "base/text.h"
 #include "client/console/text.h"
 #include "facet/sql/findings.h"
 #include "tool/sql/site.h"
@@ -44,8 +45,7 @@ std::string servers_text(const std::vector<Server>& servers) {
         rows[first][4] = server.backup_ms
                              ? std::to_string(server.backup_age_seconds(now_ms()) / 60) + " min ago"
                              : "-";
-        for (const std::string& database : server.databases)
-            rows[first][5] += (rows[first][5].empty() ? "" : ", ") + database;
+        rows[first][5] = joined(server.databases, ", ");
         for (const admin::Finding& finding : judge(server, now_ms()))
             troubles += "warning: " + app::shown(finding.what) + "\n";
     }

@@ -3,9 +3,11 @@
 #include <cstdio>
 #include <thread>
 
+#include "base/ascii.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
+#include "client/endpoints.h"
 #include "client/reply_map.h"
 #include "tool/sql/order.h"
 #include "wire/admin/status.h"
@@ -43,9 +45,7 @@ Result<Node> read_node(uint64_t number, const port::Address& address, const app:
     auto client = TRY(app::RespClient::connect(address, kNodeTime, access));
     const std::string info = TRY(client.call({"info", "replication"})).text.str();
     const auto figure = [&info](const std::string& name) {
-        const size_t at = info.find("asterias_" + name + ":");
-        return static_cast<uint16_t>(at == info.npos ? 0
-                                                     : std::atoi(&info[info.find(':', at) + 1]));
+        return to_number<uint16_t>(app::info_field(info, "asterias_" + name)).value_or(0);
     };
     return Node{number,
                 address.host,

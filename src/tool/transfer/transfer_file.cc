@@ -31,7 +31,7 @@ Result<TransferFile> TransferFile::to_read(const std::string& path) {
 
 Result<TransferFile> TransferFile::to_write(const std::string& path) {
     auto file = opened(::open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600), path);
-    if (file && ::flock(file->fd_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+    if (file && ::flock(file->fd_.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
         return fail(Errc::Io, path + " is in use by another process");
     return file;
 }
@@ -43,17 +43,6 @@ Result<TransferFile> TransferFile::temporary(const std::string& beside) {
     return file;
 }
 
-TransferFile::TransferFile(TransferFile&& other) noexcept
-    : fd_(std::exchange(other.fd_, -1)),
-      path_(std::move(other.path_)),
-      has_name_(other.has_name_),
-      written_(other.written_),
-      tail_(std::move(other.tail_)) {}
-
-TransferFile::~TransferFile() {
-    if (fd_ >= 0) ::close(fd_);
-}
-
 std::unexpected<Error> TransferFile::failed(const char* what) const {
     return fail(Errc::Io, path_ + " cannot be " + what + ": " + std::strerror(errno));
 }
@@ -61,7 +50,7 @@ std::unexpected<Error> TransferFile::failed(const char* what) const {
 rdb::Input::Source TransferFile::source(uint64_t from, uint64_t to) const {
     return [this, from, to, piece = std::string()]() mutable -> Result<std::string_view> {
         piece.resize(std::min(kReadBytes, to - from));
-        const ssize_t count = ::pread(fd_, piece.data(), piece.size(), from);
+        const ssize_t count = ::pread(fd_.get(), piece.data(), piece.size(), from);
         if (count < 0) return failed("read");
         from += count;
         return std::string_view(piece.data(), count);
@@ -70,7 +59,7 @@ rdb::Input::Source TransferFile::source(uint64_t from, uint64_t to) const {
 
 Result<> TransferFile::write(uint64_t offset, std::string_view bytes) {
     while (!bytes.empty()) {
-        const ssize_t count = ::pwrite(fd_, bytes.data(), bytes.size(), offset);
+        const ssize_t count = ::pwrite(fd_.get(), bytes.data(), bytes.size(), offset);
         if (count <= 0) return failed("written");
         offset += count;
         bytes.remove_prefix(count);
@@ -88,7 +77,7 @@ Result<> TransferFile::flush() {
 
 Result<> TransferFile::sync() {
     TRY(flush());
-    if (::fdatasync(fd_) != 0) return failed("written");
+    if (::fdatasync(fd_.get()) != 0) return failed("written");
     return {};
 }
 
@@ -99,7 +88,7 @@ Result<> TransferFile::overwrite(uint64_t offset, std::string_view bytes) {
 
 Result<> TransferFile::truncate(uint64_t size) {
     TRY(flush());
-    if (::ftruncate(fd_, size) != 0) return failed("shortened");
+    if (::ftruncate(fd_.get(), size) != 0) return failed("shortened");
     written_ = size;
     return {};
 }
@@ -114,7 +103,8 @@ Result<> TransferFile::rename(const std::string& path) {
 Result<> TransferFile::sync_name(const std::string& path) {
     const std::string parent = std::filesystem::path(path).parent_path() / ".";
     const TransferFile directory(::open(parent.c_str(), O_RDONLY | O_CLOEXEC), parent);
-    if (directory.fd_ < 0 || ::fsync(directory.fd_) != 0) return directory.failed("synced");
+    if (directory.fd_.get() < 0 || ::fsync(directory.fd_.get()) != 0)
+        return directory.failed("synced");
     return {};
 }
 

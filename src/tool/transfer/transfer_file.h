@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "runtime/epoll/system.h"
 #include "wire/rdb/input.h"
 #include "wire/writer.h"
 
@@ -17,8 +18,6 @@ public:
     static Result<TransferFile> to_write(const std::string& path);
     // On the disk of `beside`, without a name.
     static Result<TransferFile> temporary(const std::string& beside);
-    TransferFile(TransferFile&& other) noexcept;
-    ~TransferFile();
 
     uint64_t size() const { return written_ + tail_.size(); }
     // Of bytes that were flushed. The file stays in place for as long as the source is used.
@@ -43,7 +42,7 @@ private:
     Result<> write(uint64_t offset, std::string_view bytes);
     std::unexpected<Error> failed(const char* what) const;
 
-    int fd_;
+    runtime::Fd fd_;
     std::string path_;
     bool has_name_ = true;
     uint64_t written_ = 0;

@@ -34,13 +34,6 @@ std::unexpected<Error> refusal(const resp::Value& reply) {
                                                  : "unexpected reply: " + reply.describe());
 }
 
-std::string_view info_field(std::string_view info, std::string_view name) {
-    const size_t at = info.find("\n" + std::string(name) + ":");
-    if (at == info.npos) return {};
-    info.remove_prefix(at + name.size() + 2);
-    return info.substr(0, info.find('\r'));
-}
-
 Link::Link(RedisDoors doors, std::optional<RespClient> client, const Caller& caller,
            double timeout_s)
     : doors_(std::move(doors)), client_(std::move(client)), caller_(caller), timeout_(timeout_s) {

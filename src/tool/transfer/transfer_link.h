@@ -62,7 +62,5 @@ private:
 
 // Conflict, with the text of an error reply.
 std::unexpected<Error> refusal(const resp::Value& reply);
-// The value of a field in a reply of INFO, or an empty text.
-std::string_view info_field(std::string_view info, std::string_view name);
 
 }  // namespace asterias::app

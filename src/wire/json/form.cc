@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/ascii.h"
 #include "base/text.h"
 
 namespace asterias::json {
@@ -21,10 +22,7 @@ constexpr TimeUnit kTimeUnits[] = {{"d day days ", 86'400'000},
                                    {"s sec secs second seconds ", 1000},
                                    {"ms ", 1}};
 
-char folded(char c) {
-    if (c == '_') return '-';
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
-}
+char folded(char c) { return c == '_' ? '-' : lower_letter(c); }
 
 bool is_same_word(std::string_view a, std::string_view b) {
     return std::ranges::equal(a, b, {}, folded, folded);
@@ -38,13 +36,6 @@ int64_t ms_of_unit(std::string_view word) {
             rest.remove_prefix(end + 1);
         }
     return 0;
-}
-
-std::string listed(const auto& words) {
-    std::string all;
-    for (const std::string_view word : words)
-        all.append(all.empty() ? "" : ", ").append(word);
-    return all;
 }
 
 }  // namespace
@@ -148,11 +139,8 @@ void Form::duration(std::string_view name, Duration& to, Duration least, Duratio
 std::optional<uint64_t> Form::whole_number(std::string_view name, uint64_t least, uint64_t most) {
     const Value* value = member(name);
     if (!value) return std::nullopt;
-    const std::string_view digits = value->text.view();
-    uint64_t number = 0;
-    const auto [end, error] = std::from_chars(digits.begin(), digits.end(), number);
-    if (error == std::errc() && end == digits.end() && number >= least && number <= most)
-        return number;
+    const auto number = to_number(value->text.view());
+    if (number && *number >= least && *number <= most) return number;
     refuse(name,
            "takes a whole number from " + std::to_string(least) + " to " + std::to_string(most));
     return std::nullopt;
@@ -164,7 +152,7 @@ std::optional<size_t> Form::position(std::string_view name,
     if (!value) return std::nullopt;
     for (const std::string_view& word : words)
         if (is_same_word(word, value->text.view())) return &word - words.begin();
-    refuse(name, "takes one of " + listed(words));
+    refuse(name, "takes one of " + joined(words, ", "));
     return std::nullopt;
 }
 
@@ -210,8 +198,9 @@ void Form::finish() {
         if (std::ranges::none_of(known_, [&](auto known) { return is_same_word(known, name); })) {
             // A mistyped name explains why another one is missing.
             if (*first_ && (*first_)->pointer == pointer_) first_->reset();
-            return refuse(name, known_.empty() ? "is not known here"
-                                               : "is not known here; there are " + listed(known_));
+            return refuse(name, known_.empty()
+                                    ? "is not known here"
+                                    : "is not known here; there are " + joined(known_, ", "));
         }
         if (name_of(name) != &object_->items[i]) return refuse(name, "is given twice");
     }

@@ -5,9 +5,9 @@
 //                     {value}... or {number of fields}{{field}{value}}...
 //                     {number of the items of this entry}
 #include <algorithm>
-#include <charconv>
 #include <set>
 
+#include "base/ascii.h"
 #include "wire/rdb/packed.h"
 #include "wire/rdb/stream.h"
 
@@ -50,12 +50,9 @@ private:
         return item_;
     }
     uint64_t number(Packed& items) {
-        const std::string& digits = item(items);
-        const char* end = digits.data() + digits.size();
-        int64_t value = 0;
-        const auto [stop, error] = std::from_chars(digits.data(), end, value);
-        if (error != std::errc{} || stop != end) in_.damaged("a number in a stream is invalid");
-        return static_cast<uint64_t>(value);
+        const auto value = to_number<int64_t>(item(items));
+        if (!value) in_.damaged("a number in a stream is invalid");
+        return static_cast<uint64_t>(value.value_or(0));
     }
 
     void node() {
