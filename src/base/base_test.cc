@@ -16,22 +16,16 @@
 namespace asterias {
 namespace {
 
-TEST(Bytes, SlicesShareTheBufferAndChargeItsBudgetUntilTheLastOneGoes) {
-    Budget node("node", 100), connection("connection", 10, &node);
+TEST(Bytes, SlicesShareTheBufferUntilTheLastOneGoes) {
+    Bytes tail;
     {
-        Bytes tail;
-        {
-            Bytes all = Bytes::copy("hello world", &connection);
-            tail = all.suffix(6);
-            EXPECT_EQ(tail.data(), all.data() + 6);
-        }
-        EXPECT_EQ(tail.view(), "world");
-        EXPECT_EQ(connection.used(), 11u);
-        EXPECT_EQ(node.used(), 11u);
-        ASSERT_NE(connection.exceeded(), nullptr);
-        EXPECT_EQ(connection.exceeded()->name(), "connection");
+        const Bytes all = Bytes::copy("hello world");
+        tail = all.suffix(6);
+        EXPECT_EQ(tail.data(), all.data() + 6);
+        EXPECT_FALSE(tail.unique());
     }
-    EXPECT_EQ(node.used(), 0u);
+    EXPECT_EQ(tail.view(), "world");
+    EXPECT_TRUE(tail.unique());
 }
 
 TEST(Bytes, BuilderBecomesBytesWithoutACopy) {

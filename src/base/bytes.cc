@@ -11,28 +11,23 @@
 namespace asterias {
 namespace detail {
 
-Buffer* Buffer::make(size_t capacity, Budget* budget) {
+Buffer* Buffer::make(size_t capacity) {
     CHECK(capacity <= std::numeric_limits<uint32_t>::max(), "one buffer holds less than 4 GiB");
     void* memory = std::malloc(sizeof(Buffer) + capacity);
     if (!memory) throw std::bad_alloc();
     auto* buffer = new (memory) Buffer;
     buffer->capacity = static_cast<uint32_t>(capacity);
-    buffer->budget = budget;
-    if (budget) budget->charge(capacity);
     return buffer;
 }
 
-void Buffer::destroy() {
-    if (budget) budget->release(capacity);
-    std::free(this);
-}
+void Buffer::destroy() { std::free(this); }
 
 }  // namespace detail
 
-Bytes Bytes::copy(std::string_view text, Budget* budget) {
+Bytes Bytes::copy(std::string_view text) {
     if (text.empty()) return {};
     Bytes b;
-    b.buffer_ = detail::Buffer::make(text.size(), budget);
+    b.buffer_ = detail::Buffer::make(text.size());
     std::memcpy(b.buffer_->data(), text.data(), text.size());
     b.data_ = b.buffer_->data();
     b.size_ = text.size();
@@ -49,16 +44,16 @@ Bytes Bytes::slice(size_t offset, size_t count) const {
 
 Bytes Bytes::compact() const {
     if (!buffer_ || size_ * 2 >= buffer_->capacity) return *this;
-    return copy(view(), buffer_->budget);
+    return copy(view());
 }
 
-BytesBuilder::BytesBuilder(size_t capacity, Budget* budget) : budget_(budget) {
-    if (capacity > 0) buffer_ = detail::Buffer::make(capacity, budget);
+BytesBuilder::BytesBuilder(size_t capacity) {
+    if (capacity > 0) buffer_ = detail::Buffer::make(capacity);
 }
 
 void BytesBuilder::grow(size_t at_least) {
     size_t capacity = std::max<size_t>({at_least, this->capacity() * 2, 64});
-    auto* bigger = detail::Buffer::make(capacity, budget_);
+    auto* bigger = detail::Buffer::make(capacity);
     if (size_ > 0) std::memcpy(bigger->data(), buffer_->data(), size_);
     if (buffer_) buffer_->unref();
     buffer_ = bigger;

@@ -14,18 +14,15 @@
 #include <string_view>
 #include <utility>
 
-#include "base/budget.h"
-
 namespace asterias {
 
 namespace detail {
 struct Buffer {
     std::atomic<uint32_t> refs{1};
     uint32_t capacity = 0;
-    Budget* budget = nullptr;
     uint8_t* data() { return reinterpret_cast<uint8_t*>(this + 1); }
 
-    static Buffer* make(size_t capacity, Budget* budget);
+    static Buffer* make(size_t capacity);
     void ref() { refs.fetch_add(1, std::memory_order_relaxed); }
     void unref() {
         if (refs.fetch_sub(1, std::memory_order_acq_rel) == 1) destroy();
@@ -56,8 +53,8 @@ public:
         if (buffer_) buffer_->unref();
     }
 
-    // A fresh buffer with a copy of `text`, charged to `budget` if there is one.
-    static Bytes copy(std::string_view text, Budget* budget = nullptr);
+    // A fresh buffer with a copy of `text`.
+    static Bytes copy(std::string_view text);
     // A slice of memory that lives for ever (string literals).
     static Bytes literal(std::string_view text) {
         Bytes b;
@@ -97,15 +94,12 @@ private:
 // A growing buffer that becomes Bytes without a copy.
 class BytesBuilder {
 public:
-    explicit BytesBuilder(size_t capacity = 0, Budget* budget = nullptr);
+    explicit BytesBuilder(size_t capacity = 0);
     BytesBuilder(BytesBuilder&& o) noexcept
-        : buffer_(std::exchange(o.buffer_, nullptr)),
-          size_(std::exchange(o.size_, 0)),
-          budget_(o.budget_) {}
+        : buffer_(std::exchange(o.buffer_, nullptr)), size_(std::exchange(o.size_, 0)) {}
     BytesBuilder& operator=(BytesBuilder&& o) noexcept {
         std::swap(buffer_, o.buffer_);
         std::swap(size_, o.size_);
-        std::swap(budget_, o.budget_);
         return *this;
     }
     ~BytesBuilder() {
@@ -146,7 +140,6 @@ private:
 
     detail::Buffer* buffer_ = nullptr;
     size_t size_ = 0;
-    Budget* budget_ = nullptr;
 };
 
 }  // namespace asterias

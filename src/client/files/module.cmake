@@ -1,2 +1,2 @@
-module(COLD DEPS base runtime/epoll wire/errors proto/resp client/console client HEAVY
-                 OpenSSL::Crypto)
+module(COLD DEPS base wire/errors proto/resp runtime/epoll client/console client
+       HEAVY OpenSSL::Crypto)

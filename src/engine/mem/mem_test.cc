@@ -275,16 +275,16 @@ TEST(Mem, whatever_a_crash_leaves_has_its_owner) {
     }
 }
 
-TEST(Mem, stored_bytes_do_not_hold_on_to_the_callers_budget) {
-    Budget budget("connection", 1000);
+TEST(Mem, stored_bytes_do_not_hold_on_to_the_callers_buffers) {
+    const Bytes key = Bytes::copy("k"), value = Bytes::copy("value");
     MemImage image;
     auto engine = open_mem(image, {});
     {
         EngineBatch batch;
-        batch.put(Bytes::copy("k", &budget), Bytes::copy("value", &budget));
+        batch.put(key, value);
         ASSERT_TRUE((*engine)->write(batch));
     }
-    EXPECT_EQ(budget.used(), 0);
+    EXPECT_TRUE(key.unique() && value.unique());
 }
 
 }  // namespace

@@ -120,30 +120,27 @@ TEST(RespParser, ABulkInSmallPiecesIsAskedForOnceAndTheArgumentsBeforeItAreConsu
 }
 
 TEST(RespParser, AnnouncedLengthsAllocateNothing) {
-    Budget budget("input", 1 << 20);
     Parser parser;
-    const Bytes input = Bytes::copy("*1048576\r\n$536870912\r\n", &budget);
+    const Bytes input = Bytes::copy("*1048576\r\n$536870912\r\n");
     size_t at = 0;
     EXPECT_TRUE(std::holds_alternative<NeedMore>(parser.next(input, at)));
     EXPECT_EQ(at, input.size());
     EXPECT_EQ(parser.held_bytes(), 0u);
-    EXPECT_EQ(budget.used(), input.size());
+    EXPECT_TRUE(input.unique());
 }
 
 TEST(RespParser, AnUnfinishedRequestDoesNotKeepTheReadBuffersOfItsArguments) {
-    Budget budget("input", 1 << 20);
     Parser parser;
     const std::string head = "*9\r\n", argument = "$3\r\nabc\r\n";
     for (int i = 0; i < 9; ++i) {
-        BytesBuilder buffer(64 * 1024, &budget);
+        BytesBuilder buffer(64 * 1024);
         if (i == 0) buffer.append(head);
         buffer.append(argument);
         size_t at = 0;
-        const Outcome outcome = parser.next(buffer.take(), at);
-        EXPECT_EQ(std::holds_alternative<Request>(outcome), i == 8);
-        if (i < 8) EXPECT_LT(budget.used(), 1000u);
+        const Bytes input = buffer.take();
+        EXPECT_EQ(std::holds_alternative<Request>(parser.next(input, at)), i == 8);
+        EXPECT_TRUE(input.unique());
     }
-    EXPECT_EQ(budget.used(), 0u);
 }
 
 std::string error_of(Parser parser, const std::string& stream, size_t piece) {

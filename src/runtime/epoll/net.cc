@@ -216,7 +216,7 @@ EpollNet::EpollNet(EpollShard& shard)
       resumptions_(shard.common().registry.counter(
           "asterias_net_tls_resumptions_total",
           "Completed TLS handshakes of other nodes that resumed a session.", shard.label())),
-      chunk_(shard.common().options.read_buffer_bytes, shard.common().options.read_budget) {}
+      chunk_(shard.common().options.read_buffer_bytes) {}
 
 EpollNet::~EpollNet() {
     while (!lingering_.empty()) {

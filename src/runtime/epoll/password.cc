@@ -249,11 +249,6 @@ bool Users::empty() const {
     return impl_->table.empty();
 }
 
-bool Users::knows(const std::string& user) const {
-    const std::lock_guard lock(impl_->mutex);
-    return impl_->table.contains(user);
-}
-
 bool Users::remembers(const std::string& user, std::string_view password) const {
     const Impl::Mac mac = impl_->mac(password);
     const std::lock_guard lock(impl_->mutex);

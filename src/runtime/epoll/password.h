@@ -74,7 +74,6 @@ public:
     // The same for users with several passwords.
     void replace_lists(Lists lists);
     bool empty() const;
-    bool knows(const std::string& user) const;
     // Whether check() has found this password right, and the user still has it.
     bool remembers(const std::string& user, std::string_view password) const;
     // Calls `done` on `shard`: at once if it is remembered or hopeless, else later.

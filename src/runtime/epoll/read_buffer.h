@@ -18,8 +18,8 @@ namespace asterias::runtime {
 class FillBuffer {
 public:
     FillBuffer() = default;
-    FillBuffer(size_t capacity, Budget* budget) {
-        BytesBuilder builder(capacity, budget);
+    explicit FillBuffer(size_t capacity) {
+        BytesBuilder builder(capacity);
         builder.extend(capacity);
         all_ = builder.take();
     }
@@ -47,12 +47,11 @@ private:
 // The chunk that the connections of a shard share.
 class SharedChunk {
 public:
-    SharedChunk(size_t bytes, Budget* budget) : bytes_(bytes), budget_(budget) {}
+    explicit SharedChunk(size_t bytes) : bytes_(bytes) {}
 
     // Room for one receive, at least a quarter of the chunk.
     std::span<uint8_t> room() {
-        if (buffer_.room().size() < std::max<size_t>(bytes_ / 4, 1))
-            buffer_ = FillBuffer(bytes_, budget_);
+        if (buffer_.room().size() < std::max<size_t>(bytes_ / 4, 1)) buffer_ = FillBuffer(bytes_);
         return buffer_.room();
     }
     Bytes take(size_t count) {
@@ -65,7 +64,6 @@ public:
 
 private:
     const size_t bytes_;
-    Budget* const budget_;
     FillBuffer buffer_;
 };
 
@@ -77,9 +75,9 @@ public:
     Bytes bytes() const { return buffer_.slice(from_); }
 
     // Keeps a copy of what a handler left of the shared chunk.
-    void keep(const Bytes& rest, size_t capacity, Budget* budget) {
+    void keep(const Bytes& rest, size_t capacity) {
         CHECK(empty(), "the shared chunk is read only when nothing is left");
-        buffer_ = FillBuffer(std::max(capacity, rest.size()), budget);
+        buffer_ = FillBuffer(std::max(capacity, rest.size()));
         std::memcpy(buffer_.room().data(), rest.data(), rest.size());
         buffer_.fill(rest.size());
         from_ = 0;
@@ -94,7 +92,7 @@ public:
     }
     // Room behind what is there, so that up to `wanted` bytes lie in one piece. Grows by doubling
     // rather than to `wanted` at once: a length field alone must not buy memory.
-    std::span<uint8_t> room(size_t wanted, size_t step, Budget* budget) {
+    std::span<uint8_t> room(size_t wanted, size_t step) {
         const size_t target =
             std::min(std::max(wanted, size() + step / 4), std::max(2 * size(), step));
         if (buffer_.capacity() - from_ < target) {
@@ -103,7 +101,7 @@ public:
             } else {
                 const Bytes rest = bytes();
                 buffer_ = {};
-                FillBuffer bigger(std::max(target, step), budget);
+                FillBuffer bigger(std::max(target, step));
                 std::memcpy(bigger.room().data(), rest.data(), rest.size());
                 bigger.fill(rest.size());
                 buffer_ = std::move(bigger);

@@ -14,7 +14,6 @@
 #include <string>
 #include <string_view>
 
-#include "base/budget.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/result.h"
@@ -39,7 +38,6 @@ struct RuntimeOptions {
 
     // One receive asks for at most this much; shared by the connections of a shard.
     size_t read_buffer_bytes = 64 * 1024;
-    Budget* read_budget = nullptr;  // charged for read buffers in use; outlives the Runtime
     // A handler that wants a longer message than this loses its connection (Errc::Limit).
     size_t max_message_bytes = 1u << 30;
     // Per shard; connections accepted beyond it are closed at once and counted.

@@ -213,14 +213,12 @@ void Socket::receive() {
 
 void Socket::keep(const Bytes& rest) {
     const auto& options = net_.shard().common().options;
-    rest_.keep(rest, full_receive_ ? options.read_buffer_bytes : kQuietRemainder,
-               options.read_budget);
+    rest_.keep(rest, full_receive_ ? options.read_buffer_bytes : kQuietRemainder);
 }
 
 void Socket::receive_into_rest() {
     const auto& options = net_.shard().common().options;
-    auto room = rest_.room(wanted_, full_receive_ ? options.read_buffer_bytes : kQuietRemainder,
-                           options.read_budget);
+    auto room = rest_.room(wanted_, full_receive_ ? options.read_buffer_bytes : kQuietRemainder);
     room = room.first(std::min(room.size(), kMostPerReceive));
     const ssize_t n = read_some(room);
     if (!received(n, room.size())) return;

@@ -1,1 +1,1 @@
-module(DEPS base runtime/epoll port proto/resp client/tls)
+module(DEPS base port proto/resp runtime/epoll client/tls)

@@ -1,1 +1,1 @@
-module(COLD DEPS base runtime/epoll wire/errors wire/json wire wire/rdb client/console client)
+module(COLD DEPS base wire/errors wire/json wire wire/rdb runtime/epoll client/console client)
