@@ -15,13 +15,7 @@ pytest.register_assert_rewrite(*(path.stem for path in pathlib.Path(__file__).pa
 
 from _cluster import Cluster
 
-pytest_plugins = [
-    "harness.memory_disk",
-    "harness.namespaces",
-    "harness.schedule",
-    "harness.scripts",
-    "harness.soak",
-]
+pytest_plugins = ["harness.memory_disk", "harness.namespaces", "harness.schedule", "harness.soak"]
 
 
 def pytest_configure():

@@ -1,7 +1,7 @@
 """Counts the reports of ctest and pytest.
 
   - An entry of ctest that is a GoogleTest binary counts case by case; any other counts as one.
-  - A test of pytest counts as one; a script counts its `ok`, `not ok` and `skip` lines.
+  - A test of pytest counts as one.
 A binary that dies counts as one failed. Skipped cases count as neither, and are named.
 """
 import pathlib
@@ -66,21 +66,10 @@ def count_ctest(junit: pathlib.Path, reports: pathlib.Path, tally: Tally) -> Non
 def count_pytest(junit: pathlib.Path, tally: Tally) -> None:
     for test in ElementTree.parse(junit).getroot().iter("testcase"):
         name = f"{test.get('file', test.get('classname'))}::{test.get('name')}"
-        name = name.removesuffix("::script")
         tally.seconds[name] = float(test.get("time", 0))
-        # The cases of a script: tests/harness/scripts.py.
-        cases = [(case.get("name"), case.get("value")) for case in test.iter("property")]
         if test.find("failure") is not None or test.find("error") is not None:
-            if not any(verdict == "not ok" for verdict, _ in cases):
-                tally.failed(name)
-        elif not cases and test.find("skipped") is not None:
+            tally.failed(name)
+        elif test.find("skipped") is not None:
             tally.skipped.append(name)
-        elif not cases:
+        else:
             tally.passed += 1
-        for verdict, text in cases:
-            if verdict == "ok":
-                tally.passed += 1
-            elif verdict == "skip":
-                tally.skipped.append(f"{name}: {text}")
-            elif verdict == "not ok":
-                tally.failed(f"{name}: {text}")

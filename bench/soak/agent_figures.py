@@ -4,7 +4,8 @@ import pathlib
 import re
 
 from _agents import Agent
-from _tap import Claims, expect
+from _tap import expect
+from soak.claims import Claims
 
 
 def figure(claims: Claims, what: str, value: float, most: float) -> None:

@@ -4,7 +4,8 @@ import functools
 import time
 
 from _cluster import Cluster, Node, run
-from _tap import Claims, equal, expect
+from _tap import equal, expect
+from soak.claims import Claims
 from processes import cpu_seconds, pss_mib
 from soak.nodes import disk_mib, order
 from soak.rounds import PARTS, Rounds, send, terms

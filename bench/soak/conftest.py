@@ -7,9 +7,9 @@ import tempfile
 import conftest as common
 import pytest
 from _cluster import BUILD, ROOT
-from _tap import Claims
 
 sys.path.append(str(ROOT / "bench"))
+from soak.claims import Claims  # noqa: E402
 
 # pytest shows a conftest.py only to the tests in its own folder.
 globals().update({name: value for name, value in vars(common).items() if name[0] != "_"})

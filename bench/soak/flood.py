@@ -2,7 +2,8 @@
 import argparse
 
 from _cluster import Cluster
-from _tap import Claims, equal, expect
+from _tap import equal, expect
+from soak.claims import Claims
 from soak.nodes import load
 from soak.rounds import terms
 

@@ -3,7 +3,8 @@ import argparse
 import functools
 
 import pytest
-from _tap import Claims, equal
+from _tap import equal
+from soak.claims import Claims
 from soak.churn import SECONDS, Churn, age
 from soak.nodes import new_cluster
 from soak.rounds import Rounds, send, terms

@@ -7,7 +7,8 @@ from collections.abc import Callable
 import pytest
 from _agents import Agent, Agents, Hosts
 from _cluster import ASTERIAS
-from _tap import Claims, poll
+from _tap import poll
+from soak.claims import Claims
 from soak.agent_figures import figure, own_mebibytes
 from soak.commands import output_of
 

@@ -10,7 +10,8 @@ import pytest
 from _cluster import Cluster, Node
 from _resp import Error, Resp, encode
 from _sandbox import Network
-from _tap import Claims, equal, expect, poll
+from _tap import equal, expect, poll
+from soak.claims import Claims
 
 NODES, SMALL_SIDE, CLIENTS_EACH, PAUSE_SECONDS = 5, 2, 2, 0.02
 EQUAL_WITHIN_SECONDS = 30

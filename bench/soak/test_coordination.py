@@ -7,7 +7,8 @@ import pytest
 from _cluster import Node
 from _etcd import ALL_KEYS, Address, Refused, Routes, b64, prefix, serving
 from _resp import Error, Resp, encode
-from _tap import Claims, equal, expect, poll
+from _tap import equal, expect, poll
+from soak.claims import Claims
 from processes import cpu_seconds
 from soak.churn import SECONDS, Churn, age
 from soak.nodes import (

@@ -7,7 +7,8 @@ import time
 import pytest
 from _cluster import Node
 from _locks import fields, surely
-from _tap import Claims, poll
+from _tap import poll
+from soak.claims import Claims
 from soak.churn import SECONDS, SIZES, SMALL_CACHE, Churn, age
 from soak.flood import Bystander
 from soak.nodes import new_cluster

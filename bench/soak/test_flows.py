@@ -15,7 +15,8 @@ from _cluster import Cluster
 from _flows import definition
 from _locks import surely
 from _resp import encode
-from _tap import Claims, equal, expect, poll
+from _tap import equal, expect, poll
+from soak.claims import Claims
 from processes import cpu_seconds
 from soak.churn import SECONDS, SMALL_CACHE, Churn, age
 from soak.flood import Bystander

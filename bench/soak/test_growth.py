@@ -7,7 +7,8 @@ import pytest
 from _cluster import run
 from _growth import Growing, command
 from _load import History, Load, judge, read_all
-from _tap import Claims, equal, expect
+from _tap import equal, expect
+from soak.claims import Claims
 from soak.nodes import new_cluster
 
 KEYS = 100_000  # of 1 KB, in each of two keyspaces
@@ -50,7 +51,8 @@ def test_growth(claims: Claims, chosen: argparse.Namespace) -> None:
         with Load(cluster, history, 1, SEED, per_epoch=2000, pace=0.01) as load:
             for step in cluster.steps():
                 first, begun = len(history.lines), time.monotonic()
-                claims.run([step])
+                with claims.claim(step.__doc__ or ""):
+                    step()
                 last, took = len(history.lines), time.monotonic() - begun
                 time.sleep(chosen.seconds or 8)
                 moving += history.lines[first:last]

@@ -15,7 +15,8 @@ import _s3
 import pytest
 from _locks import lease, surely
 from _sql import Site
-from _tap import Claims, equal, expect, poll
+from _tap import equal, expect, poll
+from soak.claims import Claims
 from processes import pss_mib
 from soak.nodes import new_cluster, percent_of_core
 

@@ -8,7 +8,8 @@ import time
 import pytest
 from _cluster import Cluster, Node
 from _resp import Error
-from _tap import Claims, expect, poll
+from _tap import expect, poll
+from soak.claims import Claims
 from soak.nodes import fill, load, new_cluster, order, scan
 from soak.watch import Answers, Client, Watch
 

@@ -2,7 +2,8 @@
 import argparse
 
 import pytest
-from _tap import Claims, expect
+from _tap import expect
+from soak.claims import Claims
 from soak.nodes import BESIDE_CACHE_MIB, FILL_SECONDS_MAX, expect_within, fill, load, new_cluster
 
 READ = ("--commands", "GET key:{n}")

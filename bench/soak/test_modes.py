@@ -11,7 +11,8 @@ import pytest
 from _cluster import Cluster, Node
 from _relay import Address, Server
 from _resp import Resp
-from _tap import Claims, equal, expect, poll
+from _tap import equal, expect, poll
+from soak.claims import Claims
 from soak.churn import SECONDS, Churn, age
 from soak.nodes import BESIDE_CACHE_MIB, expect_within, fill, new_cluster
 

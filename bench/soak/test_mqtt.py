@@ -8,7 +8,8 @@ import subprocess
 import pytest
 from _cluster import Node
 from _mqtt import PUBACK, Client, eventually
-from _tap import Claims, equal, expect
+from _tap import equal, expect
+from soak.claims import Claims
 from mqtt import WINDOW, Pair, exchange
 from processes import pss_mib
 from soak.churn import SECONDS, SMALL_CACHE, Churn, age

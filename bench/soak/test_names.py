@@ -8,7 +8,8 @@ from _cluster import Cluster
 from _locks import fields
 from _names import ask, register
 from _resp import Resp, encode
-from _tap import Claims, equal, expect, poll
+from _tap import equal, expect, poll
+from soak.claims import Claims
 from processes import pss_mib
 from soak.churn import SECONDS, Churn, age
 from soak.nodes import new_cluster

@@ -13,7 +13,8 @@ from collections.abc import Iterator
 import pytest
 from _cluster import Cluster, Node
 from _idle import allow_descriptors, pss
-from _tap import Claims, equal, expect, poll
+from _tap import equal, expect, poll
+from soak.claims import Claims
 from soak.churn import SECONDS, SMALL_CACHE, Churn, age
 from soak.flood import Bystander
 from soak.nodes import new_cluster

@@ -10,7 +10,8 @@ import pytest
 from _cluster import Cluster, Node
 from _locks import fields
 from _resp import Error, Resp
-from _tap import Claims, equal, expect, poll
+from _tap import equal, expect, poll
+from soak.claims import Claims
 from processes import pss_mib
 from soak.churn import SECONDS, SMALL_CACHE, Churn, age
 from soak.flood import Bystander

@@ -7,7 +7,8 @@ import time
 import pytest
 from _cluster import Cluster, kill_together, run
 from _resp import Resp, encode
-from _tap import Claims, equal, expect, poll
+from _tap import equal, expect, poll
+from soak.claims import Claims
 from processes import pss_mib
 from soak.nodes import fill, largest_engine, new_cluster, order, scan
 from soak.watch import Client

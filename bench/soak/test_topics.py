@@ -7,7 +7,8 @@ import confluent_kafka  # type: ignore
 import pytest
 from _kafka import PATIENCE, Wire, batch, servers
 from _locks import surely
-from _tap import Claims, expect, poll
+from _tap import expect, poll
+from soak.claims import Claims
 from soak.churn import SECONDS, SIZES, SMALL_CACHE, Churn, age
 from soak.flood import Bystander
 from soak.nodes import load, new_cluster, percent_of_core

@@ -10,7 +10,8 @@ from _cluster import Cluster
 from _idle import allow_descriptors, pss
 from _jobs import worker
 from _resp import encode
-from _tap import Claims, expect, poll
+from _tap import expect, poll
+from soak.claims import Claims
 from soak.nodes import new_cluster, percent_of_core
 
 

@@ -105,3 +105,15 @@ def test_a_page_opens_on_the_run_with_faults_and_ends_as_the_table_does(workdir)
     ):
         lab(name, "--faults", "cut", "--view", page)
         assert_contains(subprocess.check_output(browser, text=True, timeout=120), *parts)
+
+
+@pytest.mark.soak("lab")
+def test_no_experiment_breaks_a_promise_with_any_seed():
+    """the protocols of the laboratory keep their promises over many seeds"""
+    experiments = ["compare --members 3 --faults cut,churn,loss=20%,reorder", "rules", "snapshot"]
+    experiments += [f"{name} --faults all" for name in ("compare", "merge", "clocks")]
+    for seed in range(1, 1001):
+        for words in experiments:
+            done = run("lab", *words.split(), "--seed", seed)
+            assert done.returncode == DONE, f"asterias lab {words} --seed {seed}\n{done.stdout}"
+    print(f"figure: 1000 seeds of {len(experiments)} experiments, no promise broken")

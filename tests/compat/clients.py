@@ -20,7 +20,6 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
 
 from _cluster import HOST, Cluster
-from _tap import Claims, equal
 
 PYTHON3 = "/usr/bin/python3"
 HELD_SECONDS = 6  # longer than command-timeout
@@ -160,7 +159,7 @@ def main():
     names = sys.argv[1:] or list(LIBRARIES)
     if not LIBRARIES.keys() >= set(names):
         sys.exit(__doc__)
-    claims = Claims()
+    verdicts = []
     with Cluster() as cluster, concurrent.futures.ThreadPoolExecutor(8) as pool:
         proxy = Proxy(cluster.nodes[1].resp)
         for name in names:
@@ -170,14 +169,13 @@ def main():
                 continue
             setting = LIBRARIES[name][2]
             runs = [(fault, options) for fault in ("lost", "late") for options in {"", setting}]
-            with claims.claim(f"{name} {version} counts once with {setting or 'no setting'}"):
-                counts = pool.map(lambda run: counted(cluster, proxy, name, *run), runs)
-                found = dict(zip(runs, counts))
-                alone = ", ".join(f"{fault}: {found[fault, ''][1]}" for fault in ("lost", "late"))
-                print(f"  {name} {version} left alone counts {alone}", flush=True)
-                equal(found["lost", setting][1], 1, "the reply was lost")
-                equal(found["late", setting], ("1", 1), "the reply was late")
-    claims.end()
+            found = dict(zip(runs, pool.map(lambda run: counted(cluster, proxy, name, *run), runs)))
+            verdicts.append(found["lost", setting][1] == 1 and found["late", setting] == ("1", 1))
+            verdict = "ok" if verdicts[-1] else f"not ok ({found}):"
+            print(f"{verdict} {name} {version} counts once with {setting or 'no setting'}")
+            alone = ", ".join(f"{fault}: {found[fault, ''][1]}" for fault in ("lost", "late"))
+            print(f"  {name} {version} left alone counts {alone}", flush=True)
+    sys.exit(0 if verdicts and all(verdicts) else 1)
 
 
 if __name__ == "__main__":

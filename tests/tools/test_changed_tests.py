@@ -26,7 +26,7 @@ FILES = {
     "other.py": "",
 }
 UNITS = ["base", "fake", "facet/hash", "facet/all", "node", "sim", "app"]
-PYTHON = ["tests/types.py::script", "tests/cli/test_a.py::test_x", "tests/other.py::script"]
+PYTHON = ["tests/types.py::test_x", "tests/cli/test_a.py::test_x", "tests/other.py::test_x"]
 TESTS = [*UNITS, "sim_swarm", *PYTHON, "cpp_lint", "python_lint"]
 
 

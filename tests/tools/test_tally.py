@@ -14,16 +14,8 @@ GTEST = """<testsuites><testsuite name="Raft">
 <testcase name="Commits" classname="Raft" status="run" result="completed">{}</testcase>
 <testcase name="Later" classname="Raft" status="run" result="skipped"/>
 </testsuite></testsuites>"""
-FILES = {
-    "lines.py": "print('ok ping'); print('not ok get: nil'); print('ok set')",
-    "silent.py": "pass",
-    "silent_failure.py": "raise SystemExit(3)",
-    "skips.py": "print('skip cut links: no namespaces')",
-    "dies.py": "print('ok ping', flush=True); raise SystemExit(1)",
-    "hangs.py": "import signal; signal.pause()",
-    "_helper.py": "raise SystemExit(1)",
-    "folder/test_cases.py": """
-import pytest
+CASES = """
+import pytest, signal
 @pytest.fixture
 def broken():
     yield
@@ -32,15 +24,9 @@ def test_passes(): pass
 def test_fails(): assert False
 def test_skips(): pytest.skip()
 def test_teardown(broken): pass
-""",
-    "conftest.py": """
-import pytest
-pytest_plugins = ["harness.scripts", "harness.schedule"]
-def pytest_itemcollected(item):
-    if item.path.name == "hangs.py":
-        item.add_marker(pytest.mark.timeout(0.2))
-""",
-}
+@pytest.mark.timeout(0.2)
+def test_hangs(): signal.pause()
+"""
 
 
 def counted(folder, entries, gtest=None):
@@ -87,31 +73,36 @@ def test_a_binary_that_is_missing_failed(tmp_path):
     assert tally.failures == ["base"]
 
 
-def test_scripts_count_their_lines_and_tests_one_each(tmp_path):
-    tests = tmp_path / "tests"
-    shutil.copytree(ROOT / "tests/harness", tests / "harness")
-    shutil.copy(ROOT / "pytest.ini", tmp_path)
-    for helper in ROOT.glob("tests/_*.py"):
-        shutil.copy(helper, tests)
-    (tests / "folder").mkdir()
-    for name, text in FILES.items():
-        (tests / name).write_text(text)
-    subprocess.run([*run_tests.PYTEST, "-n2", "--junitxml=report.xml"], cwd=tmp_path, check=False)
+def counted_by_pytest(folder, files):
+    """Runs these files of tests with the project's settings and scheduler."""
+    shutil.copytree(ROOT / "tests/harness", folder / "tests/harness")
+    shutil.copy(ROOT / "pytest.ini", folder)
+    for name, text in {"conftest.py": 'pytest_plugins = ["harness.schedule"]', **files}.items():
+        (folder / "tests" / name).write_text(text)
+    subprocess.run([*run_tests.PYTEST, "-n2", "--junitxml=report.xml"], cwd=folder, check=False)
     tally = Tally()
-    count_pytest(tmp_path / "report.xml", tally)
-    assert sorted(tally.failures) == [
-        "tests/dies.py: exit code 1",
-        "tests/folder/test_cases.py::test_fails",
-        "tests/folder/test_cases.py::test_teardown",
-        "tests/hangs.py",
-        "tests/lines.py: get: nil",
-        "tests/silent_failure.py: exit code 3",
-    ]
-    assert sorted(tally.skipped) == [
-        "tests/folder/test_cases.py::test_skips",
-        "tests/skips.py: cut links: no namespaces",
-    ]
-    assert tally.passed == 5
+    count_pytest(folder / "report.xml", tally)
+    return tally
+
+
+def test_each_test_of_pytest_counts_once(tmp_path):
+    tally = counted_by_pytest(tmp_path, {"test_a.py": CASES})
+    failures = [f"tests/test_a.py::test_{name}" for name in ("fails", "hangs", "teardown")]
+    assert (tally.passed, sorted(tally.failures)) == (1, failures)
+    assert tally.skipped == ["tests/test_a.py::test_skips"]
+
+
+def test_a_file_that_is_marked_together_runs_in_order_in_one_process(tmp_path):
+    text = """
+import pytest
+pytestmark, seen = pytest.mark.together, []
+@pytest.mark.parametrize("number", range(6))
+def test_order(number):
+    assert len(seen) == number
+    seen.append(number)
+"""
+    tally = counted_by_pytest(tmp_path, {"test_a.py": text, "test_b.py": text})
+    assert (tally.passed, tally.failures) == (12, [])
 
 
 def test_the_ten_slowest_are_named_before_the_last_line():
