@@ -36,13 +36,4 @@ std::string join_first(const auto& items, size_t most, Text text_of = {}) {
     return text + " and " + std::to_string(items.size() - most) + " more";
 }
 
-// The text of each item, with `separator` between them.
-template <typename Text = std::identity>
-std::string joined(const auto& items, std::string_view separator, Text text_of = {}) {
-    std::string all;
-    for (const auto& item : items)
-        all.append(all.empty() ? "" : separator).append(std::invoke(text_of, item));
-    return all;
-}
-
 }  // namespace asterias

@@ -12,8 +12,8 @@ namespace asterias::edge {
 
 inline bool is_error(const kv::Reply& reply) { return reply.kind == kv::Reply::Kind::Error; }
 
-// Failures in a row of work that never gives up.
-class Trouble {
+// The consecutive failures of background work that never gives up.
+class FailureStreak {
 public:
     // Returns the pause before the next try.
     Duration add_failure(Instant now) {

@@ -174,7 +174,7 @@ private:
     }
     static SyntaxPart one(std::vector<SyntaxPart> parts) {
         if (parts.size() == 1) return std::move(parts[0]);
-        std::string name = joined(parts, "_", &SyntaxPart::name);
+        std::string name = join_text(parts, "_", &SyntaxPart::name);
         return {std::move(name), "block", "", false, false, std::move(parts)};
     }
 

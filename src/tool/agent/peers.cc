@@ -30,7 +30,7 @@ std::string payload_of(const PeersOptions& options) {
 
 std::vector<std::string> request_of(const PeersOptions& options) {
     const std::string& op = options.operation;
-    const std::string conditions = joined(options.words, ",");
+    const std::string conditions = join_text(options.words, ",");
     if (op == "list") return {op, conditions};
     if (op == "sample") return {op, std::to_string(options.count)};
     if (op == "sum" || op == "avg" || op == "max") return {"total", options.name};

@@ -57,7 +57,7 @@ int DemoRound::run() {
                       .add("pid", cluster_.pid(i)));
     screen_.event("ready", json::Object().add("data", cluster_.data()).add("nodes", nodes));
     if (plan_.drawn) {
-        screen_.say("  chaos      " + joined(plan_.kinds, ", ") + " (--seed " +
+        screen_.say("  chaos      " + join_text(plan_.kinds, ", ") + " (--seed " +
                     std::to_string(plan_.seed) + " repeats it)");
         screen_.event(
             "plan",

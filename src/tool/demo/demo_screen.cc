@@ -125,7 +125,7 @@ std::vector<DemoLine> drawn(const DemoPicture& p, bool unicode) {
 }
 
 std::string line_of(const DemoPicture& p) {
-    const std::string nodes = joined(p.nodes, " ", name_of);
+    const std::string nodes = join_text(p.nodes, " ", name_of);
     return "  " + fixed(p.seconds, 1) + " s  " + nodes + "; " + grouped(p.words) + " words, " +
            rounded(p.rate) + "/s; gap " + rounded(p.gap_ms) + " ms; " + grouped(p.retries) +
            " retries";

@@ -119,7 +119,7 @@ Result<size_t> place_of(const std::string& column, const std::vector<std::string
     const auto found = std::ranges::find(first, column);
     if (found != first.end()) return static_cast<size_t>(found - first.begin());
     return fail(Errc::InvalidArgument,
-                "has no column '" + column + "'. The columns are " + joined(first, ", "));
+                "has no column '" + column + "'. The columns are " + join_text(first, ", "));
 }
 
 Result<void> check_text(std::string_view text) {
@@ -153,7 +153,7 @@ Result<DemoText> read_text(const std::string& file, const std::string& column) {
         Rows(text).next(first);
         return fail(Errc::InvalidArgument,
                     "is a CSV file. Choose the column to count with --column. The columns are " +
-                        joined(first, ", "));
+                        join_text(first, ", "));
     }
     return words_of(text);
 }

@@ -2,6 +2,7 @@
 
 #include "client/client.h"
 #include "port/sync.h"
+#include "proto/http/message.h"
 
 namespace asterias::app {
 namespace {
@@ -23,13 +24,12 @@ struct Reader final : port::ConnectionHandler {
 // `all` is what a node sent until it closed the connection; a node sends no chunks here. libcurl
 // is not used, because it would block the shard. Returns no value if the answer is incomplete.
 std::optional<HttpAnswer> parse_http_answer(const std::string& all) {
-    constexpr std::string_view kStatusLine = "HTTP/1.1 ", kLength = "\r\nContent-Length: ";
-    const auto number_at = [&](size_t at) { return std::strtoull(all.c_str() + at, nullptr, 10); };
-    const size_t head = all.find("\r\n\r\n"), length = all.find(kLength);
-    if (head == std::string::npos || !all.starts_with(kStatusLine)) return std::nullopt;
-    if (length < head && number_at(length + kLength.size()) > all.size() - head - 4)
+    size_t at = 0;
+    const auto text = http::HeadScanner().next(all, at, all.size(), /*is_response=*/true);
+    http::Message head;
+    if (!text || !*text || http::parse_response(**text, head) || head.length > all.size() - at)
         return std::nullopt;
-    return HttpAnswer{static_cast<int>(number_at(kStatusLine.size())), all.substr(head + 4)};
+    return HttpAnswer{head.status, all.substr(at)};
 }
 
 }  // namespace

@@ -340,7 +340,9 @@ std::vector<std::string> LocalCluster::arguments(size_t node) const {
     return all;
 }
 
-std::string LocalCluster::command_line(size_t node) const { return joined(arguments(node), " "); }
+std::string LocalCluster::command_line(size_t node) const {
+    return join_text(arguments(node), " ");
+}
 
 size_t LocalCluster::running_count() const {
     return std::ranges::count_if(pids_, [](pid_t pid) { return pid > 0; });

@@ -23,7 +23,7 @@ std::string masters_among(const std::vector<port::Address>& nodes, uint16_t port
         node.port = port;
         places.insert(node.describe());
     }
-    return joined(places, ",");
+    return join_text(places, ",");
 }
 
 size_t copies_in_state(const json::Value& program, std::string_view state) {

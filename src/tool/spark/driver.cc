@@ -36,7 +36,7 @@ Outcome<std::string> add_input(const Site& site, job::Spec& spec, const std::str
 
 // The driver and its tasks act as the user of this command.
 Outcome<void> add_login(const Site& site, job::Spec& spec) {
-    const std::string nodes = joined(site.nodes(), ",", &port::Address::describe);
+    const std::string nodes = join_text(site.nodes(), ",", &port::Address::describe);
     const auto login = app::profile_of_login(nodes);
     if (!login) return site.fail(app::kUsage, login.error().context);
     if (!login->tls_cert.empty())

@@ -45,7 +45,7 @@ std::string servers_text(const std::vector<Server>& servers) {
         rows[first][4] = server.backup_ms
                              ? std::to_string(server.backup_age_seconds(now_ms()) / 60) + " min ago"
                              : "-";
-        rows[first][5] = joined(server.databases, ", ");
+        rows[first][5] = join_text(server.databases, ", ");
         for (const admin::Finding& finding : judge(server, now_ms()))
             troubles += "warning: " + app::shown(finding.what) + "\n";
     }

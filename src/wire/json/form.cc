@@ -152,7 +152,7 @@ std::optional<size_t> Form::position(std::string_view name,
     if (!value) return std::nullopt;
     for (const std::string_view& word : words)
         if (is_same_word(word, value->text.view())) return &word - words.begin();
-    refuse(name, "takes one of " + joined(words, ", "));
+    refuse(name, "takes one of " + join_text(words, ", "));
     return std::nullopt;
 }
 
@@ -200,7 +200,7 @@ void Form::finish() {
             if (*first_ && (*first_)->pointer == pointer_) first_->reset();
             return refuse(name, known_.empty()
                                     ? "is not known here"
-                                    : "is not known here; there are " + joined(known_, ", "));
+                                    : "is not known here; there are " + join_text(known_, ", "));
         }
         if (name_of(name) != &object_->items[i]) return refuse(name, "is given twice");
     }

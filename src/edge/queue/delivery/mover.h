@@ -77,7 +77,7 @@ protected:
     const route::Delivery& rule_ = parts_.rule;
 
 private:
-    edge::Trouble trouble_;
+    edge::FailureStreak trouble_;
     std::string trouble_what_, trouble_next_;
     edge::Timer pause_timer_;
     edge::GiveUp give_up_;

@@ -43,7 +43,7 @@ private:
     edge::Gateway& gateway_;
     const topic::Topic topic_;
     std::string cursor_, last_error_;
-    edge::Trouble trouble_;
+    edge::FailureStreak trouble_;
     std::optional<Gap> gap_;
     edge::GiveUp give_up_;
     edge::Timer timer_;
