@@ -49,7 +49,7 @@ struct Status {
     bool stopped = false;  // it takes no part any more: it leads nothing, and knows of no leader
     std::string stopped_why;
     std::string damage;  // of its state, also if it goes on or has started again since; or empty
-    size_t queued = 0, proposed = 0, overlay = 0;
+    size_t queued = 0, proposed = 0, overlay = 0, to_apply = 0;
     LogIndex in_engine;  // applied, and written to the engine
     LogIndex durable_applied;
     uint64_t log_bytes = 0;  // payload of the entries in the log
