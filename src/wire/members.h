@@ -1,4 +1,4 @@
-// wire/members.h: the bytes of a struct that lists its members in fields(). A number or an id is a
+// wire/members.h: the bytes of a struct that lists its members with WIRE_FIELDS. A number or an id is a
 // varint. Bytes, strings, vectors and optionals have their length before them. Members that the
 // bytes lack keep their defaults, so a later version may add some at the end of a record.
 #pragma once
@@ -11,6 +11,12 @@
 
 #include "wire/reader.h"
 #include "wire/writer.h"
+
+// Lists the members of a struct in the order of their bytes. The pack is always empty. It makes the
+// functions templates, which only the files that encode or decode the struct compile.
+#define WIRE_FIELDS(...)                                                               \
+    auto fields(auto... none) { return std::tie(none... __VA_OPT__(, ) __VA_ARGS__); } \
+    auto fields(auto... none) const { return std::tie(none... __VA_OPT__(, ) __VA_ARGS__); }
 
 namespace asterias::members {
 

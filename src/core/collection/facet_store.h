@@ -6,6 +6,8 @@
 // Threading: it lives for one evaluation.
 #pragma once
 
+#include <map>
+
 #include "core/collection/collection.h"
 #include "core/store/calls.h"
 
@@ -63,6 +65,41 @@ private:
     std::optional<Collection> collection_;  // always set
     Bytes prefix_;
     size_t writes_ = 0, written_bytes_ = 0;
+};
+
+// Records that a command decodes once, changes in place, and writes back at its end.
+template <typename Record>
+class RecordCache {
+public:
+    struct Entry {
+        std::optional<Record> value;  // to reset it removes the record
+        Bytes stored;                 // what the store has at the key, or empty
+    };
+
+    // Reads the record if the command has not used it yet. The reference lasts as long as the cache.
+    std::optional<Record>& load(FacetStore& store, const std::string& key) {
+        const auto [at, is_new] = entries.try_emplace(key);
+        if (is_new)
+            if (const auto stored = store.get(key))
+                at->second = {members::decode<Record>(*stored).value(), *stored};
+        return at->second.value;
+    }
+    // The same as a pointer, which is null if there is no such record.
+    Record* find(FacetStore& store, const std::string& key) {
+        std::optional<Record>& value = load(store, key);
+        return value ? &*value : nullptr;
+    }
+    // Writes the records that have changed.
+    void write_back(FacetStore& store) const {
+        for (const auto& [key, entry] : entries) {
+            Bytes now =
+                entry.value ? members::encode(*entry.value, entry.stored.size() + 64) : Bytes();
+            if (now != entry.stored)
+                now.empty() ? store.remove(key) : store.put(key, std::move(now));
+        }
+    }
+
+    std::map<std::string, Entry> entries;
 };
 
 }  // namespace asterias::kv

@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "base/big_endian.h"
 #include "core/store/facet.h"
 #include "core/store/level.h"
 #include "core/store/op.h"
@@ -59,12 +60,28 @@ std::optional<Answer> answer_in(const Reply& reply) {
     return answer;
 }
 
+// The own key of an element in the collection of a facet: the letter of its table, and then each
+// part. A text stands as it is, and a number has eight bytes, so that keys sort by it.
+template <typename Table>
+    requires std::is_enum_v<Table>
+std::string key_of(Table table, const auto&... parts) {
+    std::string key(1, static_cast<char>(table));
+    [[maybe_unused]] const auto add = [&key]<typename Part>(const Part& part) {
+        if constexpr (std::is_integral_v<Part>)
+            key += big_endian(part);
+        else
+            key += part;
+    };
+    (add(parts), ...);
+    return key;
+}
+
 // A part of a list. The caller asks for the items behind the last one while the page has more.
 template <typename Item>
 struct Page {
     std::vector<Item> items{};
     bool has_more = false;
-    auto fields(this auto& self) { return std::tie(self.items, self.has_more); }
+    WIRE_FIELDS(items, has_more)
 };
 
 }  // namespace asterias::kv

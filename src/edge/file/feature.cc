@@ -288,7 +288,7 @@ void FileSteps::list_uploads() {
     const file::ListMultiparts question{request_.path.bucket, request_.path.key, key_after(),
                                         request_.upload, request_.count};
     ask(question, [&bucket = request_.path.bucket](const file::Multiparts& page) {
-        return rows_of(page.uploads, [&](const file::Multipart& upload) {
+        return rows_of(page.items, [&](const file::Multipart& upload) {
             const auto type =
                 std::ranges::find(upload.headers, kMediaTypeHeader, &file::Header::name);
             return Fields()
@@ -304,11 +304,11 @@ void FileSteps::list_uploads() {
 
 void FileSteps::list_buckets(const std::string& after) {
     files_.ask(file::ListBuckets{after}).then(then([this](const file::Buckets& page) {
-        for (const file::Bucket& bucket : page.buckets)
+        for (const file::Bucket& bucket : page.items)
             if (buckets_.items.size() < request_.count && may_see(client_.user, bucket))
                 buckets_.items.push_back(bucket_row(bucket));
-        if (page.has_more && !page.buckets.empty() && buckets_.items.size() < request_.count)
-            return list_buckets(page.buckets.back().name);
+        if (page.has_more && !page.items.empty() && buckets_.items.size() < request_.count)
+            return list_buckets(page.items.back().name);
         finish(std::move(buckets_));
     }));
 }

@@ -76,7 +76,7 @@ Served list_buckets(Call& call) {
     std::string last_shown;
     for (bool has_more = true; has_more;) {
         const file::Buckets page = CO_TRY(checked(co_await call.files.ask(question)));
-        for (const file::Bucket& bucket : page.buckets) {
+        for (const file::Bucket& bucket : page.items) {
             question.after = bucket.name;
             if (!bucket.name.starts_with(prefix) || !call.allows(Right::List, {bucket.name}, true))
                 continue;
@@ -174,9 +174,9 @@ Served list_uploads(Call& call) {
         .text("UploadIdMarker", request.text("upload-id-marker"));
     page.describe(result, found.has_more);
     if (found.has_more)
-        result.text("NextKeyMarker", page.shown(found.uploads.back().key))
-            .number("NextUploadIdMarker", found.uploads.back().id);
-    for (const file::Multipart& upload : found.uploads) {
+        result.text("NextKeyMarker", page.shown(found.items.back().key))
+            .number("NextUploadIdMarker", found.items.back().id);
+    for (const file::Multipart& upload : found.items) {
         result.open("Upload")
             .text("Key", page.shown(upload.key))
             .number("UploadId", upload.id)

@@ -70,8 +70,8 @@ Served check_host(Call& call, const s3::Hosts& hosts) {
             --question.after.back();
             question.after += '~';
             const file::Buckets found = CO_TRY(checked(co_await call.files.ask(question)));
-            if (found.buckets.empty()) break;
-            next = found.buckets.front().name;
+            if (found.items.empty()) break;
+            next = found.items.front().name;
         }
         if (next != name) continue;
         const std::string whole = http::host_name_of(host);

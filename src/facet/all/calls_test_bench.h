@@ -42,11 +42,7 @@ protected:
     void pass(int64_t ms) { store_.now_ms += ms; }
     size_t last_writes() const { return store_.last_writes; }
     // Records in a space.
-    size_t records(Space space) const {
-        return static_cast<size_t>(std::ranges::count_if(store_.state, [space](const auto& pair) {
-            return pair.first[0] == static_cast<uint8_t>(space);
-        }));
-    }
+    size_t records(Space space) const { return store_.records_in(space); }
     size_t garbage() const { return records(Space::Garbage); }
     size_t elements() const {
         return records(Space::Elements) + records(Space::Order) + records(Space::Counts);
@@ -71,8 +67,7 @@ inline size_t CallBench::unreachable() const {
     std::ranges::sort(known);
     size_t unreachable = 0;
     for (const auto& [key, value] : store_.state) {
-        const auto space = static_cast<Space>(key[0]);
-        if (space != Space::Elements && space != Space::Order && space != Space::Counts) continue;
+        if (!is_element(key.view())) continue;
         const std::string id(key.view().substr(kDataPrefixBytes, kCollectionIdBytes));
         unreachable += !std::ranges::binary_search(known, id);
     }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/store/command.h"
+#include "core/store/lease.h"
 #include "facet/all/evaluate.h"
 
 namespace asterias::kv {
@@ -49,6 +50,42 @@ struct Store {
         last_writes = e.writes.size();
         return e.reply;
     }
+    size_t records_in(Space space) const {
+        return static_cast<size_t>(std::ranges::count_if(state, [space](const auto& pair) {
+            return pair.first[0] == static_cast<uint8_t>(space);
+        }));
+    }
+    // The following three are for the keyspace of a facet. This one returns the first byte of the
+    // own key of each element.
+    std::string tables() const {
+        std::string all;
+        for (const auto& [key, value] : state)
+            if (is_element(key.view()) && key.size() > kElementPrefixBytes)
+                all += key.view()[kElementPrefixBytes];
+        return all;
+    }
+    template <typename Head>
+    Head head() const {
+        const auto found = state.find(data_key({}, kFacetDatabase, kFacetKey.view()));
+        if (found == state.end()) return {};
+        const Bytes value = decode_record(found->second).value().value;
+        return members::decode<Head>(value.suffix(kCollectionHeadBytes)).value();
+    }
+    // Lets time pass, and runs the timer whenever the head has asked for it. Returns how often.
+    template <typename Head>
+    size_t pass(int64_t ms, Facet facet, std::string_view timer) {
+        size_t calls = 0;
+        const int64_t end_ms = now_ms + ms;
+        for (Head now = head<Head>(); now.armed_ms; now = head<Head>(), ++calls) {
+            const int64_t due_ms = now.wall_ms + now.armed_ms - now.now_ms;
+            if (due_ms > end_ms) break;
+            now_ms = std::max(now_ms, due_ms);
+            run(timer_command(facet, Bytes::copy(timer)));
+        }
+        now_ms = end_ms;
+        return calls;
+    }
+
     static Command make(Op op, std::vector<std::string> keys, std::vector<std::string> values = {},
                         uint16_t flags = 0, int64_t number = 0, int64_t number2 = 0) {
         Command c;
@@ -69,6 +106,12 @@ struct Store {
         return c;
     }
 };
+
+inline std::vector<Bytes> bytes_of_all(const std::vector<std::string>& texts) {
+    std::vector<Bytes> all(texts.size());
+    std::ranges::transform(texts, all.begin(), [](const auto& text) { return Bytes::copy(text); });
+    return all;
+}
 
 // As redis-cli without a terminal shows it: "OK", "(nil)", "3", "text", "[1, 2]", "(error) ...".
 inline std::string shown(const Reply& reply) {

@@ -33,7 +33,7 @@ public:
         bool is_sealed = false;
         uint64_t generation = 0;  // of the newest catalogue by which cells were handed to it
         bool operator==(const Head&) const = default;
-        auto fields(this auto& m) { return std::tie(m.unsynced, m.is_sealed, m.generation); }
+        WIRE_FIELDS(unsynced, is_sealed, generation)
     };
 
     explicit Copy(kv::Run& run);

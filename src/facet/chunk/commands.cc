@@ -8,7 +8,7 @@
 namespace asterias::chunk {
 namespace {
 
-using kv::Reply;
+using kv::key_of, kv::Reply;
 
 enum class Table : char { Chunk = 'c', Dropped = 'd', Size = 's' };
 
@@ -16,13 +16,6 @@ struct Size {
     uint64_t bytes = 0;
     auto fields(this auto& m) { return std::tie(m.bytes); }
 };
-
-std::string key_of(Table table, std::initializer_list<uint64_t> numbers) {
-    std::string key(1, std::to_underlying(table));
-    for (const uint64_t number : numbers)
-        key += big_endian(number);
-    return key;
-}
 
 class Store : public kv::FacetStore {
 public:
@@ -41,12 +34,12 @@ Reply put_chunk(Store& store, const Place& place) {
     const Bytes& stored = store.run().c.values.back();
     if (stored.size() <= kChecksumBytes || stored.size() > kChunkBytes + kChecksumBytes)
         return Reply::error(kv::kSyntaxError);
-    if (place.blob < store.head.horizon || store.get(key_of(Table::Dropped, {place.blob})))
+    if (place.blob < store.head.horizon || store.get(key_of(Table::Dropped, place.blob)))
         return Reply::nil();
-    const std::string size_key = key_of(Table::Size, {place.blob, place.index});
+    const std::string size_key = key_of(Table::Size, place.blob, place.index);
     if (store.get(size_key)) return Reply::ok();
     store.put_as(size_key, Size{stored.size() - kChecksumBytes});
-    store.put(key_of(Table::Chunk, {place.blob, place.index}), stored);
+    store.put(key_of(Table::Chunk, place.blob, place.index), stored);
     ++store.head.chunks;
     store.head.bytes += stored.size() - kChecksumBytes;
     store.is_changed = true;
@@ -54,7 +47,7 @@ Reply put_chunk(Store& store, const Place& place) {
 }
 
 Reply get_chunk(Store& store, const Place& place) {
-    auto stored = store.get(key_of(Table::Chunk, {place.blob, place.index}));
+    auto stored = store.get(key_of(Table::Chunk, place.blob, place.index));
     return stored ? Reply::bulk(std::move(*stored)) : Reply::nil();
 }
 
@@ -62,8 +55,8 @@ Reply get_chunk(Store& store, const Place& place) {
 void raise_horizon(Store& store, uint64_t horizon) {
     if (horizon <= store.head.horizon) return;
     constexpr size_t kMarksOfStep = 4 * kDroppedMax;
-    const auto marks = store.range(key_of(Table::Dropped, {store.head.horizon}),
-                                   key_of(Table::Dropped, {horizon}), kMarksOfStep);
+    const auto marks = store.range(key_of(Table::Dropped, store.head.horizon),
+                                   key_of(Table::Dropped, horizon), kMarksOfStep);
     for (const kv::Pair& mark : marks)
         store.remove(mark.key.view());
     // If marks are left, the next Drop goes on behind the last one that was removed.
@@ -76,7 +69,7 @@ void raise_horizon(Store& store, uint64_t horizon) {
 void remove_chunks(Store& store, std::span<const kv::Pair> sizes) {
     constexpr size_t kChunksOfRangeLeast = 2;
     const auto chunk_of = [](const kv::Pair& size) {
-        return key_of(Table::Chunk, {}) + size.key.suffix(1).str();
+        return key_of(Table::Chunk) + size.key.suffix(1).str();
     };
     const bool is_range = sizes.size() >= kChunksOfRangeLeast;
     if (is_range) store.remove_range(chunk_of(sizes.front()), chunk_of(sizes.back()) + '\0');
@@ -94,8 +87,8 @@ Reply drop_blobs(Store& store, const Drop& drop) {
     size_t room = kDroppedMax;
     int64_t finished = 0;
     for (const uint64_t blob : drop.blobs) {
-        if (blob >= store.head.horizon) store.put_as(key_of(Table::Dropped, {blob}), Place{blob});
-        const auto sizes = store.with_prefix(key_of(Table::Size, {blob}), room + 1);
+        if (blob >= store.head.horizon) store.put_as(key_of(Table::Dropped, blob), Place{blob});
+        const auto sizes = store.with_prefix(key_of(Table::Size, blob), room + 1);
         remove_chunks(store, std::span(sizes).first(std::min(sizes.size(), room)));
         if (sizes.size() > room) break;
         room -= sizes.size();
@@ -107,7 +100,7 @@ Reply drop_blobs(Store& store, const Drop& drop) {
 
 Reply weigh_blob(Store& store, const Place& place) {
     int64_t bytes = 0;
-    for (const kv::Pair& size : store.with_prefix(key_of(Table::Size, {place.blob}), SIZE_MAX))
+    for (const kv::Pair& size : store.with_prefix(key_of(Table::Size, place.blob), SIZE_MAX))
         bytes += static_cast<int64_t>(members::decode<Size>(size.value).value().bytes);
     return Reply::number(bytes);
 }

@@ -96,6 +96,16 @@ struct Sender {
     }
 };
 
+// A call whose only argument is its sender.
+template <Call call, typename Answer>
+struct FromSender {
+    static constexpr Call kCall = call;
+    using Result = Answer;
+    Sender sender;
+
+    auto fields(this auto& self) { return std::tie(self.sender); }
+};
+
 struct Protocol {
     std::string name;
     Bytes metadata{};
@@ -151,13 +161,7 @@ struct Generation {
     }
 };
 // Refused with Rebalancing if another round has begun, which the member has to join too.
-struct AwaitJoin {
-    static constexpr Call kCall = Call::AwaitJoin;
-    using Result = Generation;
-    Sender sender;
-
-    auto fields(this auto& self) { return std::tie(self.sender); }
-};
+using AwaitJoin = FromSender<Call::AwaitJoin, Generation>;
 
 struct Share {
     std::string member;
@@ -185,31 +189,13 @@ struct Assignment {
         return std::tie(self.must_wait, self.is_leader, self.session_ms, self.bytes);
     }
 };
-struct AwaitAssignment {
-    static constexpr Call kCall = Call::AwaitAssignment;
-    using Result = Assignment;
-    Sender sender;
-
-    auto fields(this auto& self) { return std::tie(self.sender); }
-};
+using AwaitAssignment = FromSender<Call::AwaitAssignment, Assignment>;
 
 // A read. The session lasts by renewal_of().
-struct Heartbeat {
-    static constexpr Call kCall = Call::Heartbeat;
-    using Result = Done;
-    Sender sender;
-
-    auto fields(this auto& self) { return std::tie(self.sender); }
-};
+using Heartbeat = FromSender<Call::Heartbeat, Done>;
 
 // The instance alone names a static member too.
-struct Leave {
-    static constexpr Call kCall = Call::Leave;
-    using Result = Done;
-    Sender sender;
-
-    auto fields(this auto& self) { return std::tie(self.sender); }
-};
+using Leave = FromSender<Call::Leave, Done>;
 
 struct GroupView {
     std::string name;

@@ -62,10 +62,8 @@ kv::Reply reply_of(Answered<Stepped> stepped) {
         const std::string text = std::string(kErrorStart) + code + ' ' + stepped.error().message;
         return {kv::Reply::Kind::Error, 0, Bytes::copy(text), {}};
     }
-    kv::Reply reply = kv::Reply::list();
-    reply.items = {kv::Reply::number(stepped->revision),
-                   kv::Reply::bulk(std::move(stepped->message))};
-    return reply;
+    return kv::Reply::array(kv::Reply::number(stepped->revision),
+                            kv::Reply::bulk(std::move(stepped->message)));
 }
 
 std::optional<Answered<Stepped>> stepped_in(const kv::Reply& reply) {

@@ -9,7 +9,7 @@ namespace asterias::file {
 namespace {
 
 std::string arrival_key(const Outbox& outbox, uint64_t number) {
-    return with_number(key_of(Table::Arrival, outbox.id), number);
+    return key_of(Table::Arrival, outbox.id, number);
 }
 
 Bytes message_of(const Bucket& bucket, const Entry& entry, int64_t now_ms) {

@@ -59,17 +59,10 @@ Outcome<Bucket> find_bucket(Store& store, const FindBucket& call) {
 }
 
 Outcome<Buckets> list_buckets(Store& store, const ListBuckets& call) {
-    const size_t count = std::min<uint64_t>(call.count, kListedMax);
-    Buckets page;
-    size_t bytes = 0;
-    for (const kv::Pair& pair : store.with_prefix(key_of(Table::Bucket), count + 1,
-                                                  key_of(Table::Bucket, call.after) + '\0')) {
-        page.has_more = page.buckets.size() == count || bytes >= kPageBytes;
-        if (page.has_more) break;
-        page.buckets.push_back(members::decode<StoredBucket>(pair.value).value().shown);
-        bytes += pair.value.size();
-    }
-    return page;
+    return shown_page<StoredBucket>(
+        store.page(key_of(Table::Bucket), key_of(Table::Bucket, call.after),
+                   std::min<uint64_t>(call.count, kListedMax)),
+        [](const kv::Pair& pair) { return pair.value; });
 }
 
 // A folded prefix costs one search, however many keys it has. The steps begin small behind it, so

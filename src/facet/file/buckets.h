@@ -8,6 +8,19 @@ namespace asterias::file {
 // A page of large records ends early, when it has about so many bytes.
 inline constexpr size_t kPageBytes = 1024 * 1024;
 
+// The page that clients see of the elements. `record_of` returns the encoded Stored of an element.
+template <typename Stored>
+auto shown_page(const kv::Page<kv::Pair>& found, auto record_of) {
+    kv::Page<decltype(Stored::shown)> page;
+    for (size_t bytes = 0; page.items.size() < found.items.size() && bytes < kPageBytes;) {
+        const Bytes stored = record_of(found.items[page.items.size()]);
+        page.items.push_back(members::decode<Stored>(stored).value().shown);
+        bytes += stored.size();
+    }
+    page.has_more = found.has_more || page.items.size() < found.items.size();
+    return page;
+}
+
 Outcome<Nothing> make_bucket(Store& store, const MakeBucket& call);
 Outcome<Count> set_arrivals(Store& store, const SetArrivals& call);
 Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call);

@@ -100,18 +100,17 @@ struct Bucket {
         return std::tie(m.name, m.created_ms, m.objects, m.bytes, m.arrivals);
     }
 };
-struct Buckets {
-    std::vector<Bucket> buckets{};
-    bool has_more = false;
-    auto fields(this auto& m) { return std::tie(m.buckets, m.has_more); }
-};
+using Buckets = kv::Page<Bucket>;
 
-struct MakeBucket {
-    static constexpr Call kCall = Call::MakeBucket;
-    using Answer = Nothing;
+// A call whose only argument is the name of a bucket.
+template <Call call, typename Result>
+struct OnBucket {
+    static constexpr Call kCall = call;
+    using Answer = Result;
     std::string bucket{};
     auto fields(this auto& m) { return std::tie(m.bucket); }
 };
+using MakeBucket = OnBucket<Call::MakeBucket, Nothing>;
 // Replaces the rule of this prefix, or removes it if the queue is empty. The count is that of the
 // earlier rules with the prefix. The caller has checked the name of the queue, and the right to it.
 struct SetArrivals {
@@ -122,18 +121,8 @@ struct SetArrivals {
     auto fields(this auto& m) { return std::tie(m.bucket, m.rule); }
 };
 // Refused while the bucket has objects. Its multipart uploads are aborted.
-struct RemoveBucket {
-    static constexpr Call kCall = Call::RemoveBucket;
-    using Answer = Nothing;
-    std::string bucket{};
-    auto fields(this auto& m) { return std::tie(m.bucket); }
-};
-struct FindBucket {
-    static constexpr Call kCall = Call::FindBucket;
-    using Answer = Bucket;
-    std::string bucket{};
-    auto fields(this auto& m) { return std::tie(m.bucket); }
-};
+using RemoveBucket = OnBucket<Call::RemoveBucket, Nothing>;
+using FindBucket = OnBucket<Call::FindBucket, Bucket>;
 struct ListBuckets {
     static constexpr Call kCall = Call::ListBuckets;
     using Answer = Buckets;
@@ -351,11 +340,7 @@ struct ListParts {
     uint64_t count = kListedMax;  // up to kPartsMax
     auto fields(this auto& m) { return std::tie(m.path, m.id, m.after, m.count); }
 };
-struct Multiparts {
-    std::vector<Multipart> uploads{};  // by key, and then by ID
-    bool has_more = false;
-    auto fields(this auto& m) { return std::tie(m.uploads, m.has_more); }
-};
+using Multiparts = kv::Page<Multipart>;  // by key, and then by ID
 struct ListMultiparts {
     static constexpr Call kCall = Call::ListMultiparts;
     using Answer = Multiparts;

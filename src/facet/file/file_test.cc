@@ -109,8 +109,8 @@ TEST_F(Objects, UploadsAreListedByKeyAndEndWithTheirBucket) {
     std::vector<std::string> listed;
     for (ListMultiparts next{.bucket = "b", .count = 1};;) {
         const Multiparts page = ask(next).value();
-        next.after_key = listed.emplace_back(page.uploads.at(0).key);
-        next.after_id = page.uploads[0].id;
+        next.after_key = listed.emplace_back(page.items.at(0).key);
+        next.after_id = page.items[0].id;
         if (!page.has_more) break;
     }
     EXPECT_EQ(listed, keys);

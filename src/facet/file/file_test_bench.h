@@ -65,14 +65,7 @@ struct Bench {
         }
     }
 
-    // The table of each element of a keyspace.
-    std::string tables(kv::Facet facet = kv::Facet::Files) {
-        std::string all;
-        for (const auto& [key, value] : stores[facet].state)
-            if (kv::is_element(key.view()) && key.size() > kv::kElementPrefixBytes)
-                all += key.view()[kv::kElementPrefixBytes];
-        return all;
-    }
+    std::string tables(kv::Facet facet = kv::Facet::Files) { return stores[facet].tables(); }
     uint64_t chunks() {
         uint64_t count = 0;
         for (size_t group = 0; group < chunk::kGroups; ++group)

@@ -21,12 +21,10 @@ std::string upload_prefix(uint64_t bucket_id, std::string_view key) {
 }
 
 std::string upload_name(uint64_t bucket_id, std::string_view key, uint64_t id) {
-    return with_number(upload_prefix(bucket_id, key).append(2, '\0'), id);
+    return upload_prefix(bucket_id, key).append(2, '\0') + big_endian(id);
 }
 
-std::string part_key(uint64_t id, uint64_t number) {
-    return with_number(key_of(Table::Part, id), number);
-}
+std::string part_key(uint64_t id, uint64_t number) { return key_of(Table::Part, id, number); }
 
 Outcome<StoredUpload> find_upload(Store& store, const Path& path, uint64_t id) {
     const StoredBucket* bucket = TRY(store.bucket(path.bucket));
@@ -163,20 +161,13 @@ Outcome<Parts> list_parts(Store& store, const ListParts& call) {
 
 Outcome<Multiparts> list_multiparts(Store& store, const ListMultiparts& call) {
     const uint64_t bucket_id = TRY(store.bucket(call.bucket))->id;
-    const size_t count = std::min<uint64_t>(call.count, kListedMax);
-    const std::string from =
-        upload_name(bucket_id, call.after_key, call.after_id ? call.after_id : UINT64_MAX) + '\0';
-    Multiparts page;
-    size_t bytes = 0;
-    for (const kv::Pair& pair :
-         store.with_prefix(upload_prefix(bucket_id, call.prefix), count + 1, from)) {
-        page.has_more = page.uploads.size() == count || bytes >= kPageBytes;
-        if (page.has_more) break;
-        const Bytes stored = store.get(key_of(Table::Upload, last_number(pair.key.view()))).value();
-        page.uploads.push_back(members::decode<StoredUpload>(stored).value().shown);
-        bytes += stored.size();
-    }
-    return page;
+    const auto found = store.page(
+        upload_prefix(bucket_id, call.prefix),
+        upload_name(bucket_id, call.after_key, call.after_id ? call.after_id : UINT64_MAX),
+        std::min<uint64_t>(call.count, kListedMax));
+    return shown_page<StoredUpload>(found, [&store](const kv::Pair& name) {
+        return store.get(key_of(Table::Upload, last_number(name.key.view()))).value();
+    });
 }
 
 void abort_upload(Store& store, uint64_t id) {

@@ -20,20 +20,12 @@ enum class Table : char {
     Outbox = 'q',      // queue
     Upload = 'u',      // ID
 };
+using kv::key_of;
 
-inline std::string with_number(std::string key, uint64_t number) {
-    return std::move(key) + big_endian(number);
-}
 // The number with which a key ends.
 inline uint64_t last_number(std::string_view key) { return from_big_endian(key); }
-inline std::string key_of(Table table, std::string_view text = {}) {
-    return std::string(1, std::to_underlying(table)).append(text);
-}
-inline std::string key_of(Table table, uint64_t number) {
-    return with_number(key_of(table), number);
-}
 inline std::string key_of(const Path& path) {
-    return key_of(Table::Name, path.bucket) + '/' + path.key;
+    return key_of(Table::Name, path.bucket, "/", path.key);
 }
 // The ID of a lease is the key of its subject: an open blob, the manifest of a deleted object, or a
 // multipart upload. That of a removed bucket is the beginning of the keys of its Table::UploadName.

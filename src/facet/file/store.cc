@@ -5,9 +5,7 @@ namespace asterias::file {
 Store::Store(kv::Run& run) : FacetStore(run), head(members::decode<Head>(stored_head()).value()) {}
 
 void Store::finish() {
-    for (const auto& [name, loaded] : buckets_)
-        if (Bytes now = members::encode(loaded.bucket); now != loaded.stored)
-            put(key_of(Table::Bucket, name), std::move(now));
+    buckets_.write_back(*this);
     if (writes() > 0) store_head(members::encode(head));
     if (rings_) kv::ring(run(), kChoresBell);
 }
@@ -17,12 +15,9 @@ uint64_t Store::new_id() {
 }
 
 Outcome<StoredBucket*> Store::bucket(const std::string& name) {
-    if (const auto known = buckets_.find(name); known != buckets_.end())
-        return &known->second.bucket;
-    const auto stored = is_bucket_name(name) ? get(key_of(Table::Bucket, name)) : std::nullopt;
-    if (!stored) return refuse(Refusal::NoBucket);
-    Loaded& loaded = buckets_[name] = {*stored, members::decode<StoredBucket>(*stored).value()};
-    return &loaded.bucket;
+    if (is_bucket_name(name))
+        if (StoredBucket* found = buckets_.find(*this, key_of(Table::Bucket, name))) return found;
+    return refuse(Refusal::NoBucket);
 }
 
 }  // namespace asterias::file

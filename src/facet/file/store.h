@@ -1,8 +1,6 @@
 // facet/file/store.h: the collection of @files during one command. Its keys are those of records.h.
 #pragma once
 
-#include <map>
-
 #include "core/collection/facet_store.h"
 #include "facet/file/records.h"
 
@@ -30,11 +28,7 @@ public:
     Head head;
 
 private:
-    struct Loaded {
-        Bytes stored;
-        StoredBucket bucket;
-    };
-    std::map<std::string, Loaded> buckets_;
+    kv::RecordCache<StoredBucket> buckets_;
     bool rings_ = false;
 };
 

@@ -1,7 +1,6 @@
 // facet/flow/flow_test_bench.h: a store of flows with its leader's timer, and a worker by hand.
 #pragma once
 
-#include "core/store/lease.h"
 #include "facet/all/kv_test_store.h"
 #include "facet/flow/store.h"
 #include "facet/flow/tasks.h"
@@ -12,11 +11,7 @@ struct Bench {
     kv::Store store;
 
     kv::Reply run(resp::CommandId command, const std::vector<std::string>& texts) {
-        std::vector<Bytes> words;
-        words.reserve(texts.size());
-        for (const std::string& text : texts)
-            words.push_back(Bytes::copy(text));
-        auto request = read_request(command, words);
+        auto request = read_request(command, kv::bytes_of_all(texts));
         if (!request) return kv::error_of(request.error().context);
         request->user.name = "ann";
         return store.run(command_of(*request));
@@ -46,34 +41,9 @@ struct Bench {
         return store.run(commit_of({task.claim})).kind != kv::Reply::Kind::Error;
     }
 
-    Head head() const {
-        const auto found =
-            store.state.find(kv::data_key({}, kv::kFacetDatabase, kv::kFacetKey.view()));
-        if (found == store.state.end()) return {};
-        const Bytes value = kv::decode_record(found->second).value().value;
-        return members::decode<Head>(value.suffix(kv::kCollectionHeadBytes)).value();
-    }
-    // The leader's timer runs only if the store has asked for it. Returns how often it has run.
-    size_t pass(int64_t ms) {
-        size_t calls = 0;
-        const int64_t end_ms = store.now_ms + ms;
-        for (Head now = head(); now.armed_ms; now = head(), ++calls) {
-            const int64_t due_ms = now.wall_ms + now.armed_ms - now.now_ms;
-            if (due_ms > end_ms) break;
-            store.now_ms = std::max(store.now_ms, due_ms);
-            store.run(kv::timer_command(kv::Facet::Flows, Bytes::literal(kTimerLease)));
-        }
-        store.now_ms = end_ms;
-        return calls;
-    }
-    // The first byte of the own key of each element.
-    std::string tables() const {
-        std::string all;
-        for (const auto& [key, value] : store.state)
-            if (kv::is_element(key.view()) && key.size() > kv::kElementPrefixBytes)
-                all += static_cast<char>(key[kv::kElementPrefixBytes]);
-        return all;
-    }
+    Head head() const { return store.head<Head>(); }
+    size_t pass(int64_t ms) { return store.pass<Head>(ms, kv::Facet::Flows, kTimerLease); }
+    std::string tables() const { return store.tables(); }
 };
 
 }  // namespace asterias::flow

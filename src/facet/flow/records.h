@@ -154,6 +154,7 @@ struct Lane {
     int64_t pause_ms = 0, away_since_ms = 0;
     std::string error{};
 
+    bool is_used() const { return first < next || claimed || has_turn || due_ms; }
     auto fields(this auto& self) {
         return std::tie(self.first, self.next, self.claimed, self.has_turn, self.due_ms,
                         self.pause_ms, self.away_since_ms, self.error);

@@ -43,24 +43,15 @@ Store::Store(kv::Run& evaluation) : FacetStore(evaluation) {
 }
 
 void Store::finish() {
-    for (const auto& [serial, run] : runs_)
-        write_back(key_of(Table::Run, serial), run.stored,
-                   run.value ? members::encode(*run.value, run.stored.size() + 256) : Bytes());
-    for (const auto& [name, lane] : lanes_) {
-        const Lane& now = *lane.value;
-        const bool is_used = now.first < now.next || now.claimed || now.has_turn || now.due_ms;
-        write_back(key_of(Table::Lane, name), lane.stored,
-                   is_used ? members::encode(now) : Bytes());
-    }
+    runs_.write_back(*this);
+    for (auto& [key, lane] : lanes_.entries)
+        if (!lane.value->is_used()) lane.value.reset();
+    lanes_.write_back(*this);
     if ((has_turns() && !had_turns_) || runs_in(State::Stuck) != were_stuck_)
         kv::ring(evaluation(), kWorkBell);
     arm_timer();
     const Bytes content = members::encode(head);
     if (writes() > 0 || content != head_before_) store_head(content);
-}
-
-void Store::write_back(std::string_view key, const Bytes& stored, Bytes now) {
-    if (now != stored) now.empty() ? remove(key) : put(key, std::move(now));
 }
 
 // The timer also runs while tasks wait, because no bell rings for those that were restored.
@@ -72,18 +63,7 @@ void Store::arm_timer() {
     kv::begin_lease(evaluation(), kTimerLease, std::max<int64_t>(1, wanted_ms - now()));
 }
 
-template <typename Record>
-Store::Cached<Record> Store::load(std::string_view key) {
-    const std::optional<Bytes> stored = get(key);
-    if (!stored) return {};
-    return {members::decode<Record>(*stored).value(), *stored};
-}
-
-Run* Store::run(uint64_t serial) {
-    auto at = runs_.find(serial);
-    if (at == runs_.end()) at = runs_.emplace(serial, load<Run>(key_of(Table::Run, serial))).first;
-    return at->second.value ? &*at->second.value : nullptr;
-}
+Run* Store::run(uint64_t serial) { return runs_.find(*this, key_of(Table::Run, serial)); }
 
 Run* Store::run(std::string_view name, std::string_view id) {
     const auto serial = get_as<Number>(key_of(Table::Id, name, id));
@@ -96,7 +76,7 @@ Run& Store::add(Run run, const Bytes& input) {
     put(state_key(run), kv::kPresent);
     if (!input.empty()) put(key_of(Table::Input, run.serial), input);
     ++runs_in(run.state);
-    std::optional<Run>& place = runs_[run.serial].value;
+    std::optional<Run>& place = runs_.entries[key_of(Table::Run, run.serial)].value;
     return place.emplace(std::move(run));
 }
 
@@ -116,7 +96,7 @@ void Store::remove(const Run& run) {
             remove(key_of(table, run.digest));
         outlines_.erase(run.digest);
     }
-    runs_.at(run.serial).value.reset();
+    runs_.entries.at(key_of(Table::Run, run.serial)).value.reset();
 }
 
 void Store::set_state(Run& run, State state) {
@@ -136,9 +116,8 @@ const Outline& Store::outline_of(const Run& run) {
 }
 
 Lane& Store::lane(const std::string& name) {
-    auto at = lanes_.find(name);
-    if (at == lanes_.end()) at = lanes_.emplace(name, load<Lane>(key_of(Table::Lane, name))).first;
-    return at->second.value ? *at->second.value : at->second.value.emplace();
+    std::optional<Lane>& found = lanes_.load(*this, key_of(Table::Lane, name));
+    return found ? *found : found.emplace();
 }
 
 // Users can make the hashes of two texts equal, so the text is compared. The next digest to try is

@@ -49,21 +49,13 @@ public:
     Head head;
 
 private:
-    template <typename Record>
-    struct Cached {
-        std::optional<Record> value;
-        Bytes stored;
-    };
-    template <typename Record>
-    Cached<Record> load(std::string_view key);
-    void write_back(std::string_view key, const Bytes& stored, Bytes now);
     void arm_timer();
 
     Bytes head_before_;
     bool had_turns_ = false;
     uint64_t were_stuck_ = 0;
-    std::map<uint64_t, Cached<Run>> runs_;
-    std::map<std::string, Cached<Lane>> lanes_;
+    kv::RecordCache<Run> runs_;
+    kv::RecordCache<Lane> lanes_;
     std::map<uint64_t, Outline> outlines_;
 };
 

@@ -12,11 +12,7 @@ struct Bench {
     kv::Store store;
 
     kv::Reply run(resp::CommandId command, const std::vector<std::string>& texts) {
-        std::vector<Bytes> words;
-        words.reserve(texts.size());
-        for (const std::string& text : texts)
-            words.push_back(Bytes::copy(text));
-        const auto request = read_request(command, words);
+        const auto request = read_request(command, kv::bytes_of_all(texts));
         return request ? store.run(command_of(*request)) : kv::error_of(request.error().context);
     }
     json::Value show(const std::string& name) {

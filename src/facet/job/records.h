@@ -2,7 +2,6 @@
 // those of the wall clock of the leader, in milliseconds. Threading: values.
 #pragma once
 
-#include "base/big_endian.h"
 #include "facet/job/requests.h"
 
 namespace asterias::job {
@@ -17,14 +16,7 @@ enum class Table : char {
     Spec = 's',     // serial: it is removed when the program has ended
     Waiting = 'w',  // serial: a Hold without a ticket, for a program that wants room
 };
-
-inline void add_to_key(std::string& key, std::string_view name) { key += name; }
-inline void add_to_key(std::string& key, uint64_t number) { key += big_endian(number); }
-std::string key_of(Table table, const auto&... parts) {
-    std::string key(1, static_cast<char>(table));
-    (add_to_key(key, parts), ...);
-    return key;
-}
+using kv::key_of;
 
 struct Head {
     uint64_t last_number = 0;  // serials and tickets

@@ -23,12 +23,7 @@ Store::Store(kv::Run& evaluation) : FacetStore(evaluation) {
 
 void Store::finish() {
     forget_oldest(*this);
-    for (const auto& [name, cached] : programs_) {
-        const Bytes bytes = cached.value ? members::encode(*cached.value) : Bytes();
-        if (bytes == cached.stored) continue;
-        const std::string key = key_of(Table::Program, name);
-        bytes.empty() ? remove(key) : put(key, bytes);
-    }
+    programs_.write_back(*this);
     if (hosts_) write_hosts();
     for (const std::string& bell : bells_)
         kv::ring(run(), bell);
@@ -57,17 +52,12 @@ uint64_t Store::new_number() {
 }
 
 Program* Store::program(const std::string& name) {
-    const auto [at, is_new] = programs_.try_emplace(name);
-    Cached& cached = at->second;
-    if (is_new)
-        if (const auto stored = get(key_of(Table::Program, name)))
-            cached = {members::decode<Program>(*stored).value(), *stored};
-    return cached.value ? &*cached.value : nullptr;
+    return programs_.find(*this, key_of(Table::Program, name));
 }
 
 Program& Store::add(Program program) {
     ++head.unfinished;
-    std::optional<Program>& place = programs_[program.name].value;
+    std::optional<Program>& place = programs_.entries[key_of(Table::Program, program.name)].value;
     return place.emplace(std::move(program));
 }
 
@@ -77,7 +67,7 @@ void Store::forget(Program& program) {
     remove(key_of(Table::Ended, program.end_number));
     --head.ended;
     head.last_number = std::max(head.last_number, program.log.next);
-    programs_.at(program.name).value.reset();
+    programs_.entries.at(key_of(Table::Program, program.name)).value.reset();
 }
 
 std::map<uint64_t, Host>& Store::hosts() {

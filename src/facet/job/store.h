@@ -42,14 +42,10 @@ public:
     Head head;
 
 private:
-    struct Cached {
-        std::optional<Program> value;
-        Bytes stored;
-    };
     void write_hosts();
     void arm_timer();
 
-    std::map<std::string, Cached> programs_;
+    kv::RecordCache<Program> programs_;
     std::optional<std::map<uint64_t, Host>> hosts_;
     std::map<uint64_t, Bytes> stored_hosts_;
     std::set<std::string> bells_;

@@ -192,15 +192,13 @@ Reply read_log(Store& store, const Program& program, const Request& request) {
          store.range(key_of(Table::Log, program.serial, from),
                      key_of(Table::Log, program.serial, log.next), log.next - from)) {
         const Piece piece = members::decode<Piece>(pair.value).value();
-        pieces.items.emplace_back(Reply::list()).items = {
-            Reply::number(static_cast<int64_t>(piece.copy)), Reply::number(piece.is_error ? 2 : 1),
-            Reply::bulk(piece.bytes)};
+        pieces.items.push_back(Reply::array(Reply::number(static_cast<int64_t>(piece.copy)),
+                                            Reply::number(piece.is_error ? 2 : 1),
+                                            Reply::bulk(piece.bytes)));
     }
-    Reply reply = Reply::list();
-    reply.items = {Reply::bulk(Bytes::copy(std::to_string(log.next))),
-                   Reply::number(std::max(request.cursor, program.serial) < log.first),
-                   Reply::number(program.has_ended()), std::move(pieces)};
-    return reply;
+    return Reply::array(Reply::bulk(Bytes::copy(std::to_string(log.next))),
+                        Reply::number(std::max(request.cursor, program.serial) < log.first),
+                        Reply::number(program.has_ended()), std::move(pieces));
 }
 
 }  // namespace asterias::job

@@ -108,16 +108,13 @@ Reply pop_some(Run& run, std::span<const Bytes> words, const Bytes* timeout) {
     FirstPopped popped;
     if (auto nothing = pop_first(run, *side, static_cast<uint64_t>(count), popped))
         return std::move(*nothing);
-    Reply reply = Reply::list();
-    reply.items = {Reply::bulk(run.c.keys[popped.key]), list_of(std::move(popped.values))};
-    return reply;
+    return Reply::array(Reply::bulk(run.c.keys[popped.key]), list_of(std::move(popped.values)));
 }
 
-// `nothing`: the reply if the source is empty.
-Reply move(Run& run, Side from, Side to, Reply nothing) {
+Reply move(Run& run, Side from, Side to) {
     List source(run, 0);
     if (source.is_other_type()) return Reply::error(kWrongType);
-    if (source.size() == 0) return nothing;
+    if (source.size() == 0) return Reply::nil();
     std::optional<List> other;
     if (run.keys[0] != run.keys[1]) other.emplace(run, 1);
     List& destination = other ? *other : source;
@@ -131,13 +128,13 @@ Reply move(Run& run, Side from, Side to, Reply nothing) {
 }
 
 // LEFT|RIGHT LEFT|RIGHT [timeout].
-Reply move_by_words(Run& run, Reply nothing) {
+Reply move_by_words(Run& run) {
     const auto& arguments = run.c.values;
     const auto from = parse_side(arguments[0]), to = parse_side(arguments[1]);
     if (!from || !to) return Reply::error(kSyntaxError);
     if (arguments.size() > 2)
         if (auto error = timeout_error(arguments[2])) return std::move(*error);
-    return move(run, *from, *to, std::move(nothing));
+    return move(run, *from, *to);
 }
 
 struct Search {
@@ -189,12 +186,11 @@ Reply blmpop(Run& run) {
     return pop_some(run, std::span(run.c.values).subspan(1), &run.c.values[0]);
 }
 
-Reply lmove(Run& run) { return move_by_words(run, Reply::nil()); }
-Reply blmove(Run& run) { return move_by_words(run, Reply::nil()); }
-Reply rpoplpush(Run& run) { return move(run, Side::Right, Side::Left, Reply::nil()); }
+Reply lmove(Run& run) { return move_by_words(run); }
+Reply rpoplpush(Run& run) { return move(run, Side::Right, Side::Left); }
 Reply brpoplpush(Run& run) {
     if (auto error = timeout_error(run.c.values[0])) return std::move(*error);
-    return move(run, Side::Right, Side::Left, Reply::nil());
+    return move(run, Side::Right, Side::Left);
 }
 
 Reply llen(Run& run) {

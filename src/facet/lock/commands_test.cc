@@ -13,10 +13,7 @@ using Words = std::vector<std::string>;
 class Locks : public testing::Test {
 protected:
     kv::Reply run(Call call, const Words& words) {
-        kv::Command command = command_of(call, {});
-        for (const std::string& word : words)
-            command.values.push_back(Bytes::copy(word));
-        return store.run(command);
+        return store.run(command_of(call, kv::bytes_of_all(words)));
     }
     std::string say(Call call, const Words& words) { return shown(run(call, words)); }
     std::string error(Call call, const Words& words) {

@@ -52,8 +52,7 @@ public:
         const uint64_t number = last_ + 1;
         members_.push_back({number, last_});
         store_.own(request.lease, Kind::Group, name_, number);
-        wire::Writer out(request.value.size() + 4);
-        store_.put(key_of(Kind::Member, name_, number), out.bytes(request.value).take());
+        store_.put_as(key_of(Kind::Member, name_, number), request.value);
         return append(Happened::Joined, number, request.value);
     }
 

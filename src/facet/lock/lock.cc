@@ -5,57 +5,29 @@
 namespace asterias::lock {
 namespace {
 
-Claim claim_in(const Bytes& stored) {
-    wire::Reader in(stored);
-    Claim claim{in.varint(),
-                in.bytes(),
-                in.bytes(),
-                static_cast<Mode>(in.u8()),
-                static_cast<int64_t>(in.varint()),
-                in.varint()};
-    CHECK(in.ok(), "a claim can be decoded");
-    return claim;
-}
-
 bool is_counted(Mode mode) { return mode == Mode::Semaphore || mode == Mode::Barrier; }
 
 }  // namespace
 
 Lock::Lock(Store& store, Bytes name) : store_(store), name_(std::move(name)) {
-    const auto stored = store.get(key_of(Kind::Lock, name_));
-    if (!stored) return;
-    wire::Reader in(*stored);
-    head_ = {static_cast<Mode>(in.u8()),
-             in.varint(),
-             in.varint(),
-             in.varint(),
-             in.varint(),
-             in.varint(),
-             in.varint()};
-    CHECK(in.ok(), "a lock can be decoded");
+    head_ = store.get_as<Head>(key_of(Kind::Lock, name_)).value_or(Head());
 }
 
 void Lock::save() {
     if (!exists()) return store_.remove(key_of(Kind::Lock, name_));
-    wire::Writer out(48);
-    out.u8(static_cast<uint8_t>(head_.mode)).varint(head_.limit).varint(head_.holders);
-    out.varint(head_.waiters).varint(head_.token).varint(head_.first_holder);
-    store_.put(key_of(Kind::Lock, name_), out.varint(head_.first_waiter).take());
+    store_.put_as(key_of(Kind::Lock, name_), head_);
 }
 
 void Lock::put(Kind kind, const Claim& claim) {
-    wire::Writer out(64 + claim.value.size());
-    out.varint(claim.number).bytes(claim.lease).bytes(claim.value);
-    out.u8(static_cast<uint8_t>(claim.mode)).varint(static_cast<uint64_t>(claim.since_ms));
-    store_.put(key_of(kind, name_, claim.number), out.varint(claim.token).take());
+    store_.put_as(key_of(kind, name_, claim.number), claim);
 }
 
 std::optional<Claim> Lock::claim_of(const Bytes& lease) {
     const auto number = exists() ? store_.owned(lease, Kind::Lock, name_) : std::nullopt;
     if (!number) return std::nullopt;
     const bool waits = head_.waiters > 0 && *number >= head_.first_waiter;
-    return claim_in(
-        store_.get(key_of(waits ? Kind::Waiter : Kind::Holder, name_, *number)).value());
+    return store_.get_as<Claim>(key_of(waits ? Kind::Waiter : Kind::Holder, name_, *number))
+        .value();
 }
 
 std::vector<Claim> Lock::claims(Kind kind, uint64_t from, size_t most) {
@@ -65,7 +37,7 @@ std::vector<Claim> Lock::claims(Kind kind, uint64_t from, size_t most) {
     CHECK(found.size() == most, "a lock has the claims that it counts");
     all.reserve(most);
     for (const kv::Pair& pair : found)
-        all.push_back(claim_in(pair.value));
+        all.push_back(members::decode<Claim>(pair.value).value());
     return all;
 }
 

@@ -16,6 +16,8 @@ struct Claim {
     Mode mode = Mode::Exclusive;
     int64_t since_ms = 0;  // that it holds, or waits
     uint64_t token = 0;    // its number in this era, or 0 while the claim waits
+
+    WIRE_FIELDS(number, lease, value, mode, since_ms, token)
 };
 
 class Lock {
@@ -28,6 +30,8 @@ public:
         uint64_t limit = 0, holders = 0, waiters = 0, token = 0;
         // No holder or waiter has a lower number, so no read passes over what was deleted.
         uint64_t first_holder = 0, first_waiter = 0;
+
+        WIRE_FIELDS(mode, limit, holders, waiters, token, first_holder, first_waiter)
     };
     const Head& head() const { return head_; }
     bool exists() const { return head_.holders + head_.waiters > 0; }

@@ -7,12 +7,7 @@ namespace asterias::lock {
 std::string key_of(Kind kind, const Bytes& name) { return static_cast<char>(kind) + name.str(); }
 
 std::string key_of(Kind kind, const Bytes& name, uint64_t number) {
-    BytesBuilder out(11 + name.size());
-    out.push_back(static_cast<uint8_t>(kind));
-    kv::append_big_endian(out, name.size(), 2);
-    out.append(name.view());
-    kv::append_big_endian(out, number, 8);
-    return out.take().str();
+    return kv::key_of(kind, big_endian(name.size(), 2), name.view(), number);
 }
 
 std::string owned_key(const Bytes& lease, Kind what, const Bytes& name) {
@@ -44,19 +39,6 @@ uint64_t Store::next_number() {
     return ++last_number_;
 }
 
-std::optional<Lease> Store::lease(const Bytes& id) {
-    const auto stored = get(key_of(Kind::Lease, id));
-    if (!stored) return std::nullopt;
-    wire::Reader in(*stored);
-    return Lease{in.varint(), in.u8() != 0, in.bytes()};
-}
-
-void Store::put_lease(const Bytes& id, const Lease& lease) {
-    wire::Writer out(16 + lease.label.size());
-    put(key_of(Kind::Lease, id),
-        out.varint(lease.owned).u8(lease.is_ending).bytes(lease.label).take());
-}
-
 std::optional<kv::Reply> Store::check_room(const Bytes& id) {
     const auto found = lease(id);
     if (!found || found->is_ending) return kv::Reply::error(kNoLease);
@@ -69,8 +51,7 @@ void Store::own(const Bytes& id, Kind what, const Bytes& name, uint64_t number) 
     Lease owner = lease(id).value();
     ++owner.owned;
     put_lease(id, owner);
-    wire::Writer out(10);
-    put(owned_key(id, what, name), out.varint(number).take());
+    put_as(owned_key(id, what, name), number);
 }
 
 void Store::disown(const Bytes& id, Kind what, const Bytes& name) {

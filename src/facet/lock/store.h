@@ -30,6 +30,8 @@ struct Lease {
     uint64_t owned = 0;
     bool is_ending = false;  // what it owns is being given up, a part with each command
     Bytes label{};
+
+    WIRE_FIELDS(owned, is_ending, label)
 };
 
 class Store : public kv::FacetStore {
@@ -45,8 +47,8 @@ public:
 
     void ring(const Bytes& bell) { kv::ring(run(), bell.view()); }
 
-    std::optional<Lease> lease(const Bytes& id);
-    void put_lease(const Bytes& id, const Lease& lease);
+    std::optional<Lease> lease(const Bytes& id) { return get_as<Lease>(key_of(Kind::Lease, id)); }
+    void put_lease(const Bytes& id, const Lease& lease) { put_as(key_of(Kind::Lease, id), lease); }
     void count_leases(int change) { leases_ += change; }
     // The error, if the lease cannot own one more thing.
     std::optional<kv::Reply> check_room(const Bytes& lease);

@@ -2,7 +2,6 @@
 // and delivery read each record by its whole key, so they never walk over deleted ones.
 #pragma once
 
-#include "base/big_endian.h"
 #include "facet/mqtt/calls.h"
 
 namespace asterias::mqtt {
@@ -25,14 +24,7 @@ enum class Table : char {
     Uses = 'u',          // body: Number
     Feeds = 'd',
 };
-
-inline void add_to_key(std::string& key, std::string_view text) { key += text; }
-inline void add_to_key(std::string& key, uint64_t number) { key += big_endian(number); }
-std::string key_of(Table table, const auto&... parts) {
-    std::string key(1, std::to_underlying(table));
-    (add_to_key(key, parts), ...);
-    return key;
-}
+using kv::key_of;
 
 struct Head {
     uint64_t last_number = 0, feeds_version = 0;

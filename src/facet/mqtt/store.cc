@@ -13,12 +13,7 @@ Store::Store(kv::Run& evaluation)
     : FacetStore(evaluation), head(members::decode<Head>(stored_head()).value()) {}
 
 void Store::finish() {
-    for (const auto& [session, cached] : inboxes_) {
-        const Bytes bytes = cached.value ? members::encode(*cached.value) : Bytes();
-        if (bytes == cached.stored) continue;
-        const std::string key = key_of(Table::Inbox, session);
-        bytes.empty() ? remove(key) : put(key, bytes);
-    }
+    inboxes_.write_back(*this);
     for (const auto& [holder, links] : bells_)
         for (auto link = links.begin(); link != links.end();) {
             News news;
@@ -36,13 +31,9 @@ bool Store::has_budget() const {
 }
 
 std::optional<Inbox>& Store::inbox(uint64_t session) {
-    const auto [at, is_new] = inboxes_.try_emplace(session);
-    if (is_new) {
-        spend(2);
-        if (const auto stored = get(key_of(Table::Inbox, session)))
-            at->second = {members::decode<Inbox>(*stored).value(), *stored};
-    }
-    return at->second.value;
+    const std::string key = key_of(Table::Inbox, session);
+    if (!inboxes_.entries.contains(key)) spend(2);
+    return inboxes_.load(*this, key);
 }
 
 void Store::ring(const Inbox& inbox) {

@@ -40,12 +40,7 @@ public:
     Head head;
 
 private:
-    struct Cached {
-        std::optional<Inbox> value;
-        Bytes stored;
-    };
-
-    std::map<uint64_t, Cached> inboxes_;
+    kv::RecordCache<Inbox> inboxes_;
     std::map<uint64_t, std::set<uint64_t>> bells_;
     size_t spent_ = 0;
 };

@@ -7,6 +7,8 @@
 namespace asterias::names {
 namespace {
 
+using kv::key_of;
+
 constexpr size_t kPageEntries = 256, kPageBytesGoal = 256 * 1024, kSweptEntries = 256;
 constexpr uint64_t kRemovalsKeptLeast = 64;
 constexpr uint64_t kEntryMemory = 1024, kAttributeMemory = 256;
@@ -60,16 +62,6 @@ void Store::finish() {
 void Store::begin_change() {
     is_changed_ = true;
     if (!exists()) lineage_ = run().context.commit_time.value;
-}
-
-std::string Store::key_of(Kind kind, std::string_view name) {
-    return std::string(1, static_cast<char>(kind)).append(name);
-}
-
-std::string Store::key_of(Kind kind, uint64_t number) {
-    BytesBuilder digits(sizeof number);
-    kv::append_big_endian(digits, number, sizeof number);
-    return key_of(kind, digits.view());
 }
 
 uint64_t Store::number_at(std::string_view key) {

@@ -61,8 +61,6 @@ private:
         Removal = 'r',   // by number: its revision
         Service = 's',   // by name: how many instances it has
     };
-    static std::string key_of(Kind kind, std::string_view name);
-    static std::string key_of(Kind kind, uint64_t number);
     uint64_t number_at(std::string_view key);  // 0 if there is none
     void set_number(std::string_view key, uint64_t number);
     std::vector<kv::Pair> changes(uint64_t after, uint64_t through, size_t limit);

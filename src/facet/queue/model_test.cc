@@ -110,8 +110,9 @@ TEST(QueueModel, AQueueOfTheRedisPortBehavesLikeAList) {
                 Entry* expected = model.next();
                 ASSERT_EQ(taken.items.size(), expected ? 1U : 0U) << seed;
                 if (!expected) continue;
-                ASSERT_EQ(Bench::field(taken.items[0], "body").text.view(), expected->body) << seed;
-                expected->receipt = Bench::field(taken.items[0], "receipt").text.str();
+                ASSERT_EQ(kv::member_of(taken.items[0], "body").text.view(), expected->body)
+                    << seed;
+                expected->receipt = kv::member_of(taken.items[0], "receipt").text.str();
                 expected->place = Entry::Place::Leased;
                 expected->until = bench.store.now_ms + 700;
             }
@@ -226,9 +227,9 @@ TEST(QueueModel, ChannelsThatDoAnythingLeaveNoRecordBehind) {
         bench.pass(0);
         for (const kv::Reply& queue : bench.run(Call::List, "COUNT 9").items) {
             EXPECT_EQ(
-                Bench::field(queue, "unacked").integer + Bench::field(queue, "consumers").integer,
+                kv::member_of(queue, "unacked").integer + kv::member_of(queue, "consumers").integer,
                 0);
-            bench.run(Call::Delete, Bench::field(queue, "name").text.view());
+            bench.run(Call::Delete, kv::member_of(queue, "name").text.view());
         }
         bench.run(Call::DeleteExchange, "x0");
         bench.run(Call::DeleteExchange, "x1");

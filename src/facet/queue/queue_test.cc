@@ -12,8 +12,8 @@ protected:
         std::string bodies;
         receipts.clear();
         for (const kv::Reply& message : run(Call::Take, queue + " COUNT 1000").items) {
-            bodies += (bodies.empty() ? "" : " ") + field(message, "body").text.str();
-            receipts.push_back(field(message, "receipt").text.str());
+            bodies += (bodies.empty() ? "" : " ") + kv::member_of(message, "body").text.str();
+            receipts.push_back(kv::member_of(message, "receipt").text.str());
         }
         return bodies;
     }

@@ -4,6 +4,7 @@
 
 #include <ranges>
 
+#include "core/store/reply/map.h"
 #include "facet/all/kv_test_store.h"
 #include "facet/queue/requests.h"
 #include "facet/queue/store.h"
@@ -21,41 +22,13 @@ struct Bench {
         return store.run(command_of(call, std::move(words)));
     }
     std::string say(Call call, std::string_view line) { return shown(run(call, line)); }
-    static kv::Reply field(const kv::Reply& map, std::string_view name) {
-        for (size_t i = 0; i + 1 < map.items.size(); i += 2)
-            if (map.items[i].text.view() == name) return map.items[i + 1];
-        return {};
-    }
     int64_t figure(std::string_view queue, std::string_view name) {
-        return field(run(Call::Info, queue), name).integer;
+        return kv::member_of(run(Call::Info, queue), name).integer;
     }
 
-    Head head() const {
-        const auto found =
-            store.state.find(kv::data_key({}, kv::kFacetDatabase, kv::kFacetKey.view()));
-        if (found == store.state.end()) return {};
-        return decoded<Head>(
-            kv::decode_record(found->second)->value.suffix(kv::kCollectionHeadBytes));
-    }
-    // The leader's timer runs only if the store has asked for it.
-    void pass(int64_t ms) {
-        const int64_t end_ms = store.now_ms + ms;
-        for (Head now = head(); now.armed_ms; now = head()) {
-            const int64_t due_ms = now.wall_ms + now.armed_ms - now.now_ms;
-            if (due_ms > end_ms) break;
-            store.now_ms = std::max(store.now_ms, due_ms);
-            run(Call::Timer, kTimerLease);
-        }
-        store.now_ms = end_ms;
-    }
-    // The first byte of the own key of each element.
-    std::string kinds() const {
-        std::string all;
-        for (const auto& [key, value] : store.state)
-            if (kv::is_element(key.view()) && key.size() > kv::kElementPrefixBytes)
-                all += static_cast<char>(key[kv::kElementPrefixBytes]);
-        return all;
-    }
+    Head head() const { return store.head<Head>(); }
+    void pass(int64_t ms) { store.pass<Head>(ms, kv::Facet::Queues, kTimerLease); }
+    std::string kinds() const { return store.tables(); }
 };
 
 struct TestChannel {

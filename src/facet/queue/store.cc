@@ -32,13 +32,7 @@ Store::Store(kv::Run& run) : FacetStore(run), budget(kBudget) {
 }
 
 void Store::finish() {
-    const auto write_back = [this](auto& cache) {
-        for (const auto& [key, cached] : cache)
-            if (cached.value)
-                if (Bytes now = encode(*cached.value); now != cached.stored)
-                    put(key, std::move(now));
-    };
-    std::apply([&write_back](auto&... all) { (write_back(all), ...); }, caches_);
+    std::apply([this](auto&... all) { (all.write_back(*this), ...); }, caches_);
     ring_bells();
     arm_timer();
     const Bytes content = encode(head);
@@ -73,9 +67,9 @@ Checked<> Store::check_room_for_definition() const {
 std::optional<Queue> Store::queue(uint64_t id) {
     auto at = queues_.find(id);
     if (at == queues_.end()) {
-        std::optional<State>& state = slot<State>(key_of(Kind::State, id));
+        std::optional<State>& state = cache<State>().load(*this, key_of(Kind::State, id));
         if (!state) return std::nullopt;
-        const Opened opened{slot<Definition>(key_of(Kind::Definition, id)), state,
+        const Opened opened{cache<Definition>().load(*this, key_of(Kind::Definition, id)), state,
                             state->ready > 0};
         CHECK(opened.definition.has_value(), "a queue has a definition");
         at = queues_.emplace(id, opened).first;

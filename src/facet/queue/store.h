@@ -54,19 +54,18 @@ public:
     // For Definition, State, Exchange, Session and Consumer. Null if there is none.
     template <typename T>
     T* find(const std::string& key) {
-        std::optional<T>& value = slot<T>(key);
-        return value ? &*value : nullptr;
+        return cache<T>().find(*this, key);
     }
     template <typename T>
     T& add(const std::string& key, T value) {
-        Cached<T>& cached = cache<T>()[key];
+        auto& cached = cache<T>().entries[key];
         cached.stored = encode(value);
         put(key, cached.stored);
         return cached.value.emplace(std::move(value));
     }
     template <typename T>
     void erase(const std::string& key) {
-        cache<T>()[key] = {};
+        cache<T>().entries[key] = {};
         remove(key);
     }
     std::optional<Queue> queue(uint64_t id);
@@ -95,22 +94,10 @@ private:
     static constexpr size_t kBudgetBytes = 20 * 1024 * 1024;  // above the largest message
 
     template <typename T>
-    struct Cached {
-        std::optional<T> value;
-        Bytes stored;
-    };
-    template <typename T>
-    using Cache = std::map<std::string, Cached<T>>;
+    using Cache = kv::RecordCache<T>;
     template <typename T>
     Cache<T>& cache() {
         return std::get<Cache<T>>(caches_);
-    }
-    template <typename T>
-    std::optional<T>& slot(const std::string& key) {
-        const auto [at, is_new] = cache<T>().try_emplace(key);
-        if (is_new)
-            if (const auto stored = get(key)) at->second = {decoded<T>(*stored), *stored};
-        return at->second.value;
     }
     struct Opened {
         const std::optional<Definition>& definition;

@@ -29,9 +29,8 @@ Reply list_rules(names::Store& store, const RuleRequest& request) {
     const std::string prefix = key_of(request.kind, "");
     Reply all = Reply::list();
     for (const names::Rule& rule : store.rules(prefix, prefix + request.name, request.count))
-        all.items.emplace_back(Reply::list()).items = {
-            Reply::bulk(Bytes::copy(rule.key.substr(prefix.size()))),
-            Reply::bulk(Bytes::copy(rule.text))};
+        all.items.push_back(Reply::array(Reply::bulk(Bytes::copy(rule.key.substr(prefix.size()))),
+                                         Reply::bulk(Bytes::copy(rule.text))));
     return all;
 }
 

@@ -27,11 +27,7 @@ protected:
             batch.push_back(command_of(words));
         return shown(store.run(Store::batch(std::move(batch))));
     }
-    size_t records(Space space) const {
-        return static_cast<size_t>(std::ranges::count_if(store.state, [space](const auto& pair) {
-            return pair.first[0] == static_cast<uint8_t>(space);
-        }));
-    }
+    size_t records(Space space) const { return store.records_in(space); }
 
     Store store;
     TranslateLimits limits{.key_bytes_max = 100, .value_bytes_max = 2000, .databases = 16};

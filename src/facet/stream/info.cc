@@ -63,7 +63,7 @@ struct FullDescription {
     Reply deliveries(const ConsumerGroup& group, const Consumer* owner) const {
         Reply list = Reply::list();
         group.visit_deliveries({}, owner, [&](const Delivery& delivery) {
-            Reply item = array_of(id_reply(delivery.id));
+            Reply item = Reply::array(id_reply(delivery.id));
             if (!owner) item.items.push_back(Reply::bulk(delivery.consumer));
             item.items.push_back(Reply::number(delivery.at_ms));
             item.items.push_back(count_reply(delivery.count));

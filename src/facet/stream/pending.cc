@@ -18,18 +18,18 @@ Reply in_group(Run& run, Use use) {
 Reply pending_summary(const ConsumerGroup& group) {
     const IdSet& pending = group.pending();
     if (pending.size() == 0)
-        return array_of(Reply::number(0), Reply::nil(), Reply::nil(), Reply::nil_array());
+        return Reply::array(Reply::number(0), Reply::nil(), Reply::nil(), Reply::nil_array());
     Reply owners = Reply::list();
     ReplyRoom room;
     group.visit_consumers([&](const Consumer& consumer) {
         const uint64_t count = consumer.pending.size();
         return count == 0 ||
-               room.add(owners, array_of(Reply::bulk(consumer.name),
-                                         Reply::bulk(Bytes::copy(std::to_string(count)))));
+               room.add(owners, Reply::array(Reply::bulk(consumer.name),
+                                             Reply::bulk(Bytes::copy(std::to_string(count)))));
     });
-    return room.whole(array_of(count_reply(pending.size()),
-                               id_reply(pending.edge_id(Direction::Up)),
-                               id_reply(pending.edge_id(Direction::Down)), std::move(owners)));
+    return room.whole(Reply::array(count_reply(pending.size()),
+                                   id_reply(pending.edge_id(Direction::Up)),
+                                   id_reply(pending.edge_id(Direction::Down)), std::move(owners)));
 }
 
 struct ClaimOptions {
@@ -172,8 +172,9 @@ Reply xpending(Run& run) {
         group.visit_deliveries(range, owner ? &*owner : nullptr, [&](const Delivery& delivery) {
             const int64_t idle = idle_ms(run, delivery.at_ms);
             if (idle < idle_least_ms) return true;
-            return room.add(found, array_of(id_reply(delivery.id), Reply::bulk(delivery.consumer),
-                                            Reply::number(idle), count_reply(delivery.count))) &&
+            return room.add(found,
+                            Reply::array(id_reply(delivery.id), Reply::bulk(delivery.consumer),
+                                         Reply::number(idle), count_reply(delivery.count))) &&
                    --count > 0;
         });
         return room.whole(std::move(found));
@@ -247,7 +248,7 @@ Reply xautoclaim(Run& run) {
             return true;
         });
         claim.store();
-        return array_of(id_reply(cursor), std::move(claim.claimed), std::move(deleted));
+        return Reply::array(id_reply(cursor), std::move(claim.claimed), std::move(deleted));
     });
 }
 

@@ -188,7 +188,7 @@ private:
         group.visit_deliveries({.first = *first}, &consumer, [&](const Delivery& before) {
             const auto entry = stream.find(before.id);
             is_cut = !add(entries, entry ? entry_reply(*entry)
-                                         : array_of(id_reply(before.id), Reply::nil_array()));
+                                         : Reply::array(id_reply(before.id), Reply::nil_array()));
             if (entry && !is_cut)
                 group.deliver({before.id, before.consumer, run_.context.now_ms, before.count + 1},
                               before);

@@ -13,7 +13,7 @@ Reply entry_reply(const Entry& entry) {
     Reply fields = Reply::list();
     for (wire::Reader in(entry.fields); !in.at_end();)
         fields.items.push_back(Reply::bulk(in.bytes()));
-    return array_of(id_reply(entry.id), std::move(fields));
+    return Reply::array(id_reply(entry.id), std::move(fields));
 }
 
 int64_t idle_ms(const Run& run, int64_t since_ms) {

@@ -39,10 +39,6 @@ Reply reply_of(Reply::Kind kind, Items... items) {
     (list.items.push_back(std::move(items)), ...);
     return list;
 }
-template <typename... Items>
-Reply array_of(Items... items) {
-    return reply_of(Reply::Kind::Array, std::move(items)...);
-}
 inline Reply count_reply(uint64_t count) { return Reply::number(static_cast<int64_t>(count)); }
 // [id, [field, value, ...]]
 Reply entry_reply(const Entry& entry);

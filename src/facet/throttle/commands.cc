@@ -49,12 +49,10 @@ Reply cl_throttle(Run& run) {
         next.value = Bytes::copy(std::to_string(until));
         run.put(run.keys[0], std::move(next));
     }
-    Reply reply = Reply::list();
-    reply.items = {
+    return Reply::array(
         Reply::number(excess > 0), Reply::number(max_burst + 1),
         Reply::number(static_cast<int64_t>(std::max<Nanos>(0, tolerance - used) / interval)),
-        excess > 0 && cost <= tolerance ? in_seconds(excess) : Reply::number(-1), in_seconds(used)};
-    return reply;
+        excess > 0 && cost <= tolerance ? in_seconds(excess) : Reply::number(-1), in_seconds(used));
 }
 
 }  // namespace asterias::kv

@@ -30,10 +30,8 @@ enum class Part : char {
     Tombstone = 't',  // by the offset of a record without a value: its key in Part::Key
     Unread = 'u',     // by the offset of its last record: Sightings
 };
+using kv::key_of;
 
-inline std::string key_of(Table table, std::string_view name = {}) {
-    return std::string(1, static_cast<char>(table)).append(name);
-}
 // Appends the number, big-endian.
 inline std::string with_number(std::string key, uint64_t number, int bytes = 8) {
     return std::move(key) + big_endian(number, bytes);

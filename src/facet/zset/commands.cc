@@ -130,10 +130,8 @@ Reply pop_one(Run& run, Direction direction) {
     size_t key = 0;
     Reply popped = pop_first(run, direction, 1, key);
     if (popped.kind != Reply::Kind::Pairs) return popped;
-    Reply reply = Reply::list();
-    reply.items = {Reply::bulk(run.c.keys[key]), std::move(popped.items.at(0)),
-                   std::move(popped.items.at(1))};
-    return reply;
+    return Reply::array(Reply::bulk(run.c.keys[key]), std::move(popped.items.at(0)),
+                        std::move(popped.items.at(1)));
 }
 
 struct PopOptions {
@@ -162,14 +160,10 @@ Reply pop_several(Run& run, const PopOptions& options) {
     Reply popped = pop_first(run, options.direction, options.count, key);
     if (popped.kind != Reply::Kind::Pairs) return popped;
     Reply pairs = Reply::list();
-    for (size_t i = 0; i < popped.items.size(); i += 2) {
-        Reply pair = Reply::list();
-        pair.items = {std::move(popped.items[i]), std::move(popped.items[i + 1])};
-        pairs.items.push_back(std::move(pair));
-    }
-    Reply reply = Reply::list();
-    reply.items = {Reply::bulk(run.c.keys[key]), std::move(pairs)};
-    return reply;
+    for (size_t i = 0; i < popped.items.size(); i += 2)
+        pairs.items.push_back(
+            Reply::array(std::move(popped.items[i]), std::move(popped.items[i + 1])));
+    return Reply::array(Reply::bulk(run.c.keys[key]), std::move(pairs));
 }
 
 }  // namespace

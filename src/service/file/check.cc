@@ -17,7 +17,7 @@ public:
     port::Task<Result<>> run() {
         for (file::ListBuckets next;;) {
             const auto page = CO_TRY(co_await ask_files(next));
-            for (const file::Bucket& bucket : page.buckets) {
+            for (const file::Bucket& bucket : page.items) {
                 CO_TRY(co_await check_bucket(bucket.name));
                 next.after = bucket.name;
             }

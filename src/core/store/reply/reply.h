@@ -51,6 +51,13 @@ struct Reply {
     static Reply number(int64_t n) { return {Kind::Integer, n, {}, {}}; }
     static Reply bulk(Bytes b) { return {Kind::Bulk, 0, std::move(b), {}}; }
     static Reply list(Kind kind = Kind::Array) { return {kind, 0, {}, {}}; }
+    template <typename... Items>
+    static Reply array(Items... given) {
+        Reply all = list();
+        all.items.reserve(sizeof...(given));
+        (all.items.push_back(std::move(given)), ...);
+        return all;
+    }
     // The shortest text that reads back as the same number.
     static Reply real(double value);
     static Reply status(std::string_view literal) {
