@@ -25,13 +25,13 @@ struct Own {
     uint64_t writes = 0, weight = 0;  // that are not confirmed; the weight is of increments
     uint64_t mark = 0;                // drawn at the last of these writes
     bool operator==(const Own&) const = default;
-    auto fields(this auto& m) { return std::tie(m.epoch, m.writes, m.weight, m.mark); }
+    WIRE_FIELDS(epoch, writes, weight, mark)
 };
 
 struct Stored {
     Own own{};
     Bytes state{};
-    auto fields(this auto& m) { return std::tie(m.own, m.state); }
+    WIRE_FIELDS(own, state)
 };
 
 struct KeyRecord {
@@ -43,10 +43,8 @@ struct KeyRecord {
     Bytes expired_to{}, built_to{};  // where these go on, if they have begun
     Stored head{};
     HybridTime written{};  // the latest label that a value has had
-    auto fields(this auto& m) {
-        return std::tie(m.digest, m.elements, m.living[0], m.living[1], m.living[2], m.has_buckets,
-                        m.due_ms, m.expired_to, m.built_to, m.head, m.written);
-    }
+    WIRE_FIELDS(digest, elements, living[0], living[1], living[2], has_buckets, due_ms, expired_to,
+                built_to, head, written)
 };
 
 class Key {

@@ -18,7 +18,7 @@ inline constexpr size_t kPageCells = 128, kPageBytes = 512 * 1024;
 struct Item {
     Bytes id{}, state{};
     uint64_t mark = 0;
-    auto fields(this auto& m) { return std::tie(m.id, m.state, m.mark); }
+    WIRE_FIELDS(id, state, mark)
 };
 // Never 0, except for a cell without a state.
 uint64_t digest_of(const Bytes& id, const Bytes& state);
@@ -63,10 +63,7 @@ struct Rules {
     std::optional<uint64_t> weight_max{};  // of the unsynchronised increments of one counter
     // The copy has merged the whole key from all copies that can be reached.
     bool has_read = false;
-    auto fields(this auto& m) {
-        return std::tie(m.keeps_siblings, m.context, m.is_tracked, m.reaches_all, m.writes_max,
-                        m.weight_max, m.has_read);
-    }
+    WIRE_FIELDS(keeps_siblings, context, is_tracked, reaches_all, writes_max, weight_max, has_read)
 };
 
 struct Order {
@@ -81,10 +78,7 @@ struct Order {
     // Drop by an older catalogue does nothing. Else two copies could both drop a cell.
     uint64_t generation = 0;
     bool is_minority = false;  // Write: at most half of the owners can be reached
-    auto fields(this auto& m) {
-        return std::tie(m.verb, m.commands, m.items, m.from, m.mask, m.number, m.rules,
-                        m.generation, m.is_minority);
-    }
+    WIRE_FIELDS(verb, commands, items, from, mask, number, rules, generation, is_minority)
 };
 
 enum class Stop : uint8_t {
@@ -109,7 +103,7 @@ struct Outline {
         return digest == other.digest ||
                (!is_unsure && !other.is_unsure && witness == other.witness);
     }
-    auto fields(this auto& m) { return std::tie(m.digest, m.witness, m.is_unsure); }
+    WIRE_FIELDS(digest, witness, is_unsure)
 };
 
 struct Report {
@@ -121,10 +115,7 @@ struct Report {
     bool is_large = false;   // Read, Digest: the key has buckets
     bool needs_all = false;  // Write: it is within its bound only when all owners have it
     Outline outline{};
-    auto fields(this auto& m) {
-        return std::tie(m.stop, m.replies, m.items, m.unsynced, m.next, m.number, m.is_large,
-                        m.needs_all, m.outline);
-    }
+    WIRE_FIELDS(stop, replies, items, unsynced, next, number, is_large, needs_all, outline)
 };
 
 // Only Grow is refused by a quota. Upkeep may be done twice.

@@ -23,7 +23,7 @@ enum class Call : int16_t {
 
 struct Place {
     uint64_t blob = 0, index = 0;
-    auto fields(this auto& m) { return std::tie(m.blob, m.index); }
+    WIRE_FIELDS(blob, index)
 };
 
 // Requires: number < kGroups.
@@ -48,7 +48,7 @@ kv::Command get(Place place);
 struct Drop {
     std::vector<uint64_t> blobs{};
     uint64_t horizon = 0;  // no blob below it is open, or will ever be
-    auto fields(this auto& m) { return std::tie(m.blobs, m.horizon); }
+    WIRE_FIELDS(blobs, horizon)
 };
 kv::Command drop(size_t number, const Drop& drop);
 
@@ -56,7 +56,7 @@ kv::Command drop(size_t number, const Drop& drop);
 struct Usage {
     uint64_t chunks = 0, bytes = 0;
     uint64_t horizon = 0;
-    auto fields(this auto& m) { return std::tie(m.chunks, m.bytes, m.horizon); }
+    WIRE_FIELDS(chunks, bytes, horizon)
 };
 kv::Command measure(size_t number);
 

@@ -14,7 +14,7 @@ enum class Table : char { Chunk = 'c', Dropped = 'd', Size = 's' };
 
 struct Size {
     uint64_t bytes = 0;
-    auto fields(this auto& m) { return std::tie(m.bytes); }
+    WIRE_FIELDS(bytes)
 };
 
 class Store : public kv::FacetStore {

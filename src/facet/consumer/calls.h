@@ -67,7 +67,7 @@ Refusal refusal_in(const kv::Reply& reply);
 struct Done {
     bool is_changed = false;
 
-    auto fields(this auto& self) { return std::tie(self.is_changed); }
+    WIRE_FIELDS(is_changed)
 };
 
 // Reads nothing. It shows that the keyspace exists and has a leader.
@@ -75,7 +75,7 @@ struct Locate {
     static constexpr Call kCall = Call::Locate;
     using Result = Done;
 
-    auto fields(this auto&) { return std::tie(); }
+    WIRE_FIELDS()
 };
 
 // ---- Groups ----
@@ -91,9 +91,7 @@ struct Sender {
     std::string instance{};  // of a static member
     int32_t generation = -1;
 
-    auto fields(this auto& self) {
-        return std::tie(self.group, self.member, self.instance, self.generation);
-    }
+    WIRE_FIELDS(group, member, instance, generation)
 };
 
 // A call whose only argument is its sender.
@@ -103,7 +101,7 @@ struct FromSender {
     using Result = Answer;
     Sender sender;
 
-    auto fields(this auto& self) { return std::tie(self.sender); }
+    WIRE_FIELDS(sender)
 };
 
 struct Protocol {
@@ -111,17 +109,14 @@ struct Protocol {
     Bytes metadata{};
 
     bool operator==(const Protocol&) const = default;
-    auto fields(this auto& self) { return std::tie(self.name, self.metadata); }
+    WIRE_FIELDS(name, metadata)
 };
 
 struct MemberView {
     std::string id, instance, client, host;
     Bytes metadata, assignment;
 
-    auto fields(this auto& self) {
-        return std::tie(self.id, self.instance, self.client, self.host, self.metadata,
-                        self.assignment);
-    }
+    WIRE_FIELDS(id, instance, client, host, metadata, assignment)
 };
 
 struct Admission {
@@ -130,9 +125,7 @@ struct Admission {
     // A static leader that returns to a stable group must not assign, so it is told of this leader.
     std::string shown_leader{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.member, self.must_repeat, self.shown_leader);
-    }
+    WIRE_FIELDS(member, must_repeat, shown_leader)
 };
 struct Join {
     static constexpr Call kCall = Call::Join;
@@ -144,10 +137,8 @@ struct Join {
     std::vector<Protocol> protocols{};  // the preferred one first
     bool can_repeat = false;            // the client understands Admission::must_repeat
 
-    auto fields(this auto& self) {
-        return std::tie(self.sender, self.client, self.host, self.session_ms, self.rebalance_ms,
-                        self.protocol_type, self.protocols, self.can_repeat);
-    }
+    WIRE_FIELDS(sender, client, host, session_ms, rebalance_ms, protocol_type, protocols,
+                can_repeat)
 };
 
 struct Generation {
@@ -156,9 +147,7 @@ struct Generation {
     std::string protocol{}, leader{};
     std::vector<MemberView> members{};  // only for the leader
 
-    auto fields(this auto& self) {
-        return std::tie(self.must_wait, self.number, self.protocol, self.leader, self.members);
-    }
+    WIRE_FIELDS(must_wait, number, protocol, leader, members)
 };
 // Refused with Rebalancing if another round has begun, which the member has to join too.
 using AwaitJoin = FromSender<Call::AwaitJoin, Generation>;
@@ -167,7 +156,7 @@ struct Share {
     std::string member;
     Bytes assignment;
 
-    auto fields(this auto& self) { return std::tie(self.member, self.assignment); }
+    WIRE_FIELDS(member, assignment)
 };
 // Changes nothing unless the sender is the leader, and the group waits for its shares.
 struct Assign {
@@ -176,7 +165,7 @@ struct Assign {
     Sender sender;
     std::vector<Share> shares{};
 
-    auto fields(this auto& self) { return std::tie(self.sender, self.shares); }
+    WIRE_FIELDS(sender, shares)
 };
 
 struct Assignment {
@@ -185,9 +174,7 @@ struct Assignment {
     int32_t session_ms = 0;
     Bytes bytes{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.must_wait, self.is_leader, self.session_ms, self.bytes);
-    }
+    WIRE_FIELDS(must_wait, is_leader, session_ms, bytes)
 };
 using AwaitAssignment = FromSender<Call::AwaitAssignment, Assignment>;
 
@@ -205,10 +192,7 @@ struct GroupView {
     uint64_t member_count = 0;
     std::vector<MemberView> members{};  // only from Describe
 
-    auto fields(this auto& self) {
-        return std::tie(self.name, self.phase, self.generation, self.protocol_type, self.protocol,
-                        self.member_count, self.members);
-    }
+    WIRE_FIELDS(name, phase, generation, protocol_type, protocol, member_count, members)
 };
 // Refused with NoGroup if the group has neither members nor offsets.
 struct Describe {
@@ -216,7 +200,7 @@ struct Describe {
     using Result = GroupView;
     std::string group;
 
-    auto fields(this auto& self) { return std::tie(self.group); }
+    WIRE_FIELDS(group)
 };
 
 struct Groups {
@@ -224,7 +208,7 @@ struct Groups {
     bool has_more = false;
     std::string last{};  // List::after for the rest
 
-    auto fields(this auto& self) { return std::tie(self.groups, self.has_more, self.last); }
+    WIRE_FIELDS(groups, has_more, last)
 };
 struct List {
     static constexpr Call kCall = Call::List;
@@ -233,7 +217,7 @@ struct List {
     std::string topic{};  // if set, only groups with offsets of it, so a page may be empty
     std::string name{};   // if set, only this group
 
-    auto fields(this auto& self) { return std::tie(self.after, self.topic, self.name); }
+    WIRE_FIELDS(after, topic, name)
 };
 
 // Deletes a group with its offsets. Refused with NoGroup or HasMembers.
@@ -242,7 +226,7 @@ struct Delete {
     using Result = Done;
     std::string group;
 
-    auto fields(this auto& self) { return std::tie(self.group); }
+    WIRE_FIELDS(group)
 };
 
 // ---- Offsets ----
@@ -255,7 +239,7 @@ struct Partition {
     uint64_t topic_id = 0;
 
     auto operator<=>(const Partition&) const = default;
-    auto fields(this auto& self) { return std::tie(self.topic, self.index, self.topic_id); }
+    WIRE_FIELDS(topic, index, topic_id)
 };
 
 struct Offset {
@@ -268,10 +252,7 @@ struct Offset {
     // If a Commit has this, it is refused with OffsetChanged unless this is the present offset.
     std::optional<int64_t> expected{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.partition, self.offset, self.metadata, self.committed_ms,
-                        self.is_pending, self.expected);
-    }
+    WIRE_FIELDS(partition, offset, metadata, committed_ms, is_pending, expected)
 };
 
 // Stores all offsets or none, and creates the group. A sender outside the group is refused with
@@ -282,14 +263,14 @@ struct Commit {
     Sender sender;
     std::vector<Offset> offsets{};
 
-    auto fields(this auto& self) { return std::tie(self.sender, self.offsets); }
+    WIRE_FIELDS(sender, offsets)
 };
 
 struct Offsets {
     std::vector<Offset> offsets;
     Bytes next{};  // ReadOffsets::from for the rest, or empty
 
-    auto fields(this auto& self) { return std::tie(self.offsets, self.next); }
+    WIRE_FIELDS(offsets, next)
 };
 // Returns one offset for each of `partitions` (at most kPageItems), in their order. Without them,
 // it returns a page of the stored offsets of `topic`, or of all topics.
@@ -301,9 +282,7 @@ struct ReadOffsets {
     std::string topic{};
     Bytes from{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.group, self.partitions, self.topic, self.from);
-    }
+    WIRE_FIELDS(group, partitions, topic, from)
 };
 
 // ---- Producers and transactions ----
@@ -313,7 +292,7 @@ struct Producer {
     int16_t epoch = -1;
 
     bool operator==(const Producer&) const = default;
-    auto fields(this auto& self) { return std::tie(self.id, self.epoch); }
+    WIRE_FIELDS(id, epoch)
 };
 
 // The sender of a call on a transaction. Once the producer has used another connection, its
@@ -323,16 +302,14 @@ struct Writer {
     Producer producer{};
     uint64_t connection = 0;
 
-    auto fields(this auto& self) {
-        return std::tie(self.transactional_id, self.producer, self.connection);
-    }
+    WIRE_FIELDS(transactional_id, producer, connection)
 };
 
 struct Grant {
     Producer producer;
     bool must_finish = false;  // the last transaction has to be finished, and the call repeated
 
-    auto fields(this auto& self) { return std::tie(self.producer, self.must_finish); }
+    WIRE_FIELDS(producer, must_finish)
 };
 // Without a transactional ID it returns a new producer. With one, it begins the next epoch.
 struct InitProducer {
@@ -341,13 +318,13 @@ struct InitProducer {
     Writer writer{};
     int32_t timeout_ms = 0;
 
-    auto fields(this auto& self) { return std::tie(self.writer, self.timeout_ms); }
+    WIRE_FIELDS(writer, timeout_ms)
 };
 
 struct Numbered {
     uint64_t number = 0;  // of the transaction; it rises for each transactional ID
 
-    auto fields(this auto& self) { return std::tie(self.number); }
+    WIRE_FIELDS(number)
 };
 // Opens a transaction if none is open, and adds the partitions to it.
 struct Extend {
@@ -356,7 +333,7 @@ struct Extend {
     Writer writer;
     std::vector<Partition> partitions{};
 
-    auto fields(this auto& self) { return std::tie(self.writer, self.partitions); }
+    WIRE_FIELDS(writer, partitions)
 };
 
 // The offsets are committed when the open transaction commits.
@@ -366,7 +343,7 @@ struct CommitLater {
     Writer writer;
     Commit commit;
 
-    auto fields(this auto& self) { return std::tie(self.writer, self.commit); }
+    WIRE_FIELDS(writer, commit)
 };
 
 // The result is_changed while markers have to be written.
@@ -376,7 +353,7 @@ struct Decide {
     Writer writer;
     bool commits = false;
 
-    auto fields(this auto& self) { return std::tie(self.writer, self.commits); }
+    WIRE_FIELDS(writer, commits)
 };
 
 struct Decision {
@@ -386,10 +363,7 @@ struct Decision {
     bool commits = false;
     std::vector<Partition> partitions{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.transactional_id, self.producer, self.number, self.commits,
-                        self.partitions);
-    }
+    WIRE_FIELDS(transactional_id, producer, number, commits, partitions)
 };
 struct Decisions {
     std::vector<Decision> decisions;
@@ -397,9 +371,7 @@ struct Decisions {
     int64_t unfinished_producer = -1;
     uint64_t unfinished_number = 0;
 
-    auto fields(this auto& self) {
-        return std::tie(self.decisions, self.unfinished_producer, self.unfinished_number);
-    }
+    WIRE_FIELDS(decisions, unfinished_producer, unfinished_number)
 };
 // The transactions that are decided and not complete: that of one ID, or some of those behind it.
 struct ReadDecided {
@@ -408,7 +380,7 @@ struct ReadDecided {
     std::string transactional_id{};
     bool is_behind = false;
 
-    auto fields(this auto& self) { return std::tie(self.transactional_id, self.is_behind); }
+    WIRE_FIELDS(transactional_id, is_behind)
 };
 
 // Requires: all partitions of the transaction have their marker.
@@ -419,9 +391,7 @@ struct Complete {
     int64_t producer_id = 0;
     uint64_t number = 0;
 
-    auto fields(this auto& self) {
-        return std::tie(self.transactional_id, self.producer_id, self.number);
-    }
+    WIRE_FIELDS(transactional_id, producer_id, number)
 };
 
 // ---- Commands and bells ----

@@ -49,17 +49,14 @@ struct Head {
     int64_t retired_producer = 0;  // the IDs up to this one were given before a recovery
 
     bool operator==(const Head&) const = default;
-    auto fields(this auto& self) {
-        return std::tie(self.last_producer, self.groups, self.transactional_ids,
-                        self.retired_producer);
-    }
+    WIRE_FIELDS(last_producer, groups, transactional_ids, retired_producer)
 };
 
 struct Support {
     std::string protocol;
     uint64_t members = 0;
 
-    auto fields(this auto& self) { return std::tie(self.protocol, self.members); }
+    WIRE_FIELDS(protocol, members)
 };
 
 struct GroupRecord {
@@ -72,11 +69,8 @@ struct GroupRecord {
     int32_t rebalance_ms = 0;  // the longest of its members, as of the last generation
     std::vector<Support> supports;
 
-    auto fields(this auto& self) {
-        return std::tie(self.phase, self.generation, self.protocol_type, self.protocol, self.leader,
-                        self.members, self.joined, self.member_bytes, self.offsets, self.pending,
-                        self.rebalance_ms, self.supports);
-    }
+    WIRE_FIELDS(phase, generation, protocol_type, protocol, leader, members, joined, member_bytes,
+                offsets, pending, rebalance_ms, supports)
 };
 
 struct Member {
@@ -85,16 +79,13 @@ struct Member {
     int32_t generation = 0;  // the last one that it has asked to join
     std::vector<Protocol> protocols;
 
-    auto fields(this auto& self) {
-        return std::tie(self.id, self.instance, self.client, self.host, self.session_ms,
-                        self.rebalance_ms, self.generation, self.protocols);
-    }
+    WIRE_FIELDS(id, instance, client, host, session_ms, rebalance_ms, generation, protocols)
 };
 
 struct Value {
     Bytes bytes;
 
-    auto fields(this auto& self) { return std::tie(self.bytes); }
+    WIRE_FIELDS(bytes)
 };
 
 struct Position {
@@ -103,23 +94,21 @@ struct Position {
     Bytes metadata{};
     int64_t committed_ms = 0;
 
-    auto fields(this auto& self) {
-        return std::tie(self.topic_id, self.offset, self.metadata, self.committed_ms);
-    }
+    WIRE_FIELDS(topic_id, offset, metadata, committed_ms)
 };
 
 struct OffsetRecord {
     std::optional<Position> committed;
     uint64_t pending = 0;  // open transactions that have an offset for it
 
-    auto fields(this auto& self) { return std::tie(self.committed, self.pending); }
+    WIRE_FIELDS(committed, pending)
 };
 
 struct PendingOffset {
     Bytes key;  // of the OffsetRecord
     Position position;
 
-    auto fields(this auto& self) { return std::tie(self.key, self.position); }
+    WIRE_FIELDS(key, position)
 };
 
 // How the transaction with the present number stands.
@@ -136,10 +125,8 @@ struct TransactionRecord {
     std::vector<PendingOffset> offsets;  // by key
     std::vector<uint64_t> connections;   // the present one last
 
-    auto fields(this auto& self) {
-        return std::tie(self.producer, self.previous, self.timeout_ms, self.number, self.stage,
-                        self.marking, self.partitions, self.offsets, self.connections);
-    }
+    WIRE_FIELDS(producer, previous, timeout_ms, number, stage, marking, partitions, offsets,
+                connections)
 };
 
 }  // namespace asterias::consumer

@@ -74,12 +74,12 @@ Failure failure_of(Refusal why);
 bool is_bucket_name(std::string_view name);
 
 struct Nothing {
-    auto fields(this auto&) { return std::tie(); }
+    WIRE_FIELDS()
 };
 struct Count {
     uint64_t count = 0;
     bool has_more = false;
-    auto fields(this auto& m) { return std::tie(m.count, m.has_more); }
+    WIRE_FIELDS(count, has_more)
 };
 
 // Buckets.
@@ -89,16 +89,14 @@ struct Count {
 struct ArrivalRule {
     std::string prefix{}, queue{};
     bool operator==(const ArrivalRule&) const = default;
-    auto fields(this auto& m) { return std::tie(m.prefix, m.queue); }
+    WIRE_FIELDS(prefix, queue)
 };
 struct Bucket {
     std::string name{};
     int64_t created_ms = 0;
     uint64_t objects = 0, bytes = 0;
     std::vector<ArrivalRule> arrivals{};
-    auto fields(this auto& m) {
-        return std::tie(m.name, m.created_ms, m.objects, m.bytes, m.arrivals);
-    }
+    WIRE_FIELDS(name, created_ms, objects, bytes, arrivals)
 };
 using Buckets = kv::Page<Bucket>;
 
@@ -108,7 +106,7 @@ struct OnBucket {
     static constexpr Call kCall = call;
     using Answer = Result;
     std::string bucket{};
-    auto fields(this auto& m) { return std::tie(m.bucket); }
+    WIRE_FIELDS(bucket)
 };
 using MakeBucket = OnBucket<Call::MakeBucket, Nothing>;
 // Replaces the rule of this prefix, or removes it if the queue is empty. The count is that of the
@@ -118,7 +116,7 @@ struct SetArrivals {
     using Answer = Count;
     std::string bucket{};
     ArrivalRule rule{};
-    auto fields(this auto& m) { return std::tie(m.bucket, m.rule); }
+    WIRE_FIELDS(bucket, rule)
 };
 // Refused while the bucket has objects. Its multipart uploads are aborted.
 using RemoveBucket = OnBucket<Call::RemoveBucket, Nothing>;
@@ -128,7 +126,7 @@ struct ListBuckets {
     using Answer = Buckets;
     std::string after{};
     uint64_t count = kListedMax;
-    auto fields(this auto& m) { return std::tie(m.after, m.count); }
+    WIRE_FIELDS(after, count)
 };
 
 // Objects.
@@ -136,13 +134,13 @@ struct ListBuckets {
 struct Path {
     std::string bucket{}, key{};
     bool operator==(const Path&) const = default;
-    auto fields(this auto& m) { return std::tie(m.bucket, m.key); }
+    WIRE_FIELDS(bucket, key)
 };
 // The store does not read headers. Doors use HTTP's names in lower case, such as "content-type".
 struct Header {
     std::string name{}, value{};
     bool operator==(const Header&) const = default;
-    auto fields(this auto& m) { return std::tie(m.name, m.value); }
+    WIRE_FIELDS(name, value)
 };
 struct Entry {
     std::string key{};
@@ -151,23 +149,23 @@ struct Entry {
     int64_t modified_ms = 0;
     std::string etag{};  // without quotes
     bool operator==(const Entry&) const = default;
-    auto fields(this auto& m) { return std::tie(m.key, m.version, m.bytes, m.modified_ms, m.etag); }
+    WIRE_FIELDS(key, version, bytes, modified_ms, etag)
 };
 // A whole blob, whose chunks are in facet/chunk. An empty extent has the blob 0.
 struct Extent {
     uint64_t blob = 0, bytes = 0;
-    auto fields(this auto& m) { return std::tie(m.blob, m.bytes); }
+    WIRE_FIELDS(blob, bytes)
 };
 struct Manifest {
     std::vector<Header> headers{};
     Bytes content{};                // of an object without extents
     std::vector<Extent> extents{};  // one for each part of a multipart upload
-    auto fields(this auto& m) { return std::tie(m.headers, m.content, m.extents); }
+    WIRE_FIELDS(headers, content, extents)
 };
 struct Object {
     Entry entry{};
     Manifest manifest{};
-    auto fields(this auto& m) { return std::tie(m.entry, m.manifest); }
+    WIRE_FIELDS(entry, manifest)
 };
 // All that is set must hold for the object that the call replaces, removes or copies.
 struct Condition {
@@ -175,14 +173,14 @@ struct Condition {
     bool is_present = false;  // else NoObject, as for the next two
     std::string etag{};       // else Changed
     uint64_t version = 0;     // else Changed
-    auto fields(this auto& m) { return std::tie(m.is_absent, m.is_present, m.etag, m.version); }
+    WIRE_FIELDS(is_absent, is_present, etag, version)
 };
 
 struct Stat {
     static constexpr Call kCall = Call::Stat;
     using Answer = Object;
     Path path{};
-    auto fields(this auto& m) { return std::tie(m.path); }
+    WIRE_FIELDS(path)
 };
 
 struct Listing {
@@ -190,7 +188,7 @@ struct Listing {
     std::vector<std::string> prefixes{};  // each ends with the delimiter
     bool has_more = false;
     std::string last{};  // the last key or prefix, which is `after` for the next page
-    auto fields(this auto& m) { return std::tie(m.entries, m.prefixes, m.has_more, m.last); }
+    WIRE_FIELDS(entries, prefixes, has_more, last)
 };
 // As S3 lists: keys that have the delimiter behind the prefix are folded into one item. A folded
 // prefix is left out if `after` begins with it.
@@ -199,9 +197,7 @@ struct List {
     using Answer = Listing;
     std::string bucket{}, prefix{}, delimiter{}, after{};
     uint64_t count = kListedMax;  // of entries and prefixes together; more is taken as kListedMax
-    auto fields(this auto& m) {
-        return std::tie(m.bucket, m.prefix, m.delimiter, m.after, m.count);
-    }
+    WIRE_FIELDS(bucket, prefix, delimiter, after, count)
 };
 
 // Makes an object appear. edge::Upload fills in `content` or `extent`. A door may send a Commit
@@ -215,9 +211,7 @@ struct Commit {
     Condition condition{};
     Bytes content{};
     Extent extent{};
-    auto fields(this auto& m) {
-        return std::tie(m.path, m.etag, m.headers, m.condition, m.content, m.extent);
-    }
+    WIRE_FIELDS(path, etag, headers, condition, content, extent)
 };
 // The copy shares the chunks of its source, and keeps its ETag. The paths may be equal.
 struct Copy {
@@ -226,9 +220,7 @@ struct Copy {
     Path from{}, to{};
     std::optional<std::vector<Header>> headers{};  // in place of those of the source
     Condition of_source{}, of_target{};
-    auto fields(this auto& m) {
-        return std::tie(m.from, m.to, m.headers, m.of_source, m.of_target);
-    }
+    WIRE_FIELDS(from, to, headers, of_source, of_target)
 };
 // Moves one object, or all objects whose keys begin with `from.key`. The count is theirs, and
 // without any the refusal is NoObject. Unless it `replaces` objects of the same keys, it is refused
@@ -238,7 +230,7 @@ struct Rename {
     using Answer = Count;
     Path from{}, to{};
     bool is_prefix = false, replaces = false;
-    auto fields(this auto& m) { return std::tie(m.from, m.to, m.is_prefix, m.replaces); }
+    WIRE_FIELDS(from, to, is_prefix, replaces)
 };
 // The count is that of the objects that existed. The condition has to hold for each key.
 struct Remove {
@@ -247,14 +239,14 @@ struct Remove {
     std::string bucket{};
     std::vector<std::string> keys{};  // at most kListedMax
     Condition condition{};
-    auto fields(this auto& m) { return std::tie(m.bucket, m.keys, m.condition); }
+    WIRE_FIELDS(bucket, keys, condition)
 };
 // Removes the first kListedMax objects with the prefix. The caller repeats it while it has more.
 struct RemovePrefix {
     static constexpr Call kCall = Call::RemovePrefix;
     using Answer = Count;
     std::string bucket{}, prefix{};
-    auto fields(this auto& m) { return std::tie(m.bucket, m.prefix); }
+    WIRE_FIELDS(bucket, prefix)
 };
 
 // Multipart uploads. One that gets no part for kMultipartDays is aborted.
@@ -265,7 +257,7 @@ struct Multipart {
     int64_t began_ms = 0;
     std::string owner{};
     std::vector<Header> headers{};
-    auto fields(this auto& m) { return std::tie(m.key, m.id, m.began_ms, m.owner, m.headers); }
+    WIRE_FIELDS(key, id, began_ms, owner, headers)
 };
 struct Part {
     uint32_t number = 0;  // 1 to kPartsMax
@@ -273,9 +265,7 @@ struct Part {
     std::string checksum{};  // any text of the door
     int64_t modified_ms = 0;
     Extent extent{};
-    auto fields(this auto& m) {
-        return std::tie(m.number, m.etag, m.checksum, m.modified_ms, m.extent);
-    }
+    WIRE_FIELDS(number, etag, checksum, modified_ms, extent)
 };
 
 // The count of the answer is the ID.
@@ -285,7 +275,7 @@ struct BeginMultipart {
     Path path{};
     std::vector<Header> headers{};
     std::string owner{};
-    auto fields(this auto& m) { return std::tie(m.path, m.headers, m.owner); }
+    WIRE_FIELDS(path, headers, owner)
 };
 // Adds or replaces a part. edge::Upload fills in its extent, and the store its time, and its ETag
 // if that is empty. A refusal discards the blob.
@@ -295,7 +285,7 @@ struct CommitPart {
     Path path{};
     uint64_t id = 0;
     Part part{};
-    auto fields(this auto& m) { return std::tie(m.path, m.id, m.part); }
+    WIRE_FIELDS(path, id, part)
 };
 // The version of the object is the ID of the upload. So a repetition succeeds as long as the
 // object is there. Parts that are not named are discarded.
@@ -305,7 +295,7 @@ struct CompleteMultipart {
     struct Named {
         uint32_t number = 0;
         std::string etag{};  // empty matches any
-        auto fields(this auto& m) { return std::tie(m.number, m.etag); }
+        WIRE_FIELDS(number, etag)
     };
     Path path{};
     uint64_t id = 0;
@@ -314,22 +304,20 @@ struct CompleteMultipart {
     std::string etag{};             // as in Commit
     std::vector<Header> headers{};  // they add to those of BeginMultipart, or replace them by name
     Condition condition{};
-    auto fields(this auto& m) {
-        return std::tie(m.path, m.id, m.parts, m.part_bytes_least, m.etag, m.headers, m.condition);
-    }
+    WIRE_FIELDS(path, id, parts, part_bytes_least, etag, headers, condition)
 };
 struct AbortMultipart {
     static constexpr Call kCall = Call::AbortMultipart;
     using Answer = Nothing;
     Path path{};
     uint64_t id = 0;
-    auto fields(this auto& m) { return std::tie(m.path, m.id); }
+    WIRE_FIELDS(path, id)
 };
 struct Parts {
     Multipart upload{};
     std::vector<Part> parts{};
     bool has_more = false;
-    auto fields(this auto& m) { return std::tie(m.upload, m.parts, m.has_more); }
+    WIRE_FIELDS(upload, parts, has_more)
 };
 struct ListParts {
     static constexpr Call kCall = Call::ListParts;
@@ -338,7 +326,7 @@ struct ListParts {
     uint64_t id = 0;
     uint32_t after = 0;
     uint64_t count = kListedMax;  // up to kPartsMax
-    auto fields(this auto& m) { return std::tie(m.path, m.id, m.after, m.count); }
+    WIRE_FIELDS(path, id, after, count)
 };
 using Multiparts = kv::Page<Multipart>;  // by key, and then by ID
 struct ListMultiparts {
@@ -347,9 +335,7 @@ struct ListMultiparts {
     std::string bucket{}, prefix{}, after_key{};
     uint64_t after_id = 0;  // with 0, all uploads of `after_key` are left out
     uint64_t count = kListedMax;
-    auto fields(this auto& m) {
-        return std::tie(m.bucket, m.prefix, m.after_key, m.after_id, m.count);
-    }
+    WIRE_FIELDS(bucket, prefix, after_key, after_id, count)
 };
 
 // The figures of all buckets together.
@@ -361,25 +347,19 @@ struct Totals {
     uint64_t garbage = 0;     // blobs that wait for the collector
     uint64_t arrivals = 0;    // messages that wait for their queue
     bool operator==(const Totals&) const = default;
-    auto fields(this auto& m) {
-        return std::tie(m.buckets, m.objects, m.bytes, m.multiparts, m.open_blobs, m.retired,
-                        m.garbage, m.arrivals);
-    }
+    WIRE_FIELDS(buckets, objects, bytes, multiparts, open_blobs, retired, garbage, arrivals)
 };
 struct Surveyed {
     Totals totals{};
     // The times at which the oldest garbage and the oldest arrival began to wait, or 0.
     int64_t now_ms = 0, garbage_since_ms = 0, arrival_since_ms = 0;
     std::string arrival_queue{};  // of that arrival
-    auto fields(this auto& m) {
-        return std::tie(m.totals, m.now_ms, m.garbage_since_ms, m.arrival_since_ms,
-                        m.arrival_queue);
-    }
+    WIRE_FIELDS(totals, now_ms, garbage_since_ms, arrival_since_ms, arrival_queue)
 };
 struct Survey {
     static constexpr Call kCall = Call::Survey;
     using Answer = Surveyed;
-    auto fields(this auto&) { return std::tie(); }
+    WIRE_FIELDS()
 };
 
 template <typename Question>

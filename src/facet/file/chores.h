@@ -18,14 +18,14 @@ inline constexpr size_t kArrivalsPage = 128;
 struct OpenBlob {
     static constexpr Call kCall = Call::OpenBlob;
     using Answer = Count;
-    auto fields(this auto&) { return std::tie(); }
+    WIRE_FIELDS()
 };
 // It does nothing unless the blob is open.
 struct AbandonBlob {
     static constexpr Call kCall = Call::AbandonBlob;
     using Answer = Nothing;
     uint64_t blob = 0;
-    auto fields(this auto& m) { return std::tie(m.blob); }
+    WIRE_FIELDS(blob)
 };
 // These two are reads. Their reply is nil if there is no such lease.
 kv::Command renew_blob(uint64_t blob);
@@ -35,14 +35,14 @@ struct Garbage {
     uint64_t number = 0;  // its place in the list
     Extent extent{};      // the bytes are 0 if they are unknown
     int64_t since_ms = 0;
-    auto fields(this auto& m) { return std::tie(m.number, m.extent, m.since_ms); }
+    WIRE_FIELDS(number, extent, since_ms)
 };
 // The arrivals that wait for one queue have the numbers from `first` up to before `end`.
 struct Outbox {
     std::string queue{};
     uint64_t id = 0;  // a later outbox of the queue has another
     uint64_t first = 0, end = 0;
-    auto fields(this auto& m) { return std::tie(m.queue, m.id, m.first, m.end); }
+    WIRE_FIELDS(queue, id, first, end)
 };
 struct Chores {
     Totals totals{};
@@ -50,22 +50,20 @@ struct Chores {
     uint64_t horizon = 0;            // no blob below it is open, or will ever be
     Outbox outbox{};                 // without a queue if there is none
     std::vector<Bytes> messages{};   // its first ones
-    auto fields(this auto& m) {
-        return std::tie(m.totals, m.garbage, m.horizon, m.outbox, m.messages);
-    }
+    WIRE_FIELDS(totals, garbage, horizon, outbox, messages)
 };
 struct ReadChores {
     static constexpr Call kCall = Call::ReadChores;
     using Answer = Chores;
     std::string after_queue{};
-    auto fields(this auto& m) { return std::tie(m.after_queue); }
+    WIRE_FIELDS(after_queue)
 };
 // Requires: no group has a chunk of these blobs. It may be repeated.
 struct ForgetGarbage {
     static constexpr Call kCall = Call::ForgetGarbage;
     using Answer = Nothing;
     std::vector<uint64_t> numbers{};
-    auto fields(this auto& m) { return std::tie(m.numbers); }
+    WIRE_FIELDS(numbers)
 };
 // Removes the first messages of an outbox. If they are not its first ones any more, the reply is an
 // error, which takes back the transaction that puts them into the queue.
@@ -74,7 +72,7 @@ struct TakeArrivals {
     using Answer = Nothing;
     Outbox outbox{};
     uint64_t count = 0;
-    auto fields(this auto& m) { return std::tie(m.outbox, m.count); }
+    WIRE_FIELDS(outbox, count)
 };
 
 }  // namespace asterias::file

@@ -35,43 +35,43 @@ struct Head {
     uint64_t last_id = 0;
     // No open blob and no garbage lies before these, so a search passes no deleted records.
     uint64_t open_from = 0, garbage_from = 0;
-    auto fields(this auto& m) { return std::tie(m.totals, m.last_id, m.open_from, m.garbage_from); }
+    WIRE_FIELDS(totals, last_id, open_from, garbage_from)
 };
 
 struct StoredBucket {
     uint64_t id = 0;
     Bucket shown{};
-    auto fields(this auto& m) { return std::tie(m.id, m.shown); }
+    WIRE_FIELDS(id, shown)
 };
 
 // A listing and a rename touch only this record of an object.
 struct Name {
     bool has_blobs = false;
     Entry entry{};  // without its key
-    auto fields(this auto& m) { return std::tie(m.has_blobs, m.entry); }
+    WIRE_FIELDS(has_blobs, entry)
 };
 
 struct Open {
     uint64_t era = 0;
-    auto fields(this auto& m) { return std::tie(m.era); }
+    WIRE_FIELDS(era)
 };
 
 struct Held {
     uint64_t holders = 1;  // manifests and parts
     int64_t committed_ms = 0;
-    auto fields(this auto& m) { return std::tie(m.holders, m.committed_ms); }
+    WIRE_FIELDS(holders, committed_ms)
 };
 
 struct StoredUpload {
     uint64_t bucket_id = 0;
     Multipart shown{};
-    auto fields(this auto& m) { return std::tie(m.bucket_id, m.shown); }
+    WIRE_FIELDS(bucket_id, shown)
 };
 
 struct Arrival {
     int64_t since_ms = 0;
     Bytes message{};
-    auto fields(this auto& m) { return std::tie(m.since_ms, m.message); }
+    WIRE_FIELDS(since_ms, message)
 };
 
 }  // namespace asterias::file

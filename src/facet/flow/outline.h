@@ -8,6 +8,8 @@
 #include <tuple>
 #include <vector>
 
+#include "wire/members.h"
+
 namespace asterias::flow {
 
 inline constexpr size_t kStepsMax = 64;  // flow-steps-max
@@ -31,10 +33,8 @@ struct Action {
     StepSet results = 0;      // that its placeholders name
     bool uses_input = false;
 
-    auto fields(this auto& self) {
-        return std::tie(self.kind, self.target, self.time_ms, self.attempts, self.backoff_ms,
-                        self.backoff_max_ms, self.patience_ms, self.results, self.uses_input);
-    }
+    WIRE_FIELDS(kind, target, time_ms, attempts, backoff_ms, backoff_max_ms, patience_ms, results,
+                uses_input)
 };
 
 struct StepOutline {
@@ -43,16 +43,14 @@ struct StepOutline {
     Action action{};
     std::optional<Action> compensation{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.name, self.before, self.action, self.compensation);
-    }
+    WIRE_FIELDS(name, before, action, compensation)
 };
 
 struct Outline {
     int64_t keep_ms = 0;  // how long a run is kept after its end
     std::vector<StepOutline> steps{};
 
-    auto fields(this auto& self) { return std::tie(self.keep_ms, self.steps); }
+    WIRE_FIELDS(keep_ms, steps)
 };
 
 }  // namespace asterias::flow

@@ -41,7 +41,7 @@ inline uint64_t number_at(std::string_view key, size_t at) {
 struct Number {
     uint64_t number = 0;
 
-    auto fields(this auto& self) { return std::tie(self.number); }
+    WIRE_FIELDS(number)
 };
 
 struct Head {
@@ -55,11 +55,8 @@ struct Head {
     std::vector<uint64_t> runs{};  // by state
     int64_t claims_kept_ms = 0;    // no claim ends before it, because the store has stood still
 
-    auto fields(this auto& self) {
-        return std::tie(self.now_ms, self.wall_ms, self.last_serial, self.first_turn,
-                        self.next_turn, self.timers, self.timed_from_ms, self.look_ms,
-                        self.look_ahead_ms, self.armed_ms, self.runs, self.claims_kept_ms);
-    }
+    WIRE_FIELDS(now_ms, wall_ms, last_serial, first_turn, next_turn, timers, timed_from_ms, look_ms,
+                look_ahead_ms, armed_ms, runs, claims_kept_ms)
 };
 
 enum class Phase : uint8_t {
@@ -88,11 +85,8 @@ struct Step {
     std::string error{};
 
     bool is_under_way() const { return phase >= Phase::Ready && phase <= Phase::Waiting; }
-    auto fields(this auto& self) {
-        return std::tie(self.phase, self.compensates, self.ended_as, self.may_have_run,
-                        self.has_result, self.ticket, self.failures, self.busy_tries, self.since_ms,
-                        self.due_ms, self.error);
-    }
+    WIRE_FIELDS(phase, compensates, ended_as, may_have_run, has_result, ticket, failures,
+                busy_tries, since_ms, due_ms, error)
 };
 
 struct Event {
@@ -115,9 +109,7 @@ struct Event {
     What what = What::Began;
     std::string detail{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.after_ms, self.step, self.compensates, self.what, self.detail);
-    }
+    WIRE_FIELDS(after_ms, step, compensates, what, detail)
 };
 
 struct Run {
@@ -135,12 +127,8 @@ struct Run {
     std::vector<Event> history{};
 
     bool has_ended() const { return state >= State::Completed; }
-    auto fields(this auto& self) {
-        return std::tie(self.serial, self.name, self.id, self.state, self.owner, self.call,
-                        self.digest, self.fingerprint, self.nonce, self.started_wall_ms,
-                        self.ended_wall_ms, self.due_ms, self.result_bytes, self.error, self.steps,
-                        self.history);
-    }
+    WIRE_FIELDS(serial, name, id, state, owner, call, digest, fingerprint, nonce, started_wall_ms,
+                ended_wall_ms, due_ms, result_bytes, error, steps, history)
 };
 
 // The ready steps that go to one service with one patience, or the transactions of one flow.
@@ -155,10 +143,7 @@ struct Lane {
     std::string error{};
 
     bool is_used() const { return first < next || claimed || has_turn || due_ms; }
-    auto fields(this auto& self) {
-        return std::tie(self.first, self.next, self.claimed, self.has_turn, self.due_ms,
-                        self.pause_ms, self.away_since_ms, self.error);
-    }
+    WIRE_FIELDS(first, next, claimed, has_turn, due_ms, pause_ms, away_since_ms, error)
 };
 
 }  // namespace asterias::flow

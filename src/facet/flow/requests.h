@@ -39,11 +39,8 @@ struct Request {
     std::optional<State> state{};
     uint64_t after = 0, count = 100;
 
-    auto fields(this auto& self) {
-        return std::tie(self.verb, self.name, self.id, self.wait_ms, self.user, self.definition,
-                        self.data, self.call, self.fingerprint, self.subject, self.state,
-                        self.after, self.count);
-    }
+    WIRE_FIELDS(verb, name, id, wait_ms, user, definition, data, call, fingerprint, subject, state,
+                after, count)
 };
 
 // `words` follow the name of the command, and fit its arity. Errors: InvalidArgument, with a whole

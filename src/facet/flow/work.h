@@ -29,7 +29,7 @@ struct Owner {
     uint64_t serial = 0;
 
     bool operator==(const Owner&) const = default;
-    auto fields(this auto& self) { return std::tie(self.name, self.serial); }
+    WIRE_FIELDS(name, serial)
 };
 
 // The input of a run that is a queued call.
@@ -38,9 +38,7 @@ struct QueuedCall {
     std::vector<Bytes> headers{};  // a name and its value in turn
     std::optional<Bytes> body{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.method, self.path, self.headers, self.body);
-    }
+    WIRE_FIELDS(method, path, headers, body)
 };
 
 // The response to a call, or the data of a signal.
@@ -51,9 +49,7 @@ struct StepResult {
     std::vector<Bytes> headers{};  // only of a queued call
     Bytes body{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.form, self.status, self.headers, self.body);
-    }
+    WIRE_FIELDS(form, status, headers, body)
 };
 
 struct Claim {
@@ -61,9 +57,7 @@ struct Claim {
     bool compensates = false;
 
     auto operator<=>(const Claim&) const = default;
-    auto fields(this auto& self) {
-        return std::tie(self.run, self.step, self.ticket, self.compensates);
-    }
+    WIRE_FIELDS(run, step, ticket, compensates)
 };
 
 struct Task {
@@ -78,10 +72,8 @@ struct Task {
     Bytes input{};
     std::vector<std::optional<StepResult>> results{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.claim, self.definition, self.name, self.id, self.nonce, self.owner,
-                        self.is_queued_call, self.may_have_run, self.input, self.results);
-    }
+    WIRE_FIELDS(claim, definition, name, id, nonce, owner, is_queued_call, may_have_run, input,
+                results)
 };
 
 enum class Outcome : uint8_t {
@@ -101,9 +93,7 @@ struct Report {
     std::string error{};
     std::optional<StepResult> result{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.claim, self.outcome, self.error, self.result);
-    }
+    WIRE_FIELDS(claim, outcome, error, result)
 };
 
 struct Exchange {
@@ -112,9 +102,7 @@ struct Exchange {
     uint64_t room = 0;      // for so many tasks
     bool is_first = false;  // with this leader, whose timer has begun anew
 
-    auto fields(this auto& self) {
-        return std::tie(self.reports, self.renewals, self.room, self.is_first);
-    }
+    WIRE_FIELDS(reports, renewals, room, is_first)
 };
 
 // The reply to an exchange.
@@ -124,15 +112,13 @@ struct Tasks {
     bool has_more = false;
     uint64_t stuck_runs = 0;
 
-    auto fields(this auto& self) {
-        return std::tie(self.definitions, self.tasks, self.has_more, self.stuck_runs);
-    }
+    WIRE_FIELDS(definitions, tasks, has_more, stuck_runs)
 };
 
 struct Commit {
     std::vector<Claim> claims;
 
-    auto fields(this auto& self) { return std::tie(self.claims); }
+    WIRE_FIELDS(claims)
 };
 inline constexpr std::string_view kStaleClaim =
     "TRYAGAIN nothing was done: the claim of the worker has ended";

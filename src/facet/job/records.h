@@ -28,11 +28,8 @@ struct Head {
     int64_t armed_ms = 0;     // when the leader's timer calls, or 0
     uint64_t missed_ticks = 0;
 
-    auto fields(this auto& self) {
-        return std::tie(self.last_number, self.made_ms, self.members, self.unfinished, self.ended,
-                        self.waiting, self.dues, self.ended_from, self.due_from_ms, self.armed_ms,
-                        self.missed_ticks);
-    }
+    WIRE_FIELDS(last_number, made_ms, members, unfinished, ended, waiting, dues, ended_from,
+                due_from_ms, armed_ms, missed_ticks)
 };
 
 // The room that a copy takes.
@@ -40,7 +37,7 @@ struct Hold {
     std::string name;
     uint64_t memory_bytes = 0, ticket = 0;
 
-    auto fields(this auto& self) { return std::tie(self.name, self.memory_bytes, self.ticket); }
+    WIRE_FIELDS(name, memory_bytes, ticket)
 };
 
 // A session of a node. The last one of each node stays, and tells what the node could run.
@@ -57,10 +54,7 @@ struct Host {
             sum += hold.memory_bytes;
         return sum;
     }
-    auto fields(this auto& self) {
-        return std::tie(self.session, self.node, self.sequence, self.offer, self.has_lease,
-                        self.is_silent, self.holds);
-    }
+    WIRE_FIELDS(session, node, sequence, offer, has_lease, is_silent, holds)
 };
 
 struct Copy {
@@ -80,12 +74,8 @@ struct Copy {
     std::string reason{};
 
     bool is_placed() const { return phase != Phase::Waiting && phase != Phase::Ended; }
-    auto fields(this auto& self) {
-        return std::tie(self.number, self.phase, self.stop, self.ticket, self.session, self.node,
-                        self.host, self.ports, self.since_ms, self.due_ms, self.tick_ms,
-                        self.output_bytes, self.restarts, self.quick_ends, self.exit_code,
-                        self.reason);
-    }
+    WIRE_FIELDS(number, phase, stop, ticket, session, node, host, ports, since_ms, due_ms, tick_ms,
+                output_bytes, restarts, quick_ends, exit_code, reason)
 };
 
 // Ticks in a row that did not start for one reason.
@@ -94,9 +84,7 @@ struct Miss {
     uint64_t count = 0;
     std::string reason{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.first_ms, self.last_ms, self.count, self.reason);
-    }
+    WIRE_FIELDS(first_ms, last_ms, count, reason)
 };
 
 struct Cron {
@@ -106,10 +94,7 @@ struct Cron {
     uint64_t ticks = 0, missed = 0;
     std::vector<Miss> misses{};  // the latest
 
-    auto fields(this auto& self) {
-        return std::tie(self.when, self.schedule, self.next_ms, self.ticks, self.missed,
-                        self.misses);
-    }
+    WIRE_FIELDS(when, schedule, next_ms, ticks, missed, misses)
 };
 
 // The numbers of its pieces begin at the serial, so that an old cursor fits a new program.
@@ -119,10 +104,7 @@ struct Log {
     uint64_t seen = 0;
     int64_t full_since_ms = 0;
 
-    auto fields(this auto& self) {
-        return std::tie(self.first, self.next, self.bytes, self.is_followed, self.seen,
-                        self.full_since_ms);
-    }
+    WIRE_FIELDS(first, next, bytes, is_followed, seen, full_since_ms)
 };
 
 struct Program {
@@ -141,12 +123,8 @@ struct Program {
     std::string refusal{};  // why no node could ever run it
 
     bool has_ended() const { return end_number != 0; }
-    auto fields(this auto& self) {
-        return std::tie(self.name, self.serial, self.token, self.user, self.command, self.demand,
-                        self.cron, self.copies, self.log, self.created_ms, self.ended_ms,
-                        self.end_number, self.due_ms, self.is_in_waiting, self.was_placed,
-                        self.is_killed, self.refusal);
-    }
+    WIRE_FIELDS(name, serial, token, user, command, demand, cron, copies, log, created_ms, ended_ms,
+                end_number, due_ms, is_in_waiting, was_placed, is_killed, refusal)
 };
 
 }  // namespace asterias::job

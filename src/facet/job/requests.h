@@ -29,11 +29,8 @@ struct Request {
     uint64_t count = 100;
     bool with_ended = false, only_troubled = false;
 
-    auto fields(this auto& self) {
-        return std::tie(self.verb, self.name, self.user, self.spec, self.when, self.schedule,
-                        self.is_at_once, self.cursor, self.wait_ms, self.after, self.count,
-                        self.with_ended, self.only_troubled);
-    }
+    WIRE_FIELDS(verb, name, user, spec, when, schedule, is_at_once, cursor, wait_ms, after, count,
+                with_ended, only_troubled)
 };
 
 // `words` follow the name of the command, and fit its arity. Errors: InvalidArgument.

@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "base/result.h"
+#include "wire/members.h"
 
 namespace asterias::job {
 
@@ -24,10 +25,7 @@ struct Schedule {
 
     // The first tick after this time, in milliseconds since 1970, or kNeverMs if there is none.
     int64_t next_after(int64_t wall_ms) const;
-    auto fields(this auto& self) {
-        return std::tie(self.every_ms, self.minutes, self.hours, self.days, self.months,
-                        self.weekdays, self.takes_either_day);
-    }
+    WIRE_FIELDS(every_ms, minutes, hours, days, months, weekdays, takes_either_day)
 };
 
 // Five fields, a word such as "@daily", or "@every 10s". Errors: InvalidArgument.

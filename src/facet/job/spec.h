@@ -23,7 +23,7 @@ inline constexpr uint64_t kMemoryBytesLeast = 8 * kMebibyte;
 struct Variable {
     std::string name, value;
 
-    auto fields(this auto& self) { return std::tie(self.name, self.value); }
+    WIRE_FIELDS(name, value)
 };
 
 // A file that the program finds in its working directory.
@@ -31,7 +31,7 @@ struct Input {
     std::string name;  // without a slash
     Bytes content;
 
-    auto fields(this auto& self) { return std::tie(self.name, self.content); }
+    WIRE_FIELDS(name, content)
 };
 
 // The part of a description that decides where and how often a program runs.
@@ -46,10 +46,7 @@ struct Demand {
     // Instead of a command, each node deletes the directories of this name, even if it is drained.
     bool erases = false;
 
-    auto fields(this auto& self) {
-        return std::tie(self.copies, self.on_every_node, self.is_apart, self.restarts, self.node,
-                        self.memory_bytes, self.paths, self.erases);
-    }
+    WIRE_FIELDS(copies, on_every_node, is_apart, restarts, node, memory_bytes, paths, erases)
 };
 
 struct Spec {
@@ -69,11 +66,8 @@ struct Spec {
     std::string token{};                    // a second JOB.RUN with the same token starts nothing
     uint64_t disk_bytes = kDiskBytesUsual;  // of /data
 
-    auto fields(this auto& self) {
-        return std::tie(self.command, self.demand, self.environment, self.secrets, self.inputs,
-                        self.processes, self.has_network, self.has_directory, self.ports,
-                        self.grace_ms, self.is_followed, self.token, self.disk_bytes);
-    }
+    WIRE_FIELDS(command, demand, environment, secrets, inputs, processes, has_network,
+                has_directory, ports, grace_ms, is_followed, token, disk_bytes)
 };
 
 // Errors: InvalidArgument, which names the member. No error quotes the value of a variable.

@@ -31,10 +31,7 @@ struct Offer {
     int64_t lease_ms = 0;
 
     bool operator==(const Offer&) const = default;
-    auto fields(this auto& self) {
-        return std::tie(self.runs_programs, self.is_drained, self.memory_bytes, self.copies,
-                        self.paths, self.host, self.lease_ms);
-    }
+    WIRE_FIELDS(runs_programs, is_drained, memory_bytes, copies, paths, host, lease_ms)
 };
 
 enum class Phase : uint8_t {
@@ -53,7 +50,7 @@ struct Piece {
     Bytes bytes{};
     uint64_t copy = 0;  // only in the log
 
-    auto fields(this auto& self) { return std::tie(self.is_error, self.bytes, self.copy); }
+    WIRE_FIELDS(is_error, bytes, copy)
 };
 
 struct Report {
@@ -65,10 +62,7 @@ struct Report {
     std::optional<uint64_t> exit_code{};
     std::string reason{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.ticket, self.phase, self.ports, self.offset, self.output,
-                        self.exit_code, self.reason);
-    }
+    WIRE_FIELDS(ticket, phase, ports, offset, output, exit_code, reason)
 };
 
 struct Exchange {
@@ -79,10 +73,7 @@ struct Exchange {
     std::vector<Report> reports{};
     bool is_leaving = false;  // it takes no more copies, and its lease ends with its last one
 
-    auto fields(this auto& self) {
-        return std::tie(self.node, self.session, self.sequence, self.offer, self.members,
-                        self.reports, self.is_leaving);
-    }
+    WIRE_FIELDS(node, session, sequence, offer, members, reports, is_leaving)
 };
 
 struct Order {
@@ -95,10 +86,7 @@ struct Order {
     int64_t tick_ms = 0;  // of a cron entry
     Bytes spec{};         // the members of a Spec
 
-    auto fields(this auto& self) {
-        return std::tie(self.ticket, self.stop, self.output_bytes, self.name, self.copy,
-                        self.tick_ms, self.spec);
-    }
+    WIRE_FIELDS(ticket, stop, output_bytes, name, copy, tick_ms, spec)
 };
 
 // The reply to an exchange.
@@ -107,7 +95,7 @@ struct Orders {
     bool has_more = false;
     uint64_t missed_ticks = 0;  // of all cron entries that there ever were
 
-    auto fields(this auto& self) { return std::tie(self.orders, self.has_more, self.missed_ticks); }
+    WIRE_FIELDS(orders, has_more, missed_ticks)
 };
 
 // It rings when the node has new orders.

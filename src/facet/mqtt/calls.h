@@ -39,14 +39,14 @@ inline std::string bell_of(uint64_t holder) { return std::to_string(holder) + ".
 struct News {
     std::vector<uint64_t> links{};
 
-    auto fields(this auto& self) { return std::tie(self.links); }
+    WIRE_FIELDS(links)
 };
 
 // The reply is Pages with the feeds.
 struct Hold {
     uint64_t holder = 0, node = 0;
 
-    auto fields(this auto& self) { return std::tie(self.holder, self.node); }
+    WIRE_FIELDS(holder, node)
 };
 
 enum class Verb : uint8_t {
@@ -72,18 +72,15 @@ struct Step {
     bool may_take_any = false;  // also the session of another user
 
     size_t bytes() const { return sizeof(Step) + name.size() + (message ? message->bytes() : 0); }
-    auto fields(this auto& self) {
-        return std::tie(self.verb, self.link, self.session, self.number, self.count, self.name,
-                        self.user, self.message, self.options, self.expiry_s, self.is_clean,
-                        self.may_take_any);
-    }
+    WIRE_FIELDS(verb, link, session, number, count, name, user, message, options, expiry_s,
+                is_clean, may_take_any)
 };
 
 struct Orders {
     uint64_t holder = 0, sequence = 0;
     std::vector<Step> steps{};
 
-    auto fields(this auto& self) { return std::tie(self.holder, self.sequence, self.steps); }
+    WIRE_FIELDS(holder, sequence, steps)
 };
 
 struct Subscribed {
@@ -91,7 +88,7 @@ struct Subscribed {
     Options options{};
     bool is_replaying = false;
 
-    auto fields(this auto& self) { return std::tie(self.filter, self.options, self.is_replaying); }
+    WIRE_FIELDS(filter, options, is_replaying)
 };
 
 struct Outcome {
@@ -101,33 +98,28 @@ struct Outcome {
     bool is_resumed = false, is_replaying = false;
     std::vector<Subscribed> subscriptions{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.reason, self.why, self.session, self.first, self.next, self.is_resumed,
-                        self.is_replaying, self.subscriptions);
-    }
+    WIRE_FIELDS(reason, why, session, first, next, is_resumed, is_replaying, subscriptions)
 };
 
 // For the first steps, and at least one. The others have not run.
 struct Report {
     std::vector<Outcome> outcomes{};
 
-    auto fields(this auto& self) { return std::tie(self.outcomes); }
+    WIRE_FIELDS(outcomes)
 };
 
 // The entries of an inbox with `count` numbers, from `from` or its first one on.
 struct Want {
     uint64_t link = 0, session = 0, from = 0, count = 0;
 
-    auto fields(this auto& self) {
-        return std::tie(self.link, self.session, self.from, self.count);
-    }
+    WIRE_FIELDS(link, session, from, count)
 };
 
 struct Fetch {
     uint64_t holder = 0, feeds_version = 0;
     std::vector<Want> wants{};
 
-    auto fields(this auto& self) { return std::tie(self.holder, self.feeds_version, self.wants); }
+    WIRE_FIELDS(holder, feeds_version, wants)
 };
 
 struct Delivery {
@@ -138,9 +130,7 @@ struct Delivery {
     Manner manner{};
     Message message{};  // with the time that it has left
 
-    auto fields(this auto& self) {
-        return std::tie(self.number, self.state, self.manner, self.message);
-    }
+    WIRE_FIELDS(number, state, manner, message)
 };
 
 struct Page {
@@ -149,9 +139,7 @@ struct Page {
     uint64_t end = 0;
     std::vector<Delivery> deliveries{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.is_lost, self.has_more, self.end, self.deliveries);
-    }
+    WIRE_FIELDS(is_lost, has_more, end, deliveries)
 };
 
 // A session without a client, whose messages go to a queue or a topic.
@@ -160,23 +148,21 @@ struct Feed {
     uint64_t session = 0;
     std::string trouble{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.name, self.filter, self.queue, self.topic, self.session, self.trouble);
-    }
+    WIRE_FIELDS(name, filter, queue, topic, session, trouble)
 };
 
 struct Feeds {
     uint64_t version = 0;
     std::vector<Feed> all{};
 
-    auto fields(this auto& self) { return std::tie(self.version, self.all); }
+    WIRE_FIELDS(version, all)
 };
 
 struct Pages {
     std::vector<Page> pages{};     // for the first wants, and at least one
     std::optional<Feeds> feeds{};  // if they have another version
 
-    auto fields(this auto& self) { return std::tie(self.pages, self.feeds); }
+    WIRE_FIELDS(pages, feeds)
 };
 
 // The reply is 1 if something has changed, 0, or an error.
@@ -188,9 +174,7 @@ struct Change {
     Feed feed{};
     uint64_t from = 0, count = 0;
 
-    auto fields(this auto& self) {
-        return std::tie(self.kind, self.client, self.feed, self.from, self.count);
-    }
+    WIRE_FIELDS(kind, client, feed, from, count)
 };
 inline constexpr std::string_view kFedAlready = "TRYAGAIN another node has moved these messages";
 
@@ -200,7 +184,7 @@ struct Survey {
     Kind kind{};
     std::string prefix{}, after{};  // for one session, the prefix is its client id
 
-    auto fields(this auto& self) { return std::tie(self.kind, self.prefix, self.after); }
+    WIRE_FIELDS(kind, prefix, after)
 };
 
 }  // namespace asterias::mqtt

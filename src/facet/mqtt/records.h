@@ -32,17 +32,14 @@ struct Head {
     uint64_t overflowing = 0;  // the last session that has dropped a message
     int64_t overflow_ms = 0;
 
-    auto fields(this auto& self) {
-        return std::tie(self.last_number, self.feeds_version, self.sessions, self.connected,
-                        self.subscriptions, self.waiting, self.retained, self.dropped,
-                        self.overflowing, self.overflow_ms);
-    }
+    WIRE_FIELDS(last_number, feeds_version, sessions, connected, subscriptions, waiting, retained,
+                dropped, overflowing, overflow_ms)
 };
 
 struct Number {
     uint64_t value = 0;
 
-    auto fields(this auto& self) { return std::tie(self.value); }
+    WIRE_FIELDS(value)
 };
 
 struct Holder {
@@ -50,9 +47,7 @@ struct Holder {
     Bytes report{};
     std::optional<uint64_t> released_to{};  // set when it has ended: a cursor in Table::Online
 
-    auto fields(this auto& self) {
-        return std::tie(self.node, self.sequence, self.report, self.released_to);
-    }
+    WIRE_FIELDS(node, sequence, report, released_to)
 };
 
 struct Session {
@@ -62,10 +57,7 @@ struct Session {
     uint32_t expiry_s = 0, will_delay_s = 0;
     std::optional<Message> will{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.client, self.user, self.node, self.since_ms, self.expiry_s,
-                        self.will_delay_s, self.will);
-    }
+    WIRE_FIELDS(client, user, node, since_ms, expiry_s, will_delay_s, will)
 };
 
 // The part of a session that changes often. It outlives the session until that is swept away.
@@ -78,11 +70,8 @@ struct Inbox {
     bool has_ended = false;
     std::string swept_to{};
 
-    auto fields(this auto& self) {
-        return std::tie(self.holder, self.link, self.first, self.next, self.repeated_below,
-                        self.entries, self.bytes, self.dropped, self.receipts, self.subscriptions,
-                        self.filter_bytes, self.has_ended, self.swept_to);
-    }
+    WIRE_FIELDS(holder, link, first, next, repeated_below, entries, bytes, dropped, receipts,
+                subscriptions, filter_bytes, has_ended, swept_to)
 };
 
 inline constexpr uint64_t kWaitingMax = 1'000'000;               // mqtt-waiting-max
@@ -98,9 +87,7 @@ struct Content {
     uint64_t body = 0, bytes = 0;
     int64_t stored_ms = 0;
 
-    auto fields(this auto& self) {
-        return std::tie(self.message, self.body, self.bytes, self.stored_ms);
-    }
+    WIRE_FIELDS(message, body, bytes, stored_ms)
 };
 
 struct Entry {
@@ -109,9 +96,7 @@ struct Entry {
     std::string group{};  // the key of the branch of a shared subscription
     bool is_received = false;
 
-    auto fields(this auto& self) {
-        return std::tie(self.content, self.manner, self.group, self.is_received);
-    }
+    WIRE_FIELDS(content, manner, group, is_received)
 };
 
 // A retained message.
@@ -121,9 +106,7 @@ struct Kept {
     uint8_t qos = 0;
     bool expires = false;
 
-    auto fields(this auto& self) {
-        return std::tie(self.content, self.number, self.payload_bytes, self.qos, self.expires);
-    }
+    WIRE_FIELDS(content, number, payload_bytes, qos, expires)
 };
 
 struct Subscription {
@@ -131,7 +114,7 @@ struct Subscription {
     uint64_t number = 0;                       // retained messages with higher ones came live
     std::optional<std::string> replay_from{};  // a key of Table::Kept
 
-    auto fields(this auto& self) { return std::tie(self.options, self.number, self.replay_from); }
+    WIRE_FIELDS(options, number, replay_from)
 };
 
 // A level of the tree of filters, or a group that shares the filter of its parent.
@@ -142,9 +125,7 @@ struct Branch {
     uint64_t turn = 0;     // of a group
     bool has_plus = false, has_hash = false;
 
-    auto fields(this auto& self) {
-        return std::tie(self.id, self.uses, self.members, self.turn, self.has_plus, self.has_hash);
-    }
+    WIRE_FIELDS(id, uses, members, turn, has_plus, has_hash)
 };
 
 // A session, or a group with the id and the key of its branch.
@@ -153,7 +134,7 @@ struct Member {
     Options options{};
     std::string group{};
 
-    auto fields(this auto& self) { return std::tie(self.id, self.options, self.group); }
+    WIRE_FIELDS(id, options, group)
 };
 
 }  // namespace asterias::mqtt

@@ -27,10 +27,7 @@ struct Death {
     Bytes exchange{}, routing_key{};  // with which it had come to that queue
     bool is_first = false;
 
-    auto fields(this auto& m) {
-        return std::tie(m.queue, m.reason, m.count, m.wall_ms, m.exchange, m.routing_key,
-                        m.is_first);
-    }
+    WIRE_FIELDS(queue, reason, count, wall_ms, exchange, routing_key, is_first)
 };
 
 struct Content {
@@ -38,7 +35,7 @@ struct Content {
     Bytes body;
 
     size_t bytes() const { return properties.size() + body.size(); }
-    auto fields(this auto& m) { return std::tie(m.properties, m.body); }
+    WIRE_FIELDS(properties, body)
 };
 
 // Its times are those of Store::now().
@@ -60,11 +57,9 @@ struct Message {
     Content content{};
     std::vector<Death> deaths{};  // the latest first
 
-    auto fields(this auto& m) {
-        return std::tie(m.id, m.queue, m.position, m.priority, m.deliveries, m.has_returned,
-                        m.since_ms, m.expires_ms, m.timer_ms, m.body_bytes, m.apart, m.is_shared,
-                        m.has_copies, m.exchange, m.routing_key, m.content, m.deaths);
-    }
+    WIRE_FIELDS(id, queue, position, priority, deliveries, has_returned, since_ms, expires_ms,
+                timer_ms, body_bytes, apart, is_shared, has_copies, exchange, routing_key, content,
+                deaths)
     // About the size of its record.
     size_t bytes_expected() const;
 };

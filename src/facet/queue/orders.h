@@ -89,10 +89,8 @@ struct Step {
 
     bool has(uint16_t flag) const { return flags & flag; }
     size_t bytes() const;
-    auto fields(this auto& m) {
-        return std::tie(m.verb, m.flags, m.name, m.other, m.key, m.arguments, m.number, m.count,
-                        m.priority, m.ttl_ms, m.delay_ms, m.dedup, m.keys, m.content);
-    }
+    WIRE_FIELDS(verb, flags, name, other, key, arguments, number, count, priority, ttl_ms, delay_ms,
+                dedup, keys, content)
 };
 
 inline size_t Step::bytes() const {
@@ -113,10 +111,8 @@ struct Orders {
     bool wants_claims = false;
     std::vector<Step> steps{};
 
-    auto fields(this auto& m) {
-        return std::tie(m.session, m.connection, m.sequence, m.may_open, m.is_atomic, m.received,
-                        m.oldest, m.wants_claims, m.steps);
-    }
+    WIRE_FIELDS(session, connection, sequence, may_open, is_atomic, received, oldest, wants_claims,
+                steps)
 };
 
 // These two codes of a Publish close no channel.
@@ -133,7 +129,7 @@ struct Outcome {
     bool is_fatal() const {
         return code != Code::Success && code != kUnroutable && code != kQueueFull;
     }
-    auto fields(this auto& m) { return std::tie(m.step, m.code, m.first, m.second, m.text); }
+    WIRE_FIELDS(step, code, first, second, text)
 };
 
 struct Claim {
@@ -143,9 +139,7 @@ struct Claim {
     bool is_cancelled = false;  // it is no message, but says that the consumer is gone
     Message message{};
 
-    auto fields(this auto& m) {
-        return std::tie(m.number, m.consumer, m.is_counted, m.is_cancelled, m.message);
-    }
+    WIRE_FIELDS(number, consumer, is_counted, is_cancelled, message)
 };
 
 struct Report {
@@ -155,7 +149,7 @@ struct Report {
     std::vector<Claim> claims{};  // with their contents, from Orders::received on
     uint64_t next_claim = 1;      // the first that does not exist yet
 
-    auto fields(this auto& m) { return std::tie(m.steps_run, m.outcomes, m.claims, m.next_claim); }
+    WIRE_FIELDS(steps_run, outcomes, claims, next_claim)
 };
 
 inline constexpr std::string_view kSessionLost = "NOLEASE this session of AMQP has ended";

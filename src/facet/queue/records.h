@@ -65,7 +65,7 @@ T number_at(std::string_view key, size_t offset) {
 
 struct Number {
     uint64_t value = 0;
-    auto fields(this auto& m) { return std::tie(m.value); }
+    WIRE_FIELDS(value)
 };
 
 struct Head {
@@ -80,10 +80,8 @@ struct Head {
     int64_t armed_ms = 0;       // when the leader runs Call::Timer; 0: never
     int64_t stood_ms = 0;       // the sum of the standstills in now_ms (base/awake.h)
 
-    auto fields(this auto& m) {
-        return std::tie(m.definitions, m.last_number, m.label, m.epoch, m.now_ms, m.wall_ms,
-                        m.timers, m.chores, m.timed_from_ms, m.look_ms, m.armed_ms, m.stood_ms);
-    }
+    WIRE_FIELDS(definitions, last_number, label, epoch, now_ms, wall_ms, timers, chores,
+                timed_from_ms, look_ms, armed_ms, stood_ms)
 };
 
 enum class Origin : uint8_t {
@@ -101,16 +99,14 @@ struct Definition {
     Bytes arguments{};
     Settings settings{};
 
-    auto fields(this auto& m) {
-        return std::tie(m.name, m.origin, m.flags, m.owner, m.arguments, m.settings);
-    }
+    WIRE_FIELDS(name, origin, flags, owner, arguments, settings)
 };
 
 // The ready messages of one rank. The bounds keep a read away from the many that were deleted.
 struct Lane {
     uint16_t rank = 0;
     uint64_t count = 0, first = 0, last = 0;
-    auto fields(this auto& m) { return std::tie(m.rank, m.count, m.first, m.last); }
+    WIRE_FIELDS(rank, count, first, last)
 };
 inline constexpr uint16_t kDelayedRank = UINT16_MAX;
 // Messages of a higher priority come first, and within one priority those that have returned.
@@ -131,12 +127,9 @@ struct State {
     uint64_t put = 0, delivered = 0, acked = 0, dead = 0, dropped = 0;
     uint64_t unrouted = 0;  // the delayed messages that are dead letters; it may be too low
 
-    auto fields(this auto& m) {
-        return std::tie(m.generation, m.lanes, m.ready, m.delayed, m.unacked, m.bytes,
-                        m.delayed_bytes, m.consumers, m.idle, m.last_served, m.active,
-                        m.is_consumed_alone, m.unused_at_ms, m.put, m.delivered, m.acked, m.dead,
-                        m.dropped, m.unrouted);
-    }
+    WIRE_FIELDS(generation, lanes, ready, delayed, unacked, bytes, delayed_bytes, consumers, idle,
+                last_served, active, is_consumed_alone, unused_at_ms, put, delivered, acked, dead,
+                dropped, unrouted)
 };
 
 // A message on a shelf. Only the record of a dead letter that could not leave yet has the members
@@ -145,14 +138,14 @@ struct Shelved {
     Message message;
     std::optional<Reason> dead_for{};
     uint64_t pause_ms = 0;  // before this try
-    auto fields(this auto& m) { return std::tie(m.message, m.dead_for, m.pause_ms); }
+    WIRE_FIELDS(message, dead_for, pause_ms)
 };
 
 struct Leased {
     uint32_t secret = 0;  // a receipt from before a restore does not have it
     Message message;
     int64_t stood_ms = 0;  // of the head, when the timer was set
-    auto fields(this auto& m) { return std::tie(m.secret, m.message, m.stood_ms); }
+    WIRE_FIELDS(secret, message, stood_ms)
 };
 
 enum class Routing : uint8_t { Direct, Fanout, Topic, Headers };
@@ -164,9 +157,7 @@ struct Exchange {
     Bytes arguments{};
     uint64_t bindings = 0;
 
-    auto fields(this auto& m) {
-        return std::tie(m.name, m.routing, m.flags, m.arguments, m.bindings);
-    }
+    WIRE_FIELDS(name, routing, flags, arguments, bindings)
 };
 
 struct Binding {
@@ -174,9 +165,7 @@ struct Binding {
     bool is_to_exchange = false;
     Bytes pattern, arguments;
 
-    auto fields(this auto& m) {
-        return std::tie(m.destination, m.is_to_exchange, m.pattern, m.arguments);
-    }
+    WIRE_FIELDS(destination, is_to_exchange, pattern, arguments)
 };
 
 struct Session {
@@ -186,10 +175,8 @@ struct Session {
     uint64_t prefetch = 0, unacked = 0, parked = 0;
     bool is_paused = false, is_closing = false;
 
-    auto fields(this auto& m) {
-        return std::tie(m.sequence, m.steps_run, m.outcomes, m.next_claim, m.received, m.oldest,
-                        m.prefetch, m.unacked, m.parked, m.is_paused, m.is_closing);
-    }
+    WIRE_FIELDS(sequence, steps_run, outcomes, next_claim, received, oldest, prefetch, unacked,
+                parked, is_paused, is_closing)
 };
 
 struct Consumer {
@@ -201,10 +188,7 @@ struct Consumer {
     bool is_idle = false;
     uint64_t parked = 0;  // its turn, or 0
 
-    auto fields(this auto& m) {
-        return std::tie(m.queue, m.rank, m.order, m.prefetch, m.unacked, m.is_counted, m.is_idle,
-                        m.parked);
-    }
+    WIRE_FIELDS(queue, rank, order, prefetch, unacked, is_counted, is_idle, parked)
 };
 
 // Work that may be too much for one command. The urgent kinds come first.

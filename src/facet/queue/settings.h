@@ -37,12 +37,9 @@ struct Settings {
     Bytes dead_exchange{}, dead_key{};  // without their virtual host
 
     bool has_limit() const { return max_length != kNone || max_bytes != kNone; }
-    auto fields(this auto& m) {
-        return std::tie(m.lease_ms, m.backoff_ms, m.backoff_max_ms, m.backs_off_claims, m.attempts,
-                        m.max_length, m.max_bytes, m.max_age_ms, m.overflow, m.has_chosen_overflow,
-                        m.max_priority, m.dedup_ms, m.unused_ms, m.has_one_active, m.dead_letters,
-                        m.dead_exchange, m.dead_key);
-    }
+    WIRE_FIELDS(lease_ms, backoff_ms, backoff_max_ms, backs_off_claims, attempts, max_length,
+                max_bytes, max_age_ms, overflow, has_chosen_overflow, max_priority, dedup_ms,
+                unused_ms, has_one_active, dead_letters, dead_exchange, dead_key)
 };
 
 // An argument that begins with "x-" and has no meaning here is refused by its name.

@@ -32,7 +32,7 @@ struct Partition {
     std::string topic{};
     int32_t index = 0;
     auto operator<=>(const Partition&) const = default;
-    auto fields(this auto& self) { return std::tie(self.topic, self.index); }
+    WIRE_FIELDS(topic, index)
 };
 
 inline constexpr size_t kLogGroups = 8;
@@ -86,10 +86,7 @@ struct Topic {
     std::string source{};  // the keyspace whose changes it keeps, or empty
     std::string owner{};   // the user whose rights read that keyspace
     bool operator==(const Topic&) const = default;
-    auto fields(this auto& self) {
-        return std::tie(self.name, self.id, self.partitions, self.settings, self.created_ms,
-                        self.source, self.owner);
-    }
+    WIRE_FIELDS(name, id, partitions, settings, created_ms, source, owner)
 };
 
 // Creates (no `before`), deletes (no `after`), grows or configures a topic. Name and ID stay, and
@@ -97,7 +94,7 @@ struct Topic {
 struct Change {
     std::optional<Topic> before{}, after{};
     std::string unlisted{};  // only in the call of deletion_of_unlisted()
-    auto fields(this auto& self) { return std::tie(self.before, self.after, self.unlisted); }
+    WIRE_FIELDS(before, after, unlisted)
 };
 // The list does not have `before`: the caller reads the list again, and decides anew.
 inline constexpr std::string_view kChangedMeanwhile =
@@ -118,13 +115,13 @@ struct List {
     static constexpr Call kCall = Call::List;
     std::string from{};           // the first name, which need not exist
     uint64_t count = kListedMax;  // 0 asks only for the version
-    auto fields(this auto& self) { return std::tie(self.from, self.count); }
+    WIRE_FIELDS(from, count)
 };
 struct Listing {
     uint64_t version = 0;  // differs after each change, also after a drop or a restore
     std::vector<Topic> topics{};
     bool has_more = false;
-    auto fields(this auto& self) { return std::tie(self.version, self.topics, self.has_more); }
+    WIRE_FIELDS(version, topics, has_more)
 };
 kv::Command command_of(const List& list);
 
@@ -133,7 +130,7 @@ kv::Command command_of(const List& list);
 // Offsets that no record has, because a restore or a recovery made the partition skip them.
 struct Gap {
     int64_t from = 0, to = 0;
-    auto fields(this auto& self) { return std::tie(self.from, self.to); }
+    WIRE_FIELDS(from, to)
 };
 
 // Where a partition stands behind the call.
@@ -156,17 +153,14 @@ struct Position {
     // No reader is at a later offset.
     int64_t next() const { return gaps.empty() ? end : std::max(end, gaps.back().to); }
 
-    auto fields(this auto& self) {
-        return std::tie(self.refusal, self.start, self.stable, self.end, self.offset,
-                        self.timestamp, self.bytes);
-    }
+    WIRE_FIELDS(refusal, start, stable, end, offset, timestamp, bytes)
 };
 // The answer to Append, Look, Open, End and Trim.
 struct Positions {
     std::vector<Position> partitions{};
     // On the wire the gaps follow all positions, where earlier versions do not read them.
     std::vector<std::vector<Gap>> gaps{};
-    auto fields(this auto& self) { return std::tie(self.partitions, self.gaps); }
+    WIRE_FIELDS(partitions, gaps)
     // Moves the gaps into their positions.
     void after_decoding();
 };
@@ -193,31 +187,27 @@ struct Fetch {
         Partition partition{};
         int64_t offset = 0;
         uint64_t bytes_max = kFetchBytesMax;
-        auto fields(this auto& self) {
-            return std::tie(self.partition, self.offset, self.bytes_max);
-        }
+        WIRE_FIELDS(partition, offset, bytes_max)
     };
     std::vector<Item> items{};
     uint64_t bytes_max = kFetchBytesMax;  // of all together; more is taken as kFetchBytesMax
     bool reads_committed = false;         // it stops at the stable offset, and lists the aborted
-    auto fields(this auto& self) {
-        return std::tie(self.items, self.bytes_max, self.reads_committed);
-    }
+    WIRE_FIELDS(items, bytes_max, reads_committed)
 };
 struct Aborted {
     int64_t producer = 0, first_offset = 0;
     bool operator==(const Aborted&) const = default;
-    auto fields(this auto& self) { return std::tie(self.producer, self.first_offset); }
+    WIRE_FIELDS(producer, first_offset)
 };
 struct Fetched {
     struct Item {
         Position position{};  // it also has the offsets if the refusal is OffsetOutOfRange
         std::vector<Aborted> aborted{};
         Bytes batches{};  // whole ones with their offsets; the first may begin before the offset
-        auto fields(this auto& self) { return std::tie(self.position, self.aborted, self.batches); }
+        WIRE_FIELDS(position, aborted, batches)
     };
     std::vector<Item> partitions{};
-    auto fields(this auto& self) { return std::tie(self.partitions); }
+    WIRE_FIELDS(partitions)
 };
 
 // The records of a fetch from `offset` on, without markers and aborted records.
@@ -233,7 +223,7 @@ Result<Consumed> consume(const Fetched::Item& fetched, int64_t offset, size_t co
 struct At {
     Partition partition{};
     int64_t at = -1;
-    auto fields(this auto& self) { return std::tie(self.partition, self.at); }
+    WIRE_FIELDS(partition, at)
 };
 
 // Reads the positions. If `at` is not negative, it also finds the first record whose time is at
@@ -242,14 +232,14 @@ struct Look {
     static constexpr Call kCall = Call::Look;
     std::vector<At> items{};
     bool reads_committed = false;  // it finds no record behind the stable offset
-    auto fields(this auto& self) { return std::tie(self.items, self.reads_committed); }
+    WIRE_FIELDS(items, reads_committed)
 };
 
 // Deletes the records before the offset `at`, or all records if it is -1.
 struct Trim {
     static constexpr Call kCall = Call::Trim;
     std::vector<At> items{};
-    auto fields(this auto& self) { return std::tie(self.items); }
+    WIRE_FIELDS(items)
 };
 
 // Lets the partitions accept the transactional batches of a producer. It may be repeated.
@@ -261,9 +251,7 @@ struct Open {
     records::Producer producer{};
     uint64_t number = 0;
     std::string transactional_id{};
-    auto fields(this auto& self) {
-        return std::tie(self.partitions, self.producer, self.number, self.transactional_id);
-    }
+    WIRE_FIELDS(partitions, producer, number, transactional_id)
 };
 
 // While an open transaction with records is silent, its partition rings a bell again and again, so
@@ -280,9 +268,7 @@ struct End {
     records::Producer producer{};
     uint64_t number = 0;
     bool commits = false;
-    auto fields(this auto& self) {
-        return std::tie(self.partitions, self.producer, self.number, self.commits);
-    }
+    WIRE_FIELDS(partitions, producer, number, commits)
 };
 
 }  // namespace asterias::topic

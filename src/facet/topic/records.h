@@ -42,7 +42,7 @@ inline int64_t last_number_in(const Bytes& key) {
 
 struct Number {
     int64_t number = 0;
-    auto fields(this auto& self) { return std::tie(self.number); }
+    WIRE_FIELDS(number)
 };
 
 // The content of the collection.
@@ -50,9 +50,7 @@ struct StoreHead {
     uint64_t version = 0, topics = 0;  // of the list
     int64_t jumped = 0;                // of a group of logs: the sum of all jumps (going_back.h)
     int64_t floor = 0;                 // no jump ends below this offset
-    auto fields(this auto& self) {
-        return std::tie(self.version, self.topics, self.jumped, self.floor);
-    }
+    WIRE_FIELDS(version, topics, jumped, floor)
 };
 
 // A topic as a group of logs knows it, and the argument of Call::Define. One without partitions
@@ -66,10 +64,7 @@ struct Definition {
     // A producer up to this ID may have written to an earlier topic of the name.
     int64_t earlier_producer = -1;
     bool must_exist = false;  // the call is refused unless the group has the topic already
-    auto fields(this auto& self) {
-        return std::tie(self.name, self.id, self.partitions, self.group, self.policy,
-                        self.earlier_producer, self.must_exist);
-    }
+    WIRE_FIELDS(name, id, partitions, group, policy, earlier_producer, must_exist)
 };
 
 // The first argument of Call::Append. The batches are the further ones.
@@ -77,13 +72,11 @@ struct Appended {
     struct Item {
         Partition partition{};
         bool has_keyless = false;
-        auto fields(this auto& self) { return std::tie(self.partition, self.has_keyless); }
+        WIRE_FIELDS(partition, has_keyless)
     };
     std::vector<Item> items{};
     bool is_all_or_nothing = false, may_overtake = false;
-    auto fields(this auto& self) {
-        return std::tie(self.items, self.is_all_or_nothing, self.may_overtake);
-    }
+    WIRE_FIELDS(items, is_all_or_nothing, may_overtake)
 };
 
 // It describes a batch, so that only a fetch and compaction have to read one.
@@ -97,10 +90,7 @@ struct Entry {
     bool is_marker = false;
 
     int64_t base() const { return last - last_delta; }
-    auto fields(this auto& self) {
-        return std::tie(self.last_delta, self.count, self.bytes, self.appended_ms, self.latest,
-                        self.transaction, self.is_marker);
-    }
+    WIRE_FIELDS(last_delta, count, bytes, appended_ms, latest, transaction, is_marker)
 };
 inline constexpr int64_t kBlockBatches = 512;
 
@@ -108,7 +98,7 @@ struct ProducerState {
     struct Batch {
         int32_t first = 0, last = 0;  // sequence numbers
         int64_t offset = 0;
-        auto fields(this auto& self) { return std::tie(self.first, self.last, self.offset); }
+        WIRE_FIELDS(first, last, offset)
     };
     int16_t epoch = 0;
     int64_t seen_ms = 0;
@@ -119,17 +109,15 @@ struct ProducerState {
     std::optional<int64_t> transaction{};  // the first offset, if the open one has records
     std::string transactional_id{};        // while one is open
 
-    auto fields(this auto& self) {
-        return std::tie(self.epoch, self.seen_ms, self.batches, self.may_be_ahead, self.number,
-                        self.is_open, self.transaction, self.transactional_id);
-    }
+    WIRE_FIELDS(epoch, seen_ms, batches, may_be_ahead, number, is_open, transaction,
+                transactional_id)
 };
 
 // The last record of a key that compaction has seen.
 struct Latest {
     int64_t offset = 0;
     bool is_tombstone = false;
-    auto fields(this auto& self) { return std::tie(self.offset, self.is_tombstone); }
+    WIRE_FIELDS(offset, is_tombstone)
 };
 
 // A record as far as compaction needs it.
@@ -137,15 +125,13 @@ struct Sighting {
     int64_t distance = 0;  // from the base offset of its batch
     std::string key{};     // in its short form
     bool has_key = false, has_value = false;
-    auto fields(this auto& self) {
-        return std::tie(self.distance, self.key, self.has_key, self.has_value);
-    }
+    WIRE_FIELDS(distance, key, has_key, has_value)
 };
 // The records of a large batch that one later step of compaction reads.
 struct Sightings {
     int64_t base = 0;
     std::vector<Sighting> all{};
-    auto fields(this auto& self) { return std::tie(self.base, self.all); }
+    WIRE_FIELDS(base, all)
 };
 
 struct Compaction {
@@ -160,11 +146,8 @@ struct Compaction {
     std::optional<std::string> prune_from{};
     int64_t unread = 0;  // the size of its part
 
-    auto fields(this auto& self) {
-        return std::tie(self.read_to, self.keys, self.replaced, self.tombstones,
-                        self.replaced_since_ms, self.is_sweeping, self.sweep_from, self.horizon,
-                        self.horizon_ms, self.deleted, self.prune_from, self.unread);
-    }
+    WIRE_FIELDS(read_to, keys, replaced, tombstones, replaced_since_ms, is_sweeping, sweep_from,
+                horizon, horizon_ms, deleted, prune_from, unread)
 };
 
 struct Head {
@@ -184,13 +167,9 @@ struct Head {
     std::vector<Gap> gaps{};
 
     int64_t stable() const { return open ? std::max(start, first_open) : end; }
-    auto fields(this auto& self) {
-        return std::tie(self.start, self.end, self.stored_from, self.last_base, self.bytes,
-                        self.open, self.first_open, self.block_batches, self.block_latest,
-                        self.armed_ms, self.is_held_up, self.producers, self.producers_due_ms,
-                        self.producers_from, self.highest_producer, self.forgotten_producer,
-                        self.compaction, self.jumped, self.gaps);
-    }
+    WIRE_FIELDS(start, end, stored_from, last_base, bytes, open, first_open, block_batches,
+                block_latest, armed_ms, is_held_up, producers, producers_due_ms, producers_from,
+                highest_producer, forgotten_producer, compaction, jumped, gaps)
 };
 
 }  // namespace asterias::topic

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "wire/members.h"
 
 namespace asterias::topic {
 
@@ -20,7 +21,7 @@ Result<> check_name(std::string_view name);
 struct Setting {
     std::string name{}, value{};
     bool operator==(const Setting&) const = default;
-    auto fields(this auto& self) { return std::tie(self.name, self.value); }
+    WIRE_FIELDS(name, value)
 };
 // They are in the order of their names. Only set() and unset() change them.
 using Settings = std::vector<Setting>;
@@ -51,11 +52,9 @@ struct Policy {
     int64_t tombstone_ms = 0;
     int64_t dirty_per_mille = 0;
 
-    auto fields(this auto& self) {
-        return std::tie(self.deletes, self.compacts, self.stamps_append_time, self.retention_ms,
-                        self.retention_bytes, self.batch_bytes_max, self.compaction_lag_ms_min,
-                        self.compaction_lag_ms_max, self.tombstone_ms, self.dirty_per_mille);
-    }
+    WIRE_FIELDS(deletes, compacts, stamps_append_time, retention_ms, retention_bytes,
+                batch_bytes_max, compaction_lag_ms_min, compaction_lag_ms_max, tombstone_ms,
+                dirty_per_mille)
 };
 Policy policy_of(const Settings& settings);
 

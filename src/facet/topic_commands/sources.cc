@@ -11,7 +11,7 @@ namespace {
 using topic::Table;
 
 struct ReadSources {
-    auto fields(this auto&) { return std::tie(); }
+    WIRE_FIELDS()
 };
 
 std::vector<kv::Pair> cursors_in(topic::Store& store) {

@@ -13,11 +13,11 @@ inline constexpr size_t kSourcesMax = 64;  // topic-sources-max
 struct Source {
     topic::Topic topic{};
     std::string cursor{};
-    auto fields(this auto& self) { return std::tie(self.topic, self.cursor); }
+    WIRE_FIELDS(topic, cursor)
 };
 struct Sources {
     std::vector<Source> all{};
-    auto fields(this auto& self) { return std::tie(self.all); }
+    WIRE_FIELDS(all)
 };
 // kv::answer_in<Sources>() reads the reply.
 kv::Command read_sources();
@@ -27,7 +27,7 @@ struct MoveSource {
     std::string topic{};
     uint64_t topic_id = 0;
     std::string from{}, to{};  // `from` is empty for a new topic
-    auto fields(this auto& self) { return std::tie(self.topic, self.topic_id, self.from, self.to); }
+    WIRE_FIELDS(topic, topic_id, from, to)
 };
 inline constexpr std::string_view kSourceMoved =
     "CONFLICT another node has appended these changes, or the topic is deleted";
