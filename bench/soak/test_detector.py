@@ -45,7 +45,10 @@ def time_all_groups(cluster: Cluster, names: list[str], kill: bool) -> float:
             client.send(b"".join(f"GET {name}\r\n".encode() for name in names))
             names = [name for name in names if isinstance(client.reply(), Error)]
     took = time.monotonic() - began
-    (victim.start if kill else victim.carry_on)()
+    if kill:
+        victim.start()
+    else:
+        victim.carry_on()
     poll(lambda: cluster.answers(victim), 60, f"{victim} serving")
     return took
 
