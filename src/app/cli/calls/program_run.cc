@@ -17,11 +17,11 @@ constexpr int kProgramLookMsMax = 50;
 struct ProgramPipe {
     ProgramPipe() {
         if (int ends[2]; ::pipe2(ends, O_CLOEXEC) == 0) {
-            from = Descriptor(ends[0]);
-            into = Descriptor(ends[1]);
+            from = runtime::Fd(ends[0]);
+            into = runtime::Fd(ends[1]);
         }
     }
-    Descriptor from, into;
+    runtime::Fd from, into;
 };
 
 // The process stays a zombie, so that the number of its group cannot be used again yet.
@@ -31,33 +31,29 @@ bool has_exited(pid_t child) {
            info.si_pid != 0;
 }
 
-void feed_program(Descriptor& into, std::string_view& input) {
-    const ssize_t n = ::write(into.number(), input.data(), input.size());
+void feed_program(runtime::Fd& into, std::string_view& input) {
+    const ssize_t n = ::write(into.get(), input.data(), input.size());
     if (n > 0) input.remove_prefix(static_cast<size_t>(n));
-    if (input.empty() || (n < 0 && errno != EAGAIN)) into = Descriptor();
+    if (input.empty() || (n < 0 && errno != EAGAIN)) into.reset();
 }
 
-void collect_output(Descriptor& from, std::string& output) {
+void collect_output(runtime::Fd& from, std::string& output) {
     char part[65536];
-    while (from.is_open() && output.size() <= kProgramBodyBytesMax) {
-        const ssize_t n = ::read(from.number(), part, sizeof part);
+    while (from.valid() && output.size() <= kProgramBodyBytesMax) {
+        const ssize_t n = ::read(from.get(), part, sizeof part);
         if (n < 0 && errno == EAGAIN) return;
-        if (n <= 0) from = Descriptor();
+        if (n <= 0) from.reset();
         if (n > 0) output.append(part, static_cast<size_t>(n));
     }
 }
 
 }  // namespace
 
-Descriptor::~Descriptor() {
-    if (is_open()) ::close(number_);
-}
-
 ProgramRun run_once(const Launch& launch, std::string_view input, Duration deadline,
                     const std::atomic<bool>& aborts) {
     ProgramPipe in, out;
     const pid_t parent = ::getpid();
-    const pid_t child = in.from.is_open() && out.from.is_open() ? ::fork() : -1;
+    const pid_t child = in.from.valid() && out.from.valid() ? ::fork() : -1;
     if (child < 0) return {};
     ::setpgid(child, 0);
     if (child == 0) {
@@ -66,21 +62,21 @@ ProgramRun run_once(const Launch& launch, std::string_view input, Duration deadl
         ::sigprocmask(SIG_SETMASK, &none, nullptr);
         // It is in the background of the terminal, and may still write its errors there.
         ::signal(SIGTTOU, SIG_IGN);
-        ::dup2(in.from.number(), STDIN_FILENO);
-        ::dup2(out.into.number(), STDOUT_FILENO);
+        ::dup2(in.from.get(), STDIN_FILENO);
+        ::dup2(out.into.get(), STDOUT_FILENO);
         launch.become(parent);
     }
-    in.from = Descriptor();
-    out.into = Descriptor();
-    ::fcntl(in.into.number(), F_SETFL, O_NONBLOCK);
-    ::fcntl(out.from.number(), F_SETFL, O_NONBLOCK);
+    in.from.reset();
+    out.into.reset();
+    ::fcntl(in.into.get(), F_SETFL, O_NONBLOCK);
+    ::fcntl(out.from.get(), F_SETFL, O_NONBLOCK);
     using enum ProgramRun::End;
     ProgramRun run;
     // The exit mostly follows right behind the end of the output, so the looks begin short then.
     for (int look_ms = 1; run.end == NotStarted;) {
-        pollfd ends[] = {{in.into.number(), POLLOUT, 0}, {out.from.number(), POLLIN, 0}};
+        pollfd ends[] = {{in.into.get(), POLLOUT, 0}, {out.from.get(), POLLIN, 0}};
         look_ms = ::poll(ends, 2, look_ms) > 0 ? 1 : std::min(2 * look_ms, kProgramLookMsMax);
-        if (in.into.is_open()) feed_program(in.into, input);
+        if (in.into.valid()) feed_program(in.into, input);
         if (has_exited(child))
             run.end = Exited;
         else if (aborts || uptime() >= deadline)

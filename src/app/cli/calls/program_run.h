@@ -7,10 +7,10 @@
 #include <atomic>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "app/cli/launch.h"
 #include "base/time.h"
+#include "runtime/epoll/system.h"
 
 namespace asterias::app {
 
@@ -26,22 +26,5 @@ struct ProgramRun {
 // `deadline` is an uptime(). The run also ends as too late once `aborts` is set.
 ProgramRun run_once(const Launch& launch, std::string_view input, Duration deadline,
                     const std::atomic<bool>& aborts);
-
-// Owns a file descriptor, or none if its number is negative.
-class Descriptor {
-public:
-    explicit Descriptor(int number = -1) : number_(number) {}
-    Descriptor(Descriptor&& other) noexcept : number_(std::exchange(other.number_, -1)) {}
-    Descriptor& operator=(Descriptor other) {
-        std::swap(number_, other.number_);
-        return *this;
-    }
-    ~Descriptor();
-    int number() const { return number_; }
-    bool is_open() const { return number_ >= 0; }
-
-private:
-    int number_;
-};
 
 }  // namespace asterias::app

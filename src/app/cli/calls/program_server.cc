@@ -56,7 +56,7 @@ ProgramResponse response_to(ProgramRun run) {
 
 class ProgramServer::Exchange {
 public:
-    Exchange(ProgramServer& server, Descriptor socket)
+    Exchange(ProgramServer& server, runtime::Fd socket)
         : server_(server), socket_(std::move(socket)), deadline_(uptime() + kVisitPatience) {}
 
     void run() {
@@ -108,20 +108,20 @@ private:
     bool is_late() const { return server_.aborts_ || uptime() >= deadline_; }
 
     bool await(short event) const {
-        for (pollfd one{socket_.number(), event, 0}; !is_late();)
+        for (pollfd one{socket_.get(), event, 0}; !is_late();)
             if (::poll(&one, 1, kVisitLook / milliseconds(1)) > 0) return true;
         return false;
     }
 
     std::string receive() const {
         char part[65536];
-        const ssize_t n = await(POLLIN) ? ::recv(socket_.number(), part, sizeof part, 0) : 0;
+        const ssize_t n = await(POLLIN) ? ::recv(socket_.get(), part, sizeof part, 0) : 0;
         return {part, static_cast<size_t>(std::max<ssize_t>(n, 0))};
     }
 
     void flush() {
         for (std::string_view rest; output_.front({&rest, 1}) > 0;) {
-            const ssize_t n = ::send(socket_.number(), rest.data(), rest.size(), MSG_NOSIGNAL);
+            const ssize_t n = ::send(socket_.get(), rest.data(), rest.size(), MSG_NOSIGNAL);
             if (n < 0 && (errno != EAGAIN || !await(POLLOUT))) return;
             output_.consume(static_cast<size_t>(std::max<ssize_t>(n, 0)));
         }
@@ -141,13 +141,13 @@ private:
         http_.send(output_, response.body);
         flush();
         // Closing with unread input would reset the connection, and could discard the response.
-        ::shutdown(socket_.number(), SHUT_WR);
+        ::shutdown(socket_.get(), SHUT_WR);
         for (deadline_ = uptime() + kVisitLinger; !is_read_ && !receive().empty();) {
         }
     }
 
     ProgramServer& server_;
-    const Descriptor socket_;
+    const runtime::Fd socket_;
     Duration deadline_;  // an uptime()
     http::ServerConnection http_;
     std::string input_;
@@ -158,8 +158,8 @@ private:
 
 Result<port::Address> ProgramServer::listen(const port::Address& address) {
     const runtime::SocketAddress at = TRY(resolve(address)).front();
-    listener_ = Descriptor(::socket(at.family(), SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-    const int on = 1, fd = listener_.number();
+    listener_ = runtime::Fd(::socket(at.family(), SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+    const int on = 1, fd = listener_.get();
     ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     if (::bind(fd, at.get(), at.size) != 0 || ::listen(fd, SOMAXCONN) != 0)
         return fail(Errc::Unavailable, "cannot listen at " + address.describe() + ": " +
@@ -168,11 +168,11 @@ Result<port::Address> ProgramServer::listen(const port::Address& address) {
 }
 
 void ProgramServer::accept_for(Duration time) {
-    pollfd waiting{requests() < kVisitsMax ? listener_.number() : -1, POLLIN, 0};
+    pollfd waiting{requests() < kVisitsMax ? listener_.get() : -1, POLLIN, 0};
     if (::poll(&waiting, 1, static_cast<int>(time / milliseconds(1))) <= 0) return;
     while (visits_.size() < kVisitsMax) {
-        Descriptor socket(::accept4(waiting.fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
-        if (!socket.is_open()) {
+        runtime::Fd socket(::accept4(waiting.fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
+        if (!socket.valid()) {
             if (errno != EAGAIN) std::this_thread::sleep_for(time);  // no descriptor is left
             return;
         }

@@ -25,7 +25,7 @@ public:
     // Takes the connections that wait, or that come within this time.
     void accept_for(Duration time);
     // Refuses further connections. The requests that it has taken go on.
-    void close() { listener_ = Descriptor(); }
+    void close() { listener_.reset(); }
     // Kills their programs.
     void abort() { aborts_ = true; }
     size_t requests();
@@ -38,7 +38,7 @@ private:
     };
 
     const ServiceRunOptions& options_;
-    Descriptor listener_;
+    runtime::Fd listener_;
     std::counting_semaphore<> places_;  // for programs
     std::atomic<bool> aborts_{false};
     std::list<Visit> visits_;  // last: the threads use the other members
