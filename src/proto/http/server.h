@@ -10,6 +10,8 @@
 // Threading: one owner. Reference: RFC 9112, sections 6, 7 and 9.
 #pragma once
 
+#include <algorithm>
+
 #include "base/chain.h"
 #include "proto/http/request.h"
 

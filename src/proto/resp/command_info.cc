@@ -1,5 +1,6 @@
 #include "proto/resp/command_info.h"
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
