@@ -10,18 +10,16 @@
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "edge/shared/guard.h"
-#include "service/cluster/services.h"
+#include "service/cluster/access.h"
 #include "wire/admin/users.h"
 
 namespace asterias::app {
 namespace {
 
 constexpr size_t kAuditShown = 50;
-constexpr Duration kAuditAnswerTime = seconds(4);
 
 AdminReply list_events(const AdminTarget& target, const Arguments& arguments) {
-    const auto limit = arguments.number("limit");
-    if (!limit) co_return std::unexpected(limit.error());
+    const auto limit = CO_TRY(arguments.number("limit"));
     const std::string kind = arguments.text("kind"), name = arguments.text("name");
     if (!kind.empty() && std::ranges::count(edge::AuditEvent::kKinds, kind) == 0)
         co_return fail(Errc::InvalidArgument, "kind must be login, refusal, inspection or change");
@@ -30,7 +28,7 @@ AdminReply list_events(const AdminTarget& target, const Arguments& arguments) {
     };
     std::vector<edge::AuditEvent> events;
     target.guard.with_audit([&](const edge::Audit& audit) {
-        events = audit.latest(*limit ? *limit : kAuditShown, [&](const edge::AuditEvent& event) {
+        events = audit.latest(limit ? limit : kAuditShown, [&](const edge::AuditEvent& event) {
             return (kind.empty() || kind == kind_of(event)) &&
                    (name.empty() || name == event.actor.user);
         });
@@ -57,19 +55,11 @@ int run_audit(Invocation& call) {
     const auto body = call.ask();
     if (!body) return body.error();
     auto all = admin::from_text<admin::AuditEvents>(*body);
-    std::string path = "/v1/audit?op=";
-    for (const std::string name : {"kind", "name", "limit"})
-        path += "&" + name + "=" + percent_encoded(call.arguments.text(name));
-    const uint64_t asked = all.events.empty() ? 0 : all.events.front().node;
-    const auto listed = http_ask(call.address(), "GET", "/v1/nodes", kAuditAnswerTime);
-    const auto endpoints = admin::from_text<admin::Endpoints>(listed ? listed->body : "");
-    if (endpoints.nodes.empty())
-        call.caller.tell("the other nodes are unknown, and were not asked");
-    for (const auto& each : endpoints.nodes) {
-        if (each.node == asked) continue;
-        const auto address = port::Address::parse(each.http);
-        const auto text = address ? http_get(*address, path, kAuditAnswerTime).value_or("") : "";
-        if (text.empty()) all.unreached.push_back(each.node);
+    const auto replies =
+        call.ask_every_node(call.arguments, all.events.empty() ? 0 : all.events.front().node);
+    if (replies.empty()) call.caller.tell("the other nodes are unknown, and were not asked");
+    for (const auto& [node, text] : replies) {
+        if (text.empty()) all.unreached.push_back(node);
         const auto more = admin::from_text<admin::AuditEvents>(text).events;
         all.events.insert(all.events.end(), more.begin(), more.end());
     }

@@ -5,12 +5,11 @@
 #include "app/config/cluster.h"
 #include "client/console/json_output.h"
 #include "core/users/section.h"
-#include "service/cluster/services.h"
+#include "service/cluster/access.h"
+#include "wire/admin/nodes.h"
 
 namespace asterias::app {
 namespace {
-
-constexpr Duration kSettingsAnswerTime = seconds(4);
 
 AdminReply list_settings(const AdminTarget& target, const Arguments& arguments) {
     node::ClusterAccess& access = target.access;
@@ -44,24 +43,14 @@ struct SettingsReport {
 };
 
 // Asks every node that is up. Each one first waits for the catalogue of that generation.
-std::vector<SettingsReport::Unused> unused_settings(const port::Address& first,
-                                                    uint64_t generation) {
+std::vector<SettingsReport::Unused> unused_settings(Invocation& call, uint64_t generation) {
     std::vector<SettingsReport::Unused> all;
-    const auto listed = http_ask(first, "GET", "/v1/nodes", kSettingsAnswerTime);
-    const auto endpoints = admin::from_text<admin::Endpoints>(listed ? listed->body : "");
-    for (const auto& each : endpoints.nodes) {
-        const auto address = port::Address::parse(each.http);
-        if (!address) continue;
-        const auto answer =
-            http_ask(*address, "GET", "/v1/config?generation=" + std::to_string(generation),
-                     kSettingsAnswerTime);
-        if (!answer || answer->code != 200) {
-            all.push_back({each.node, "", "it could not be asked"});
-            continue;
-        }
-        const auto settings = admin::from_text<admin::Settings>(answer->body);
+    const Arguments query{{{"generation", std::to_string(generation)}}};
+    for (const auto& [node, reply] : call.ask_every_node(query)) {
+        if (reply.empty()) all.push_back({node, "", "it could not be asked"});
+        const auto settings = admin::from_text<admin::Settings>(reply);
         for (const auto& [name, why] : settings.unused)
-            all.push_back({each.node, name, why});
+            all.push_back({node, name, why});
     }
     return all;
 }
@@ -77,8 +66,7 @@ int run_settings(Invocation& call) {
     const auto body = call.ask();
     if (!body) return body.error();
     const auto stored = admin::from_text<admin::Settings>(*body);
-    const SettingsReport report{stored.settings,
-                                unused_settings(call.address(), stored.generation)};
+    const SettingsReport report{stored.settings, unused_settings(call, stored.generation)};
     if (call.caller.json) {
         print_json(admin::to_json(report));
         return kDone;

@@ -11,9 +11,12 @@
 #include "client/console/text.h"
 #include "client/login.h"
 #include "client/tls/expired_authority.h"
+#include "wire/admin/nodes.h"
 
 namespace asterias::app {
 namespace {
+
+constexpr Duration kOtherNodeTime = seconds(4);
 
 // Returns the exit code if a size is invalid.
 std::optional<int> convert_sizes(const std::vector<Parameter>& parameters, Invocation& call) {
@@ -119,18 +122,31 @@ std::expected<std::string, int> Invocation::ask() {
     }
     auto answer = http_ask(address(), changes ? "POST" : "GET", own_target(),
                            options_.command->patience, body ? body->text() : "");
-    if (!answer) return std::unexpected(unreachable(answer.error(), caller));
-    if (answer->code == 404 && options_.command->is_about_data)
+    if (answer && answer->code == 404 && options_.command->is_about_data)
         return std::unexpected(caller.fail(kCheckFailed, error_in(*answer)));
+    return body_of(std::move(answer));
+}
+
+std::expected<std::string, int> Invocation::ask(const Arguments& query) {
+    return body_of(http_ask(address(), "GET", target(query), options_.command->patience, ""));
+}
+
+std::expected<std::string, int> Invocation::body_of(Result<HttpAnswer> answer) const {
+    if (!answer) return std::unexpected(unreachable(answer.error(), caller));
     if (answer->code != 200) return std::unexpected(failed(*answer, caller));
     return std::move(answer->body);
 }
 
-std::expected<std::string, int> Invocation::ask(const Arguments& query) {
-    auto answer = http_ask(address(), "GET", target(query), options_.command->patience, "");
-    if (!answer) return std::unexpected(unreachable(answer.error(), caller));
-    if (answer->code != 200) return std::unexpected(failed(*answer, caller));
-    return std::move(answer->body);
+std::map<uint64_t, std::string> Invocation::ask_every_node(const Arguments& query,
+                                                           uint64_t skipped) {
+    const auto get = [](const Result<port::Address>& node, const std::string& path) {
+        return node ? http_get(*node, path, kOtherNodeTime).value_or("") : "";
+    };
+    const auto endpoints = admin::from_text<admin::Endpoints>(get(address(), "/v1/nodes"));
+    std::map<uint64_t, std::string> replies;
+    for (const auto& [node, http] : endpoints.nodes)
+        replies[node] = node == skipped ? "{}" : get(port::Address::parse(http), target(query));
+    return replies;
 }
 
 std::expected<void, int> Invocation::learn_nodes() {

@@ -47,6 +47,11 @@ public:
     // been printed. A `run` may set the argument `op` to a change that is http_only.
     std::expected<std::string, int> ask();
     std::expected<std::string, int> ask(const Arguments& query);  // a GET of its own
+    // Sends a GET to the chosen node and to each node that is connected to it, and returns the
+    // replies by node. The reply is empty if the node could not be asked, and {} for `skipped`.
+    std::map<uint64_t, std::string> ask_every_node(const Arguments& query, uint64_t skipped = 0);
+    // Returns the body of a successful answer. The error is as that of ask().
+    std::expected<std::string, int> body_of(Result<HttpAnswer> answer) const;
     const port::Address& address() const { return doors_.present(); }
 
     // The rest is for changes, which outlast the node that accepts them.

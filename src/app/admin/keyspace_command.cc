@@ -171,25 +171,21 @@ AdminReply list_keyspaces(const AdminTarget& target, const Arguments& arguments)
 }
 
 AdminReply plan_keyspace(const AdminTarget& target, const Arguments& arguments) {
-    const auto change = keyspace_change_of(arguments);
-    if (!change) co_return std::unexpected(change.error());
-    co_return json_or_error(co_await target.cluster.keyspaces().plan(*change));
+    const auto change = CO_TRY(keyspace_change_of(arguments));
+    co_return json_or_error(co_await target.cluster.keyspaces().plan(change));
 }
 
 AdminReply note_restore(const AdminTarget& target, const Arguments& arguments) {
-    const auto saved = arguments.number("after");
-    if (!saved) co_return std::unexpected(saved.error());
-    const auto era =
-        co_await target.cluster.keyspaces().begin_restored_era(*saved, arguments.text("keyspace"));
-    if (!era) co_return std::unexpected(era.error());
-    co_return json::Object().add("era", *era);
+    const auto saved = CO_TRY(arguments.number("after"));
+    const auto era = CO_TRY(
+        co_await target.cluster.keyspaces().begin_restored_era(saved, arguments.text("keyspace")));
+    co_return json::Object().add("era", era);
 }
 
 AdminReply change_keyspace(const AdminTarget& target, const Arguments& arguments) {
     if (arguments.has("dry_run")) co_return invalid("dry_run: send a GET with op=plan instead");
-    const auto change = keyspace_change_of(arguments);
-    if (!change) co_return std::unexpected(change.error());
-    co_return json_or_error(co_await target.cluster.keyspaces().apply(*change));
+    const auto change = CO_TRY(keyspace_change_of(arguments));
+    co_return json_or_error(co_await target.cluster.keyspaces().apply(change));
 }
 
 // ------------------------------------------------------------------------------- command line

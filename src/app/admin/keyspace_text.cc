@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "app/config/settings.h"
+#include "client/console/text.h"
 
 namespace asterias::app {
 namespace {
@@ -13,17 +14,8 @@ using Usage = admin::KeyspaceUsage;
 
 constexpr uint64_t kBarWidth = 12, kLargeFrom = 32 * 1024;
 
-std::string counted(uint64_t number, std::string_view one, std::string_view several) {
-    return fmt::format("{} {}", number, number == 1 ? one : several);
-}
-
 std::string rough_size(uint64_t bytes) {
-    if (bytes < 1024) return fmt::format("{} B", bytes);
-    auto size = static_cast<double>(bytes) / 1024;
-    const char* unit = "KMGTP";
-    for (; size >= 1024 && unit[1]; ++unit)
-        size /= 1024;
-    return fmt::format("{:.1f} {}iB", size, *unit);
+    return bytes < 1024 ? fmt::format("{} B", bytes) : size_text(bytes);
 }
 
 std::string bar(uint64_t amount, uint64_t most) {
@@ -77,9 +69,8 @@ std::string ring_text(const std::vector<admin::ModeState::Copy>& ring) {
 std::string mode_state_text(const admin::ModeState& state) {
     std::string text = ring_text(state.ring);
     if (state.lag_writes)
-        text +=
-            fmt::format("  Lag: {} that no majority has, the oldest {} ms old.\n",
-                        counted(*state.lag_writes, "write", "writes"), state.lag_ms.value_or(0));
+        text += fmt::format("  Lag: {} that no majority has, the oldest {} ms old.\n",
+                            count_text(*state.lag_writes, "write"), state.lag_ms.value_or(0));
     for (const std::string& failover : state.failovers)
         text += "  Note: " + failover + ".\n";
     return text;
@@ -87,8 +78,7 @@ std::string mode_state_text(const admin::ModeState& state) {
 
 std::string usage_text(const Usage& usage) {
     std::string text = usage.parts.size() > 1 ? table_of(usage.parts) : "";
-    if (usage.keys)
-        text += fmt::format("  It has about {}.\n", counted(*usage.keys, "key", "keys"));
+    if (usage.keys) text += fmt::format("  It has about {}.\n", count_text(*usage.keys, "key"));
     if (usage.mode_state) text += mode_state_text(*usage.mode_state);
     for (const Usage::Key& key : usage.hottest)
         text += fmt::format("  Hot: {}, {} % of the commands of {}\n", name_of(key), key.percent,
@@ -148,12 +138,12 @@ std::string promise_text(const admin::KeyspaceList::Keyspace& k) {
 std::string text_of(const admin::KeyspaceList::Keyspace& k) {
     std::string text =
         fmt::format("{}: {}, {} wanted, mode {}, founded on node{} {}\n", k.name, k.state,
-                    counted(k.copies, "replica", "replicas"), k.mode,
-                    k.founded_on.size() > 1 ? "s" : "", fmt::join(k.founded_on, ","));
+                    count_text(k.copies, "replica"), k.mode, k.founded_on.size() > 1 ? "s" : "",
+                    fmt::join(k.founded_on, ","));
     if (k.now && !k.in_a_partition.empty()) text += "  " + k.in_a_partition + "\n";
     text += terms_text(k);
     if (k.partitions > 1 || k.partitions_auto)
-        text += fmt::format("  It has {}{}.\n", counted(k.partitions, "partition", "partitions"),
+        text += fmt::format("  It has {}{}.\n", count_text(k.partitions, "partition"),
                             k.partitions_auto ? ". The number follows its size and load" : "");
     if (k.bytes_max)
         text += fmt::format(
@@ -177,15 +167,15 @@ std::string text_of(const admin::KeyspacePlan& plan) {
         text = fmt::format(
             "From {} to {}: {} would copy about {}, for each of {}.\n"
             "The largest move needs room for {} more on each replica while it runs.\n",
-            plan.partitions_before, counted(plan.partitions, "partition", "partitions"),
-            counted(plan.moves, "move", "moves"), rough_size(plan.moved_bytes),
-            counted(plan.copies, "replica", "replicas"), rough_size(plan.largest_move_bytes));
+            plan.partitions_before, count_text(plan.partitions, "partition"),
+            count_text(plan.moves, "move"), rough_size(plan.moved_bytes),
+            count_text(plan.copies, "replica"), rough_size(plan.largest_move_bytes));
     if (plan.copies != plan.copies_before) {
         const bool adds = plan.copies > plan.copies_before;
         const uint64_t more =
             adds ? plan.copies - plan.copies_before : plan.copies_before - plan.copies;
         text += fmt::format("From {} to {}: the balancer would {} about {}.\n", plan.copies_before,
-                            counted(plan.copies, "replica", "replicas"), adds ? "copy" : "free",
+                            count_text(plan.copies, "replica"), adds ? "copy" : "free",
                             rough_size(more * plan.bytes));
     }
     if (plan.bytes_max && plan.bytes > plan.bytes_max)

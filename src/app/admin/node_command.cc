@@ -5,6 +5,7 @@
 
 #include "app/admin/invocation.h"
 #include "app/admin/printer.h"
+#include "base/text.h"
 #include "client/console/text.h"
 #include "runtime/epoll/host.h"
 #include "service/cluster/services.h"
@@ -47,9 +48,8 @@ AdminReply list_nodes(const AdminTarget& target, const Arguments&) {
 }
 
 AdminReply change_node(const AdminTarget& target, const Arguments& arguments) {
-    const auto change = node_change_of(arguments);
-    if (!change) co_return std::unexpected(change.error());
-    co_return json_or_error(co_await target.cluster.roster().apply(*change));
+    const auto change = CO_TRY(node_change_of(arguments));
+    co_return json_or_error(co_await target.cluster.roster().apply(change));
 }
 
 // ------------------------------------------------------------------------------- command line
@@ -62,16 +62,8 @@ std::string time_text(uint64_t s) {
 std::string draining_text(const NodeList::Node& n, uint64_t seconds_left) {
     const std::string name = "node " + std::to_string(n.node);
     if (n.stuck) return name + " waits, because " + *n.stuck;
-    return name + ": " + std::to_string(n.copies) +
-           (n.copies == 1 ? " replica and " : " replicas and ") +
+    return name + ": " + count_text(n.copies, "replica") + " and " +
            size_text(n.bytes_left.value_or(0)) + " left, about " + time_text(seconds_left);
-}
-
-std::string names_text(const std::vector<std::string>& names) {
-    std::string all;
-    for (const std::string& name : names)
-        all += (all.empty() ? "" : ", ") + name;
-    return all;
 }
 
 void print_nodes(const json::Value& reply, const Arguments&) {
@@ -93,12 +85,12 @@ void print_nodes(const json::Value& reply, const Arguments&) {
     if (!list.next.empty()) std::printf("Next: %s.\n", list.next.c_str());
     if (!list.unled.empty())
         std::printf("Not counted, because no leader answered: %s. Run asterias why.\n",
-                    names_text(list.unled).c_str());
+                    join_text(list.unled, ", ").c_str());
     if (!list.pinned.empty())
         std::printf(
             "Placed by hand: %s. To let the balancer place one, run asterias keyspace set "
             "NAME --copies auto.\n",
-            names_text(list.pinned).c_str());
+            join_text(list.pinned, ", ").c_str());
 }
 
 class NodeRun {

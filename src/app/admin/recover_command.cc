@@ -8,6 +8,7 @@
 
 #include "app/admin/invocation.h"
 #include "app/admin/printer.h"
+#include "base/text.h"
 #include "client/console/json_output.h"
 #include "service/cluster/services.h"
 
@@ -44,27 +45,17 @@ Result<std::set<NodeId>> listed_nodes(const std::string& text) {
 // ------------------------------------------------------------------------------- on the node
 
 AdminReply answer_recover(const AdminTarget& target, const Arguments& arguments) {
-    const auto stopped = listed_nodes(arguments.text("stopped"));
-    if (!stopped) co_return std::unexpected(stopped.error());
+    const auto stopped = CO_TRY(listed_nodes(arguments.text("stopped")));
     const node::RecoveryOrder order{.dry_run = arguments.op() != "apply",
-                                    .stopped = *stopped,
+                                    .stopped = stopped,
                                     .empty = listed_words(arguments.text("empty"))};
     co_return json_or_error(co_await target.cluster.recoverer().recover(order));
 }
 
 // ------------------------------------------------------------------------------- command line
 
-std::string with_commas(const std::vector<std::string>& words) {
-    std::string text;
-    for (const std::string& word : words)
-        text += (text.empty() ? "" : ",") + word;
-    return text;
-}
-
 std::string with_commas(const std::vector<uint64_t>& nodes) {
-    std::vector<std::string> words(nodes.size());
-    std::ranges::transform(nodes, words.begin(), [](uint64_t n) { return std::to_string(n); });
-    return with_commas(words);
+    return join_text(nodes, ",", [](uint64_t node) { return std::to_string(node); });
 }
 
 // A restart may revive a stopped copy, and a recovery deletes it.
@@ -132,9 +123,7 @@ public:
 private:
     std::expected<Recovery, int> ask(bool dry_run) {
         call_.arguments.values["op"] = dry_run ? "" : "apply";
-        const auto body = call_.ask();
-        if (!body) return std::unexpected(body.error());
-        auto reply = admin::from_text<Recovery>(*body);
+        auto reply = admin::from_text<Recovery>(TRY(call_.ask()));
         if (!reply.outcome.empty()) return reply;
         return std::unexpected(caller_.fail(
             kFailed, call_.address().describe() + " did not answer as a node of this version"));
@@ -168,7 +157,7 @@ private:
     }
 
     static std::string without_copy(const Recovery& plan) {
-        const std::string names = with_commas(plan.without_copy);
+        const std::string names = join_text(plan.without_copy, ",");
         return "no replica of " + names +
                " can take part in the recovery. Start a node that has one. Or add --empty " +
                names + " to continue without those keys, and then run asterias restore";
@@ -178,7 +167,7 @@ private:
         std::vector<std::string> names;
         for (const Recovery::Keyspace& one : plan.keyspaces)
             if (one.action != "keep" && one.action != "merge") names.push_back(one.keyspace);
-        return "these keyspaces still lack their majority: " + with_commas(names) +
+        return "these keyspaces still lack their majority: " + join_text(names, ",") +
                ". Run asterias why, and then this command again";
     }
 

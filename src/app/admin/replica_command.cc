@@ -41,21 +41,20 @@ std::vector<std::string> partitions_of(const catalogue::Catalogue& known, const 
 }
 
 AdminReply answer_replica(const AdminTarget& target, const Arguments& arguments) {
-    const auto change = replica_change_of(arguments);
-    if (!change) co_return std::unexpected(change.error());
+    const auto change = CO_TRY(replica_change_of(arguments));
     node::ReplicaChanger& replicas = target.cluster.replicas();
-    const auto partitions = partitions_of(*target.access.catalogue(), change->keyspace);
-    if (change->what != node::ReplicaChange::What::List) {
+    const auto partitions = partitions_of(*target.access.catalogue(), change.keyspace);
+    if (change.what != node::ReplicaChange::What::List) {
         if (!partitions.empty() && !arguments.flag("own_group"))
             co_return fail(Errc::Conflict,
-                           "the keys of " + change->keyspace + " are in partitions, such as " +
+                           "the keys of " + change.keyspace + " are in partitions, such as " +
                                partitions.front() +
                                ". Send the request for each, and then with own_group=1 for the "
                                "keyspace, as asterias replica does");
-        co_return json_or_error(co_await replicas.apply(*change));
+        co_return json_or_error(co_await replicas.apply(change));
     }
-    if (change->keyspace.empty()) co_return to_json(co_await replicas.list());
-    auto members = co_await replicas.members(change->keyspace);
+    if (change.keyspace.empty()) co_return to_json(co_await replicas.list());
+    auto members = co_await replicas.members(change.keyspace);
     if (members && !partitions.empty()) members->partitions = partitions;
     co_return json_or_error(members);
 }

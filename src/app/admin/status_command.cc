@@ -1,9 +1,8 @@
-// asterias status: nodes and groups as one node sees them, on one screen.
+// asterias status: nodes and groups as one node sees them, on one screen. Also GET /v1/nodes.
 #include <cstdio>
 
 #include "app/admin/command.h"
 #include "service/cluster/health/status.h"
-#include "service/cluster/services.h"
 
 namespace asterias::app {
 namespace {
@@ -12,6 +11,10 @@ constexpr size_t kGroupsShown = 12;
 
 AdminReply answer_status(const AdminTarget& target, const Arguments&) {
     co_return to_json(co_await node::node_status(target.access));
+}
+
+AdminReply answer_nodes(const AdminTarget& target, const Arguments&) {
+    co_return to_json(co_await node::http_endpoints(target.access));
 }
 
 void print_members(const admin::NodeStatus& status) {
@@ -78,6 +81,15 @@ AdminCommand status_command() {
                             "List all groups; by default, healthy ones are left out after 12 lines",
                         .local = true}},
         .operations = {{.handler = answer_status, .print = print_status}}};
+}
+
+// A client reads this list to know where to ask when this node is gone.
+AdminCommand nodes_command() {
+    return {.name = "nodes",
+            .help = "List the HTTP ports of this node, and of the nodes that are connected to it",
+            .rights = Rights::HttpOpen,
+            .http_only = true,
+            .operations = {{.handler = answer_nodes}}};
 }
 
 }  // namespace asterias::app

@@ -3,7 +3,6 @@
 
 #include "app/admin/command.h"
 #include "service/cluster/keyspaces/transactions.h"
-#include "service/cluster/services.h"
 
 namespace asterias::app {
 namespace {

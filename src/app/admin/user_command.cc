@@ -16,7 +16,7 @@
 #include "port/sync.h"
 #include "proto/http/request.h"
 #include "runtime/epoll/password.h"
-#include "service/cluster/services.h"
+#include "service/cluster/access.h"
 #include "wire/admin/users.h"
 
 namespace asterias::app {
@@ -103,7 +103,7 @@ Result<int64_t> seconds_of(const std::string& text) {
 Result<std::string> make_token(const AdminTarget& target, const Arguments& arguments,
                                users::Token& token) {
     token.id = runtime::random_digits(edge::kTokenIdDigits);
-    token.created = target.access.shard().clock().wall().millis() / 1000;
+    token.created = target.access.wall().millis() / 1000;
     if (arguments.has("expires"))
         token.expires = token.created + TRY(seconds_of(arguments.text("expires")));
     if (arguments.op() == "key") {
@@ -125,9 +125,8 @@ AdminReply change_users(const AdminTarget& target, const Arguments& arguments) {
     admin::UserChange reply{.name = arguments.text("name"), .edits = change->edits.size()};
     if ((op == "token" || op == "key") && !arguments.has("revoke")) {
         users::Token& token = change->edits[0].token;
-        const auto text = make_token(target, arguments, token);
-        if (!text) co_return std::unexpected(text.error());
-        reply.token = *text;
+        const auto text = CO_TRY(make_token(target, arguments, token));
+        reply.token = text;
         reply.token_id = token.id;
     }
     port::Shard& shard = target.access.shard();

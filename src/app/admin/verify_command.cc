@@ -19,9 +19,8 @@ constexpr uint64_t kProgressBytes = 16 * 1024 * 1024;  // between two lines abou
 
 AdminReply answer_verify_start(const AdminTarget& target, const Arguments& arguments) {
     node::VerifyOrder order{arguments.text("keyspace"), arguments.flag("report_only")};
-    const auto rate = arguments.number("rate");
-    if (!rate) co_return std::unexpected(rate.error());
-    if (arguments.has("rate")) order.rate = *rate;
+    const auto rate = CO_TRY(arguments.number("rate"));
+    if (arguments.has("rate")) order.rate = rate;
     co_return json_or_error(target.cluster.repairs().verifier().start(std::move(order)));
 }
 
@@ -30,9 +29,8 @@ AdminReply answer_verify_cancel(const AdminTarget& target, const Arguments&) {
 }
 
 AdminReply answer_verify_progress(const AdminTarget& target, const Arguments& arguments) {
-    const auto id = arguments.number("id");
-    if (!id) co_return std::unexpected(id.error());
-    Verification seen = co_await target.cluster.repairs().verifier().progress(*id);
+    const auto id = CO_TRY(arguments.number("id"));
+    Verification seen = co_await target.cluster.repairs().verifier().progress(id);
     // If no copy is to blame, the text has the paths of files.
     for (VerifiedKeyspace& k : seen.keyspaces)
         if (k.keyspace == "@files" && k.state == VerifiedKeyspace::kFaulty && k.faulty.empty() &&
@@ -101,11 +99,9 @@ private:
         Arguments order{{{"op", "start"}}};
         for (const char* name : {"keyspace", "report_only", "rate"})
             order.values[name] = call_.arguments.text(name);
-        const auto answer = call_.submit(order);
-        if (!answer) return std::unexpected(unreachable(answer.error(), call_.caller));
-        if (answer->code != 200) return std::unexpected(failed(*answer, call_.caller));
+        const std::string body = TRY(call_.body_of(call_.submit(order)));
         runs_at_ = call_.address().describe();
-        return admin::from_text<Verification>(answer->body).id;
+        return admin::from_text<Verification>(body).id;
     }
 
     std::optional<int> judge(const json::Value& reply) {

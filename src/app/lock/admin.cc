@@ -25,17 +25,14 @@ AdminReply answer_locks(const AdminTarget& target, const Arguments& arguments) {
 }
 
 AdminReply answer_lock_revoke(const AdminTarget& target, const Arguments& arguments) {
-    const auto name = arguments.required("name");
-    if (!name) co_return std::unexpected(name.error());
-    const auto revoked = co_await node::revoke_holders(target.access, *name);
-    if (!revoked) co_return std::unexpected(revoked.error());
-    co_return json::Object().add("revoked", *revoked);
+    const auto name = CO_TRY(arguments.required("name"));
+    const auto revoked = CO_TRY(co_await node::revoke_holders(target.access, name));
+    co_return json::Object().add("revoked", revoked);
 }
 
 AdminReply answer_lock_reset(const AdminTarget& target, const Arguments&) {
-    const auto era = co_await node::begin_era(target.access);
-    if (!era) co_return std::unexpected(era.error());
-    co_return json::Object().add("era", *era);
+    const auto era = CO_TRY(co_await node::begin_era(target.access));
+    co_return json::Object().add("era", era);
 }
 
 std::string mode_text(const admin::Lock& lock) {

@@ -70,11 +70,9 @@ Result<mqtt::Change> mqtt_change_in(const Arguments& arguments) {
 }
 
 AdminReply answer_mqtt_change(const AdminTarget& target, const Arguments& arguments) {
-    const auto change = mqtt_change_in(arguments);
-    if (!change) co_return std::unexpected(change.error());
-    const auto changed = co_await node::change_mqtt(target.access, *change);
-    if (!changed) co_return std::unexpected(changed.error());
-    co_return json::Object().add("changed", *changed);
+    const auto change = CO_TRY(mqtt_change_in(arguments));
+    const auto changed = CO_TRY(co_await node::change_mqtt(target.access, change));
+    co_return json::Object().add("changed", changed);
 }
 
 void print_mqtt_rows(const MqttRows& rows) {

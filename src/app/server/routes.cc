@@ -57,16 +57,14 @@ Result<void> take_secrets(const AdminCommand& command, const Operation& operatio
 // The command and the request outlive this task, and the next one.
 AdminReply dispatch(const AdminCommand& command, AdminTarget target, const Request& request) {
     Arguments arguments{request.query, request.body.str()};
-    const auto operation = command.operation_for(request.changes(), arguments.op());
-    if (!operation) co_return std::unexpected(operation.error());
-    if (!*operation) co_return fail(Errc::NotFound, "there is no page " + request.path);
-    arguments.values["op"] = (*operation)->name;
-    if (auto taken = take_secrets(command, **operation, request, arguments); !taken)
-        co_return std::unexpected(taken.error());
+    const auto operation = CO_TRY(command.operation_for(request.changes(), arguments.op()));
+    if (!operation) co_return fail(Errc::NotFound, "there is no page " + request.path);
+    arguments.values["op"] = (operation)->name;
+    CO_TRY(take_secrets(command, *operation, request, arguments));
     target.user = request.user.shown_name();
     target.address = request.peer.address;
     target.viewer = &request.user;
-    co_return co_await (*operation)->handler(target, arguments);
+    co_return co_await operation->handler(target, arguments);
 }
 
 port::Task<edge_http::Response> respond(const AdminCommand& command, AdminTarget target, Rule rule,

@@ -10,6 +10,7 @@
 
 #include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "base/ids.h"
@@ -38,6 +39,7 @@ struct Voter {
     bool heard = true;  // by the leader
     bool witness = false;
     bool operator==(const Voter&) const = default;
+    auto fields(this auto& self) { return std::tie(self.node, self.heard, self.witness); }
 };
 
 // A group, as its leader reports it.

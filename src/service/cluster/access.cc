@@ -3,19 +3,10 @@
 #include <algorithm>
 
 #include "core/recovery/record.h"
-#include "service/cluster/home_shard.h"
 #include "service/node/identity/keyspaces.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::node {
-namespace {
-
-// `home` outlives the task.
-port::Task<port::Engine*> engine_at(NodeShard& home, GroupId group) {
-    co_return &home.replicas().engine_of(group);
-}
-
-}  // namespace
 namespace {
 
 constexpr Duration kAccessPause = milliseconds(50);
@@ -26,13 +17,6 @@ kv::Command on_record(kv::Op op, int64_t number = 0) {
     c.number = number;
     c.keys.push_back(Bytes::literal(catalogue::kRecordKey));
     return c;
-}
-
-port::Task<> collect(port::Task<Result<Bytes>> call, Result<Bytes>* out, size_t* left,
-                     port::Signal* changed) {
-    *out = co_await std::move(call);
-    --*left;
-    changed->notify();
 }
 
 }  // namespace
@@ -93,9 +77,9 @@ port::Task<> ClusterAccess::pause(Duration most, uint64_t generation) {
     waiters_.erase(entry);
 }
 
-port::Task<port::Engine*> ClusterAccess::engine_of(GroupId group) {
-    co_return co_await on_home_shard<port::Engine*>(
-        first(), group, [group](NodeShard& home) { return engine_at(home, group); });
+void ClusterAccess::on_every_shard(const std::function<void(NodeShard&)>& work) {
+    for (const auto& member : shards_)
+        shard_.submit(member->shard().id(), [work, home = member.get()] { work(*home); });
 }
 
 port::Task<std::vector<ShardStatus>> ClusterAccess::status(Listed listed) {
@@ -152,15 +136,11 @@ port::Task<Result<Bytes>> ClusterAccess::call(catalogue::Member member, std::str
 
 port::Task<std::vector<Result<Bytes>>> ClusterAccess::call_all(
     std::vector<catalogue::Member> members, std::string_view name, Bytes payload, Duration within) {
-    std::vector<Result<Bytes>> answers(members.size());
-    port::Signal changed(shard_);
-    size_t left = members.size();
-    for (size_t i = 0; i < members.size(); ++i)
-        scope_.spawn("node.call_all", collect(call(members[i], name, payload, within), &answers[i],
-                                              &left, &changed));
-    while (left > 0)
-        co_await changed.wait();
-    co_return answers;
+    std::vector<port::Task<Result<Bytes>>> calls;
+    calls.reserve(members.size());
+    for (const catalogue::Member& member : members)
+        calls.push_back(call(member, name, payload, within));
+    return run_all(std::move(calls));
 }
 
 port::Task<std::map<NodeId, Bytes>> ClusterAccess::call_reachable(std::string_view name,
@@ -245,9 +225,8 @@ port::Task<Result<ClusterAccess::Recorded>> ClusterAccess::read_record() {
     if (reply.items[1].kind == kv::Reply::Kind::Nil) {
         recorded.catalogue = catalogue_at_birth(identity_.founding);
     } else {
-        auto read = read_catalogue(identity_.founding, reply.items[1].text);
-        if (!read) co_return std::unexpected(read.error());
-        recorded.catalogue = std::move(*read);
+        auto read = CO_TRY(read_catalogue(identity_.founding, reply.items[1].text));
+        recorded.catalogue = std::move(read);
     }
     // A recovery of the system group reaches the nodes by gossip, and the record with the next
     // change.

@@ -38,7 +38,6 @@ public:
     const Features& features() const { return features_; }
     const Options& options() const { return first().context().options; }
     port::Engine& engine() const { return first().context().engine; }
-    port::Task<port::Engine*> engine_of(GroupId group);  // never null
     Instant now() const { return shard_.clock().now(); }
     WallTime wall() const { return shard_.clock().wall(); }
     // As this node knows it. Keep the pointer across a suspension, not a reference into it.
@@ -57,6 +56,21 @@ public:
     void on_catalogue() { wake_all(); }
     // Ends early when this node knows a catalogue that is newer than `generation`, or closes.
     port::Task<> pause(Duration most, uint64_t generation = UINT64_MAX);
+
+    // Runs the tasks at the same time, and returns their results in the same order.
+    template <typename T>
+    port::Task<std::vector<T>> run_all(std::vector<port::Task<T>> tasks) {
+        std::vector<T> results(tasks.size());
+        port::Signal ended(shard_);
+        size_t left = tasks.size();
+        for (size_t i = 0; i < tasks.size(); ++i)
+            scope_.spawn("node.run_all", run_one(std::move(tasks[i]), results[i], left, ended));
+        while (left > 0)
+            co_await ended.wait();
+        co_return results;
+    }
+    // Submits `work` to every shard, and does not wait for it.
+    void on_every_shard(const std::function<void(NodeShard&)>& work);
 
     port::Task<std::vector<ShardStatus>> status(Listed listed = {});
     // This node and those that it is connected to.
@@ -112,6 +126,13 @@ public:
 private:
     struct Waiter;
     void wake_all();
+    // The references outlive the task.
+    template <typename T>
+    static port::Task<> run_one(port::Task<T> task, T& result, size_t& left, port::Signal& ended) {
+        result = co_await std::move(task);
+        --left;
+        ended.notify();
+    }
 
     port::Shard& shard_;
     port::Scope& scope_;

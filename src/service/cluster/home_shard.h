@@ -35,6 +35,36 @@ port::Task<T> on_home_shard(NodeShard& asker, GroupId group, ShardWork<T> work) 
     co_return co_await answer;
 }
 
+template <typename T>
+port::Task<T> ready_task(T value) {
+    co_return value;
+}
+
+// The same as on_home_shard(), for work that does not wait.
+template <typename Work, typename T = std::invoke_result_t<Work&, NodeShard&>>
+port::Task<T> call_on_home_shard(NodeShard& asker, GroupId group, Work work) {
+    return on_home_shard<T>(asker, group, [work = std::move(work)](NodeShard& home) mutable {
+        return ready_task<T>(work(home));
+    });
+}
+
+// Calls `read` on a thread of the engine that holds `group`. Without a `view`, it reads the group
+// as it is now.
+template <typename T>
+port::Task<Result<T>> read_view(NodeShard& asker, GroupId group,
+                                std::shared_ptr<port::EngineSnapshot> view,
+                                std::function<Result<T>(port::EngineSnapshot&)> read) {
+    const auto result = std::make_shared<Result<T>>();
+    port::Engine::Work work = [result, read = std::move(read)](port::EngineSnapshot& frozen) {
+        *result = read(frozen);
+    };
+    port::Engine* const engine = co_await call_on_home_shard(
+        asker, group, [group](NodeShard& home) { return &home.replicas().engine_of(group); });
+    if (!view) view = engine->snapshot();
+    co_await engine->visit(asker.shard(), std::move(view), std::move(work));
+    co_return std::move(*result);
+}
+
 // Calls `visit` for each of these groups that has a replica on this node, on the shard of that
 // group. The shards take turns, so `visit` may use what belongs to the caller, who awaits the task.
 port::Task<> visit_replicas(NodeShard& asker, std::vector<GroupId> groups,

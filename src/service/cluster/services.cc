@@ -102,21 +102,15 @@ void ClusterServices::start() {
 
 void ClusterServices::tune(BalanceOptions balance) {
     balance_ = std::move(balance);
-    for (const auto& member : access_.shards())
-        access_.shard().submit(member->shard().id(), [m = member.get(), rate = balance_.rate] {
-            m->set_copy_rate(rate);
-        });
+    access_.on_every_shard([rate = balance_.rate](NodeShard& shard) { shard.set_copy_rate(rate); });
 }
 
 port::Task<Result<Bytes>> ClusterServices::answer_join(Bytes payload) {
-    const auto request = decode_join(payload);
-    if (!request) co_return std::unexpected(request.error());
-    if (const auto open = co_await trust_.check_token(*request); !open)
-        co_return std::unexpected(open.error());
-    auto asked = request->replace ? replacer_.give_place(*request) : roster_.admit(*request);
-    const auto joined = co_await std::move(asked);
-    if (!joined) co_return std::unexpected(joined.error());
-    co_return encode(*joined);
+    const auto request = CO_TRY(decode_join(payload));
+    CO_TRY(co_await trust_.check_token(request));
+    auto asked = request.replace ? replacer_.give_place(request) : roster_.admit(request);
+    const auto joined = CO_TRY(co_await std::move(asked));
+    co_return encode(joined);
 }
 
 port::Task<Result<Bytes>> ClusterServices::answer_report() {

@@ -72,27 +72,25 @@ port::Task<Result<admin::LockList>> list_locks(ClusterAccess& access, std::strin
     std::vector<std::string> words{"prefix", std::move(prefix),
                                    "after",  std::move(after),
                                    "count",  std::to_string(lock::kListedMax)};
-    const auto reply = co_await ask_locks(access, lock::Call::List, std::move(words));
-    if (!reply) co_return std::unexpected(reply.error());
-    admin::LockList list{.more = reply->items.size() == lock::kListedMax};
-    for (const kv::Reply& one : reply->items)
+    const auto reply = CO_TRY(co_await ask_locks(access, lock::Call::List, std::move(words)));
+    admin::LockList list{.more = reply.items.size() == lock::kListedMax};
+    for (const kv::Reply& one : reply.items)
         list.locks.push_back(lock_in(one));
     co_return list;
 }
 
 port::Task<Result<admin::Lock>> describe_lock(ClusterAccess& access, std::string name) {
-    const auto reply = co_await ask_locks(access, lock::Call::Describe, std::vector(1, name));
-    if (!reply) co_return std::unexpected(reply.error());
-    if (reply->items.empty())
+    const auto reply =
+        CO_TRY(co_await ask_locks(access, lock::Call::Describe, std::vector(1, name)));
+    if (reply.items.empty())
         co_return fail(Errc::NotFound,
                        "nobody holds '" + without_controls(name) + "' or waits for it");
-    co_return lock_in(*reply);
+    co_return lock_in(reply);
 }
 
 port::Task<Result<uint64_t>> revoke_holders(ClusterAccess& access, std::string name) {
-    const auto reply = co_await ask_locks(access, lock::Call::Evict, std::vector(1, name));
-    if (!reply) co_return std::unexpected(reply.error());
-    co_return static_cast<uint64_t>(reply->integer);
+    const auto reply = CO_TRY(co_await ask_locks(access, lock::Call::Evict, std::vector(1, name)));
+    co_return static_cast<uint64_t>(reply.integer);
 }
 
 port::Task<Result<uint64_t>> begin_era(ClusterAccess& access) {

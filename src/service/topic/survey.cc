@@ -83,16 +83,15 @@ Result<> TopicSurveyor::count(size_t items) {
 
 port::Task<Result<>> TopicSurveyor::read_topics(std::string prefix) {
     for (topic::List next{prefix};;) {
-        const auto page = co_await ask<topic::Listing>(topic::command_of(next));
-        if (!page) co_return std::unexpected(page.error());
-        for (const topic::Topic& one : page->topics) {
+        const auto page = CO_TRY(co_await ask<topic::Listing>(topic::command_of(next)));
+        for (const topic::Topic& one : page.topics) {
             if (!one.name.starts_with(prefix)) co_return Result<>();
             const auto partitions = static_cast<size_t>(one.partitions);
-            if (const auto fits = count(partitions); !fits) co_return fits;
+            CO_TRY(count(partitions));
             topics_[one.name] = {one.id, std::vector<topic::Position>(partitions)};
             next.from = one.name + '\0';
         }
-        if (!page->has_more) co_return Result<>();
+        if (!page.has_more) co_return Result<>();
     }
 }
 
@@ -107,11 +106,10 @@ port::Task<Result<>> TopicSurveyor::read_partitions(kv::Facet group) {
         }
     }
     for (const topic::Look& look : looks) {
-        const auto found = co_await ask<topic::Positions>(topic::command_of(group, look));
-        if (!found) co_return std::unexpected(found.error());
-        for (size_t i = 0; i < found->partitions.size(); ++i) {
+        const auto found = CO_TRY(co_await ask<topic::Positions>(topic::command_of(group, look)));
+        for (size_t i = 0; i < found.partitions.size(); ++i) {
             const auto& [name, index] = look.items.at(i).partition;
-            topics_.at(name).partitions[static_cast<size_t>(index)] = found->partitions[i];
+            topics_.at(name).partitions[static_cast<size_t>(index)] = found.partitions[i];
         }
     }
     co_return Result<>();
@@ -119,29 +117,27 @@ port::Task<Result<>> TopicSurveyor::read_partitions(kv::Facet group) {
 
 port::Task<Result<>> TopicSurveyor::read_groups() {
     for (consumer::List next; !topics_.empty();) {
-        const auto page = co_await ask<consumer::Groups>(consumer::command_of(next));
-        if (!page) co_return std::unexpected(page.error());
-        for (const consumer::GroupView& group : page->groups)
-            if (const auto read = co_await read_lags(group); !read) co_return read;
-        if (!page->has_more) break;
-        next.after = page->last;
+        const auto page = CO_TRY(co_await ask<consumer::Groups>(consumer::command_of(next)));
+        for (const consumer::GroupView& group : page.groups)
+            CO_TRY(co_await read_lags(group));
+        if (!page.has_more) break;
+        next.after = page.last;
     }
     co_return Result<>();
 }
 
 // The offsets of a group come in the order of their topics.
 port::Task<Result<>> TopicSurveyor::read_lags(consumer::GroupView group) {
-    if (const auto fits = count(1); !fits) co_return fits;
+    CO_TRY(count(1));
     for (consumer::ReadOffsets next{group.name};;) {
-        const auto page = co_await ask<consumer::Offsets>(consumer::command_of(next));
-        if (!page) co_return std::unexpected(page.error());
-        for (const consumer::Offset& one : page->offsets) {
+        const auto page = CO_TRY(co_await ask<consumer::Offsets>(consumer::command_of(next)));
+        for (const consumer::Offset& one : page.offsets) {
             const auto& [name, index, id] = one.partition;
             const auto known = topics_.find(name);
             if (one.offset < 0 || known == topics_.end() || known->second.id != id ||
                 index >= std::ssize(known->second.partitions))
                 continue;
-            if (const auto fits = count(1); !fits) co_return fits;
+            CO_TRY(count(1));
             if (lags_.empty() || lags_.back().group != group.name || lags_.back().topic != name)
                 lags_.push_back({group.name, name, group.member_count});
             const topic::Position& at = known->second.partitions[static_cast<size_t>(index)];
@@ -149,19 +145,18 @@ port::Task<Result<>> TopicSurveyor::read_lags(consumer::GroupView group) {
             lags_.back().lag += static_cast<uint64_t>(at.count(first, at.end));
             lags_.back().missed += static_cast<uint64_t>(at.count(one.offset, first));
         }
-        if (page->next.empty()) co_return Result<>();
-        next.from = page->next;
+        if (page.next.empty()) co_return Result<>();
+        next.from = page.next;
     }
 }
 
 port::Task<Result<std::set<std::string>>> TopicSurveyor::names_in(kv::Facet keyspace) {
     std::set<std::string> names;
     for (topic::List next;; next.from = *names.rbegin() + '\0') {
-        const auto page = co_await ask<topic::Listing>(topic::command_of(keyspace, next));
-        if (!page) co_return std::unexpected(page.error());
-        for (const topic::Topic& one : page->topics)
+        const auto page = CO_TRY(co_await ask<topic::Listing>(topic::command_of(keyspace, next)));
+        for (const topic::Topic& one : page.topics)
             names.insert(one.name);
-        if (!page->has_more) co_return names;
+        if (!page.has_more) co_return names;
     }
 }
 

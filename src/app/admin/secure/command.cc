@@ -42,16 +42,14 @@ Result<catalogue::Catalogue> closed_to_guests(const AdminTarget& target,
 
 // Both arguments outlive the task.
 port::Task<Result<void>> add_administrator(const AdminTarget& target, const Arguments& arguments) {
-    const auto name = arguments.required("admin");
-    if (!name) co_return std::unexpected(name.error());
+    const auto name = CO_TRY(arguments.required("admin"));
     if (!runtime::parse_password_hash(arguments.body))
         co_return fail(Errc::InvalidArgument, "the body must be a hash of asterias user hash");
-    if (target.settings.settings.users.contains(*name))
-        co_return fail(Errc::Conflict, "[users] has a user " + *name +
-                                           " already. Choose another name with --admin");
-    const auto stored = co_await target.access.change_catalogue(
-        [&](const auto& now) { return with_administrator(now, *name, arguments.body); });
-    if (!stored) co_return std::unexpected(stored.error());
+    if (target.settings.settings.users.contains(name))
+        co_return fail(Errc::Conflict,
+                       "[users] has a user " + name + " already. Choose another name with --admin");
+    CO_TRY(co_await target.access.change_catalogue(
+        [&](const auto& now) { return with_administrator(now, name, arguments.body); }));
     co_return Result<void>{};
 }
 
@@ -74,9 +72,8 @@ AdminReply answer_secure(const AdminTarget& target, const Arguments& arguments) 
 
 AdminReply answer_join_token(const AdminTarget& target, const Arguments& arguments) {
     const auto lifetime =
-        token_lifetime(arguments.has("ttl") ? arguments.text("ttl") : kUsualTokenLifetime);
-    if (!lifetime) co_return std::unexpected(lifetime.error());
-    co_return json_or_error(co_await target.cluster.trust().make_token(*lifetime));
+        CO_TRY(token_lifetime(arguments.has("ttl") ? arguments.text("ttl") : kUsualTokenLifetime));
+    co_return json_or_error(co_await target.cluster.trust().make_token(lifetime));
 }
 
 // Only the token goes to standard output, for $(asterias secure token).

@@ -66,9 +66,7 @@ private:
     }
 
     Done take(const Result<HttpAnswer>& answer) {
-        if (!answer) return std::unexpected(unreachable(answer.error(), call_.caller));
-        if (answer->code != 200) return std::unexpected(failed(*answer, call_.caller));
-        state_ = admin::from_text<admin::Security>(answer->body);
+        state_ = admin::from_text<admin::Security>(TRY(call_.body_of(answer)));
         return {};
     }
     Result<HttpAnswer> look() const { return http_ask(address_, "GET", "/v1/secure", kStepTime); }

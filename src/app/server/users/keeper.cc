@@ -78,15 +78,13 @@ port::Task<Result<size_t>> UserKeeper::carry_out(Order order) {
     if (order.what == Order::What::Save) {
         if (path.empty()) co_return 0;
         const edge::DirectoryPtr known = parts_.guard.directory();
-        const auto saved = co_await off_loop([&] { return write_acl_file(path, known->table()); });
-        if (!saved) co_return std::unexpected(saved.error());
+        CO_TRY(co_await off_loop([&] { return write_acl_file(path, known->table()); }));
         co_return 0;
     }
     if (order.what == Order::What::Load) {
         if (path.empty()) co_return fail(Errc::InvalidArgument, kNoAclFile);
-        auto read = co_await off_loop([&path] { return read_acl_file(path); });
-        if (!read) co_return std::unexpected(read.error());
-        order.change = std::move(*read);
+        auto read = CO_TRY(co_await off_loop([&path] { return read_acl_file(path); }));
+        order.change = std::move(read);
     }
     co_return co_await change(std::move(order.actor), std::move(order.change));
 }

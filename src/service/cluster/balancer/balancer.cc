@@ -106,13 +106,11 @@ port::Task<> give_up_lost_keyspace(ClusterAccess& access, const ClusterView& see
 
 port::Task<Result<void>> carry_out(ClusterAccess& access, const ClusterView& seen, Move move) {
     const auto& group = *std::ranges::find(seen.view.groups, move.group, &placement::Group::id);
-    const auto leader = member_named(*seen.catalogue, group.leader);
-    if (!leader) co_return std::unexpected(leader.error());
+    const auto leader = CO_TRY(member_named(*seen.catalogue, group.leader));
     ReplicaChange order = order_of(move);
     order.keyspace = group.name;
     order.planned_for = seen.memberships.at(group.id);
-    const auto answer = co_await access.call(*leader, kReplica, encode(order), kOrderTime);
-    if (!answer) co_return std::unexpected(answer.error());
+    CO_TRY(co_await access.call(leader, kReplica, encode(order), kOrderTime));
     co_return Result<void>{};
 }
 
@@ -158,23 +156,18 @@ port::Task<bool> Balancer::round() {
             std::ranges::any_of(seen.view.groups,
                                 [](const auto& g) { return g.changing || !g.leader; });
     }
-    co_await begin_all(seen, std::move(moves));
+    std::vector<port::Task<Result<void>>> beginnings;
+    beginnings.reserve(moves.size());
+    for (const Move& move : moves)
+        beginnings.push_back(begin(seen, move));
+    co_await access_.run_all(std::move(beginnings));
     co_return true;
 }
 
-port::Task<> Balancer::begin_all(const ClusterView& seen, std::vector<Move> moves) {
-    port::Signal ended(access_.shard());
-    size_t left = moves.size();
-    for (const Move& move : moves)
-        access_.scope().spawn("node.begin_move", begin(seen, move, &left, ended));
-    while (left > 0)
-        co_await ended.wait();
-}
-
-port::Task<> Balancer::begin(const ClusterView& seen, Move move, size_t* left,
-                             port::Signal& ended) {
+port::Task<Result<void>> Balancer::begin(const ClusterView& seen, Move move) {
     const std::string words = describe(seen.view, move);
-    if (const auto begun = co_await carry_out(access_, seen, move); !begun) {
+    const auto begun = co_await carry_out(access_, seen, move);
+    if (!begun) {
         refused_until_[move.group] = access_.now() + kAfterRefusal;
         log_.info("not " + words + ": " + begun.error().context);
     } else {
@@ -183,8 +176,7 @@ port::Task<> Balancer::begin(const ClusterView& seen, Move move, size_t* left,
         if (move.reason == Reason::Leaders)
             resting_until_[move.group] = access_.now() + options_.after * kRests;
     }
-    --*left;
-    ended.notify();
+    co_return begun;
 }
 
 // Moves that can wait do so while nodes are being started, restarted or drained.

@@ -26,10 +26,8 @@ public:
 
 private:
     port::Task<bool> round();
-    // The caller awaits the end of all, so the references outlive the tasks.
-    port::Task<> begin_all(const ClusterView& seen, std::vector<placement::Move> moves);
-    port::Task<> begin(const ClusterView& seen, placement::Move move, size_t* left,
-                       port::Signal& ended);
+    // `seen` outlives the task.
+    port::Task<Result<void>> begin(const ClusterView& seen, placement::Move move);
     void add_pace(ClusterView& seen);
     void note_findings(const ClusterView& seen);
     port::Task<> remove_empty(const ClusterView& seen);

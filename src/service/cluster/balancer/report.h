@@ -16,6 +16,11 @@ struct LedGroup {
     LogIndex membership;  // the entry that has the members of the report
     placement::Report report;
     bool operator==(const LedGroup&) const = default;
+    auto fields(this auto& self) {
+        auto& r = self.report;
+        return std::tie(self.group, self.term, self.membership, r.changing, r.learner, r.retiring,
+                        r.bytes, r.sent, r.load, r.voters);
+    }
 };
 
 struct NodeReport {
@@ -27,6 +32,11 @@ struct NodeReport {
     bool transferred = false;  // an operator moved a lead away from it lately
     std::vector<LedGroup> groups{};
     bool operator==(const NodeReport&) const = default;
+    // The ID of the cluster precedes these fields, with a fixed size.
+    auto fields(this auto& self) {
+        return std::tie(self.node, self.generation, self.room, self.may_lead, self.transferred,
+                        self.groups);
+    }
 };
 
 Bytes encode(const NodeReport& report);

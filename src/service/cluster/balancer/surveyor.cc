@@ -4,6 +4,7 @@
 
 #include "service/cluster/calls.h"
 #include "service/cluster/health/findings.h"
+#include "service/cluster/home_shard.h"
 #include "service/node/identity/keyspaces.h"
 #include "service/replica/cleanup/sample.h"
 
@@ -84,24 +85,22 @@ port::Task<> Surveyor::weigh(std::vector<ShardStatus> shards) {
         const Instant began = access_.now();
         if (access_.closing()) break;
         if (began + kSurveyorInterval < next_weighing_ && !is_urgent(*g)) continue;
-        const auto found = std::make_shared<Result<replica::Estimate>>();
         const CataloguePtr known = access_.catalogue();
         const catalogue::Keyspace* own = known->find(catalogue::keyspace_of(g->group));
         const kv::Facet facet = own ? kv::facet_of(own->name) : kv::Facet::None;
-        port::Engine* const engine = co_await access_.engine_of(g->group);
-        co_await engine->visit(access_.shard(), engine->snapshot(),
-                               [found, facet, group = g->group](port::EngineSnapshot& view) {
-                                   *found = replica::estimate_bytes(
-                                       view, group, catalogue::keyspace_of(group), facet);
-                               });
+        const auto estimate = [facet, group = g->group](port::EngineSnapshot& view) {
+            return replica::estimate_bytes(view, group, catalogue::keyspace_of(group), facet);
+        };
+        const auto found =
+            co_await read_view<replica::Estimate>(access_.first(), g->group, nullptr, estimate);
         const Duration rest = (access_.now() - began) * kWeighingPart;
         next_weighing_ =
             std::min<Instant>(std::max(next_weighing_, began) + rest, began + kRestMax);
         Measured& m = measured_[g->group];
         m.next_weighing = began + kWeighEvery;
         m.weighed_at = g->in_engine;
-        if (!*found) continue;
-        const auto& [bytes, heaviest, is_tag, heaviest_bytes] = **found;
+        if (!found) continue;
+        const auto& [bytes, heaviest, is_tag, heaviest_bytes] = *found;
         m.bytes = g->bytes.value_or(bytes);
         m.heaviest = {
             heaviest.substr(0, replica::HotKey::kNameBytesMax), is_tag,
@@ -111,7 +110,7 @@ port::Task<> Surveyor::weigh(std::vector<ShardStatus> shards) {
 
 LedGroup Surveyor::led_group(const replica::Status& g) {
     const raft::Membership& m = g.raft.membership;
-    placement::Report report{.leader = access_.identity().node};
+    placement::Report report{.leader = access_.self()};
     for (const raft::Member& voter : m.voters) {
         const auto peer = std::ranges::find(g.raft.peers, voter, &raft::Status::Peer::member);
         const bool heard = peer == g.raft.peers.end() || peer->recently_heard;
@@ -171,21 +170,19 @@ placement::Node Surveyor::node_of(const catalogue::Member& member, const NodeRep
 port::Task<ClusterView> Surveyor::survey() {
     ClusterView out;
     out.catalogue = access_.catalogue();
-    const auto asked = co_await access_.reachable();
-    const auto answers = co_await access_.call_all(asked, kReport, {}, kSurveyorAnswerTime);
+    const auto answers = co_await access_.call_reachable(kReport, {}, kSurveyorAnswerTime);
     std::map<NodeId, NodeReport> reports;
     std::map<GroupId, LedGroup> led;
-    for (size_t i = 0; i < asked.size(); ++i) {
-        if (!answers[i]) continue;
-        auto report = decode_report(*answers[i]);
-        if (!report || report->node != asked[i].node ||
+    for (const auto& [node, answer] : answers) {
+        auto report = decode_report(answer);
+        if (!report || report->node != node ||
             report->cluster != access_.identity().founding.cluster)
             continue;
         out.transferred |= report->transferred;
         out.agreed &= report->groups.empty() || report->generation == out.catalogue->generation;
         for (LedGroup& g : report->groups)
             if (LedGroup& newest = led[g.group]; g.term > newest.term) newest = std::move(g);
-        reports[asked[i].node] = std::move(*report);
+        reports[node] = std::move(*report);
     }
     for (const catalogue::Member& member : out.catalogue->nodes) {
         const auto it = reports.find(member.node);

@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 
+#include "base/text.h"
 #include "core/catalogue/units.h"
 
 namespace asterias::node {
@@ -35,12 +36,7 @@ size_t cause_of(const Finding& effect, NodeId node, std::vector<Finding>& findin
 }
 
 std::string keyspaces_text(const std::vector<std::string>& names) {
-    std::string text = names.size() == 1 ? "keyspace " : "keyspaces ";
-    for (size_t i = 0; i < std::min(names.size(), kKeyspacesNamed); ++i)
-        text += (i ? ", " : "") + names[i];
-    if (names.size() > kKeyspacesNamed)
-        text += " and " + std::to_string(names.size() - kKeyspacesNamed) + " more";
-    return text;
+    return (names.size() == 1 ? "keyspace " : "keyspaces ") + join_first(names, kKeyspacesNamed);
 }
 
 void add_effects(Finding& cause, const Effects& effects) {

@@ -57,14 +57,12 @@ void ClockWatch::take(Clocks clocks) {
                                : std::string("the clock of this node agrees with the others"));
     clocks_ = std::move(clocks);
     const std::vector<NodeId> better = clocks_.wrong() ? clocks_.right : std::vector<NodeId>();
-    for (const auto& member : access_.shards())
-        access_.shard().submit(member->shard().id(),
-                               [m = member.get(), better] { m->prefer_leaders(better); });
+    access_.on_every_shard([better](NodeShard& shard) { shard.prefer_leaders(better); });
 }
 
 Bytes ClockWatch::answer() const {
     wire::Writer out(8);
-    out.u64(static_cast<uint64_t>(access_.shard().clock().wall().micros));
+    out.u64(static_cast<uint64_t>(access_.wall().micros));
     return out.take();
 }
 

@@ -53,10 +53,10 @@ port::Task<std::vector<Finding>> Diagnoser::own_findings(std::string keyspace) {
     const auto shards = co_await access_.status();
     const auto space = co_await access_.shard().disk().space(access_.options().directory);
     auto rings = co_await ring_states(access_.first());
-    auto found = findings_of({access_.identity(), shards, *access_.catalogue(),
-                              space.value_or(port::Space{}), access_.shard().clock().wall(),
-                              access_.engine().cache_use(), clocks_, certificate_, std::move(rings),
-                              access_.features().quota_advice});
+    auto found =
+        findings_of({access_.identity(), shards, *access_.catalogue(),
+                     space.value_or(port::Space{}), access_.wall(), access_.engine().cache_use(),
+                     clocks_, certificate_, std::move(rings), access_.features().quota_advice});
     found.insert(found.end(), balancer_.findings().begin(), balancer_.findings().end());
     for (const Source& source : sources_)
         for (Finding& finding : source()) {
@@ -130,9 +130,7 @@ port::Task<std::vector<Finding>> Diagnoser::find_copyless(std::vector<catalogue:
 }
 
 port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
-    if (!keyspace.empty())
-        if (auto known = access_.group_named(keyspace); !known)
-            co_return std::unexpected(known.error());
+    if (!keyspace.empty()) CO_TRY(access_.group_named(keyspace));
     auto others = access_.catalogue()->nodes;
     std::erase_if(others, [this](const auto& member) { return member.node == access_.self(); });
     const auto answers =
@@ -156,8 +154,7 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
             continue;
         }
         silent.push_back(finding_of_silent(others[i], found.error(), contact_with(shards, node),
-                                           refusal_of(shards, node),
-                                           access_.shard().clock().wall()));
+                                           refusal_of(shards, node), access_.wall()));
         out.findings.push_back(silent.back());
     }
     if (!silent.empty()) add(co_await find_copyless(std::move(answering), keyspace));

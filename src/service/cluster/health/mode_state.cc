@@ -5,6 +5,7 @@
 #include "service/cluster/calls.h"
 #include "service/cluster/health/modes.h"
 #include "service/cluster/home_shard.h"
+#include "wire/members.h"
 
 namespace asterias::node {
 namespace {
@@ -69,7 +70,7 @@ port::Task<Result<Bytes>> answer_modes(ClusterAccess& access, const Surveyor& su
             add_lag(own, held->lag_writes, static_cast<uint64_t>(held->lag / milliseconds(1)));
         if (held->failover)
             own.failovers.push_back((part->owner ? "in " + part->name + ", " : "") +
-                                    describe(*held->failover, access.shard().clock().wall()));
+                                    describe(*held->failover, access.wall()));
     }
     co_return Bytes::copy(to_json(own).text());
 }
@@ -83,13 +84,10 @@ port::Task<std::optional<ModeState>> read_mode_state(ClusterAccess& access,
     ModeState state;
     for (const catalogue::RingCopy& copy : k.ring.copies)
         state.ring.push_back({copy.node.value, copy.group().value, standing_of(known, copy)});
-    wire::Writer question;
-    question.varint(owner.value);
-    auto members = co_await access.reachable();
     const auto answers =
-        co_await access.call_all(std::move(members), kModes, question.take(), kModesAnswerTime);
-    for (const Result<Bytes>& answer : answers)
-        if (answer) add_report(state, admin::from_text<ModeState>(answer->str()));
+        co_await access.call_reachable(kModes, members::encode(owner), kModesAnswerTime);
+    for (const auto& [node, answer] : answers)
+        add_report(state, admin::from_text<ModeState>(answer.view()));
     co_return state;
 }
 

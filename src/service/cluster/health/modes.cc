@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "core/catalogue/rings.h"
 
 namespace asterias::node {
@@ -15,10 +16,7 @@ using Standing = RingCopy::Standing;
 constexpr microseconds kFailoverIsNews = seconds(300);
 
 std::string named_nodes(const std::vector<NodeId>& nodes) {
-    std::string names;
-    for (const NodeId node : nodes)
-        names += (names.empty() ? "node " : ", node ") + to_string(node);
-    return names;
+    return join_text(nodes, ", ", [](NodeId node) { return "node " + to_string(node); });
 }
 
 bool serves_reads(const RingCopy& copy) {

@@ -5,10 +5,10 @@
 namespace asterias::node {
 namespace {
 
-// Both, one after the other, within the second that Kubernetes gives a probe.
+// Together these times fit into the second that Kubernetes gives a probe.
 constexpr Duration kTurnTime = milliseconds(400);
 constexpr Duration kLeaderTime = milliseconds(500);
-// Of no connection, so that no write of it overtakes a question.
+// No connection uses this stream, so no write is ordered before a question.
 constexpr execute::StreamId kChecksStream{~uint64_t{0}};
 
 // Which loops have turned since they were asked; those that hang may do so later.
@@ -20,21 +20,18 @@ struct Turns {
     port::Signal changed;
 };
 
-port::Task<> ask_leader(ClusterAccess& access, Question* asked, size_t* left,
-                        port::Signal* changed) {
-    kv::Command question;
-    question.op = kv::Op::Exists;
-    question.keys.push_back(Bytes());
+port::Task<Question> ask_leader(ClusterAccess& access, GroupId group) {
+    kv::Command question{.op = kv::Op::Exists, .keys = {Bytes()}};
     const auto outcome =
-        co_await access.ask(asked->group, std::move(question), kLeaderTime, kChecksStream);
+        co_await access.ask(group, std::move(question), kLeaderTime, kChecksStream);
+    Question asked{group};
     if (outcome && outcome->reply.text.view() == execute::kCopyMissing)
-        asked->answered = Answered::Short;
+        asked.answered = Answered::Short;
     else if (outcome && outcome->evidence.leader)
-        asked->answered = Answered::Leader;  // a majority agreed to that
+        asked.answered = Answered::Leader;  // a majority has confirmed the leader
     else if (outcome && errors::is(outcome->reply, errors::TryAgain))
-        asked->answered = Answered::NoRoom;
-    --*left;
-    changed->notify();
+        asked.answered = Answered::NoRoom;
+    co_return asked;
 }
 
 // One copy is enough for sloppy quorums. Strict ones have to be possible for every key.
@@ -83,24 +80,20 @@ port::Task<std::vector<Check>> check_live(ClusterAccess& access) {
 
 port::Task<std::vector<Check>> check_ready(ClusterAccess& access) {
     std::vector<Check> checks = co_await check_live(access);
-    // One that does not turn answers nothing else either.
+    // An event loop that hangs would not answer the other checks either.
     if (!checks[0].trouble.empty()) co_return checks;
-    std::vector<Question> groups, rings;
+    std::vector<port::Task<Question>> questions;
+    std::vector<Question> rings;
     ap::Coordinator& coordinator = access.first().rings();
     for (const auto& k : routes_of(*access.catalogue()).holders()) {
         if (!k.group) continue;  // its keys wait for a moment
         const ap::ViewPtr view = coordinator.view_of(k.id);
         if (!view)
-            groups.push_back({k.group});
+            questions.push_back(ask_leader(access, k.group));
         else if (!serves_ring(coordinator.links(), *view))
             rings.push_back({k.group, Answered::NoCopy});
     }
-    port::Signal changed(access.shard());
-    size_t left = groups.size();
-    for (auto& asked : groups)
-        access.scope().spawn("node.check", ask_leader(access, &asked, &left, &changed));
-    while (left > 0)
-        co_await changed.wait();
+    std::vector<Question> groups = co_await access.run_all(std::move(questions));
     groups.insert(groups.end(), rings.begin(), rings.end());
     const auto shards = co_await access.status();
     const catalogue::Member* own = access.catalogue()->find(access.self());
@@ -111,9 +104,9 @@ port::Task<std::vector<Check>> check_ready(ClusterAccess& access) {
     if (access.closing()) co_return checks;  // a node that stops asks no leader
     checks.push_back(disk_check(shards));
     checks.push_back(copies_check(shards, *access.catalogue()));
-    checks.push_back(keyspaces_check({access.identity(), shards, *access.catalogue(), port::Space{},
-                                      access.shard().clock().wall()},
-                                     groups, kLeaderTime));
+    checks.push_back(keyspaces_check(
+        {access.identity(), shards, *access.catalogue(), port::Space{}, access.wall()}, groups,
+        kLeaderTime));
     co_return checks;
 }
 

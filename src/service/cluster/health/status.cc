@@ -88,7 +88,7 @@ port::Task<admin::NodeStatus> node_status(ClusterAccess& access) {
         const Contact contact = contact_with(shards, m.node);
         if (m.node != access.self()) {
             member.connected = contact.connected;
-            member.since = since(contact.since, access.shard().clock().wall());
+            member.since = since(contact.since, access.wall());
         }
         if (contact.through) member.through = contact.through.value;
         member.state = word_of(m.state);
@@ -104,7 +104,7 @@ port::Task<admin::NodeStatus> node_status(ClusterAccess& access) {
             if (ring)
                 show_ring(*known, *ring, rings[group.group], row);
             else
-                show_mode(group, *known, access.shard().clock().wall(), row);
+                show_mode(group, *known, access.wall(), row);
         }
         out.shards.push_back(
             {.shard = out.shards.size(),
@@ -117,12 +117,10 @@ port::Task<admin::NodeStatus> node_status(ClusterAccess& access) {
 }
 
 port::Task<admin::Endpoints> http_endpoints(ClusterAccess& access) {
-    const auto members = co_await access.reachable();
-    const auto answers = co_await access.call_all(members, kHttp, {}, seconds(1));
+    const auto answers = co_await access.call_reachable(kHttp, {}, seconds(1));
     admin::Endpoints out;
-    for (size_t i = 0; i < members.size(); ++i)
-        if (answers[i] && !answers[i]->empty())
-            out.nodes.push_back({members[i].node.value, answers[i]->str()});
+    for (const auto& [node, address] : answers)
+        if (!address.empty()) out.nodes.push_back({node.value, address.str()});
     co_return out;
 }
 

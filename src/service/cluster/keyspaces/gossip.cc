@@ -59,13 +59,13 @@ Result<Bytes> CatalogueGossip::answer(const Bytes& payload) {
 // Nodes that are not connected take their turn, too: they may not know this one yet.
 port::Task<> CatalogueGossip::run() {
     Instant next = access_.now();
-    size_t turn = access_.identity().node.value;
+    size_t turn = access_.self().value;
     for (uint64_t told = access_.catalogue()->generation; !access_.closing();) {
         const CataloguePtr known = access_.catalogue();
         if (access_.now() >= next) {
             next = access_.now() + kInterval;
             const auto& nodes = known->nodes;
-            if (nodes[turn % nodes.size()].node == access_.identity().node) ++turn;
+            if (nodes[turn % nodes.size()].node == access_.self()) ++turn;
             begin_exchange(nodes[turn++ % nodes.size()]);
         }
         if (std::exchange(told, known->generation) != known->generation) co_await tell_all();
@@ -85,7 +85,7 @@ port::Task<> CatalogueGossip::tell_all() {
 }
 
 void CatalogueGossip::begin_exchange(const catalogue::Member& member) {
-    if (access_.closing() || member.node == access_.identity().node) return;
+    if (access_.closing() || member.node == access_.self()) return;
     if (exchanging_.insert(member.node).second)
         access_.scope().spawn("node.exchange", exchange(member));
 }

@@ -237,7 +237,7 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
     TRY(set_mode(next, change.name, change.mode, nodes));
     // Every lease belongs to an era.
     if (facet == kv::Facet::None || era_of(next) != 0) return next;
-    return with_next_era(next, access_.shard().clock().wall().millis());
+    return with_next_era(next, access_.wall().millis());
 }
 
 void KeyspaceChanger::create_for(kv::Facet facet) {
@@ -301,19 +301,18 @@ port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::await_end(KeyspaceC
 port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name, bool with_usage,
                                                               MayRead may_read) {
     if (access_.closing()) co_return fail(Errc::Unavailable, "the node is starting or stopping");
-    const auto recorded = co_await access_.read_record();
-    if (!recorded) co_return std::unexpected(recorded.error());
-    if (!name.empty() && !owner_named(recorded->catalogue, name)) {
+    const auto recorded = CO_TRY(co_await access_.read_record());
+    if (!name.empty() && !owner_named(recorded.catalogue, name)) {
         std::string names;
-        for (const auto& k : recorded->catalogue.keyspaces)
+        for (const auto& k : recorded.catalogue.keyspaces)
             if (!k.owner) names += (names.empty() ? "" : ", ") + k.name;
-        for (const auto& refusal : recorded->catalogue.refusals)
+        for (const auto& refusal : recorded.catalogue.refusals)
             if (refusal.name == name) names += ". A recent order was refused: " + refusal.why;
         co_return fail(Errc::NotFound,
                        "there is no keyspace '" + name + "'. The keyspaces are " + names);
     }
-    admin::KeyspaceList list = keyspace_list(recorded->catalogue, name);
-    const Catalogue& known = recorded->catalogue;
+    admin::KeyspaceList list = keyspace_list(recorded.catalogue, name);
+    const Catalogue& known = recorded.catalogue;
     if (with_usage) {
         // The description of a unit counts all its keyspaces, as its limit does.
         const auto unit = members_of_unit(known, name);
@@ -351,9 +350,8 @@ port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name, 
 }
 
 port::Task<Result<admin::KeyspacePlan>> KeyspaceChanger::plan(KeyspaceChange change) {
-    const auto recorded = co_await access_.read_record();
-    if (!recorded) co_return std::unexpected(recorded.error());
-    const Catalogue& now = recorded->catalogue;
+    const auto recorded = CO_TRY(co_await access_.read_record());
+    const Catalogue& now = recorded.catalogue;
     auto next = wished(change, now);
     if (next && change.partitions) next = with_partitions(*next, change.name, *change.partitions);
     if (!next) co_return std::unexpected(next.error());

@@ -276,12 +276,11 @@ port::Task<Result<bool>> Lifecycle::store(ClusterAccess::Recorded recorded, cata
     const uint64_t entries_before = next.find(k.id) ? next.find(k.id)->entries_before : 0;
     auto stored = co_await access_.store_record(recorded.version, std::move(next));
     while (stored && !*stored && k.state == State::Copying && !access_.closing()) {
-        const auto newer = co_await access_.read_record();
-        if (!newer) co_return std::unexpected(newer.error());
-        if (!is_still(newer->catalogue, k)) break;
-        catalogue::Catalogue again = advanced(newer->catalogue, k.id);
+        const auto newer = CO_TRY(co_await access_.read_record());
+        if (!is_still(newer.catalogue, k)) break;
+        catalogue::Catalogue again = advanced(newer.catalogue, k.id);
         in(again, k.id).entries_before = entries_before;
-        stored = co_await access_.store_record(newer->version, std::move(again));
+        stored = co_await access_.store_record(newer.version, std::move(again));
     }
     co_return stored;
 }

@@ -39,12 +39,11 @@ bool all_have(const Catalogue& now, const Orders::Sides& groups, Tenure tenure) 
 
 // `access` outlives the task.
 port::Task<std::set<NodeId>> nodes_holding(ClusterAccess& access, GroupId group) {
-    const auto members = co_await access.reachable();
-    const auto answers = co_await access.call_all(members, kGroups, {}, ClusterAccess::kAsk);
+    const auto answers = co_await access.call_reachable(kGroups, {}, ClusterAccess::kAsk);
     std::set<NodeId> nodes;
-    for (size_t i = 0; i < members.size(); ++i)
-        for (wire::Reader in(answers[i].value_or(Bytes())); in.ok() && !in.at_end();)
-            if (GroupId(in.varint()) == group) nodes.insert(members[i].node);
+    for (const auto& [node, answer] : answers)
+        for (wire::Reader in(answer); in.ok() && !in.at_end();)
+            if (GroupId(in.varint()) == group) nodes.insert(node);
     co_return nodes;
 }
 

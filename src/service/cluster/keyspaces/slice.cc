@@ -15,26 +15,16 @@ constexpr port::ScanLimit kResultsSlice{.entries = 2048, .bytes = 256 * 1024};
 constexpr Duration kSliceTime = seconds(3);  // until some replica is far enough
 constexpr Duration kSlicePause = milliseconds(10);
 
-// The engine and the shard outlive these tasks.
-port::Task<Result<Slice>> slice_of_move(port::Engine& engine, port::Shard& shard,
-                                        std::shared_ptr<port::EngineSnapshot> view, SliceOf what) {
-    const auto slice = std::make_shared<Result<Slice>>();
-    co_await engine.visit(shard, std::move(view), [slice, what](port::EngineSnapshot& frozen) {
-        *slice = read_source(frozen, what);
-    });
-    co_return std::move(*slice);
-}
-
+// The engine and the shard outlive the task.
 port::Task<Result<Slice>> slice_of_results(port::Engine& engine, port::Shard& shard,
                                            std::shared_ptr<port::EngineSnapshot> view,
                                            SliceOf what) {
     const Bytes prefix = kv::request_key(catalogue::keyspace_of(what.group), "");
-    const auto found = co_await engine.scan_view(shard, view, std::max(what.from, prefix),
-                                                 kv::after_prefix(prefix), kResultsSlice);
-    if (!found) co_return std::unexpected(found.error());
+    const auto found = CO_TRY(co_await engine.scan_view(shard, view, std::max(what.from, prefix),
+                                                        kv::after_prefix(prefix), kResultsSlice));
     Slice slice;
-    if (kResultsSlice.reached_by(*found)) slice.next = replica::key_behind(found->back().key);
-    for (const port::KeyValue& result : *found)
+    if (kResultsSlice.reached_by(found)) slice.next = replica::key_behind(found.back().key);
+    for (const port::KeyValue& result : found)
         if (catalogue::may_concern(what.name, {}, result.value)) slice.pairs.push_back(result);
     co_return slice;
 }
@@ -59,7 +49,9 @@ port::Task<Result<Slice>> slice_here(NodeShard& home, SliceOf what) {
     port::Engine& engine = home.replicas().engine_of(what.group);
     const std::shared_ptr<port::EngineSnapshot> view = engine.snapshot();
     if (what.part >= SliceOf::Part::Records)
-        co_return co_await slice_of_move(engine, context.shard, view, std::move(what));
+        co_return co_await read_view<Slice>(
+            home, what.group, view,
+            [what](port::EngineSnapshot& frozen) { return read_source(frozen, what); });
     if (what.part == SliceOf::Part::Results)
         co_return co_await slice_of_results(engine, context.shard, view, std::move(what));
     Slice slice;
@@ -71,12 +63,11 @@ port::Task<Result<Slice>> slice_here(NodeShard& home, SliceOf what) {
             const Bytes prefix = kv::element_prefix(space, what.collection, id);
             const Bytes behind = kv::after_prefix(prefix);
             if (what.from >= behind) continue;
-            auto found = co_await engine.scan_view(context.shard, view, std::max(what.from, prefix),
-                                                   behind, kSliceLimit);
-            if (!found) co_return std::unexpected(found.error());
-            const bool more = kSliceLimit.reached_by(*found);
-            if (more) slice.next = replica::key_behind(found->back().key);
-            std::ranges::move(*found, std::back_inserter(slice.pairs));
+            auto found = CO_TRY(co_await engine.scan_view(
+                context.shard, view, std::max(what.from, prefix), behind, kSliceLimit));
+            const bool more = kSliceLimit.reached_by(found);
+            if (more) slice.next = replica::key_behind(found.back().key);
+            std::ranges::move(found, std::back_inserter(slice.pairs));
             if (more) break;
         }
         co_return slice;
@@ -87,10 +78,9 @@ port::Task<Result<Slice>> slice_here(NodeShard& home, SliceOf what) {
         all ? (what.from.empty() ? kv::data_prefix(keyspace) : replica::key_behind(what.from))
             : catalogue::seek(keyspace, what.name, what.from);
     if (!from) co_return slice;
-    auto found = co_await engine.scan_view(context.shard, view, *from, end, kSliceLimit);
-    if (!found) co_return std::unexpected(found.error());
+    auto found = CO_TRY(co_await engine.scan_view(context.shard, view, *from, end, kSliceLimit));
     // The walk goes on behind the last key of the name, or where the first that is none leads it.
-    for (auto& pair : *found) {
+    for (auto& pair : found) {
         slice.next = pair.key;
         if (!all && !catalogue::is_of(keyspace, what.name, pair.key)) break;
         slice.pairs.push_back(std::move(pair));
@@ -128,10 +118,9 @@ port::Task<Result<Bytes>> answer_slice(ClusterAccess& access, Bytes payload) {
     if (!what.collection.empty() && what.collection.size() < kv::kElementPrefixBytes)
         in.set_failed();
     if (!in.ok() || !in.at_end()) co_return fail(Errc::Corrupt, "slice");
-    auto slice = co_await read_local_slice(access.first(), std::move(what));
-    if (!slice) co_return std::unexpected(slice.error());
+    auto slice = CO_TRY(co_await read_local_slice(access.first(), std::move(what)));
     wire::Writer out(1024);
-    out.bytes(replica::encode_pairs(slice->pairs)).bytes(slice->next);
+    out.bytes(replica::encode_pairs(slice.pairs)).bytes(slice.next);
     co_return out.take();
 }
 

@@ -4,6 +4,7 @@
 
 #include "service/cluster/calls.h"
 #include "service/cluster/home_shard.h"
+#include "wire/members.h"
 
 namespace asterias::node {
 namespace {
@@ -15,29 +16,11 @@ constexpr Duration kUsageAnswerTime = seconds(1);
 constexpr size_t kShownKeysMax = 10;
 constexpr uint64_t kHeavyFromPercent = 10;
 
-void write_hot_key(wire::Writer& out, const HotKey& key) {
-    out.bytes(key.name).u8(key.is_tag).varint(key.percent);
-}
-
-HotKey read_hot_key(wire::Reader& in) { return {in.bytes().str(), in.u8() != 0, in.varint()}; }
-
-void write_use(wire::Writer& out, GroupId group, const GroupUse& use) {
-    out.varint(group.value).varint(use.leader.value).varint(use.term.value);
-    out.varint(use.copies_heard).varint(use.bytes).varint(use.load);
-    out.u8(use.is_exact).u8(use.is_weighed);
-    write_hot_key(out, use.heaviest);
-    out.varint(use.hottest.size());
-    for (const HotKey& key : use.hottest)
-        write_hot_key(out, key);
-}
-
 void read_uses(const Bytes& bytes, GroupUses& uses) {
     for (wire::Reader in(bytes); in.ok() && !in.at_end();) {
         const GroupId group(in.varint());
-        GroupUse use{NodeId(in.varint()), Term(in.varint()), in.varint(),  in.varint(),
-                     in.varint(),         in.u8() != 0,      in.u8() != 0, read_hot_key(in)};
-        for (uint64_t n = in.varint(); n > 0 && in.ok(); --n)
-            use.hottest.push_back(read_hot_key(in));
+        GroupUse use;
+        members::read_member(in, use);
         if (in.ok() && use.term >= uses[group].term) uses[group] = std::move(use);
     }
 }
@@ -91,14 +74,11 @@ void keep_greatest(std::vector<Usage::Key>& keys) {
 }  // namespace
 
 port::Task<GroupUses> UsageReader::read(KeyspaceId owner) {
-    wire::Writer out;
-    out.varint(owner.value);
-    auto members = co_await access_.reachable();
     const auto answers =
-        co_await access_.call_all(std::move(members), kUsage, out.take(), kUsageAnswerTime);
+        co_await access_.call_reachable(kUsage, members::encode(owner), kUsageAnswerTime);
     GroupUses uses;
-    for (const Result<Bytes>& answer : answers)
-        if (answer) read_uses(*answer, uses);
+    for (const auto& [node, answer] : answers)
+        read_uses(answer, uses);
     for (const catalogue::Keyspace& k : access_.catalogue()->keyspaces)
         if (k.ring.owners && (!owner || k.id == owner)) add_up_ring(k, uses);
     co_return uses;
@@ -129,7 +109,7 @@ port::Task<Result<Bytes>> UsageReader::answer(Bytes payload) {
             use.load = static_cast<uint64_t>(at->second.load);
             use.heaviest = at->second.heaviest;
         }
-        write_use(out, group, use);
+        members::write_member(out.varint(group.value), use);
     }
     co_return out.take();
 }

@@ -17,6 +17,11 @@ struct GroupUse {
     bool is_exact = false, is_weighed = false;
     replica::HotKey heaviest{};
     std::vector<replica::HotKey> hottest{};
+
+    auto fields(this auto& self) {
+        return std::tie(self.leader, self.term, self.copies_heard, self.bytes, self.load,
+                        self.is_exact, self.is_weighed, self.heaviest, self.hottest);
+    }
 };
 using GroupUses = std::map<GroupId, GroupUse>;
 

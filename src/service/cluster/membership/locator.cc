@@ -48,9 +48,9 @@ Result<Whereabouts> decode_whereabouts(const Bytes& bytes) {
 port::Task<Result<Whereabouts>> ask_whereabouts(port::Shard& shard, port::Address address,
                                                 Whereabouts own) {
     rpc::CallBody call{std::string(kLocate), encode(own)};
-    const auto said = co_await rpc::call_once(shard, address, std::move(call), kLocateAnswerTime);
-    if (!said) co_return std::unexpected(said.error());
-    co_return decode_whereabouts(*said);
+    const auto said =
+        CO_TRY(co_await rpc::call_once(shard, address, std::move(call), kLocateAnswerTime));
+    co_return decode_whereabouts(said);
 }
 
 Whereabouts Locator::own() const {

@@ -31,9 +31,7 @@ Result<catalogue::Catalogue> with_new_life(const catalogue::Catalogue& now,
 port::Task<Result<void>> Replacer::expect_gone(NodeId node) {
     const Contact contact = contact_with(co_await access_.status(), node);
     if (!contact.connected && !contact.through) co_return Result<void>{};
-    for (const auto& member : access_.shards())
-        access_.shard().submit(member->shard().id(),
-                               [m = member.get(), node] { m->peers().probe(node); });
+    access_.on_every_shard([node](NodeShard& shard) { shard.peers().probe(node); });
     co_return fail(Errc::Conflict, "the place of node " + to_string(node) +
                                        " is not free: that node is up, and node " +
                                        to_string(access_.self()) + " is connected to it");
@@ -44,7 +42,7 @@ port::Task<Result<Bytes>> Replacer::answer_seen(Bytes payload) {
     const NodeId node(in.u64());
     if (!in.ok() || !in.at_end())
         co_return fail(Errc::Corrupt, "the request for the last start of a node is invalid");
-    if (auto gone = co_await expect_gone(node); !gone) co_return std::unexpected(gone.error());
+    CO_TRY(co_await expect_gone(node));
     wire::Writer out(8);
     out.u64(store_.last_start(node).value);
     co_return out.take();
@@ -94,16 +92,15 @@ port::Task<Result<Bytes>> Replacer::answer_place(Bytes payload) {
     if (!in.ok() || !in.at_end() || !known || node == access_.self() ||
         offer.before != before_life(life_of(offer.before)))
         co_return fail(Errc::Corrupt, "the note about the place of a node is invalid");
-    if (auto gone = co_await expect_gone(node); !gone) co_return std::unexpected(gone.error());
-    if (auto noted = co_await note_place(node, offer); !noted)
-        co_return std::unexpected(noted.error());
+    CO_TRY(co_await expect_gone(node));
+    CO_TRY(co_await note_place(node, offer));
     co_return Bytes();
 }
 
 // Two majorities meet: so no life is given twice, whoever is down by then. And each node that has
 // the note refuses the lost directory for good.
 port::Task<Result<void>> Replacer::note_at_majority(NodeId node, Offer offer) {
-    if (auto noted = co_await note_place(node, offer); !noted) co_return noted;
+    CO_TRY(co_await note_place(node, offer));
     const auto members = access_.catalogue()->nodes;
     size_t noted = 1;
     for (const auto& member : members) {
@@ -136,11 +133,10 @@ port::Task<Result<Joined>> Replacer::give_place(JoinRequest request) {
                            ", not " + request.peer_address.describe() + ". Start it at " +
                            place->peer.describe() +
                            " (--host, --peer-port), or without --replace as a new node.");
-    const auto said = co_await last_start_of(node);
-    if (!said) co_return std::unexpected(said.error());
+    const auto said = CO_TRY(co_await last_start_of(node));
     // Then no group counts on what the lost directory promised, and its old votes decide nothing.
-    if (auto free = co_await roster_.vacate(node); !free) co_return std::unexpected(free.error());
-    const Incarnation last = std::max({*said, store_.last_start(node), before_life(place->life)});
+    CO_TRY(co_await roster_.vacate(node));
+    const Incarnation last = std::max({said, store_.last_start(node), before_life(place->life)});
     // A directory that asks again, because too few took note, gets what it was offered before.
     const bool again = offers_[node] == Offer{last, request.nonce};
     if (!again && life_of(last) == kLivesMax)
@@ -152,7 +148,7 @@ port::Task<Result<Joined>> Replacer::give_place(JoinRequest request) {
     const auto stored = co_await access_.change_catalogue(
         [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
             return trust::enrolled(TRY(with_new_life(now, request, life_of(before))), node,
-                                   request.applicant, access_.shard().clock().wall());
+                                   request.applicant, access_.wall());
         });
     if (!stored) co_return fail(Errc::Unavailable, stored.error().context);
     log_.warn("an empty directory takes the place of " + name + ", life " +

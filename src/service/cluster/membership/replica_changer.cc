@@ -49,38 +49,37 @@ port::Task<> ReplicaChanger::work_on(std::shared_ptr<Work> work, GroupId group,
     work->changed.notify();
 }
 
-port::Task<Result<std::string>> ReplicaChanger::run_here(ReplicaChange change) {
-    const auto group = access_.group_named(change.keyspace);
-    if (!group) co_return std::unexpected(group.error());
-    const auto shards = co_await access_.status({.group = *group});
-    const replica::Status* here = status_of(shards, *group);
+port::Task<Result<Bytes>> ReplicaChanger::run_here(ReplicaChange change) {
+    const auto group = CO_TRY(access_.group_named(change.keyspace));
+    const auto shards = co_await access_.status({.group = group});
+    const replica::Status* here = status_of(shards, group);
     if (!here || here->stopped || here->raft.role != raft::Role::Leader)
         co_return fail(Errc::Unavailable, "node " + to_string(access_.self()) +
                                               " does not lead keyspace " + change.keyspace);
     if (change.what == ReplicaChange::What::List) {
         const catalogue::Catalogue& known = *access_.catalogue();
-        const Copies copies = copies_of(here->raft.membership, wanted_copies(known, *group));
+        const Copies copies = copies_of(here->raft.membership, wanted_copies(known, group));
         auto members = group_members(*here, change.keyspace, access_.self(), copies);
-        if (const catalogue::Keyspace* k = known.of(*group))
+        if (const catalogue::Keyspace* k = known.of(group))
             members.promise = promise(copies, known.settings_of(k->id));
-        co_return to_json(members).text();
+        co_return Bytes::copy(to_json(members).text());
     }
     if (change.what == ReplicaChange::What::Transfer && !change.planned_for)
         surveyor_.note_transfer();
     if (change.what == ReplicaChange::What::Transfer && change.node == access_.self())
-        co_return to_json(admin::Progress{.done = true}).text();
+        co_return Bytes::copy(to_json(admin::Progress{.done = true}).text());
 
     log_.info("keyspace " + change.keyspace + ": received the order to " + describe(change));
     std::optional<std::string> warning;
     if (change.what == ReplicaChange::What::Remove) {
         const raft::Change removal = change_of(change);
         std::string left = left_behind({removal, here->raft, *access_.catalogue(),
-                                        wanted_copies(*access_.catalogue(), *group),
-                                        change.keyspace, connected_nodes(shards, access_.self())});
+                                        wanted_copies(*access_.catalogue(), group), change.keyspace,
+                                        connected_nodes(shards, access_.self())});
         if (!left.empty()) warning = std::move(left);
     }
     const auto work = std::make_shared<Work>(access_.shard());
-    access_.scope().spawn("node.work_on", work_on(work, *group, change));
+    access_.scope().spawn("node.work_on", work_on(work, group, change));
     const auto timer = access_.shard().timers().after(
         change.what == ReplicaChange::What::Transfer ? kTransferTime : kAnswerSoon, [work] {
             work->late = true;
@@ -90,7 +89,7 @@ port::Task<Result<std::string>> ReplicaChanger::run_here(ReplicaChange change) {
         co_await work->changed.wait();
     access_.shard().timers().cancel(timer);
     if (!work->result || *work->result)
-        co_return to_json(admin::Progress{work->result.has_value(), warning}).text();
+        co_return Bytes::copy(to_json(admin::Progress{work->result.has_value(), warning}).text());
     // The core's word is for good; that it led no more is not.
     const Error& why = work->result->error();
     if (why.code == Errc::InvalidArgument) co_return fail(Errc::Conflict, why.context);
@@ -98,23 +97,22 @@ port::Task<Result<std::string>> ReplicaChanger::run_here(ReplicaChange change) {
     co_return std::unexpected(why);
 }
 
-port::Task<Result<std::string>> ReplicaChanger::carry(ReplicaChange change) {
-    const auto group = access_.group_named(change.keyspace);
-    if (!group) co_return std::unexpected(group.error());
+port::Task<Result<Bytes>> ReplicaChanger::carry(ReplicaChange change) {
+    const auto group = CO_TRY(access_.group_named(change.keyspace));
     const bool look = change.what == ReplicaChange::What::List;
     const Instant deadline = access_.now() + (look ? kSearchToLook : kSearch);
     std::string told = "no node answered", way;
     for (size_t turn = 0;; ++turn) {
         // Who is thought to lead, then everybody in turn.
-        const NodeId leader = access_.first().router().leader_of(*group);
+        const NodeId leader = access_.first().router().leader_of(group);
         const NodeId to = turn == 0 ? leader : NodeId();
         const auto members = access_.catalogue()->nodes;
         const catalogue::Member* member = &members[turn % members.size()];
         for (const auto& m : members)
             if (m.node == to) member = &m;
         const Contact contact =
-            contact_with(co_await access_.status({.group = *group}), member->node);
-        Result<std::string> answer;
+            contact_with(co_await access_.status({.group = group}), member->node);
+        Result<Bytes> answer;
         if (member->node == access_.self()) {
             answer = co_await run_here(change);
         } else if (!contact.connected) {
@@ -126,12 +124,8 @@ port::Task<Result<std::string>> ReplicaChanger::carry(ReplicaChange change) {
             answer =
                 fail(Errc::Unavailable, "node " + to_string(member->node) + " is not connected");
         } else {
-            auto reply = co_await access_.call(*member, kReplica, encode(change),
-                                               look ? kCallTimeToLook : kCallTime);
-            if (reply)
-                answer = reply->str();
-            else
-                answer = std::unexpected(reply.error());
+            answer = co_await access_.call(*member, kReplica, encode(change),
+                                           look ? kCallTimeToLook : kCallTime);
         }
         if (answer || (!look && !ask_elsewhere(answer.error()))) co_return answer;
         told = answer.error().context;
@@ -146,9 +140,8 @@ port::Task<Result<std::string>> ReplicaChanger::carry(ReplicaChange change) {
 
 // The keyspace is pinned first, so that the balancer does not undo the change. If the system group
 // has no leader, no balancer works either, and the order goes ahead.
-port::Task<Result<std::string>> ReplicaChanger::pin_and_carry(ReplicaChange change) {
-    const auto group = access_.group_named(change.keyspace);
-    if (!group) co_return std::unexpected(group.error());
+port::Task<Result<Bytes>> ReplicaChanger::pin_and_carry(ReplicaChange change) {
+    const auto group = CO_TRY(access_.group_named(change.keyspace));
     const auto pin = [&](bool pinned) {
         return access_.change_catalogue(
             [&change, pinned](const catalogue::Catalogue& now) {
@@ -157,7 +150,7 @@ port::Task<Result<std::string>> ReplicaChanger::pin_and_carry(ReplicaChange chan
             ClusterAccess::kAsk);
     };
     bool pinned = false;
-    if (check_changeable(*access_.catalogue()) && !is_pinned(*access_.catalogue(), *group))
+    if (check_changeable(*access_.catalogue()) && !is_pinned(*access_.catalogue(), group))
         pinned = (co_await pin(true)).has_value();
     const auto answer = co_await carry(change);
     const bool may_go_on =
@@ -168,42 +161,29 @@ port::Task<Result<std::string>> ReplicaChanger::pin_and_carry(ReplicaChange chan
 
 port::Task<Result<admin::Progress>> ReplicaChanger::apply(ReplicaChange change) {
     CHECK(change.what != ReplicaChange::What::List, "members() answers a List");
-    if (auto fine = check(change, *access_.catalogue()); !fine)
-        co_return std::unexpected(fine.error());
+    CO_TRY(check(change, *access_.catalogue()));
     auto carried =
         change.what == ReplicaChange::What::Transfer ? carry(change) : pin_and_carry(change);
-    const auto answer = co_await std::move(carried);
-    if (!answer) co_return std::unexpected(answer.error());
-    co_return admin::from_text<admin::Progress>(*answer);
+    const auto answer = CO_TRY(co_await std::move(carried));
+    co_return admin::from_text<admin::Progress>(answer.view());
 }
 
 port::Task<Result<admin::GroupMembers>> ReplicaChanger::members(std::string keyspace) {
     ReplicaChange list;
     list.keyspace = std::move(keyspace);
-    const auto answer = co_await carry(std::move(list));
-    if (!answer) co_return std::unexpected(answer.error());
-    co_return admin::from_text<admin::GroupMembers>(*answer);
-}
-
-port::Task<> ReplicaChanger::list_one(std::string keyspace, Result<admin::GroupMembers>* out,
-                                      size_t* left, port::Signal* changed) {
-    *out = co_await members(std::move(keyspace));
-    --*left;
-    changed->notify();
+    const auto answer = CO_TRY(co_await carry(std::move(list)));
+    co_return admin::from_text<admin::GroupMembers>(answer.view());
 }
 
 // All groups are asked at once, so that those without a leader cost the time of one.
 port::Task<admin::ReplicaList> ReplicaChanger::list() {
     const CataloguePtr known = access_.catalogue();
     const auto groups = groups_of(*known);
-    std::vector<Result<admin::GroupMembers>> answers(groups.size());
-    port::Signal changed(access_.shard());
-    size_t left = groups.size();
-    for (size_t i = 0; i < groups.size(); ++i)
-        access_.scope().spawn(
-            "node.list", list_one(keyspace_name(*known, groups[i]), &answers[i], &left, &changed));
-    while (left > 0)
-        co_await changed.wait();
+    std::vector<port::Task<Result<admin::GroupMembers>>> questions;
+    questions.reserve(groups.size());
+    for (const GroupId group : groups)
+        questions.push_back(members(keyspace_name(*known, group)));
+    auto answers = co_await access_.run_all(std::move(questions));
     admin::ReplicaList all;
     for (size_t i = 0; i < groups.size(); ++i) {
         if (answers[i])
@@ -215,11 +195,8 @@ port::Task<admin::ReplicaList> ReplicaChanger::list() {
 }
 
 port::Task<Result<Bytes>> ReplicaChanger::answer(Bytes payload) {
-    const auto change = decode_replica_change(payload);
-    if (!change) co_return std::unexpected(change.error());
-    const auto done = co_await run_here(*change);
-    if (!done) co_return std::unexpected(done.error());
-    co_return Bytes::copy(*done);
+    const auto change = CO_TRY(decode_replica_change(payload));
+    co_return co_await run_here(change);
 }
 
 }  // namespace asterias::node

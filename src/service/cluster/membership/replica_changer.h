@@ -28,12 +28,10 @@ public:
 private:
     struct Work;
     // These three return the answer to the call `replica`, which is JSON.
-    port::Task<Result<std::string>> run_here(ReplicaChange change);
-    port::Task<Result<std::string>> carry(ReplicaChange change);
-    port::Task<Result<std::string>> pin_and_carry(ReplicaChange change);
+    port::Task<Result<Bytes>> run_here(ReplicaChange change);
+    port::Task<Result<Bytes>> carry(ReplicaChange change);
+    port::Task<Result<Bytes>> pin_and_carry(ReplicaChange change);
     port::Task<> work_on(std::shared_ptr<Work> work, GroupId group, ReplicaChange change);
-    port::Task<> list_one(std::string keyspace, Result<admin::GroupMembers>* out, size_t* left,
-                          port::Signal* changed);
 
     ClusterAccess& access_;
     Surveyor& surveyor_;

@@ -34,8 +34,7 @@ port::Task<ClusterView> survey_with_leaders(ClusterAccess& access, Surveyor& sur
 }  // namespace
 
 port::Task<Result<void>> Roster::store(ClusterAccess::Change change) {
-    const auto stored = co_await access_.change_catalogue(std::move(change));
-    if (!stored) co_return std::unexpected(stored.error());
+    CO_TRY(co_await access_.change_catalogue(std::move(change)));
     co_return Result<void>{};
 }
 
@@ -44,17 +43,16 @@ port::Task<admin::NodeList> Roster::list() {
 }
 
 port::Task<Result<admin::Progress>> Roster::apply(NodeChange order) {
-    using What = NodeChange::What;
+    using Kind = NodeChange::What;
     const ClusterView seen = co_await survey_with_leaders(access_, surveyor_);
-    const bool again = order.what == What::Remove && seen.catalogue->has_removed(order.node);
+    const bool again = order.what == Kind::Remove && seen.catalogue->has_removed(order.node);
     if (again) co_return admin::Progress{.done = true};
-    if (const auto known = member_named(*seen.catalogue, order.node); !known)
-        co_return std::unexpected(known.error());
-    const bool drains = order.what == What::Drain || order.what == What::Remove;
+    CO_TRY(member_named(*seen.catalogue, order.node));
+    const bool drains = order.what == Kind::Drain || order.what == Kind::Remove;
     Result<void> done;
     if (drains)
         done = co_await drain(order, seen);
-    else if (order.what == What::Cancel)
+    else if (order.what == Kind::Cancel)
         done = co_await cancel(order.node);
     else
         done = co_await move(order, seen);
@@ -72,16 +70,15 @@ port::Task<Result<void>> Roster::drain(NodeChange order, const ClusterView& seen
     const auto change = [&](const Catalogue& now) {
         return with(now, order.node, state, order.force);
     };
-    const auto next = change(*seen.catalogue);
-    if (!next) co_return std::unexpected(next.error());
+    const auto next = CO_TRY(change(*seen.catalogue));
     placement::View then = seen.view;
     std::ranges::find(then.nodes, order.node, &placement::Node::id)->active = false;
     for (placement::Group& group : then.groups) {
-        group.wanted = wanted_copies(*next, group.id);
-        group.pinned = is_pinned(*next, group.id);
+        group.wanted = wanted_copies(next, group.id);
+        group.pinned = is_pinned(next, group.id);
     }
     std::string stuck = obstacle(then, order.node);
-    if (stuck.empty()) stuck = ring_obstacle_on(*next, order.node, seen.nodes_up());
+    if (stuck.empty()) stuck = ring_obstacle_on(next, order.node, seen.nodes_up());
     if (!stuck.empty() && !order.force)
         co_return fail(Errc::Conflict, stuck + ". With --force, the order waits for that");
     if (state == NodeState::Leaving && !order.force && obstacle_to_removal)
@@ -134,8 +131,7 @@ port::Task<Result<Joined>> Roster::admit(JoinRequest request) {
     const auto stored =
         co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
             const auto pinned = [&](const Catalogue& c) {
-                return trust::enrolled(c, entry(c)->node, request.applicant,
-                                       access_.shard().clock().wall());
+                return trust::enrolled(c, entry(c)->node, request.applicant, access_.wall());
             };
             if (entry(now) != now.nodes.end() && entry(now)->life == 0) {
                 const trust::Trust trust = trust::trust_of(now);

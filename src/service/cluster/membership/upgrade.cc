@@ -14,21 +14,20 @@ Result<kv::Level> read_level(const Bytes& answer) {
     return static_cast<kv::Level>(answer.view()[0]);
 }
 
-// A node that joined, or took the place of a lost one, after `asked` had answered may run any
-// version.
-Result<catalogue::Catalogue> release(const catalogue::Catalogue& now,
-                                     const std::vector<catalogue::Member>& asked) {
+}  // namespace
+
+Result<void> expect_same_nodes(const catalogue::Catalogue& now,
+                               const std::vector<catalogue::Member>& asked,
+                               const std::string& command) {
     for (const catalogue::Member& member : now.nodes)
         if (std::ranges::none_of(asked, [&member](const catalogue::Member& other) {
                 return other.node == member.node && other.life == member.life;
             }))
             return fail(Errc::Conflict, "node " + to_string(member.node) +
-                                            " has just joined, so nothing was changed. Run "
-                                            "asterias upgrade finalize again");
-    return released(now, kv::kNewestLevel);
+                                            " has just joined, so nothing was changed. Run " +
+                                            command + " again");
+    return {};
 }
-
-}  // namespace
 
 port::Task<Result<admin::FormatVersions>> upgrade(ClusterAccess& access, bool finalize, Log log) {
     if (access.closing()) co_return fail(Errc::Unavailable, "the node is starting or stopping");
@@ -58,7 +57,10 @@ port::Task<Result<admin::FormatVersions>> upgrade(ClusterAccess& access, bool fi
                                                ". Every node has to run this version first, so "
                                                "nothing was changed");
         const auto changed = co_await access.change_catalogue(
-            [&members](const catalogue::Catalogue& now) { return release(now, members); });
+            [&members](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
+                TRY(expect_same_nodes(now, members, "asterias upgrade finalize"));
+                return released(now, kv::kNewestLevel);
+            });
         if (!changed) co_return std::unexpected(changed.error());
         level = changed->level;
         log.info("the formats of this version are released (level " +

@@ -13,4 +13,10 @@ namespace asterias::node {
 // Closed.
 port::Task<Result<admin::FormatVersions>> upgrade(ClusterAccess& access, bool finalize, Log log);
 
+// Fails with Conflict if a node has joined, or replaced a lost one, since the nodes `asked` were
+// called. The error advises to run `command` again.
+Result<void> expect_same_nodes(const catalogue::Catalogue& now,
+                               const std::vector<catalogue::Member>& asked,
+                               const std::string& command);
+
 }  // namespace asterias::node

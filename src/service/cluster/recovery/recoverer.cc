@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "core/catalogue/partitions.h"
 #include "service/cluster/calls.h"
 #include "service/cluster/home_shard.h"
@@ -100,9 +101,7 @@ Result<void> check_consent(const RecoveryOrder& order, const admin::Recovery& pl
                 "node " + std::to_string(node) +
                     " does not answer, and is not named in --stopped. Nothing was "
                     "changed. Start that node, or make sure that it is stopped and name it");
-    std::string names;
-    for (const std::string& name : plan.without_copy)
-        names += (names.empty() ? "" : ",") + name;
+    const std::string names = join_text(plan.without_copy, ",");
     for (const std::string& name : plan.without_copy)
         if (!order.empty.contains(name))
             return fail(
@@ -210,32 +209,27 @@ port::Task<Result<void>> Recoverer::commit(const Census& census, const recovery:
 }
 
 port::Task<Result<admin::Recovery>> Recoverer::recover(RecoveryOrder order) {
-    const auto census = co_await take_census();
-    if (!census) co_return std::unexpected(census.error());
-    const Catalogue& known = *census->catalogue;
-    const auto plan = recovery::make_plan(known, census->survivors,
-                                          groups_of(access_.identity().founding).back());
-    if (!plan) co_return std::unexpected(plan.error());
-    if (auto named = check_names(order, known, *plan); !named)
-        co_return std::unexpected(named.error());
-    admin::Recovery reply = describe_plan(*plan, known, access_.shard().clock().wall());
-    if (!plan->is_needed()) {
+    const auto census = CO_TRY(co_await take_census());
+    const Catalogue& known = *census.catalogue;
+    const auto plan = CO_TRY(recovery::make_plan(known, census.survivors,
+                                                 groups_of(access_.identity().founding).back()));
+    CO_TRY(check_names(order, known, plan));
+    admin::Recovery reply = describe_plan(plan, known, access_.wall());
+    if (!plan.is_needed()) {
         const bool repeated =
             !order.stopped.empty() && !recovery::record_of(known).incarnations.empty() &&
             std::ranges::all_of(order.stopped, [&](NodeId n) { return known.has_removed(n); });
         // The recovery may have sent keyspaces back to an earlier step.
         const bool waits =
-            is_under_way(known, census->survivors) || (repeated && has_keys_on_their_way(known));
+            is_under_way(known, census.survivors) || (repeated && has_keys_on_their_way(known));
         reply.outcome = waits ? "under way" : repeated ? "done" : "not needed";
         co_return reply;
     }
     reply.outcome = order.dry_run ? "planned" : "under way";
     if (order.dry_run) co_return reply;
-    if (auto agreed = check_consent(order, reply); !agreed)
-        co_return std::unexpected(agreed.error());
+    CO_TRY(check_consent(order, reply));
     log_.warn("recovering the cluster by order of an operator: " + to_json(reply).text());
-    if (auto committed = co_await commit(*census, *plan); !committed)
-        co_return std::unexpected(committed.error());
+    CO_TRY(co_await commit(census, plan));
     co_return reply;
 }
 

@@ -81,9 +81,8 @@ port::Task<Result<admin::GroupMembers>> Comparer::members_of(GroupId group) {
 }
 
 port::Task<Result<Comparison>> Comparer::compare(GroupId group, ComparePlan plan) {
-    const auto members = co_await members_of(group);
-    if (!members) co_return std::unexpected(members.error());
-    Comparison found = comparison_of(*members);
+    const auto members = CO_TRY(co_await members_of(group));
+    Comparison found = comparison_of(members);
     if (plan.damaged && !found.on(plan.damaged)) co_return found;
     if (plan.damaged) found.on(plan.damaged)->state = Found::Unreadable;
     ScrubRequest request{.cluster = access_.identity().founding.cluster,
@@ -94,17 +93,16 @@ port::Task<Result<Comparison>> Comparer::compare(GroupId group, ComparePlan plan
     const Replies looks = co_await ask(found, asked, request);
     for (const auto& [node, reply] : looks)
         if (!reply && !(reply.error().code == Errc::Timeout && found.on(node)->is_read() &&
-                        members->on(node.value)->heard == true))  // it is busy, and asked again
+                        members.on(node.value)->heard == true))  // it is busy, and asked again
             leave_out(*found.on(node), reply.error());
     while (!plan.needs_quorum || found.check_quorum()) {
         const Instant began = access_.now();
         const uint64_t rate = plan.pace().value_or(0);
         request.slice.bytes =
             rate ? std::clamp(rate / 2, kSliceBytesLeast, kSliceBytesMax) : kSliceBytesMax;
-        const auto digests = co_await agreed_digests(found, request);
-        if (!digests) co_return std::unexpected(digests.error());
-        if (digests->empty()) break;
-        const auto right = judge_slice(found, *digests, request.slice);
+        const auto digests = CO_TRY(co_await agreed_digests(found, request));
+        if (digests.empty()) break;
+        const auto right = judge_slice(found, digests, request.slice);
         if (!right) break;
         found.records += right->records;
         found.bytes += right->bytes;
@@ -154,19 +152,17 @@ port::Task<Result<Digests>> Comparer::agreed_digests(Comparison& comparison, Scr
                                  }),
                      request);
         co_await access_.pause(kAttemptPause * static_cast<int64_t>(request.token % 64 + 1) / 64);
-        if (auto led = co_await follow_leader(comparison); !led)
-            co_return std::unexpected(led.error());
+        CO_TRY(co_await follow_leader(comparison));
     }
     co_return fail(Errc::Unavailable,
                    "the replicas could not be compared at a common log position: " + trouble);
 }
 
 port::Task<Result<void>> Comparer::follow_leader(Comparison& comparison) {
-    const auto members = co_await members_of(comparison.group);
-    if (!members) co_return std::unexpected(members.error());
-    comparison.leader = NodeId(members->leader);
+    const auto members = CO_TRY(co_await members_of(comparison.group));
+    comparison.leader = NodeId(members.leader);
     const ComparedCopy* copy = comparison.on(comparison.leader);
-    const auto* member = members->on(members->leader);
+    const auto* member = members.on(members.leader);
     if (!copy || !member || copy->replica.value != member->replica)
         co_return fail(Errc::Unavailable, "the members of the keyspace have changed");
     co_return Result<void>{};
@@ -182,8 +178,7 @@ port::Task<Result<Digests>> Comparer::take_digests(Comparison& comparison, Scrub
     const auto followers = nodes_where(
         comparison, [leader](const ComparedCopy& c) { return c.is_read() && c.node != leader; });
     const Replies held = co_await ask(comparison, followers, request);
-    if (auto all = count_failures(comparison, held, failures); !all)
-        co_return std::unexpected(all.error());
+    CO_TRY(count_failures(comparison, held, failures));
     for (const auto& [node, reply] : held)
         if (reply) request.index = std::max(request.index, reply->index);
 
@@ -202,8 +197,7 @@ port::Task<Result<Digests>> Comparer::take_digests(Comparison& comparison, Scrub
         request.step = ScrubRequest::Step::Release;
         co_await ask(comparison, std::vector(1, leader), request);
     }
-    if (auto all = count_failures(comparison, read, failures); !all)
-        co_return std::unexpected(all.error());
+    CO_TRY(count_failures(comparison, read, failures));
     Digests digests;
     for (const auto& [node, reply] : read)
         if (reply && comparison.on(node)->is_read()) digests[node] = reply->digest;
@@ -212,31 +206,28 @@ port::Task<Result<Digests>> Comparer::take_digests(Comparison& comparison, Scrub
 
 port::Task<Comparer::Replies> Comparer::ask(Comparison& comparison, std::vector<NodeId> nodes,
                                             ScrubRequest request) {
-    Replies replies;
-    port::Signal changed(access_.shard());
-    size_t left = nodes.size();
+    std::vector<port::Task<Result<ScrubReply>>> questions;
     for (const NodeId node : nodes) {
         const ComparedCopy* copy = comparison.on(node);
         request.replica = copy ? copy->replica : ReplicaId();
-        access_.scope().spawn("node.compare",
-                              ask_one(node, request, &replies[node], &left, &changed));
+        questions.push_back(ask_one(node, request));
     }
-    while (left > 0)
-        co_await changed.wait();
-    for (const auto& [node, reply] : replies)
-        if (ComparedCopy* copy = comparison.on(node); copy && reply) take_health(*copy, *reply);
+    const auto answers = co_await access_.run_all(std::move(questions));
+    Replies replies;
+    for (size_t i = 0; i < nodes.size(); ++i) {
+        replies[nodes[i]] = answers[i];
+        if (ComparedCopy* copy = comparison.on(nodes[i]); copy && answers[i])
+            take_health(*copy, *answers[i]);
+    }
     co_return replies;
 }
 
-port::Task<> Comparer::ask_one(NodeId node, ScrubRequest request, Result<ScrubReply>* reply,
-                               size_t* left, port::Signal* changed) {
+port::Task<Result<ScrubReply>> Comparer::ask_one(NodeId node, ScrubRequest request) {
     const auto member = member_named(*access_.catalogue(), node);
-    Result<Bytes> answer = fail(Errc::Unavailable, "the node was removed");
-    if (member)
-        answer = co_await access_.call(*member, kScrub, encode(request), time_for(request.step));
-    *reply = answer ? decode_scrub_reply(*answer) : std::unexpected(answer.error());
-    --*left;
-    changed->notify();
+    if (!member) co_return fail(Errc::Unavailable, "the node was removed");
+    const Bytes answer =
+        CO_TRY(co_await access_.call(*member, kScrub, encode(request), time_for(request.step)));
+    co_return decode_scrub_reply(answer);
 }
 
 port::Task<Result<void>> Comparer::keep_differing(GroupId group, ComparedCopy copy) {

@@ -42,8 +42,7 @@ private:
     port::Task<Result<void>> follow_leader(Comparison& comparison);
     port::Task<Replies> ask(Comparison& comparison, std::vector<NodeId> nodes,
                             ScrubRequest request);
-    port::Task<> ask_one(NodeId node, ScrubRequest request, Result<ScrubReply>* reply, size_t* left,
-                         port::Signal* changed);
+    port::Task<Result<ScrubReply>> ask_one(NodeId node, ScrubRequest request);
     port::Task<Result<admin::GroupMembers>> members_of(GroupId group);
 
     ClusterAccess& access_;

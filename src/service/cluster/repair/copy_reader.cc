@@ -42,32 +42,31 @@ port::Task<Result<Stop>> stop_at_position(NodeShard& home, ScrubRequest request)
     const Instant deadline = clock.now() + kReachTime;
     std::optional<LogIndex> at;
     for (Backoff backoff(kFirstLook, kLastLook);;) {
-        auto health = health_of(home, request);
-        if (!health) co_return std::unexpected(health.error());
+        auto health = CO_TRY(health_of(home, request));
         // A damaged leader still names the position for the others.
         const bool names_position = request.step == ScrubStep::Freeze;
         replica::Replica* const copy = home.replicas().find(request.group);
         if (request.step == ScrubStep::Look || !copy || copy->status().stopped ||
-            (health->health != CopyHealth::Well && !names_position))
-            co_return Stop{std::move(*health)};
+            (health.health != CopyHealth::Well && !names_position))
+            co_return Stop{std::move(health)};
         if (request.step == ScrubStep::Release) {
             copy->release();
-            co_return Stop{std::move(*health)};
+            co_return Stop{std::move(health)};
         }
         if (request.step == ScrubStep::Hold) {
             if (copy->status().raft.role == raft::Role::Leader)
                 co_return fail(Errc::Unavailable, "the leader has changed");
-            health->index = copy->hold({}, clock.now() + kHoldTime);
-            co_return Stop{std::move(*health)};
+            health.index = copy->hold({}, clock.now() + kHoldTime);
+            co_return Stop{std::move(health)};
         }
         if (!at) at = copy->hold(request.index, deadline);
-        health->index = *at;
+        health.index = *at;
         const bool passed = copy->status().raft.applied > *at ||
                             (request.step == ScrubStep::Digest && *at != request.index);
         auto view = passed ? nullptr : copy->view_at(*at);
         if (view || passed || clock.now() >= deadline) {
             copy->release();
-            if (view) co_return Stop{std::move(*health), std::move(view)};
+            if (view) co_return Stop{std::move(health), std::move(view)};
             co_return fail(Errc::Unavailable, passed ? "it has passed the log position"
                                                      : "it is behind the other replicas");
         }
@@ -75,11 +74,11 @@ port::Task<Result<Stop>> stop_at_position(NodeShard& home, ScrubRequest request)
     }
 }
 
-port::Task<bool> mark_damaged(NodeShard& home, ScrubRequest request, Error damage) {
+bool mark_damaged(NodeShard& home, const ScrubRequest& request, const Error& damage) {
     const auto health = health_of(home, request);
     replica::Replica* const copy = home.replicas().find(request.group);
     if (health && copy) copy->note_damage(damage);
-    co_return health&& copy;
+    return health && copy;
 }
 
 // A false alarm costs a good copy, so the view itself has to say where it stands.
@@ -109,21 +108,6 @@ Result<Bytes> slice_as_text(port::EngineSnapshot& view, const ScrubRequest& requ
     return Bytes::copy(text);
 }
 
-// Without a `view` it reads the group as it is now. `access` outlives the task.
-template <typename T>
-port::Task<Result<T>> read_view(ClusterAccess& access, GroupId group,
-                                std::shared_ptr<port::EngineSnapshot> view,
-                                std::function<Result<T>(port::EngineSnapshot&)> read) {
-    const auto result = std::make_shared<Result<T>>();
-    port::Engine::Work work = [result, read = std::move(read)](port::EngineSnapshot& frozen) {
-        *result = read(frozen);
-    };
-    port::Engine* const engine = co_await access.engine_of(group);
-    if (!view) view = engine->snapshot();
-    co_await engine->visit(access.shard(), std::move(view), std::move(work));
-    co_return std::move(*result);
-}
-
 }  // namespace
 
 Duration time_at_rate(uint64_t bytes, uint64_t rate) {
@@ -137,14 +121,12 @@ CopyReader::CopyReader(ClusterAccess& access, const RepairOptions& options, Regi
                                    "Bytes that this node read to compare its replicas.")) {}
 
 port::Task<Result<Bytes>> CopyReader::answer(Bytes payload) {
-    const auto request = decode_scrub_request(payload);
-    if (!request) co_return std::unexpected(request.error());
-    if (request->cluster != access_.identity().founding.cluster)
+    const auto request = CO_TRY(decode_scrub_request(payload));
+    if (request.cluster != access_.identity().founding.cluster)
         co_return fail(Errc::Unavailable, "a node of another cluster answers at its address");
-    auto reply = co_await serve(*request);
-    if (!reply) co_return std::unexpected(reply.error());
-    reply->repairs = options_.repairs();
-    co_return encode(*reply);
+    auto reply = CO_TRY(co_await serve(request));
+    reply.repairs = options_.repairs();
+    co_return encode(reply);
 }
 
 void CopyReader::forget_old() {
@@ -188,7 +170,7 @@ port::Task<Result<ScrubReply>> CopyReader::serve(ScrubRequest request) {
 port::Task<Result<ScrubReply>> CopyReader::digest(ScrubRequest request,
                                                   std::shared_ptr<port::EngineSnapshot> view) {
     auto made = co_await read_view<replica::Digest>(
-        access_, request.group, std::move(view),
+        access_.first(), request.group, std::move(view),
         [request](port::EngineSnapshot& frozen) { return digest_at(frozen, request); });
     if (made) {
         bytes_read_.add(made->bytes);
@@ -197,7 +179,7 @@ port::Task<Result<ScrubReply>> CopyReader::digest(ScrubRequest request,
     const Error error = made.error();
     if (error.code != Errc::Corrupt) co_return fail(Errc::Unavailable, error.context);
     if (request.notes_damage && !access_.closing())
-        co_await on_home_shard<bool>(
+        co_await call_on_home_shard(
             access_.first(), request.group,
             [request, error](NodeShard& home) { return mark_damaged(home, request, error); });
     co_return ScrubReply{CopyHealth::Unreadable, short_reason(error.describe())};
@@ -206,22 +188,20 @@ port::Task<Result<ScrubReply>> CopyReader::digest(ScrubRequest request,
 port::Task<Result<ScrubReply>> CopyReader::keep(ScrubRequest request) {
     if (request.index.value >= kKeptSlicesMax)
         co_return fail(Errc::InvalidArgument, "so many slices are not kept");
-    auto text = co_await read_view<Bytes>(
-        access_, request.group, nullptr,
-        [request](port::EngineSnapshot& frozen) { return slice_as_text(frozen, request); });
-    if (!text) co_return std::unexpected(text.error());
+    auto text = CO_TRY(co_await read_view<Bytes>(
+        access_.first(), request.group, nullptr,
+        [request](port::EngineSnapshot& frozen) { return slice_as_text(frozen, request); }));
     const std::string name =
         std::string(kDifferingPrefix) + to_string(request.group) + "." + to_string(request.index);
-    const auto stored = co_await port::replace_file(
-        access_.shard().disk(), access_.options().directory, name, std::move(*text));
-    if (!stored) co_return std::unexpected(stored.error());
+    CO_TRY(co_await port::replace_file(access_.shard().disk(), access_.options().directory, name,
+                                       std::move(text)));
     co_return ScrubReply{};
 }
 
 port::Task<Result<void>> CopyReader::read_whole(GroupId group, uint64_t rate) {
     for (replica::SliceBounds slice{{}, kSliceBytesMax}; !access_.closing();) {
         const Instant began = access_.now();
-        auto next = co_await read_view<Bytes>(access_, group, nullptr,
+        auto next = co_await read_view<Bytes>(access_.first(), group, nullptr,
                                               [group, slice](port::EngineSnapshot& frozen) {
                                                   return read_through(frozen, group, slice);
                                               });

@@ -117,7 +117,7 @@ Result<void> check_repairable(const catalogue::Catalogue& catalogue) {
 
 Duration age_of(int64_t at_ms, WallTime now) {
     constexpr int64_t kYearsMs = int64_t{100} * 365 * 24 * 3'600'000;  // a Duration holds them
-    const int64_t here = millis_of(now);
+    const int64_t here = now.millis();
     return milliseconds(std::abs(here - std::clamp(at_ms, here - kYearsMs, here + kYearsMs)));
 }
 

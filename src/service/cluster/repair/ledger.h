@@ -83,7 +83,6 @@ Result<catalogue::Catalogue> with_ledger(const catalogue::Catalogue& catalogue,
 // Errors: Conflict, before `asterias upgrade finalize`.
 Result<void> check_repairable(const catalogue::Catalogue& catalogue);
 
-inline int64_t millis_of(WallTime time) { return time.micros / 1000; }
 // A time in the future counts like one in the past, because the clock that gave it was wrong.
 Duration age_of(int64_t at_ms, WallTime now);
 // The first line of a text from an engine or another node, fit to be stored and shown.

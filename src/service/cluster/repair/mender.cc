@@ -71,12 +71,10 @@ port::Task<bool> Mender::round(Ledger ledger) {
             step = busy.insert(repair.copies[0].group).second ? co_await mend_copy(seen, repair)
                                                               : Next::Wait;
         if (step != Next::Done && step != Next::GiveUp) continue;
-        const auto stored =
-            co_await change_ledger(access_, [repair, step](Ledger& now) -> Result<void> {
-                if (step == Next::Done) now.finish(repair);
-                std::erase(now.repairs, repair);
-                return {};
-            });
+        const bool stored = co_await edit_ledger(access_, [repair, step](Ledger& now) {
+            if (step == Next::Done) now.finish(repair);
+            std::erase(now.repairs, repair);
+        });
         if (!stored) continue;
         if (step == Next::Done) finished_.add();
         log_.warn("the repair on node " + to_string(repair.node) + " is " +
@@ -160,12 +158,11 @@ port::Task<> Mender::review(Ledger ledger) {
             settled.push_back(doubt);
     }
     Ledger pruned = ledger;
-    pruned.prune(*access_.catalogue(), access_.shard().clock().wall());
+    pruned.prune(*access_.catalogue(), access_.wall());
     if (settled.empty() && pruned == ledger) co_return;
-    (void)co_await change_ledger(access_, [settled](Ledger& now) -> Result<void> {
+    co_await edit_ledger(access_, [settled](Ledger& now) {
         for (const Doubt& doubt : settled)
             std::erase(now.doubts, doubt);
-        return {};
     });
 }
 

@@ -39,7 +39,7 @@ public:
         if (!decision) co_return std::unexpected(decision.error());
         const bool is_over = *decision && (*decision)->nonce == store_.get().nonce;
         if (is_over || (*decision && !options_.repair.repairs())) {
-            if (auto forgotten = co_await forget(); !forgotten) co_return forgotten;
+            CO_TRY(co_await forget());
             decision->reset();
         }
         if (!*decision && options_.damage.empty()) co_return Result<void>{};
@@ -52,9 +52,9 @@ public:
         const Decision decided = decision->value();
         const auto joined = co_await take_place(decided);
         if (!joined) co_return refusal(joined.error());
-        if (auto moved = co_await set_aside(decided.folder); !moved) co_return moved;
+        CO_TRY(co_await set_aside(decided.folder));
         begin_life(*joined, decided.nonce, shards);
-        if (auto stored = co_await store_.write(); !stored) co_return stored;
+        CO_TRY(co_await store_.write());
         log_.warn("the damaged files are in " + path_of(decided.folder) +
                   ", and this node gets its copies anew from the others");
         co_return co_await forget();
@@ -81,24 +81,20 @@ private:
         co_return std::move(decision);
     }
     port::Task<Result<void>> forget() {
-        if (auto removed = co_await disk_.remove(path_of(kRenewalFile)); !removed)
-            co_return removed;
+        CO_TRY(co_await disk_.remove(path_of(kRenewalFile)));
         co_return co_await disk_.sync_directory(options_.directory);
     }
 
     port::Task<Result<void>> decide() {
-        const auto known = catalogue_in(store_.get());
-        if (!known) co_return std::unexpected(known.error());
+        const auto known = CO_TRY(catalogue_in(store_.get()));
         if (!options_.repair.repairs()) co_return fail(Errc::Conflict, "the setting repair is off");
-        if (known->nodes.size() < 3)
+        if (known.nodes.size() < 3)
             co_return fail(Errc::Conflict, "the other nodes are no majority without this one");
-        if (auto fine = check_repairable(*known); !fine) co_return fine;
-        if (auto folder = co_await free_folder(disk_, options_.directory); !folder)
-            co_return std::unexpected(folder.error());
+        CO_TRY(check_repairable(known));
+        CO_TRY(co_await free_folder(disk_, options_.directory));
         log_.error(short_reason(damage_) +
                    "; asking the other nodes whether their copies are healthy");
-        const auto approved = co_await ask({}, access_.now() + options_.repair.wait);
-        if (!approved) co_return std::unexpected(approved.error());
+        CO_TRY(co_await ask({}, access_.now() + options_.repair.wait));
         co_return co_await decide_renewal(access_.shard(), options_.directory, damage_);
     }
 
@@ -109,9 +105,8 @@ private:
         log_.warn(
             "this node asks for its place in a new life. To use its old files instead, start it "
             "with --repair off before it gets that place");
-        const auto answer = co_await ask(encode(request), std::nullopt);
-        if (!answer) co_return std::unexpected(answer.error());
-        auto joined = decode_joined(*answer);
+        const auto answer = CO_TRY(co_await ask(encode(request), std::nullopt));
+        auto joined = decode_joined(answer);
         if (joined && (joined->node != store_.get().node ||
                        joined->founding.cluster != store_.get().founding.cluster))
             co_return fail(Errc::Corrupt,
@@ -151,17 +146,14 @@ private:
 
     port::Task<Result<void>> set_aside(std::string name) {
         const std::string folder = path_of(name);
-        const auto names = co_await disk_.list(options_.directory);
-        if (!names) co_return std::unexpected(names.error());
-        if (auto made = co_await disk_.create_directories(folder); !made) co_return made;
-        if (auto synced = co_await disk_.sync_directory(options_.directory); !synced)
-            co_return synced;
-        for (const std::string& each : *names)
+        const auto names = CO_TRY(co_await disk_.list(options_.directory));
+        CO_TRY(co_await disk_.create_directories(folder));
+        CO_TRY(co_await disk_.sync_directory(options_.directory));
+        for (const std::string& each : names)
             if (holds_state(each))
-                if (auto moved = co_await disk_.rename(path_of(each), folder + "/" + each); !moved)
-                    co_return moved;
+                CO_TRY(co_await disk_.rename(path_of(each), folder + "/" + each));
         // With its identity the folder is a whole directory, which the other nodes refuse.
-        if (auto kept = co_await store_identity(disk_, folder, store_.get()); !kept) co_return kept;
+        CO_TRY(co_await store_identity(disk_, folder, store_.get()));
         co_return co_await disk_.sync_directory(options_.directory);
     }
 
@@ -190,11 +182,10 @@ private:
 }  // namespace
 
 port::Task<Result<std::string>> free_folder(port::Disk& disk, std::string directory) {
-    const auto names = co_await disk.list(directory);
-    if (!names) co_return std::unexpected(names.error());
+    const auto names = CO_TRY(co_await disk.list(directory));
     for (size_t number = 1; number <= kSetAsideMax; ++number)
         if (std::string name = std::string(kSetAsidePrefix) + std::to_string(number);
-            !std::ranges::binary_search(*names, name))
+            !std::ranges::binary_search(names, name))
             co_return name;
     co_return fail(Errc::Conflict, "it already holds the files of " + std::to_string(kSetAsideMax) +
                                        " repairs. Check the disk, and move the folders " +
@@ -204,9 +195,8 @@ port::Task<Result<std::string>> free_folder(port::Disk& disk, std::string direct
 
 port::Task<Result<void>> decide_renewal(port::Shard& shard, std::string directory,
                                         std::string why) {
-    const auto folder = co_await free_folder(shard.disk(), directory);
-    if (!folder) co_return std::unexpected(folder.error());
-    const Decision decision{shard.entropy().next() | 1, *folder, short_reason(why)};
+    const auto folder = CO_TRY(co_await free_folder(shard.disk(), directory));
+    const Decision decision{shard.entropy().next() | 1, folder, short_reason(why)};
     co_return co_await port::replace_file(shard.disk(), directory, kRenewalFile,
                                           Bytes::copy(admin::to_json(decision).text()));
 }

@@ -125,21 +125,16 @@ port::Task<> Repairs::heal(GroupId group) {
                       "Keep the directory, and see docs/operate/recover.md, Damage that is not "
                       "repaired."};
     log_.error(doubt.what);
-    (void)co_await change_ledger(access_, [doubt](Ledger& ledger) -> Result<void> {
-        ledger.add(doubt);
-        return {};
-    });
+    co_await edit_ledger(access_, [doubt](Ledger& ledger) { ledger.add(doubt); });
 }
 
 port::Task<Result<void>> Repairs::renew(std::string damage) {
     const std::string directory = access_.options().directory;
-    if (const auto folder = co_await free_folder(access_.shard().disk(), directory); !folder)
-        co_return std::unexpected(folder.error());
+    CO_TRY(co_await free_folder(access_.shard().disk(), directory));
     const Identity& own = access_.identity();
     const RenewRequest request{own.founding.cluster, own.node, own.incarnation, damage};
-    if (auto approved = co_await sponsor_.approve(request); !approved) co_return approved;
-    if (auto decided = co_await decide_renewal(access_.shard(), directory, damage); !decided)
-        co_return decided;
+    CO_TRY(co_await sponsor_.approve(request));
+    CO_TRY(co_await decide_renewal(access_.shard(), directory, damage));
     log_.error(short_reason(damage) +
                "; the other copies are healthy, so this node starts again and makes its own anew");
     renewing_ = true;
@@ -154,7 +149,7 @@ port::Task<std::vector<admin::Finding>> Repairs::findings() {
     const CataloguePtr known = access_.catalogue();
     if (const Doubt* doubt = verifier_.own_doubt()) found.push_back(finding_of(*doubt, access_));
     if (co_await access_.leads_system()) {
-        const WallTime now = access_.shard().clock().wall();
+        const WallTime now = access_.wall();
         Ledger ledger = ledger_of(*known);
         ledger.prune(*known, now);
         for (const Doubt& doubt : ledger.doubts)

@@ -42,29 +42,26 @@ Result<void> Sponsor::check(const RenewRequest& request) const {
 }
 
 port::Task<Result<Bytes>> Sponsor::answer(Bytes payload) {
-    const auto request = decode_renew_request(payload);
-    if (!request) co_return std::unexpected(request.error());
-    if (auto fine = check(*request); !fine) co_return std::unexpected(fine.error());
+    const auto request = CO_TRY(decode_renew_request(payload));
+    CO_TRY(check(request));
     const Ledger ledger = ledger_of(*access_.catalogue());
-    const Repair* approved = ledger.open_renewal(request->node);
-    const bool is_recent = approved && approved->life >= life_of(request->start) &&
-                           age_of(approved->at_ms, access_.shard().clock().wall()) < kApprovalValid;
-    if (is_recent && request->join.empty()) co_return Bytes();
+    const Repair* approved = ledger.open_renewal(request.node);
+    const bool is_recent = approved && approved->life >= life_of(request.start) &&
+                           age_of(approved->at_ms, access_.wall()) < kApprovalValid;
+    if (is_recent && request.join.empty()) co_return Bytes();
     if (is_recent) {
-        auto join = decode_join(request->join);
-        if (!join) co_return std::unexpected(join.error());
-        join->replace = request->node;
+        auto join = CO_TRY(decode_join(request.join));
+        join.replace = request.node;
         // A node that has moved corrects its own entry once it runs.
-        join->peer_address = address_of(access_.catalogue()->find(request->node)->peer);
+        join.peer_address = address_of(access_.catalogue()->find(request.node)->peer);
         // The node keeps its key, so it needs no token, and no other key can get the place.
-        join->applicant = {trust::trust_of(*access_.catalogue()).keys[request->node], {}, {}};
-        const auto joined = co_await replacer_.give_place(std::move(*join));
-        if (!joined) co_return std::unexpected(joined.error());
-        co_return encode(*joined);
+        join.applicant = {trust::trust_of(*access_.catalogue()).keys[request.node], {}, {}};
+        const auto joined = CO_TRY(co_await replacer_.give_place(std::move(join)));
+        co_return encode(joined);
     }
-    const auto [running, is_new] = approvals_.try_emplace(request->node);
+    const auto [running, is_new] = approvals_.try_emplace(request.node);
     if (is_new) {
-        access_.scope().spawn("node.approve", approve_aside(*request));
+        access_.scope().spawn("node.approve", approve_aside(request));
     } else if (running->second) {
         const Error refusal = *running->second;
         approvals_.erase(running);
@@ -82,7 +79,7 @@ port::Task<> Sponsor::approve_aside(RenewRequest request) {
 }
 
 port::Task<Result<void>> Sponsor::approve(RenewRequest request) {
-    if (auto fine = check(request); !fine) co_return fine;
+    CO_TRY(check(request));
     Repair repair{.node = request.node, .why = short_reason(request.why)};
     const ComparePlan plan{.pace = steady_pace(urgent_rate(options_, balance_)),
                            .notes_damage = true,
@@ -110,7 +107,7 @@ port::Task<Result<void>> Sponsor::approve(RenewRequest request) {
         repair.copies.back().sound.clear();
     }
     repair.life = life_of(request.start);
-    repair.at_ms = millis_of(access_.shard().clock().wall());
+    repair.at_ms = access_.wall().millis();
     co_return co_await change_ledger(access_,
                                      [repair](Ledger& ledger) { return ledger.add(repair); });
 }

@@ -66,13 +66,20 @@ port::Task<Result<void>> change_ledger(ClusterAccess& access,
     const ClusterAccess::Change whole =
         [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
         Ledger ledger = ledger_of(now);
-        ledger.prune(now, access.shard().clock().wall());
+        ledger.prune(now, access.wall());
         TRY(change(ledger));
         return with_ledger(now, ledger);
     };
-    const auto stored = co_await access.change_catalogue(whole);
-    if (!stored) co_return std::unexpected(stored.error());
+    CO_TRY(co_await access.change_catalogue(whole));
     co_return Result<void>{};
+}
+
+port::Task<bool> edit_ledger(ClusterAccess& access, std::function<void(Ledger&)> edit) {
+    const auto stored = co_await change_ledger(access, [&edit](Ledger& ledger) {
+        edit(ledger);
+        return Result<void>();
+    });
+    co_return stored.has_value();
 }
 
 // ------------------------------------------------------------------------------- one group
@@ -124,10 +131,7 @@ port::Task<Verifier::Verified> Verifier::verify(GroupId group, ComparePlan plan,
 
 port::Task<> Verifier::clear_doubt(GroupId group) {
     if (!ledger_of(*access_.catalogue()).doubt_about(group)) co_return;
-    (void)co_await change_ledger(access_, [group](Ledger& ledger) -> Result<void> {
-        ledger.clear_doubt(group);
-        return {};
-    });
+    co_await edit_ledger(access_, [group](Ledger& ledger) { ledger.clear_doubt(group); });
 }
 
 port::Task<Report> Verifier::check_content(const Feature& feature, GroupId group, ComparePace pace,
@@ -147,20 +151,16 @@ port::Task<Report> Verifier::check_content(const Feature& feature, GroupId group
     report.state = Report::kFaulty;
     report.what = fault->what + fault->details;
     log_.error("keyspace " + report.keyspace + ": " + report.what);
-    (void)co_await change_ledger(access_, [doubt](Ledger& ledger) -> Result<void> {
-        ledger.add(doubt);
-        return {};
-    });
+    co_await edit_ledger(access_, [doubt](Ledger& ledger) { ledger.add(doubt); });
     co_return report;
 }
 
 // A change of the catalogue begins with what the leader of the system group reads. A leader that
 // differs would so write its version into all copies.
 port::Task<Result<void>> Verifier::move_system_lead(Comparison found) {
-    const auto members = co_await replicas_.members("system");
-    if (!members) co_return std::unexpected(members.error());
+    const auto members = CO_TRY(co_await replicas_.members("system"));
     const auto sound = found.nodes(Seen::Sound);
-    if (std::ranges::count(sound, NodeId(members->leader))) co_return Result<void>{};
+    if (std::ranges::count(sound, NodeId(members.leader))) co_return Result<void>{};
     const ReplicaChange order{ReplicaChange::What::Transfer, "system", sound.front(), {}};
     const auto moved = co_await replicas_.apply(order);
     if (moved && moved->done) co_return Result<void>{};
@@ -168,21 +168,18 @@ port::Task<Result<void>> Verifier::move_system_lead(Comparison found) {
 }
 
 port::Task<Result<void>> Verifier::order_repairs(Comparison found, bool own_copy) {
-    if (found.group == kSystemGroup)
-        if (auto moved = co_await move_system_lead(found); !moved) co_return moved;
+    if (found.group == kSystemGroup) CO_TRY(co_await move_system_lead(found));
     for (const ComparedCopy& copy : found.copies) {
         const bool own = own_copy && copy.state == Seen::Damaged && copy.node == access_.self();
         if (copy.state != Seen::Differs && !own) continue;
         if (!ledger_of(*access_.catalogue()).open_repair(found.group, copy.node))
-            if (auto kept = co_await comparer_.keep_differing(found.group, copy); !kept)
-                co_return kept;
+            CO_TRY(co_await comparer_.keep_differing(found.group, copy));
         const Repair repair{.node = copy.node,
-                            .at_ms = millis_of(access_.shard().clock().wall()),
+                            .at_ms = access_.wall().millis(),
                             .why = own ? copy.why : "it differed from " + copy.why,
                             .copies = {found.to_repair(copy)}};
-        auto stored = co_await change_ledger(
-            access_, [repair](Ledger& ledger) { return ledger.add(repair); });
-        if (!stored) co_return stored;
+        CO_TRY(co_await change_ledger(access_,
+                                      [repair](Ledger& ledger) { return ledger.add(repair); }));
     }
     // An earlier report may have left a doubt, and the nodes of damaged copies now try again.
     co_return co_await change_ledger(access_,
@@ -205,10 +202,7 @@ port::Task<> Verifier::note_doubt(Comparison found, std::string what, std::strin
         doubted_generation_ = access_.catalogue()->generation;
         co_return;
     }
-    (void)co_await change_ledger(access_, [doubt](Ledger& ledger) -> Result<void> {
-        ledger.add(doubt);
-        return {};
-    });
+    co_await edit_ledger(access_, [doubt](Ledger& ledger) { ledger.add(doubt); });
 }
 
 const Doubt* Verifier::own_doubt() const {
@@ -341,7 +335,7 @@ bool Verifier::is_due(Instant started) const {
     const Ledger ledger = ledger_of(*access_.catalogue());
     if (ledger.resume_at) return true;
     if (!ledger.scrubbed_ms) return access_.now() - started >= std::min(interval, kFirstScrub);
-    return age_of(ledger.scrubbed_ms, access_.shard().clock().wall()) >= interval;
+    return age_of(ledger.scrubbed_ms, access_.wall()) >= interval;
 }
 
 port::Task<> Verifier::scrub() {
@@ -368,10 +362,7 @@ port::Task<bool> Verifier::scrub_pass() {
         if (!co_await access_.leads_system()) co_return false;
         if (access_.now() - noted >= kScrubBookmark && !own_doubt()) {
             noted = access_.now();
-            (void)co_await change_ledger(access_, [group](Ledger& ledger) -> Result<void> {
-                ledger.resume_at = group;
-                return {};
-            });
+            co_await edit_ledger(access_, [group](Ledger& ledger) { ledger.resume_at = group; });
         }
         const ComparePlan plan{.pace = pace, .notes_damage = true};
         const Instant began = access_.now();
@@ -382,11 +373,10 @@ port::Task<bool> Verifier::scrub_pass() {
             log_.warn("keyspace " + verified.report.keyspace + ": " + verified.report.what);
     }
     if (own_doubt()) co_return true;
-    const int64_t now_ms = millis_of(access_.shard().clock().wall());
-    (void)co_await change_ledger(access_, [now_ms](Ledger& ledger) -> Result<void> {
+    const int64_t now_ms = access_.wall().millis();
+    co_await edit_ledger(access_, [now_ms](Ledger& ledger) {
         ledger.scrubbed_ms = now_ms;
         ledger.resume_at = {};
-        return {};
     });
     co_return true;
 }

@@ -16,6 +16,8 @@ inline constexpr size_t kVerificationsMax = 4;  // that one node runs at a time
 // `change` and of ClusterAccess::change_catalogue().
 port::Task<Result<void>> change_ledger(ClusterAccess& access,
                                        std::function<Result<void>(Ledger&)> change);
+// The same for a change that cannot be refused. Returns whether the change was stored.
+port::Task<bool> edit_ledger(ClusterAccess& access, std::function<void(Ledger&)> edit);
 
 struct VerifyOrder {
     std::string keyspace;  // or empty for all

@@ -4,6 +4,7 @@
 
 #include "base/backoff.h"
 #include "service/cluster/calls.h"
+#include "service/cluster/membership/upgrade.h"
 
 namespace asterias::node {
 namespace {
@@ -21,19 +22,6 @@ uint64_t epoch_seconds(WallTime time) { return static_cast<uint64_t>(time.micros
 Result<void> expect_begun(const Trust& trust) {
     if (trust.stage != Stage::Open) return {};
     return fail(Errc::Conflict, "this cluster is not secured. Run asterias secure first");
-}
-
-// A node that joined, or took the place of a lost one, after `asked` had answered has no key.
-Result<void> expect_same_nodes(const catalogue::Catalogue& now,
-                               const std::vector<catalogue::Member>& asked) {
-    for (const catalogue::Member& member : now.nodes)
-        if (std::ranges::none_of(asked, [&member](const catalogue::Member& other) {
-                return other.node == member.node && other.life == member.life;
-            }))
-            return fail(Errc::Conflict, "node " + to_string(member.node) +
-                                            " has just joined, so nothing was changed. Run the "
-                                            "command again");
-    return {};
 }
 
 }  // namespace
@@ -81,10 +69,8 @@ port::Task<> TrustKeeper::fetch_authority() {
 
 // The other node may still follow an earlier authority, or already a later one.
 port::Task<Result<void>> TrustKeeper::fetch_from(catalogue::Member member, std::string authority) {
-    const auto key = co_await access_.call(member, kAuthority, {}, kTrustAnswerTime);
-    if (!key) co_return std::unexpected(key.error());
-    const auto kept = keyring().keep_authority(authority, key->str());
-    if (!kept) co_return std::unexpected(kept.error());
+    const auto key = CO_TRY(co_await access_.call(member, kAuthority, {}, kTrustAnswerTime));
+    CO_TRY(keyring().keep_authority(authority, key.str()));
     co_return Result<void>{};
 }
 
@@ -97,8 +83,7 @@ port::Task<Result<Bytes>> TrustKeeper::answer_authority(Bytes) {
 port::Task<Result<Bytes>> TrustKeeper::answer_report(Bytes payload) {
     if (!access_.options().keyring) co_return fail(Errc::Unsupported, "this node has no keyring");
     if (payload.view() == kMakeKey && access_.catalogue()->level >= kv::Level::Sections)
-        if (const auto made = keyring().make_node_key(); !made)
-            co_return std::unexpected(made.error());
+        CO_TRY(keyring().make_node_key());
     const auto shards = co_await access_.status();
     const port::Keyring::State state = keyring().state();
     // A restart begins with the stage in the identity file.
@@ -135,7 +120,9 @@ port::Task<admin::Security> TrustKeeper::survey() {
     auto reports = co_await ask_all(access_.catalogue()->nodes, {});
     const Trust trust = trust::trust_of(*access_.catalogue());
     const port::Keyring::State state = keyring().state();
-    const auto is_open = [now = wall()](const trust::Token& token) { return token.expires > now; };
+    const auto is_open = [now = access_.wall()](const trust::Token& token) {
+        return token.expires > now;
+    };
     co_return admin::Security{
         .cluster = to_string(access_.identity().founding.cluster),
         .stage = std::string(word_of(trust.stage)),
@@ -160,8 +147,7 @@ port::Task<Result<void>> TrustKeeper::begin() {
     const CataloguePtr known = access_.catalogue();
     if (trust::trust_of(*known).stage != Stage::Open) co_return Result<void>{};
     Trust first{.stage = Stage::Mixed};
-    if (const auto storable = with_trust(*known, first); !storable)
-        co_return std::unexpected(storable.error());
+    CO_TRY(with_trust(*known, first));
     const auto reports = co_await ask_all(known->nodes, Bytes::copy(kMakeKey));
     for (const admin::NodeSecurity& report : reports) {
         if (report.error || report.key.empty())
@@ -171,13 +157,13 @@ port::Task<Result<void>> TrustKeeper::begin() {
                                "), so nothing was changed. Start that node, or remove it");
         first.keys[NodeId(report.node)] = report.key;
     }
-    auto authority = keyring().make_authority(authority_name(access_.identity().founding.cluster));
-    if (!authority) co_return std::unexpected(authority.error());
-    first.authority = std::move(*authority);
+    auto authority =
+        CO_TRY(keyring().make_authority(authority_name(access_.identity().founding.cluster)));
+    first.authority = std::move(authority);
     const auto stored = co_await access_.change_catalogue(
         [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
             if (trust::trust_of(now).stage != Stage::Open) return now;
-            TRY(expect_same_nodes(now, known->nodes));
+            TRY(expect_same_nodes(now, known->nodes, "the command"));
             return with_trust(now, first);
         });
     if (!stored) co_return std::unexpected(stored.error());
@@ -187,7 +173,7 @@ port::Task<Result<void>> TrustKeeper::begin() {
 
 port::Task<Result<void>> TrustKeeper::finish(ClusterAccess::Change also) {
     const Trust before = trust::trust_of(*access_.catalogue());
-    if (const auto begun = expect_begun(before); !begun) co_return begun;
+    CO_TRY(expect_begun(before));
     if (before.stage == Stage::Closed) co_return Result<void>{};
     const admin::Security seen = co_await survey();
     if (const std::string lag = seen.lag(); !lag.empty())
@@ -205,8 +191,7 @@ port::Task<Result<void>> TrustKeeper::finish(ClusterAccess::Change also) {
 }
 
 port::Task<Result<void>> TrustKeeper::replace_authority(std::string pem) {
-    if (const auto begun = expect_begun(trust::trust_of(*access_.catalogue())); !begun)
-        co_return begun;
+    CO_TRY(expect_begun(trust::trust_of(*access_.catalogue())));
     const auto kept =
         pem.empty() ? keyring().make_authority(authority_name(access_.identity().founding.cluster))
                     : keyring().keep_authority(pem, pem);
@@ -220,11 +205,11 @@ port::Task<Result<void>> TrustKeeper::replace_authority(std::string pem) {
 }
 
 port::Task<Result<admin::NewJoinToken>> TrustKeeper::make_token(Duration lifetime) {
-    const WallTime expires{wall().micros + lifetime / microseconds(1)};
+    const WallTime expires{access_.wall().micros + lifetime / microseconds(1)};
     port::Keyring::NewToken token;
     const auto stored = co_await store([&](Trust trust) {
         token = keyring().make_token(trust.authority);
-        return with_token(std::move(trust), {token.id, expires}, wall());
+        return with_token(std::move(trust), {token.id, expires}, access_.wall());
     });
     if (!stored) co_return std::unexpected(stored.error());
     co_return admin::NewJoinToken{token.text, access_.options().peer_address.describe(),
@@ -254,9 +239,8 @@ port::Task<Result<void>> TrustKeeper::check_token(JoinRequest request) {
         if (member.nonce == request.nonce && trust.is_key_of(member.node, applicant.key) &&
             (!request.replace || request.replace == member.node))
             co_return Result<void>{};
-    const auto spent = trust::spend(trust, applicant.token, wall());
-    if (spent) co_return Result<void>{};
-    co_return std::unexpected(spent.error());
+    CO_TRY(trust::spend(trust, applicant.token, access_.wall()));
+    co_return Result<void>{};
 }
 
 }  // namespace asterias::node

@@ -49,7 +49,6 @@ private:
     using Edit = std::function<Result<trust::Trust>(trust::Trust)>;
 
     port::Keyring& keyring() const { return *access_.options().keyring; }
-    WallTime wall() const { return access_.shard().clock().wall(); }
     port::Task<Result<void>> store(Edit edit);
     port::Task<Result<void>> fetch_from(catalogue::Member member, std::string authority);
     port::Task<std::vector<admin::NodeSecurity>> ask_all(std::vector<catalogue::Member> members,

@@ -3,6 +3,7 @@
 // halves the counts every few seconds. Threading: pure.
 #pragma once
 
+#include <tuple>
 #include <vector>
 
 #include "base/prng.h"
@@ -18,6 +19,7 @@ struct HotKey {
     bool is_tag = false;
     uint64_t percent = 0;  // of the commands, at least
     bool operator==(const HotKey&) const = default;
+    auto fields(this auto& self) { return std::tie(self.name, self.is_tag, self.percent); }
 };
 
 class HotKeys {
