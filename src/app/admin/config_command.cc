@@ -22,12 +22,11 @@ AdminReply list_settings(const AdminTarget& target, const Arguments& arguments) 
 AdminReply change_setting(const AdminTarget& target, const Arguments& arguments) {
     const auto value =
         arguments.op() == "set" ? std::optional(arguments.text("value")) : std::nullopt;
-    const auto stored = co_await target.access.change_catalogue(
+    CO_TRY(co_await target.access.change_catalogue(
         [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
             return with_settings(now, TRY(config::changed(now.settings, arguments.text("name"),
                                                           value, users::has_stored_users(now))));
-        });
-    if (!stored) co_return std::unexpected(stored.error());
+        }));
     co_return co_await list_settings(target, arguments);
 }
 

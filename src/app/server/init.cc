@@ -45,17 +45,17 @@ void print_founded(const InitOptions& options, const std::optional<SecureFoundin
 }  // namespace
 
 int run_init(InitOptions options) {
+    const Caller caller{"init", "--data", options.json};
     if (options.shards == 0) options.shards = default_shards(options.data);
     if (const auto why = disk_too_small(options.data, disk_capacity(options.data)); !why.empty())
-        return Caller{"init", "--data", options.json}.fail(kRefused, why);
+        return caller.fail(kRefused, why);
     std::optional<SecureFounding> secure;
     node::FirstSections sections;
     if (options.secure) {
         auto prepared = SecureFounding::prepare(options);
         if (!prepared)
-            return Caller{"init", "--data", options.json}.fail(
-                prepared.error().code == Errc::AlreadyExists ? kRefused : kUsage,
-                prepared.error().context);
+            return caller.fail(prepared.error().code == Errc::AlreadyExists ? kRefused : kUsage,
+                               prepared.error().context);
         sections = std::bind_front(&SecureFounding::make, &secure.emplace(std::move(*prepared)));
     }
     Registry registry;
@@ -76,11 +76,10 @@ int run_init(InitOptions options) {
     if (!result) {
         if (secure) secure->forget_profile();
         const Error& error = result.error();
-        return Caller{"init", "--data", options.json}.fail(error.code == Errc::InvalidArgument
-                                                               ? kUsage
-                                                           : is_hopeless(error) ? kRefused
-                                                                                : kFailed,
-                                                           error.describe());
+        return caller.fail(error.code == Errc::InvalidArgument ? kUsage
+                           : is_hopeless(error)                ? kRefused
+                                                               : kFailed,
+                           error.describe());
     }
     print_founded(options, secure);
     return kDone;

@@ -106,7 +106,7 @@ port::Task<std::vector<catalogue::Member>> ClusterAccess::reachable() {
     co_return members;
 }
 
-// By its own replica. The router knows only where it sends commands.
+// The own replica is asked, because the router knows only where it sends commands.
 port::Task<bool> ClusterAccess::leads_system() {
     const auto shards = co_await status({.group = kSystemGroup});
     const replica::Status* system = status_of(shards, kSystemGroup);

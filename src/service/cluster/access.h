@@ -16,7 +16,7 @@ namespace asterias::node {
 
 class ClusterAccess {
 public:
-    static constexpr Duration kAsk = seconds(2);  // a group, or a node about one
+    static constexpr Duration kAsk = seconds(2);  // the usual time for an answer
 
     // The referenced objects outlive this. `scope` is closed before this is destroyed.
     ClusterAccess(port::Shard& shard, port::Scope& scope, const Identity& identity,
@@ -40,7 +40,8 @@ public:
     port::Engine& engine() const { return first().context().engine; }
     Instant now() const { return shard_.clock().now(); }
     WallTime wall() const { return shard_.clock().wall(); }
-    // As this node knows it. Keep the pointer across a suspension, not a reference into it.
+    // Returns the catalogue that this node knows. Across a suspension, keep the pointer, and not a
+    // reference into the catalogue.
     CataloguePtr catalogue() const { return first().known_catalogue(); }
 
     // Errors: NotFound, with the names of all keyspaces.
@@ -50,7 +51,7 @@ public:
     // Returns true if that keyspace exists and this node knows no leader of it.
     bool lacks_leader(kv::Facet facet) const;
 
-    // From now on, questions and pauses end at once.
+    // After this call, questions and pauses end at once.
     void close();
     bool closing() const { return closing_; }
     void on_catalogue() { wake_all(); }
@@ -73,14 +74,15 @@ public:
     void on_every_shard(const std::function<void(NodeShard&)>& work);
 
     port::Task<std::vector<ShardStatus>> status(Listed listed = {});
-    // This node and those that it is connected to.
+    // Returns this node and the nodes that it is connected to.
     port::Task<std::vector<catalogue::Member>> reachable();
     port::Task<bool> leads_system();
 
     // As rpc::call_once(); `member` may be this node. `name` is one of calls.h.
     port::Task<Result<Bytes>> call(catalogue::Member member, std::string_view name, Bytes payload,
                                    Duration within);
-    // All at once, so that several silent nodes cost the time of one. Answers in the same order.
+    // Calls the members at once, so that several silent nodes cost the time of one. The answers
+    // have the order of the members.
     port::Task<std::vector<Result<Bytes>>> call_all(std::vector<catalogue::Member> members,
                                                     std::string_view name, Bytes payload,
                                                     Duration within);
@@ -90,12 +92,12 @@ public:
     // Notes that a node does not answer, and returns for how long it has not. An answer to call()
     // ends that. A connection proves less: it outlives a machine while nothing is sent.
     Duration miss(NodeId node) { return now() - missed_.try_emplace(node, now()).first->second; }
-    // Runs a command at the leader of a group. nullopt: this node stops.
+    // Runs a command at the leader of a group. Returns nothing if this node is stopping.
     port::Task<std::optional<execute::Outcome>> ask(GroupId group, kv::Command command,
                                                     Duration within = kAsk,
                                                     execute::StreamId stream = {});
 
-    // All at once. The outcomes are in the same order. None if this node stops.
+    // Runs the commands at once. Returns their outcomes in order, or none if this node is stopping.
     using Questions = std::vector<std::pair<GroupId, kv::Command>>;
     port::Task<std::vector<execute::Outcome>> ask_all(Questions questions, Duration within = kAsk,
                                                       execute::StreamId stream = {});
@@ -114,7 +116,7 @@ public:
     };
     // The newest catalogue, from the leader of the system group.
     port::Task<Result<Recorded>> read_record();
-    // False: another change was faster, and nothing was stored. Error: the outcome is unknown.
+    // Returns false if another change was stored first. After an error, the outcome is unknown.
     port::Task<Result<bool>> store_record(int64_t version, catalogue::Catalogue next);
     // Stores what `change` makes of the newest catalogue, unless the generation stays the same.
     // `change` may be called several times. Errors: its own; Unavailable (nothing was done, or the

@@ -94,11 +94,11 @@ port::Task<Result<uint64_t>> revoke_holders(ClusterAccess& access, std::string n
 }
 
 port::Task<Result<uint64_t>> begin_era(ClusterAccess& access) {
-    const auto next = co_await access.change_catalogue([&access](const catalogue::Catalogue& now) {
-        return with_next_era(now, access.shard().clock().wall().millis());
-    });
-    if (!next) co_return std::unexpected(next.error());
-    co_return era_of(*next);
+    const auto next =
+        CO_TRY(co_await access.change_catalogue([&access](const catalogue::Catalogue& now) {
+            return with_next_era(now, access.wall().millis());
+        }));
+    co_return era_of(next);
 }
 
 Feature lock_feature() { return {.facet = kv::Facet::Locks, .find = find_stuck_locks}; }

@@ -9,9 +9,9 @@ namespace asterias::node {
 namespace {
 
 constexpr Duration kAskEvery = seconds(10);
-constexpr Duration kAskSoon = milliseconds(500);  // until everybody who is connected answered
+constexpr Duration kAskSoon = milliseconds(500);  // until all connected nodes have answered
 constexpr Duration kClocksAnswerTime = seconds(1);
-// What took longer tells the time too roughly.
+// An answer that took longer gives the time too imprecisely.
 constexpr Duration kRoundMost = milliseconds(400);
 
 }  // namespace

@@ -22,7 +22,7 @@ public:
 
     // The certificate that the Redis port presents from now on.
     void set_certificate(Certificate certificate) { certificate_ = std::move(certificate); }
-    // For a part above the node that has findings about this node.
+    // A source adds findings about this node. It runs on every node that `asterias why` asks.
     using Source = std::function<std::vector<Finding>()>;
     void add_source(Source source) { sources_.push_back(std::move(source)); }
     // If `keyspace` is not empty, the findings of other keyspaces are left out. Errors: NotFound.

@@ -257,20 +257,19 @@ port::Task<> KeyspaceChanger::create_in_background(kv::Facet facet) {
 port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::apply(KeyspaceChange change) {
     if (access_.closing()) co_return fail(Errc::Unavailable, "the node is starting or stopping");
     const auto next =
-        co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
+        CO_TRY(co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
             Catalogue changed = TRY(wished(change, now));
             if (!change.partitions) return changed;
             return with_partitions(changed, change.name, *change.partitions);
-        });
-    if (!next) co_return std::unexpected(next.error());
-    const auto* made = next->find(change.name);
+        }));
+    const auto* made = next.find(change.name);
     // An earlier version may have dropped the first keyspace of a unit alone.
-    if (const auto rest = members_of_unit(*next, change.name); !made && !rest.empty())
+    if (const auto rest = members_of_unit(next, change.name); !made && !rest.empty())
         made = rest.front();
     CHECK(made, "an order leaves its keyspace in the catalogue");
     log_.info("keyspace " + change.name + ": accepted an order, now " +
               std::string(word_of(made->state)));
-    co_return co_await await_end(change, made->id, next->generation);
+    co_return co_await await_end(change, made->id, next.generation);
 }
 
 port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::await_end(KeyspaceChange change,
@@ -352,11 +351,10 @@ port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name, 
 port::Task<Result<admin::KeyspacePlan>> KeyspaceChanger::plan(KeyspaceChange change) {
     const auto recorded = CO_TRY(co_await access_.read_record());
     const Catalogue& now = recorded.catalogue;
-    auto next = wished(change, now);
-    if (next && change.partitions) next = with_partitions(*next, change.name, *change.partitions);
-    if (!next) co_return std::unexpected(next.error());
+    Catalogue next = CO_TRY(wished(change, now));
+    if (change.partitions) next = CO_TRY(with_partitions(next, change.name, *change.partitions));
     const GroupUses uses = co_await usage_.read(now.find(change.name)->id);
-    co_return plan_of(now, *next->find(change.name), uses);
+    co_return plan_of(now, *next.find(change.name), uses);
 }
 
 port::Task<Result<uint64_t>> KeyspaceChanger::begin_restored_era(uint64_t saved_era,

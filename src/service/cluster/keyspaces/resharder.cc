@@ -55,18 +55,15 @@ port::Task<Result<bool>> begin_move(ClusterAccess& access, CataloguePtr known, K
     if (const catalogue::Keyspace& source = first_source(*known, owner, targets); source.pinned)
         placed = co_await nodes_holding(access, source.group());
     bool is_begun = false;
-    const auto stored =
-        co_await access.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
-            const catalogue::Keyspace* k = now.find(owner);
-            is_begun = k && k->partitions == known->find(owner)->partitions &&
-                       may_begin_move(now, *k) &&
-                       held_slots(now, owner) == held_slots(*known, owner);
-            if (!is_begun) return now;
-            std::vector<catalogue::Birth> all = access.births(now), own = all;
-            std::erase_if(own, [&placed](const auto& one) { return !placed.contains(one.node); });
-            return with_move(now, owner, targets, own.size() >= k->copies ? own : all);
-        });
-    if (!stored) co_return std::unexpected(stored.error());
+    CO_TRY(co_await access.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
+        const catalogue::Keyspace* k = now.find(owner);
+        is_begun = k && k->partitions == known->find(owner)->partitions &&
+                   may_begin_move(now, *k) && held_slots(now, owner) == held_slots(*known, owner);
+        if (!is_begun) return now;
+        std::vector<catalogue::Birth> all = access.births(now), own = all;
+        std::erase_if(own, [&placed](const auto& one) { return !placed.contains(one.node); });
+        return with_move(now, owner, targets, own.size() >= k->copies ? own : all);
+    }));
     co_return is_begun;
 }
 

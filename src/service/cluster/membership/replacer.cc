@@ -27,7 +27,7 @@ Result<catalogue::Catalogue> with_new_life(const catalogue::Catalogue& now,
 
 }  // namespace
 
-// A machine that lost its power seems to be there for some seconds: whoever asks waits.
+// A machine that lost its power seems connected for some seconds, so the caller has to ask again.
 port::Task<Result<void>> Replacer::expect_gone(NodeId node) {
     const Contact contact = contact_with(co_await access_.status(), node);
     if (!contact.connected && !contact.through) co_return Result<void>{};
@@ -48,7 +48,8 @@ port::Task<Result<Bytes>> Replacer::answer_seen(Bytes payload) {
     co_return out.take();
 }
 
-// The highest start of it that any node saw; a majority has to say, and nobody that it is there.
+// Returns the highest start of `node` that any node has seen. A majority has to answer, and none of
+// those nodes may be connected to `node`.
 port::Task<Result<Incarnation>> Replacer::last_start_of(NodeId node) {
     const auto members = access_.catalogue()->nodes;
     Incarnation last;
@@ -70,7 +71,7 @@ port::Task<Result<Incarnation>> Replacer::last_start_of(NodeId node) {
     co_return last;
 }
 
-// Each life for one directory: of two that give the same one only the first has its note here.
+// Each life belongs to one directory. If two directories ask for it, only the first is noted.
 port::Task<Result<void>> Replacer::note_place(NodeId node, Offer offer) {
     if (access_.closing()) co_return fail(Errc::Unavailable, "this node is stopping");
     const bool again = offers_[node] == offer && store_.last_start(node) == offer.before;
@@ -97,8 +98,8 @@ port::Task<Result<Bytes>> Replacer::answer_place(Bytes payload) {
     co_return Bytes();
 }
 
-// Two majorities meet: so no life is given twice, whoever is down by then. And each node that has
-// the note refuses the lost directory for good.
+// Any two majorities overlap, so no life is given twice, even if some nodes are down. Each node
+// that has the note refuses the lost directory permanently.
 port::Task<Result<void>> Replacer::note_at_majority(NodeId node, Offer offer) {
     CO_TRY(co_await note_place(node, offer));
     const auto members = access_.catalogue()->nodes;

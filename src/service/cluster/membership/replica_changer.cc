@@ -18,14 +18,14 @@ constexpr Duration kCallTime = seconds(6);
 // has to be time to ask the others.
 constexpr Duration kCallTimeToLook = seconds(1);
 
-// Nothing came of it there; asking elsewhere is right.
+// The order had no effect on that node, so another node may be asked.
 bool ask_elsewhere(const Error& error) {
     return error.code == Errc::Unavailable || error.code == Errc::NotFound;
 }
 
 }  // namespace
 
-// One change under way on the leader's node; whoever ordered it may not wait for its end.
+// A change in progress on the leader's node. It continues after its caller has stopped waiting.
 struct ReplicaChanger::Work {
     explicit Work(port::Shard& shard) : changed(shard) {}
     std::optional<Result<void>> result;
@@ -90,7 +90,7 @@ port::Task<Result<Bytes>> ReplicaChanger::run_here(ReplicaChange change) {
     access_.shard().timers().cancel(timer);
     if (!work->result || *work->result)
         co_return Bytes::copy(to_json(admin::Progress{work->result.has_value(), warning}).text());
-    // The core's word is for good; that it led no more is not.
+    // A refusal by the core is final. After a loss of the leadership, the order may be repeated.
     const Error& why = work->result->error();
     if (why.code == Errc::InvalidArgument) co_return fail(Errc::Conflict, why.context);
     if (why.code == Errc::Conflict) co_return fail(Errc::Unavailable, why.context);
@@ -103,7 +103,7 @@ port::Task<Result<Bytes>> ReplicaChanger::carry(ReplicaChange change) {
     const Instant deadline = access_.now() + (look ? kSearchToLook : kSearch);
     std::string told = "no node answered", way;
     for (size_t turn = 0;; ++turn) {
-        // Who is thought to lead, then everybody in turn.
+        // The presumed leader is asked first, and then each node in turn.
         const NodeId leader = access_.first().router().leader_of(group);
         const NodeId to = turn == 0 ? leader : NodeId();
         const auto members = access_.catalogue()->nodes;
@@ -120,7 +120,7 @@ port::Task<Result<Bytes>> ReplicaChanger::carry(ReplicaChange change) {
                 way = ". Node " + to_string(leader) + " leads it, but node " +
                       to_string(access_.self()) + " cannot reach it. Ask node " +
                       to_string(contact.through) + ", which can";
-            // A machine that is gone would take the time of all others.
+            // A call to a machine that is gone would use up the time for the other nodes.
             answer =
                 fail(Errc::Unavailable, "node " + to_string(member->node) + " is not connected");
         } else {

@@ -49,14 +49,10 @@ port::Task<Result<admin::Progress>> Roster::apply(NodeChange order) {
     if (again) co_return admin::Progress{.done = true};
     CO_TRY(member_named(*seen.catalogue, order.node));
     const bool drains = order.what == Kind::Drain || order.what == Kind::Remove;
-    Result<void> done;
-    if (drains)
-        done = co_await drain(order, seen);
-    else if (order.what == Kind::Cancel)
-        done = co_await cancel(order.node);
-    else
-        done = co_await move(order, seen);
-    if (!done) co_return std::unexpected(done.error());
+    auto task = drains                       ? drain(order, seen)
+                : order.what == Kind::Cancel ? cancel(order.node)
+                                             : move(order, seen);
+    CO_TRY(co_await std::move(task));
     co_return admin::Progress{.done = !drains};
 }
 
@@ -129,7 +125,7 @@ port::Task<Result<Joined>> Roster::admit(JoinRequest request) {
         return std::ranges::find(c.nodes, member.nonce, &catalogue::Member::nonce);
     };
     const auto stored =
-        co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
+        CO_TRY(co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
             const auto pinned = [&](const Catalogue& c) {
                 return trust::enrolled(c, entry(c)->node, request.applicant, access_.wall());
             };
@@ -147,11 +143,10 @@ port::Task<Result<Joined>> Roster::admit(JoinRequest request) {
                                 to_string(entry(now)->node));
             const Catalogue before = TRY(with_own_entry(now));
             return pinned(TRY(joined(before, member)));
-        });
-    if (!stored) co_return std::unexpected(stored.error());
-    const NodeId node = entry(*stored)->node;
+        }));
+    const NodeId node = entry(stored)->node;
     log_.info("node " + to_string(node) + " at " + member.peer.describe() + " joined the cluster");
-    co_return Joined{node, {}, access_.identity().founding, encode(*stored)};
+    co_return Joined{node, {}, access_.identity().founding, encode(stored)};
 }
 
 port::Task<Result<void>> Roster::vacate(NodeId node) {

@@ -56,13 +56,12 @@ port::Task<Result<admin::FormatVersions>> upgrade(ClusterAccess& access, bool fi
             co_return fail(Errc::Conflict, behind +
                                                ". Every node has to run this version first, so "
                                                "nothing was changed");
-        const auto changed = co_await access.change_catalogue(
+        const auto changed = CO_TRY(co_await access.change_catalogue(
             [&members](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
                 TRY(expect_same_nodes(now, members, "asterias upgrade finalize"));
                 return released(now, kv::kNewestLevel);
-            });
-        if (!changed) co_return std::unexpected(changed.error());
-        level = changed->level;
+            }));
+        level = changed.level;
         log.info("the formats of this version are released (level " +
                  std::to_string(std::to_underlying(level)) + ")");
     }

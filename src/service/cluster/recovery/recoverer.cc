@@ -191,12 +191,10 @@ port::Task<Result<void>> Recoverer::commit(const Census& census, const recovery:
     const Error overtaken{Errc::Unavailable,
                           "the nodes or keyspaces changed meanwhile. Run the command again"};
     if (plan.fates.front().kind == recovery::Fate::Kind::Keep) {
-        const auto stored =
-            co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
-                if (now.generation != generation) return std::unexpected(overtaken);
-                return plan.next;
-            });
-        if (!stored) co_return std::unexpected(stored.error());
+        CO_TRY(co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
+            if (now.generation != generation) return std::unexpected(overtaken);
+            return plan.next;
+        }));
     } else {
         if (access_.closing() || access_.catalogue()->generation != generation)
             co_return std::unexpected(overtaken);

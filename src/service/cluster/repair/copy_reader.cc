@@ -201,13 +201,12 @@ port::Task<Result<ScrubReply>> CopyReader::keep(ScrubRequest request) {
 port::Task<Result<void>> CopyReader::read_whole(GroupId group, uint64_t rate) {
     for (replica::SliceBounds slice{{}, kSliceBytesMax}; !access_.closing();) {
         const Instant began = access_.now();
-        auto next = co_await read_view<Bytes>(access_.first(), group, nullptr,
-                                              [group, slice](port::EngineSnapshot& frozen) {
-                                                  return read_through(frozen, group, slice);
-                                              });
-        if (!next) co_return std::unexpected(next.error());
-        if (next->empty()) co_return Result<void>{};
-        slice.from = std::move(*next);
+        auto next = CO_TRY(co_await read_view<Bytes>(access_.first(), group, nullptr,
+                                                     [group, slice](port::EngineSnapshot& frozen) {
+                                                         return read_through(frozen, group, slice);
+                                                     }));
+        if (next.empty()) co_return Result<void>{};
+        slice.from = std::move(next);
         co_await access_.pause(began + time_at_rate(slice.bytes, rate) - access_.now());
     }
     co_return fail(Errc::Closed, "this node is stopping");

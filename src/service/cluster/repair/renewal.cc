@@ -35,21 +35,18 @@ public:
           log_(log.named("repair")) {}
 
     port::Task<Result<void>> run(uint32_t shards) {
-        auto decision = co_await load();
-        if (!decision) co_return std::unexpected(decision.error());
-        const bool is_over = *decision && (*decision)->nonce == store_.get().nonce;
-        if (is_over || (*decision && !options_.repair.repairs())) {
+        std::optional<Decision> decision = CO_TRY(co_await load());
+        if (decision && (decision->nonce == store_.get().nonce || !options_.repair.repairs())) {
             CO_TRY(co_await forget());
-            decision->reset();
+            decision.reset();
         }
-        if (!*decision && options_.damage.empty()) co_return Result<void>{};
-        damage_ = *decision ? (*decision)->why : options_.damage;
-        if (!*decision) {
+        if (!decision && options_.damage.empty()) co_return Result<void>{};
+        damage_ = decision ? decision->why : options_.damage;
+        if (!decision) {
             if (auto approved = co_await decide(); !approved) co_return refusal(approved.error());
-            decision = co_await load();
-            if (!decision) co_return std::unexpected(decision.error());
+            decision = CO_TRY(co_await load());
         }
-        const Decision decided = decision->value();
+        const Decision decided = decision.value();
         const auto joined = co_await take_place(decided);
         if (!joined) co_return refusal(joined.error());
         CO_TRY(co_await set_aside(decided.folder));

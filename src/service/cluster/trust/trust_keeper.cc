@@ -135,11 +135,10 @@ port::Task<admin::Security> TrustKeeper::survey() {
 }
 
 port::Task<Result<void>> TrustKeeper::store(Edit edit) {
-    const auto stored = co_await access_.change_catalogue(
+    CO_TRY(co_await access_.change_catalogue(
         [&edit](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
             return with_trust(now, TRY(edit(trust::trust_of(now))));
-        });
-    if (!stored) co_return std::unexpected(stored.error());
+        }));
     co_return Result<void>{};
 }
 
@@ -160,13 +159,12 @@ port::Task<Result<void>> TrustKeeper::begin() {
     auto authority =
         CO_TRY(keyring().make_authority(authority_name(access_.identity().founding.cluster)));
     first.authority = std::move(authority);
-    const auto stored = co_await access_.change_catalogue(
+    CO_TRY(co_await access_.change_catalogue(
         [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
             if (trust::trust_of(now).stage != Stage::Open) return now;
             TRY(expect_same_nodes(now, known->nodes, "the command"));
             return with_trust(now, first);
-        });
-    if (!stored) co_return std::unexpected(stored.error());
+        }));
     log_.info("the cluster has an authority, and its nodes change to TLS");
     co_return Result<void>{};
 }
@@ -179,13 +177,12 @@ port::Task<Result<void>> TrustKeeper::finish(ClusterAccess::Change also) {
     if (const std::string lag = seen.lag(); !lag.empty())
         co_return fail(Errc::Conflict,
                        lag + ", so nothing was changed. Run asterias secure --finish again");
-    const auto stored = co_await access_.change_catalogue(
+    CO_TRY(co_await access_.change_catalogue(
         [&also](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
             Trust trust = trust::trust_of(now);
             trust.stage = Stage::Closed;
             return also(TRY(with_trust(now, trust)));
-        });
-    if (!stored) co_return std::unexpected(stored.error());
+        }));
     log_.info("the cluster is closed to connections without TLS");
     co_return Result<void>{};
 }
@@ -207,11 +204,10 @@ port::Task<Result<void>> TrustKeeper::replace_authority(std::string pem) {
 port::Task<Result<admin::NewJoinToken>> TrustKeeper::make_token(Duration lifetime) {
     const WallTime expires{access_.wall().micros + lifetime / microseconds(1)};
     port::Keyring::NewToken token;
-    const auto stored = co_await store([&](Trust trust) {
+    CO_TRY(co_await store([&](Trust trust) {
         token = keyring().make_token(trust.authority);
         return with_token(std::move(trust), {token.id, expires}, access_.wall());
-    });
-    if (!stored) co_return std::unexpected(stored.error());
+    }));
     co_return admin::NewJoinToken{token.text, access_.options().peer_address.describe(),
                                   epoch_seconds(expires)};
 }
