@@ -10,11 +10,19 @@ undeclared one. Exceptions stand in tools/rooms_allow.txt, each with its reason;
 longer needed is an error, too. Prints one line per finding and exits 1 if there was any.
 """
 import argparse
+import contextlib
 import graphlib
 import pathlib
 import re
 import sys
 from dataclasses import dataclass, field
+
+from cpp_sources import Sources
+
+# The share of the program's units that a change of this header may compile. The units that make,
+# keep or route commands are more than a third by themselves. Lower the share when it falls.
+COMMAND_HEADER = "src/core/store/command.h"
+COMMAND_SHARE_MAX = 0.45
 
 # Outside libraries whose headers are heavy, or that would tie a room to one world: prefix of the
 # include -> rooms or groups that may name it. They may do so in .cc and *_internal.h files only.
@@ -307,6 +315,17 @@ class Checker:
                 "Move what they share into a module below them."
             )
 
+    def check_command_header(self, build: pathlib.Path) -> None:
+        with contextlib.chdir(self.root):
+            sources = Sources(build)
+            units = [one["file"] for one in sources.commands if "CMakeFiles/asterias" in one["command"]]
+            count = sum(COMMAND_HEADER in sources.closure(unit) for unit in units)
+        if count > COMMAND_SHARE_MAX * len(units):
+            self.findings.append(
+                f"{COMMAND_HEADER}:1 is compiled in {count} of {len(units)} units, which is over "
+                f"{COMMAND_SHARE_MAX:.0%}. Include op.h or reply/reply.h where they suffice."
+            )
+
     def run(self):
         self.check_cycles()
         directories = [self.root / "src"] + [
@@ -343,6 +362,8 @@ def main():
         return 1
     checker = Checker(arguments.root.resolve(), read_rooms(arguments.rooms))
     count = checker.run()
+    if (arguments.rooms.parent / "batches").is_dir():
+        checker.check_command_header(arguments.rooms.parent.resolve())
     for finding in checker.findings:
         print(finding)
     print(f"rooms: {count} files of {len(checker.rooms)} rooms, {len(checker.findings)} findings")

@@ -105,10 +105,10 @@ port::Task<Answered<>> Tree::list_buckets(const std::function<void(const Status&
     for (file::ListBuckets next;;) {
         const auto page = co_await files().ask(next);
         if (!page) co_return problem_of(page.error(), {});
-        for (const file::Bucket& bucket : page->buckets)
+        for (const file::Bucket& bucket : page->items)
             if (may(Use::List, {bucket.name}, Extent::Folder)) take({bucket.name});
         if (!page->has_more) co_return Answered<>();
-        next.after = page->buckets.back().name;
+        next.after = page->items.back().name;
     }
 }
 

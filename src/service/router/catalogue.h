@@ -10,7 +10,8 @@
 
 #include "base/ids.h"
 #include "core/dial/dial.h"
-#include "core/store/command.h"
+#include "core/store/facet.h"
+#include "core/store/op.h"
 #include "core/store/slot.h"
 
 namespace asterias::router {
