@@ -24,7 +24,7 @@ Error error_in_reply(std::string_view text) {
 
 template <typename Answer>
 Result<Answer> read_answer(const kv::Reply& reply) {
-    auto answer = kv::read_answer<Answer>(reply);
+    auto answer = kv::answer_in<Answer>(reply);
     if (!answer) return fail(Errc::Unavailable, "ERR this node cannot read a leader's answer");
     return std::move(*answer);
 }
@@ -323,7 +323,7 @@ void Topics::remove_unlisted(std::unique_ptr<Changing> changing) {
         std::vector<kv::Facet> holders;
         TopicPtr left;
         for (size_t i = 0; i < groups.size(); ++i) {
-            const auto page = kv::read_answer<topic::Listing>((*replies)[i]);
+            const auto page = kv::answer_in<topic::Listing>((*replies)[i]);
             if (!page || page->topics.empty() || page->topics[0].name != own->name) continue;
             holders.push_back(groups[i]);
             left = std::make_shared<topic::Topic>(page->topics[0]);
