@@ -1,8 +1,8 @@
 // The command line of route, call and flow, and the operations of service that belong to calls.
 #include <CLI/CLI.hpp>
 
-#include "app/cli/calls/commands.h"
-#include "app/cli/flow/commands.h"
+#include "app/names/commands.h"
+#include "app/flow/commands.h"
 #include "app/parser/parser.h"
 #include "facet/route/rules.h"
 

@@ -1,7 +1,7 @@
 // The command line of asterias file and asterias mapreduce.
 #include <CLI/CLI.hpp>
 
-#include "app/cli/file/commands.h"
+#include "app/file/commands.h"
 #include "app/parser/parser.h"
 #include "tool/mapreduce/job.h"
 

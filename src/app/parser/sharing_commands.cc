@@ -1,7 +1,7 @@
 // The command line of share, fetch, peers put and peers get.
 #include <CLI/CLI.hpp>
 
-#include "app/cli/sharing/commands.h"
+#include "app/sharing/commands.h"
 #include "app/parser/parser.h"
 #include "core/dht/messages.h"
 

@@ -5,9 +5,9 @@
 #include <CLI/CLI.hpp>
 
 #include "app/cli/commands.h"
-#include "app/cli/lab.h"
-#include "app/cli/queue_operations.h"
-#include "app/cli/topic/operations.h"
+#include "app/lab/lab.h"
+#include "app/queue/operations.h"
+#include "app/topic/operations.h"
 #include "app/config/settings.h"
 #include "app/parser/parser.h"
 #include "tool/bench/bench.h"

@@ -1,0 +1,215 @@
+// The operations of asterias file that move no bytes.
+#include <cstdio>
+
+#include "app/file/commands.h"
+#include "client/console/json_output.h"
+#include "client/console/text.h"
+#include "client/console/version.h"
+#include "client/reply_map.h"
+
+namespace asterias::app {
+namespace {
+
+void report_change(const FileOptions& options, const json::Object& result,
+                   const std::string& sentence) {
+    options.json ? print_json(result) : void(std::printf("%s.\n", sentence.c_str()));
+}
+
+json::Object bucket_object(const resp::Value& bucket) {
+    const auto rule_object = [](const resp::Value& rule) {
+        return bytes_field("prefix", text_in(rule, "prefix"))
+            .merge(bytes_field("queue", text_in(rule, "queue")));
+    };
+    json::Object object = bytes_field("name", text_in(bucket, "name"));
+    for (const char* figure : {"files", "bytes", "created_ms"})
+        object.add(figure, part_of(bucket, figure).integer);
+    return object.add("arrivals", json::Array::of(part_of(bucket, "arrivals").items, rule_object));
+}
+
+Result<> list_buckets(FileClient& client, const FileOptions& options) {
+    std::vector<std::vector<std::string>> rows{{"bucket", "files", "size", "arrivals"}};
+    json::Array objects;
+    const auto ask = [&client](const auto& words) { return client.link().ask(words); };
+    const resp::Value all = TRY(all_pages({"FILE.BUCKETS"}, "name", 0, ask));
+    for (const resp::Value& bucket : all.items) {
+        std::string rules;
+        for (const resp::Value& rule : part_of(bucket, "arrivals").items)
+            rules += (rules.empty() ? "" : ", ") + shown(text_in(rule, "prefix")) + " to " +
+                     shown(text_in(rule, "queue"));
+        rows.push_back({text_in(bucket, "name"), text_in(bucket, "files"),
+                        size_text(static_cast<uint64_t>(part_of(bucket, "bytes").integer)),
+                        rules.empty() ? "-" : rules});
+        objects.add(bucket_object(bucket));
+    }
+    if (options.json)
+        print_json(json::Object().add("buckets", objects));
+    else if (objects.empty())
+        std::puts("There is no bucket. Create one with asterias file bucket create NAME.");
+    else
+        std::fputs(table_text(rows).c_str(), stdout);
+    return {};
+}
+
+Result<> list_uploads(FileClient& client, const FileOptions& options, const std::string& prefix) {
+    for (const UploadInfo& upload : TRY(client.uploads(prefix))) {
+        if (options.json)
+            print_json(bytes_field("path", upload.path)
+                           .add("upload", upload.id)
+                           .add("began_ms", upload.began_ms));
+        else
+            std::printf("%s  %s\n", utc_text(upload.began_ms, "%FT%TZ").c_str(),
+                        shown(upload.path).c_str());
+    }
+    return {};
+}
+
+Result<> list_files(FileClient& client, const FileOptions& options) {
+    const std::string prefix = options.paths.empty() ? "" : stored_path(options.paths[0]);
+    if (prefix.empty() && (options.uploads || options.recursive))
+        return fail(Errc::InvalidArgument, "--recursive and --uploads need a bucket");
+    if (prefix.empty()) return list_buckets(client, options);
+    if (options.uploads) return list_uploads(client, options, prefix);
+    bool is_found = prefix.find('/') >= prefix.size() - 1;  // an empty bucket is no failure
+    TRY(client.list(prefix, options.recursive, [&](const FileInfo& file) -> Result<> {
+        is_found = true;
+        json::Object object = bytes_field("path", file.path).add("folder", file.is_folder);
+        if (!file.is_folder)
+            object.add("bytes", file.size)
+                .add("modified_ms", file.modified_ms)
+                .add("etag", file.etag);
+        if (options.json)
+            print_json(object);
+        else
+            std::printf("%20s  %10s  %s\n",
+                        file.is_folder ? "" : utc_text(file.modified_ms, "%FT%TZ").c_str(),
+                        file.is_folder ? "folder" : size_text(file.size).c_str(),
+                        shown(file.path).c_str());
+        return {};
+    }));
+    if (is_found) return {};
+    return fail(Errc::NotFound, "no path begins with " + shown(prefix));
+}
+
+Result<uint64_t> abort_uploads(FileClient& client, const std::string& path, bool recursive) {
+    uint64_t count = 0;
+    for (const UploadInfo& upload : TRY(client.uploads(recursive ? as_folder(path) : path))) {
+        if (!recursive && upload.path != path) continue;
+        const auto aborted = client.ask({"FILE.ABORT", upload.path, upload.id});
+        if (!aborted && aborted.error().code != Errc::NotFound)
+            return std::unexpected(aborted.error());
+        ++count;
+    }
+    return count;
+}
+
+Result<uint64_t> remove_path(FileClient& client, const FileOptions& options,
+                             const std::string& path) {
+    if (options.uploads) return abort_uploads(client, path, options.recursive);
+    const bool is_folder = as_folder(path) == path || !path.contains('/');
+    uint64_t count = options.recursive ? TRY(client.remove_all(as_folder(path))) : 0;
+    if (path.find('/') < path.size() - 1 && !(options.recursive && is_folder))
+        count += TRY(client.remove(path));
+    return count;
+}
+
+// As with rm, a missing file does not keep the others from being deleted.
+Result<> remove_files(FileClient& client, const FileOptions& options) {
+    const char* const noun = options.uploads ? "unfinished upload" : "file";
+    uint64_t total = 0;
+    std::string missing;
+    for (const std::string& given : options.paths) {
+        const uint64_t count = TRY(remove_path(client, options, stored_path(given)));
+        total += count;
+        if (count == 0) missing += (missing.empty() ? "" : ", ") + shown(given);
+    }
+    if (missing.empty()) {
+        report_change(options, json::Object().add("deleted", total),
+                      "Deleted " + count_text(total, noun));
+        return {};
+    }
+    return fail(Errc::NotFound, std::string("there is no ") + noun + " at " + missing +
+                                    (options.recursive ? "" : "; a folder needs --recursive") +
+                                    (total == 0 ? "" : ". The others were deleted"));
+}
+
+Result<> move_files(FileClient& client, const FileOptions& options) {
+    std::string from = stored_path(options.paths[0]), to = stored_path(options.paths[1]);
+    if (options.recursive || from.ends_with('/')) {
+        from = as_folder(from);
+        to = as_folder(to);
+    } else if (to.ends_with('/') || !to.contains('/')) {
+        to = as_folder(to) + from.substr(from.rfind('/') + 1);
+    }
+    if (from == to)
+        return fail(Errc::InvalidArgument, shown(from) + " is both the source and the target");
+    TRY(client.rename(from, to, options.replaces));
+    report_change(options, bytes_field("from", from).merge(bytes_field("to", to)),
+                  "Moved " + shown(from) + " to " + shown(to));
+    return {};
+}
+
+Result<> set_arrivals(FileClient& client, const FileOptions& options) {
+    if (options.off != options.queue.empty())
+        return fail(Errc::InvalidArgument, "give either --queue NAME or --off");
+    const std::string prefix = stored_path(options.paths[0]);
+    RespClient::Command command{"FILE.NOTIFY", prefix};
+    if (!options.off) command.insert(command.end(), {"QUEUE", options.queue});
+    const int64_t earlier = TRY(client.ask(std::move(command))).integer;
+    if (options.off && earlier == 0 && !client.link().was_repeated())
+        return fail(Errc::NotFound, "no rule has the prefix " + shown(prefix) +
+                                        "; asterias file ls shows the rules");
+    report_change(options, bytes_field("prefix", prefix).merge(bytes_field("queue", options.queue)),
+                  options.off ? "Deleted the rule for " + shown(prefix)
+                              : "Each new file under " + shown(prefix) +
+                                    " puts a message into the queue " + shown(options.queue));
+    return {};
+}
+
+Result<> change_bucket(FileClient& client, const FileOptions& options) {
+    const std::string bucket = stored_path(options.paths[0]);
+    json::Object result = bytes_field("name", bucket);
+    if (options.op == "bucket create") {
+        const bool is_new = TRY(client.create_bucket(bucket));
+        report_change(
+            options, result.add("new", is_new),
+            is_new ? "Created the bucket " + bucket : "The bucket " + bucket + " exists already");
+        return {};
+    }
+    const auto dropped = client.link().ask({"FILE.DROP", bucket});
+    if (!dropped && dropped.error().code != Errc::NotFound) return std::unexpected(dropped.error());
+    if (!dropped && !client.link().was_repeated())
+        return fail(Errc::NotFound, "there is no bucket " + shown(bucket));
+    report_change(options, result, "Deleted the bucket " + bucket);
+    return {};
+}
+
+}  // namespace
+
+std::string stored_path(std::string_view text) {
+    for (const std::string_view prefix : {"files:", "s3://", "/"})
+        if (text.starts_with(prefix)) text.remove_prefix(prefix.size());
+    return std::string(text);
+}
+
+std::string as_folder(const std::string& path) { return path.ends_with('/') ? path : path + "/"; }
+
+int run_file(const FileOptions& options) {
+    const std::string command = "file " + options.op;
+    const Caller caller{command.c_str(), "--node", options.json};
+    auto doors = RedisDoors::make(options.access, caller);
+    if (!doors) return doors.error();
+    if (const auto entered = doors->enter(); !entered) return entered.error();
+    FileClient client(*doors);
+    const auto run = options.op == "put"           ? put_files
+                     : options.op == "get"         ? get_files
+                     : options.op == "ls"          ? list_files
+                     : options.op == "rm"          ? remove_files
+                     : options.op == "mv"          ? move_files
+                     : options.op == "notify"      ? set_arrivals
+                     : options.op == "bucket list" ? list_buckets
+                                                   : change_bucket;
+    const auto done = run(client, options);
+    return done ? kDone : report_error(done.error(), caller);
+}
+
+}  // namespace asterias::app

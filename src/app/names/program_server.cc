@@ -1,0 +1,192 @@
+#include "app/names/program_server.h"
+
+#include <algorithm>
+#include <cstring>
+#include <poll.h>
+#include <sys/socket.h>
+
+#include "app/cli/guarded_program.h"
+#include "app/cli/hold_link.h"
+#include "proto/http/server.h"
+#include "runtime/epoll/system.h"
+
+namespace asterias::app {
+namespace {
+
+constexpr size_t kVisitsMax = 256;                // service-run-connections-max
+constexpr size_t kVisitHeadBytesMax = 64 * 1024;  // service-run-head-bytes-max
+constexpr Duration kVisitPatience = seconds(10);  // for the head, and for the response to leave
+constexpr Duration kVisitLinger = seconds(1);     // for a refused request to end
+constexpr Duration kVisitLook = milliseconds(50);
+constexpr std::string_view kBodyTooLong = "a body has at most 16 MiB (service-run-bytes-max)";
+constexpr int kBadInput = 65;  // EX_DATAERR of sysexits.h
+
+struct ProgramResponse {
+    int status;
+    std::string body;
+    std::optional<int> exit_code{};  // if the body is the output of the program
+};
+
+ProgramResponse refusal_with(int status, std::string_view why) {
+    return {status, std::string(why) + "\n"};
+}
+
+std::vector<std::string> variables_of(const http::Head& head) {
+    std::vector<std::string> all{"REQUEST_METHOD=" + head.method, "REQUEST_PATH=" + head.path,
+                                 "QUERY_STRING=" + head.query_text};
+    for (const auto& [variable, header] : {std::pair{"CONTENT_TYPE=", "content-type"},
+                                           {"REMOTE_USER=", "asterias-user"},
+                                           {"IDEMPOTENCY_KEY=", "idempotency-key"},
+                                           {"TRACEPARENT=", "traceparent"}})
+        all.push_back(variable + std::string(head.header(header).value_or("")));
+    return all;
+}
+
+ProgramResponse response_to(ProgramRun run) {
+    using enum ProgramRun::End;
+    if (run.end == NotStarted) return refusal_with(503, "no process can be started now");
+    if (run.end == TooLate) return refusal_with(504, "the program was killed at its deadline");
+    if (run.end == TooMuch)
+        return refusal_with(500, "the program has written over 16 MiB (service-run-bytes-max)");
+    const int status = run.exit_code == 0 ? 200 : run.exit_code == kBadInput ? 422 : 500;
+    return {status, std::move(run.output), run.exit_code};
+}
+
+}  // namespace
+
+class ProgramServer::Exchange {
+public:
+    Exchange(ProgramServer& server, runtime::Fd socket)
+        : server_(server), socket_(std::move(socket)), deadline_(uptime() + kVisitPatience) {}
+
+    void run() {
+        const auto head = read([&] { return http_.read_head(input_, at_, kVisitHeadBytesMax); });
+        if (!head) return respond(refusal_with(head.error().code, head.error().why));
+        if (*head) serve(**head);
+    }
+
+private:
+    void serve(const http::Head& head) {
+        if (head.length > kProgramBodyBytesMax) return respond(refusal_with(413, kBodyTooLong));
+        const auto own_ms = static_cast<uint64_t>(server_.options_.timeout_s * 1000);
+        const auto given_ms = http::number_of(head.header("asterias-timeout").value_or(""));
+        deadline_ = uptime() + milliseconds(std::min(own_ms, given_ms.value_or(own_ms)));
+        while (!server_.places_.try_acquire_for(kVisitLook))
+            if (is_late())
+                return respond(refusal_with(503,
+                                            "the program was not run: as many as "
+                                            "--concurrency allows ran until the deadline"));
+        respond(run_program(head));
+        server_.places_.release();
+    }
+
+    ProgramResponse run_program(const http::Head& head) {
+        if (head.has_body()) http_.send_continue(output_);
+        flush();
+        const auto body = read([&] { return http_.read_body(input_, at_, kProgramBodyBytesMax); });
+        if (!body)
+            return refusal_with(body.error().code,
+                                body.error().code == 413 ? kBodyTooLong : body.error().why);
+        if (!*body || is_late()) return refusal_with(408, "the request was not complete in time");
+        is_read_ = true;
+        const Launch launch(server_.options_.command, variables_of(head));
+        return response_to(run_once(launch, (*body)->view(), deadline_, server_.aborts_));
+    }
+
+    // Calls `next` until it has a result. That is empty if the input ends or the time is over.
+    template <typename Next>
+    auto read(Next next) -> decltype(next()) {
+        while (true) {
+            auto parsed = next();
+            if (!parsed || *parsed) return parsed;
+            const std::string more = receive();
+            if (more.empty()) return parsed;
+            input_.erase(0, std::exchange(at_, 0)).append(more);
+        }
+    }
+
+    bool is_late() const { return server_.aborts_ || uptime() >= deadline_; }
+
+    bool await(short event) const {
+        for (pollfd one{socket_.get(), event, 0}; !is_late();)
+            if (::poll(&one, 1, kVisitLook / milliseconds(1)) > 0) return true;
+        return false;
+    }
+
+    std::string receive() const {
+        char part[65536];
+        const ssize_t n = await(POLLIN) ? ::recv(socket_.get(), part, sizeof part, 0) : 0;
+        return {part, static_cast<size_t>(std::max<ssize_t>(n, 0))};
+    }
+
+    void flush() {
+        for (std::string_view rest; output_.front({&rest, 1}) > 0;) {
+            const ssize_t n = ::send(socket_.get(), rest.data(), rest.size(), MSG_NOSIGNAL);
+            if (n < 0 && (errno != EAGAIN || !await(POLLOUT))) return;
+            output_.consume(static_cast<size_t>(std::max<ssize_t>(n, 0)));
+        }
+    }
+
+    void respond(const ProgramResponse& response) {
+        deadline_ = uptime() + kVisitPatience;
+        std::string head;
+        http::put_status(head, response.status, http::reason_of(response.status));
+        http::put_header(head, "X-Content-Type-Options", "nosniff");
+        if (response.exit_code)
+            http::put_header(head, "Exit-Code", std::to_string(*response.exit_code));
+        http::put_header(head, "Content-Type",
+                         response.exit_code ? server_.options_.content_type : "text/plain");
+        http_.close();
+        http_.begin_response(output_, head, response.status, response.body.size());
+        http_.send(output_, response.body);
+        flush();
+        // Closing with unread input would reset the connection, and could discard the response.
+        ::shutdown(socket_.get(), SHUT_WR);
+        for (deadline_ = uptime() + kVisitLinger; !is_read_ && !receive().empty();) {
+        }
+    }
+
+    ProgramServer& server_;
+    const runtime::Fd socket_;
+    Duration deadline_;  // an uptime()
+    http::ServerConnection http_;
+    std::string input_;
+    size_t at_ = 0;
+    Chain output_;
+    bool is_read_ = false;
+};
+
+Result<port::Address> ProgramServer::listen(const port::Address& address) {
+    const runtime::SocketAddress at = TRY(resolve(address)).front();
+    listener_ = runtime::Fd(::socket(at.family(), SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+    const int on = 1, fd = listener_.get();
+    ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (::bind(fd, at.get(), at.size) != 0 || ::listen(fd, SOMAXCONN) != 0)
+        return fail(Errc::Unavailable, "cannot listen at " + address.describe() + ": " +
+                                           std::strerror(errno) + ". Choose another --listen");
+    return runtime::local_address(fd).to_address();
+}
+
+void ProgramServer::accept_for(Duration time) {
+    pollfd waiting{requests() < kVisitsMax ? listener_.get() : -1, POLLIN, 0};
+    if (::poll(&waiting, 1, static_cast<int>(time / milliseconds(1))) <= 0) return;
+    while (visits_.size() < kVisitsMax) {
+        runtime::Fd socket(::accept4(waiting.fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
+        if (!socket.valid()) {
+            if (errno != EAGAIN) std::this_thread::sleep_for(time);  // no descriptor is left
+            return;
+        }
+        Visit& visit = visits_.emplace_back();
+        visit.thread = std::jthread([this, &visit, own = std::move(socket)]() mutable {
+            Exchange(*this, std::move(own)).run();
+            visit.has_ended = true;
+        });
+    }
+}
+
+size_t ProgramServer::requests() {
+    std::erase_if(visits_, [](const Visit& visit) { return visit.has_ended.load(); });
+    return visits_.size();
+}
+
+}  // namespace asterias::app

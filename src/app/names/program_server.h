@@ -1,0 +1,47 @@
+// app/names/program_server.h: an HTTP server that runs a program for each request.
+// 1. A connection carries one request, and has a thread.
+// 2. A body is read only when its program may start, so the concurrency bounds the memory.
+// Threading: one owner, and threads of its own.
+#pragma once
+
+#include <atomic>
+#include <list>
+#include <semaphore>
+#include <thread>
+
+#include "app/names/commands.h"
+#include "app/names/program_run.h"
+
+namespace asterias::app {
+
+class ProgramServer {
+public:
+    // `options` outlives the server.
+    explicit ProgramServer(const ServiceRunOptions& options)
+        : options_(options), places_(options.concurrency) {}
+
+    // Returns the address with its port. Errors: InvalidArgument, Unavailable.
+    Result<port::Address> listen(const port::Address& address);
+    // Takes the connections that wait, or that come within this time.
+    void accept_for(Duration time);
+    // Refuses further connections. The requests that it has taken go on.
+    void close() { listener_.reset(); }
+    // Kills their programs.
+    void abort() { aborts_ = true; }
+    size_t requests();
+
+private:
+    class Exchange;
+    struct Visit {
+        std::atomic<bool> has_ended{false};
+        std::jthread thread;
+    };
+
+    const ServiceRunOptions& options_;
+    runtime::Fd listener_;
+    std::counting_semaphore<> places_;  // for programs
+    std::atomic<bool> aborts_{false};
+    std::list<Visit> visits_;  // last: the threads use the other members
+};
+
+}  // namespace asterias::app

@@ -1,0 +1,15 @@
+// app/topic/operations.h: `asterias topic`, over the Redis port of any node.
+#pragma once
+
+#include "app/cli/port_operation.h"
+
+namespace asterias::app {
+
+std::span<const PortOperation> topic_operations();
+// The positional ones stand in the order of the command.
+std::span<const PortArgument> topic_arguments();
+
+// kCheckFailed: the topic, the partition or the records do not exist.
+int run_topic(const PortOptions& options);
+
+}  // namespace asterias::app
