@@ -6,7 +6,7 @@
 #include <thread>
 
 #include "app/admin/printer.h"
-#include "app/config/settings.h"
+#include "base/units.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/login.h"
@@ -23,7 +23,7 @@ std::optional<int> convert_sizes(const std::vector<Parameter>& parameters, Invoc
     for (const Parameter& parameter : parameters) {
         const std::string text = call.arguments.text(parameter.name);
         if (parameter.type != Parameter::Type::Size || text.empty()) continue;
-        const auto bytes = config::bytes_of(text);
+        const auto bytes = units::bytes_of(text);
         if (!bytes)
             return call.caller.fail(
                 kUsage, parameter.option() +

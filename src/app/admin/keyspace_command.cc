@@ -4,7 +4,7 @@
 
 #include "app/admin/invocation.h"
 #include "app/admin/keyspace_text.h"
-#include "app/config/settings.h"
+#include "base/units.h"
 #include "core/catalogue/partitions.h"
 #include "core/catalogue/restore.h"
 #include "core/catalogue/units.h"
@@ -79,7 +79,7 @@ Result<void> add_mode(const Arguments& arguments, node::KeyspaceChange& change) 
     }
     if (arguments.has("unsynced_max")) change.unsynced_max = TRY(arguments.number("unsynced_max"));
     if (const std::string text = arguments.text("lag_max"); !text.empty()) {
-        const uint64_t millis = config::millis_of(text).value_or(0);
+        const uint64_t millis = units::millis_of(text).value_or(0);
         if (millis < kLagMsLeast || millis > dial::kAgeMsMax)
             return invalid("lag_max: takes a time from 10ms to 1h, such as 500ms or 2s, not '" +
                            text + "'");
@@ -97,19 +97,19 @@ Result<void> add_history(const Arguments& arguments, node::KeyspaceChange& chang
     if (std::string text = arguments.text("history"); !text.empty()) {
         if (resp::equals_ignoring_case("off", text)) text = "0";
         const bool usual = resp::equals_ignoring_case("on", text);
-        const auto millis = usual ? feed::kDefaultRetention.millis : config::millis_of(text);
+        const auto millis = usual ? feed::kDefaultRetention.millis : units::millis_of(text);
         if (!millis || (*millis && *millis < least.millis) || *millis > most.millis)
             return invalid("history: takes on, off, or a time from " +
-                           config::text_of_time(least.millis) + " to " +
-                           config::text_of_time(most.millis) + " such as 10min or 48h, not '" +
+                           units::text_of_time(least.millis) + " to " +
+                           units::text_of_time(most.millis) + " such as 10min or 48h, not '" +
                            text + "'");
         change.history_ms = millis;
     }
     if (const std::string text = arguments.text("history_bytes"); !text.empty()) {
         change.history_bytes = whole_number(text);
         if (change.history_bytes < least.bytes || change.history_bytes > most.bytes)
-            return invalid("history_bytes: takes " + config::text_of_bytes(least.bytes) + " to " +
-                           config::text_of_bytes(most.bytes) + ", not " + text + " bytes");
+            return invalid("history_bytes: takes " + units::text_of_bytes(least.bytes) + " to " +
+                           units::text_of_bytes(most.bytes) + ", not " + text + " bytes");
     }
     return {};
 }

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "app/config/settings.h"
+#include "base/units.h"
 #include "client/console/text.h"
 
 namespace asterias::app {
@@ -114,7 +114,7 @@ std::string terms_text(const admin::KeyspaceList::Keyspace& k) {
     if (k.consistency != "default") text += " --consistency " + k.consistency;
     if (k.conflicts) text += " --conflicts " + *k.conflicts;
     if (k.unsynced_max > 0U) text += fmt::format(" --unsynced-max {}", *k.unsynced_max);
-    if (k.lag_max_ms) text += " --lag-max " + config::text_of_time(*k.lag_max_ms);
+    if (k.lag_max_ms) text += " --lag-max " + units::text_of_time(*k.lag_max_ms);
     if (k.without && !k.without->empty())
         text += fmt::format(" --without {}", fmt::join(*k.without, ","));
     return text.empty() ? text : "  Settings:" + text + "\n";
@@ -147,12 +147,12 @@ std::string text_of(const admin::KeyspaceList::Keyspace& k) {
                             k.partitions_auto ? ". The number follows its size and load" : "");
     if (k.bytes_max)
         text += fmt::format(
-            "  At most {}. Beyond that, {}.\n", config::text_of_bytes(k.bytes_max),
+            "  At most {}. Beyond that, {}.\n", units::text_of_bytes(k.bytes_max),
             k.evict ? "the least recently used keys are deleted" : "writes are refused");
     if (k.history_ms)
         text +=
             fmt::format("  The feed keeps its changes for {}, and {} of them at most.\n",
-                        config::text_of_time(k.history_ms), config::text_of_bytes(k.history_bytes));
+                        units::text_of_time(k.history_ms), units::text_of_bytes(k.history_bytes));
     return text + content_text(k) + promise_text(k) + (k.usage ? usage_text(*k.usage) : "");
 }
 

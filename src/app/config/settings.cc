@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <charconv>
 #include <concepts>
-#include <initializer_list>
-#include <limits>
 #include <utility>
 #include <vector>
 
 #include "app/config/nearest.h"
+#include "base/ascii.h"
+#include "base/units.h"
 #include "edge/shared/feed/notifications.h"
 #include "facet/names/address.h"
 #include "proto/dns/message.h"
@@ -63,7 +63,7 @@ Result<std::string> checked_job_paths(std::string_view text) {
 // The time-out must hold three heartbeats. A text that is no time is refused later.
 Result<std::string> checked_election_timeout(std::string_view text) {
     constexpr uint64_t kLeastMillis = 300;
-    if (const auto millis = millis_of(text); millis && *millis > 0 && *millis < kLeastMillis)
+    if (const auto millis = units::millis_of(text); millis && *millis > 0 && *millis < kLeastMillis)
         return fail(Errc::InvalidArgument,
                     "takes 0, or 300ms to 1min, not '" + std::string(text) + "'");
     return std::string(text);
@@ -218,83 +218,18 @@ std::vector<Row> merged_rows() {
     return all;
 }
 
-struct Unit {
-    const char* name;
-    uint64_t factor;
-};
-constexpr Unit kByteUnits[] = {{"GiB", kGiB}, {"MiB", kMiB}, {"KiB", kKiB}, {"B", 1}};
-// Days stand last, so they are read and never printed.
-constexpr Unit kTimeUnits[] = {
-    {"h", kHour}, {"min", kMinute}, {"s", 1000}, {"ms", 1}, {"d", 24 * kHour}};
-
-std::span<const Unit> units_of(Kind kind) {
-    if (kind == Kind::Bytes) return kByteUnits;
-    if (kind == Kind::Time) return kTimeUnits;
-    return {};
-}
-
-// In the largest unit that gives a whole number.
 std::string number_text(Kind kind, uint64_t value) {
-    for (const Unit& unit : units_of(kind))
-        if (value % unit.factor == 0 && value > 0)
-            return std::to_string(value / unit.factor) + unit.name;
-    return std::to_string(value);
+    return kind == Kind::Bytes  ? units::text_of_bytes(value)
+           : kind == Kind::Time ? units::text_of_time(value)
+                                : std::to_string(value);
 }
 
-std::string lower(std::string_view text) {
-    std::string small(text);
-    for (char& c : small)
-        c = c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c;
-    return small;
-}
-
-// People type `64 mb` and `1g`, too: all of these count in steps of 1,024. And `5 sec`, `1 Hour`;
-// `m` is minutes, as in most programs.
-bool is_unit(Kind kind, const Unit& unit, std::string_view text) {
-    const std::string small = lower(text), name = lower(unit.name);
-    if (small == name) return true;
-    if (kind == Kind::Bytes)
-        return name != "b" && small[0] == name[0] &&
-               (small.size() == 1 || small.substr(1) == "b" || small.substr(1) == "ib");
-    const auto any = [&](std::initializer_list<std::string_view> words) {
-        return std::ranges::find(words, small) != words.end();
-    };
-    if (name == "d") return any({"day", "days"});
-    if (name == "h") return any({"hr", "hrs", "hour", "hours"});
-    if (name == "min") return any({"m", "mins", "minute", "minutes"});
-    if (name == "s") return any({"sec", "secs", "second", "seconds"});
-    return any({"msec", "msecs", "millisecond", "milliseconds"});
-}
-
-// "1.5GiB": whole in the smallest unit, or it is none.
 bool parse_number(Kind kind, std::string_view text, uint64_t& value) {
-    constexpr uint64_t kDigitsMax = std::numeric_limits<uint64_t>::max() / 100;
-    size_t digits = 0;
-    uint64_t parts = 1;  // the number is value / parts
-    bool point = false;
-    for (value = 0; digits < text.size(); ++digits) {
-        const char c = text[digits];
-        if (c == '.' && digits > 0 && !std::exchange(point, true)) continue;
-        if (c < '0' || c > '9') break;
-        if (value > kDigitsMax || parts > kDigitsMax) return false;
-        value = value * 10 + static_cast<uint64_t>(c - '0');
-        if (point) parts *= 10;
-    }
-    if (digits == 0 || text[digits - 1] == '.') return false;
-    std::string_view unit = text.substr(digits);
-    while (unit.starts_with(' '))
-        unit.remove_prefix(1);
-    if (kind == Kind::Bytes && unit.size() > 2 && unit.ends_with("/s")) unit.remove_suffix(2);
-    if (unit.empty()) return !point && (kind != Kind::Time || value == 0);  // 5 of what?
-    for (const Unit& u : units_of(kind))
-        if (is_unit(kind, u, unit)) {
-            if (value > std::numeric_limits<uint64_t>::max() / u.factor) return false;
-            value *= u.factor;
-            if (value % parts != 0) return false;
-            value /= parts;
-            return true;
-        }
-    return false;
+    const auto number = kind == Kind::Bytes  ? units::bytes_of(text)
+                        : kind == Kind::Time ? units::millis_of(text)
+                                             : units::count_of(text);
+    value = number.value_or(0);
+    return number.has_value();
 }
 
 bool parse_signed(const Row& row, std::string_view text, uint64_t& value) {
@@ -337,22 +272,6 @@ std::string shown(const Row& row, Number value) {
 std::span<const Row> rows() {
     static const std::vector<Row> kAll = merged_rows();
     return kAll;
-}
-
-std::string text_of_bytes(uint64_t bytes) { return number_text(Kind::Bytes, bytes); }
-
-std::optional<uint64_t> bytes_of(std::string_view text) {
-    uint64_t value = 0;
-    if (!parse_number(Kind::Bytes, text, value)) return std::nullopt;
-    return value;
-}
-
-std::string text_of_time(uint64_t millis) { return number_text(Kind::Time, millis); }
-
-std::optional<uint64_t> millis_of(std::string_view text) {
-    uint64_t value = 0;
-    if (!parse_number(Kind::Time, text, value)) return std::nullopt;
-    return value;
 }
 
 uint16_t port_of(const Row& row, const Settings& settings) {
@@ -408,7 +327,7 @@ Result<void> set(const Row& row, Settings& settings, std::string_view asked) {
     };
     uint64_t number = 0;
     const bool word = row.kind == Kind::Choice || row.kind == Kind::Flag;
-    std::string text = word ? lower(asked) : std::string(asked);
+    std::string text = word ? lower_case(asked) : std::string(asked);
     if (row.normalise) text = TRY(row.normalise(text));
     if (row.kind == Kind::Choice && !is_choice(row, text)) return refuse();
     if (row.kind == Kind::Flag && text != "true" && text != "false") return refuse();

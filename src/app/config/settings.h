@@ -94,13 +94,6 @@ std::string environment_of(const Row& row);  // "ASTERIAS_RESP_PORT"
 // What may be written: "1 to 64", "human or json", "1KiB to 1GiB".
 std::string range_of(const Row& row);
 
-// "2GiB", "512 mb", "1.5g" or a number of bytes. nullopt: it is none of these.
-std::optional<uint64_t> bytes_of(std::string_view text);
-std::string text_of_bytes(uint64_t bytes);
-// "10min", "24 hours" or "0". nullopt: it is none of these.
-std::optional<uint64_t> millis_of(std::string_view text);
-std::string text_of_time(uint64_t millis);
-
 // Sets the field of `row` from `text`: a number, with a unit where there is one (64MiB, 300ms), a
 // name. Errors: InvalidArgument; the text says what would be right, not which row it was.
 Result<void> set(const Row& row, Settings& settings, std::string_view text);

@@ -1,6 +1,6 @@
 #include "app/admin/secure/options.h"
 
-#include "app/config/settings.h"
+#include "base/units.h"
 #include "client/console/private_file.h"
 #include "runtime/epoll/password.h"
 
@@ -24,7 +24,7 @@ NewPassword draw_password() {
 }
 
 Result<Duration> token_lifetime(const std::string& text) {
-    const uint64_t millis = config::millis_of(text).value_or(0);
+    const uint64_t millis = units::millis_of(text).value_or(0);
     if (millis > 0 && millis <= static_cast<uint64_t>(kTokenLifetimeMax / milliseconds(1)))
         return milliseconds(millis);
     return fail(Errc::InvalidArgument,
