@@ -4,8 +4,7 @@
 #include <cstdio>
 #include <optional>
 
-#include <CLI/CLI.hpp>
-
+#include "proto/cli/parse.h"
 #include "sim/mutants.h"
 #include "sim/scenarios.h"
 #include "sim/story.h"
@@ -45,40 +44,38 @@ std::string footer(const std::string& program) {
            program + " --seed 7 --trace\n  " + program + " --seed 7 --view run.html";
 }
 
-void declare(CLI::App& cli, Asked& asked) {
+void declare(cli::Command& command, Asked& asked) {
     SweepPlan& plan = asked.plan;
-    cli.add_option("--scenario", plan.scenario, "Name of a built-in scenario, or a file")
-        ->capture_default_str();
-    cli.add_flag("--list", asked.list,
-                 "List the built-in scenarios, or the planted bugs with --mutants");
-    cli.add_flag("--show", asked.show, "Print the text of the scenario");
-    auto* seeds = cli.add_option("--seeds", plan.seeds, "Number of seeds to run")
-                      ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 40))
-                      ->capture_default_str();
-    auto* from = cli.add_option("--from", plan.from, "First seed")->capture_default_str();
-    auto* seed =
-        cli.add_option("--seed", asked.seed, "Run only this seed")->excludes(seeds)->excludes(from);
-    cli.add_option("--jobs", plan.jobs, "Number of seeds that run at the same time")
-        ->check(CLI::Range(size_t{1}, size_t{256}))
-        ->capture_default_str();
-    auto* trace = cli.add_flag("--trace", asked.trace, "Print what happens")->needs(seed);
-    cli.add_flag("--operations", asked.operations,
-                 "With --trace, also print every operation, and every log line of the nodes")
-        ->needs(trace);
-    cli.add_flag("--no-shrink", asked.no_shrink,
-                 "Do not search for a smaller scenario in which the first failing seed fails");
-    cli.add_flag("--hash", plan.hashes, "Print a hash of each run");
-    auto* twice =
-        cli.add_flag("--twice", plan.twice, "Run each seed twice, and compare the hashes");
-    cli.add_option("--view", asked.view, "Write a page that replays the run")
-        ->type_name("FILE.html")
-        ->needs(seed)
-        ->excludes(trace)
-        ->excludes(twice);
-    cli.add_flag(
+    command.option("--scenario", plan.scenario, "Name of a built-in scenario, or a file")
+        .shows_default();
+    command.option("--list", asked.list,
+                   "List the built-in scenarios, or the planted bugs with --mutants");
+    command.option("--show", asked.show, "Print the text of the scenario");
+    command.option("--seeds", plan.seeds, "Number of seeds to run")
+        .range(uint64_t{1}, uint64_t{1} << 40)
+        .shows_default();
+    command.option("--from", plan.from, "First seed").shows_default();
+    command.option("--seed", asked.seed, "Run only this seed").excluded = {"--seeds", "--from"};
+    command.option("--jobs", plan.jobs, "Number of seeds that run at the same time")
+        .range(1U, 256U)
+        .shows_default();
+    command.option("--trace", asked.trace, "Print what happens").needs("--seed");
+    command
+        .option("--operations", asked.operations,
+                "With --trace, also print every operation, and every log line of the nodes")
+        .needs("--trace");
+    command.option("--no-shrink", asked.no_shrink,
+                   "Do not search for a smaller scenario in which the first failing seed fails");
+    command.option("--hash", plan.hashes, "Print a hash of each run");
+    command.option("--twice", plan.twice, "Run each seed twice, and compare the hashes");
+    command.option("--view", asked.view, "Write a page that replays the run")
+        .type("FILE.html")
+        .needs("--seed")
+        .excluded = {"--trace", "--twice"};
+    command.option(
         "--mutants", asked.mutants,
         "Plant each known bug in turn, which the checkers must catch (preset `mutants` only)");
-    cli.add_option("--mutant", asked.mutant,
+    command.option("--mutant", asked.mutant,
                    "Plant this bug in the run, or try only this one with --mutants");
 }
 
@@ -146,24 +143,24 @@ int carry_out(Asked asked) {
 
 }  // namespace
 
-int run_command(int argc, const char* const* argv, const std::string& program) {
-    CLI::App cli{
+int run_command(const std::string& program, const std::vector<std::string>& words) {
+    cli::Command command(
+        program,
         "Run simulated clusters under faults, and check what their clients see. The simulator "
-        "runs the\n"
-        "code of the nodes in virtual time, with crashes, network cuts, lost messages, failing "
-        "disks and\n"
-        "wrong clocks.",
-        program};
+        "runs the\ncode of the nodes in virtual time, with crashes, network cuts, lost messages, "
+        "failing disks and\nwrong clocks.");
     Asked asked;
     asked.plan.program = program;
-    declare(cli, asked);
-    cli.footer(footer(program));
-    try {
-        cli.parse(argc, argv);
-    } catch (const CLI::ParseError& e) {
-        return cli.exit(e) == 0 ? kPassed : kUsage;
+    declare(command, asked);
+    command.footer = footer(program);
+    const cli::Parsed parsed = cli::parse(command, words);
+    if (parsed.outcome == cli::Parsed::Outcome::Run) return carry_out(std::move(asked));
+    if (parsed.outcome == cli::Parsed::Outcome::Help) {
+        std::fputs(parsed.text.c_str(), stdout);
+        return kPassed;
     }
-    return carry_out(std::move(asked));
+    std::fprintf(stderr, "%s\nRun with --help for more information.\n", parsed.text.c_str());
+    return kUsage;
 }
 
 }  // namespace asterias::sim

@@ -2,12 +2,13 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 namespace asterias::sim {
 
-// Runs what argv[1..argc) asks for; prints to standard output, what is wrong with the asking to
-// standard error. `program` stands in help, and in lines that replay a seed. Forks: call it before
-// there is a second thread. Returns the exit code: 0 passed, 1 failed, 2 wrong use.
-int run_command(int argc, const char* const* argv, const std::string& program);
+// `words` are the arguments. `program` stands in the help, and in lines that replay a seed.
+// Returns the exit code: 0 passed, 1 failed, 2 wrong use.
+// Requires: no second thread runs, because the simulator forks.
+int run_command(const std::string& program, const std::vector<std::string>& words);
 
 }  // namespace asterias::sim

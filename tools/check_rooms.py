@@ -44,7 +44,7 @@ HEAVY = {
     "protozero/": {"proto/etcd"},
     "grpcpp/": set(),
     "spdlog/": {"client/console"},
-    "CLI/": {"app", "sim"},
+    "CLI/": {"proto/cli"},
     "toml++/": {"app/config"},
     "fmt/": None,  # any room
 }

@@ -1,4 +1,4 @@
-// The program asterias.
+// The program asterias, and the list of its commands.
 #include <cerrno>
 #include <cstdio>
 
@@ -8,6 +8,22 @@
 #include "runtime/sandbox/launcher.h"
 
 namespace asterias::app {
+
+// Each row declares its function where it calls it. app/parser/README.md describes the rows.
+#define CLI_CALL(function)            \
+    [](cli::Command& command) {       \
+        void function(cli::Command&); \
+        function(command);            \
+    }
+#define CLI_COMMAND(name, task, place, help) \
+    {#name, CLI_CALL(declare_##name), cli::Task::task, place, help},
+#define CLI_OPERATOR_COMMAND(name, task, place) {#name, nullptr, cli::Task::task, place},
+#define CLI_ADDITION(name, function) {#name, CLI_CALL(function)},
+constexpr CommandRow kCommandRows[] = {
+#include "gathered/cli.def"
+#include "gathered/cli_late.def"
+};
+
 namespace {
 
 // Half an answer, as on a full disk, must not pass for a whole one. Whoever closed a pipe knows.
@@ -27,6 +43,7 @@ const char* malloc_conf = "narenas:1,dirty_decay_ms:1000";
 int main(int argc, char** argv) {
     if (argc == 2 && argv[1] == asterias::sandbox::kWorkerWord)
         return asterias::sandbox::run_worker();
-    asterias::app::escape_standard_streams();
-    return asterias::app::told_whole(asterias::app::run_program(argc, argv));
+    using namespace asterias::app;
+    escape_standard_streams();
+    return told_whole(run_program(kCommandRows, {argv + 1, argv + argc}));
 }

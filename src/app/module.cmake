@@ -1,1 +1,4 @@
-module(COLD DEPS base client/console app/parser runtime/sandbox)
+gather(early_commands */*/cli.def gathered/cli.def)
+gather(late_commands */*/cli_late.def gathered/cli_late.def)
+set(EARLY_MODULES base proto/cli client/console runtime/sandbox ${early_commands})
+module(COLD DEPS ${EARLY_MODULES} ${late_commands})

@@ -42,41 +42,6 @@ struct KvOptions {
 int run_kv(const KvOptions& options);
 int run_watch(const KvOptions& options, const Caller& caller, RedisDoors doors);
 
-struct LockRunOptions {
-    bool elects = false;  // it stands again when it has lost
-    AccessOptions access;
-    std::string name, value;
-    std::vector<std::string> command;
-    double ttl_s = 10;
-    std::optional<double> wait_s;
-    bool shared = false;
-    uint32_t limit = 0;  // of a semaphore
-    bool json = false;
-};
-// The exit code of the program. kCheckFailed: the lock was not free in time, or was lost.
-int run_under_lock(const LockRunOptions& options);
-
-struct ServiceOptions {
-    std::string op;  // register | deregister | link | unlink | list | find | watch
-    AccessOptions access;
-    std::string name, id;
-    std::string target;                   // of a link, or ADDRESS:PORT
-    std::vector<std::string> attributes;  // NAME=VALUE
-    std::optional<uint32_t> weight, check_port, failures;
-    std::optional<double> ttl_s, every_s, timeout_s;
-    bool tcp = false;
-    std::string http_path;
-    std::string under, where;
-    bool all = false, stale = false;
-    double seconds = 0;  // watch; 0: no end
-    uint64_t count = 0;  // watch: changes; 0: no end
-    bool json = false;
-};
-// kCheckFailed: find has found nothing, or there was nothing to remove.
-int run_service(const ServiceOptions& options);
-// The words of SERVICE.REGISTER. Errors: InvalidArgument.
-Result<RespClient::Command> registration_of(const ServiceOptions& options);
-
 struct TopOptions {
     std::string address;   // HOST:PORT of nodes, with commas; see door_of()
     AccessOptions access;  // of the reads that measure; its nodes are not used

@@ -20,9 +20,12 @@ public:
 
     // nullopt: there was no answer, or one that may change.
     std::optional<resp::Value> ask(const RespClient::Command& command, Duration within) {
-        if (!client_)
-            if (auto entered = doors_.enter(true)) client_ = std::move(*entered);
-        if (!client_) return std::nullopt;
+        if (!client_) {
+            auto entered = doors_.enter(true);
+            is_refused_ = !entered && entered.error() == kRefused;
+            if (!entered) return std::nullopt;
+            client_ = std::move(*entered);
+        }
         client_->set_timeout(within);
         auto answer = client_->call(command);
         if (answer && (!answer->is_error() || exit_code_of(*answer) != kFailed))
@@ -31,10 +34,13 @@ public:
         doors_.pass_on();
         return std::nullopt;
     }
+    // True if the last ask() has failed because the node refuses the login.
+    bool is_refused() const { return is_refused_; }
 
 private:
     RedisDoors doors_;
     std::optional<RespClient> client_;
+    bool is_refused_ = false;
 };
 
 }  // namespace asterias::app

@@ -1,5 +1,5 @@
 // app/cli/port_operation.h: operations of the command line that are commands of the Redis port, as
-// data. The parser declares `asterias queue` and `asterias topic` from tables of these.
+// data, and the check of their replies.
 #pragma once
 
 #include <map>
@@ -9,6 +9,7 @@
 
 #include "client/access.h"
 #include "client/console/version.h"
+#include "proto/cli/command.h"
 
 namespace asterias::app {
 
@@ -42,6 +43,10 @@ struct PortOptions {
     std::map<std::string, std::vector<std::string>> given;
     bool json = false;
 };
+
+// Adds the operation, with those of `arguments` that belong to it. Both outlive `parent`.
+void add_port_operation(cli::Command& parent, const PortOperation& operation,
+                        std::span<const PortArgument> arguments, int (*run)(const PortOptions&));
 
 enum class Effect : uint8_t { Reads, Changes };
 // An error is the exit code, and its reason is printed already.

@@ -3,9 +3,9 @@
 #include <cstdio>
 #include <filesystem>
 
-#include "app/flow/commands.h"
 #include "app/cli/port_operation.h"
 #include "app/config/toml_document.h"
+#include "app/flow/commands.h"
 #include "client/console/json_output.h"
 #include "client/console/private_file.h"
 #include "client/console/text.h"

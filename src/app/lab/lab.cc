@@ -1,4 +1,5 @@
-#include "app/lab/lab.h"
+// asterias lab, whose experiments are in lab/experiments, and asterias sim.
+#include "lab/experiments/lab.h"
 
 #include <cerrno>
 #include <cstdio>
@@ -6,18 +7,28 @@
 #include <fstream>
 #include <iostream>
 
-#include "app/cli/commands.h"
 #include "app/config/nearest.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
+#include "client/console/version.h"
 #include "client/operate.h"
-#include "lab/experiments/lab.h"
+#include "proto/cli/command.h"
+#include "sim/command.h"
 #include "sim/replay/page.h"
 
 namespace asterias::app {
 namespace {
 
 constexpr size_t kCalmBytesMax = 64 * 1024 * 1024;
+
+struct LabOptions {
+    std::string name;  // or empty to list the experiments
+    std::string file;  // for `calm`
+    std::string members, seed, quorum;
+    std::vector<std::string> faults;
+    std::string view;
+    bool json = false;
+};
 
 json::Object json_of_table(const lab::Table& table) {
     const auto json_of_row = [&table](const std::vector<lab::Cell>& row) {
@@ -123,8 +134,7 @@ std::string command_of(const LabOptions& options) {
     return text;
 }
 
-}  // namespace
-
+// kCheckFailed: a protocol has broken a rule that it promises.
 int run_lab(const LabOptions& options) {
     const Caller caller{"lab", "", options.json};
     const bool view = !options.view.empty();
@@ -142,6 +152,40 @@ int run_lab(const LabOptions& options) {
     else
         std::fputs(text_of(*report).c_str(), stdout);
     return report->passed() ? kDone : kCheckFailed;
+}
+
+}  // namespace
+
+void declare_lab(cli::Command& command) {
+    auto& given = command.state<LabOptions>();
+    command.option("name", given.name, "Name of the experiment; by default, all are listed");
+    command.option("file", given.file,
+                   "File with Redis commands for the experiment calm, or - for standard input");
+    const auto add = [&](const char* name, auto& variable, const char* type, const char* help) {
+        command.option(name, variable, help).type(type).needs("name");
+    };
+    add("--members", given.members, "N", "Number of members");
+    add("--faults", given.faults, "TEXT",
+        "crash, cut, churn, loss, duplicate, reorder, all or none, separated by commas; each can "
+        "have a share, as in crash=30%");
+    add("--quorum", given.quorum, "N,R,W",
+        "Replicas, read quorum and write quorum of the ring; by default, 3,2,2");
+    add("--seed", given.seed, "N",
+        "Seed of the run; the same seed gives the same run; by default, 1");
+    add("--view", given.view, "FILE.html", "Write an HTML page that replays the run");
+    command.json(given.json);
+    command.footer =
+        "Exit code 4 if a protocol breaks a rule that it promises under these faults.\n"
+        "Examples:\n  asterias lab compare\n  asterias lab 2pc --faults crash --view run.html\n"
+        "  asterias lab chord --members 10000 --faults crash=30%,loss";
+    command.run = [&] { return run_lab(given); };
+}
+
+// The simulator is also a program of its own, which has the same options.
+void declare_sim(cli::Command& command) {
+    command.run_unparsed = [](const cli::Words& words) {
+        return sim::run_command(program_invocation_name + std::string(" sim"), words);
+    };
 }
 
 }  // namespace asterias::app

@@ -1,1 +1,1 @@
-module(COLD DEPS client/console app/admin service/lock)
+module(COLD DEPS base wire/errors service/lock client client/console app/admin app/cli)

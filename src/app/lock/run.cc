@@ -10,15 +10,28 @@
 #include <thread>
 #include <unistd.h>
 
-#include "app/cli/commands.h"
 #include "app/cli/guarded_program.h"
 #include "app/cli/hold_link.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
+#include "client/login.h"
+#include "client/options.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
+
+struct LockRunOptions {
+    bool elects = false;  // it campaigns again after it has lost the lock
+    AccessOptions access;
+    std::string name, value;
+    std::vector<std::string> command;
+    double ttl_s = 10;
+    std::optional<double> wait_s;
+    bool shared = false;
+    uint32_t limit = 0;  // of a semaphore
+    bool json = false;
+};
 
 constexpr Duration kHoldStep = milliseconds(20), kHoldRetry = milliseconds(100);
 constexpr Duration kAskWait = seconds(1);  // of one request; the place in the queue stays
@@ -111,7 +124,7 @@ private:
     void release() {
         const Duration end = uptime() + kReleasePatience;
         while (lease_ && !link_.ask({"LEASE.REVOKE", lease_->id}, seconds(2))) {
-            if (lease_->left() <= Duration()) break;
+            if (lease_->left() <= Duration() || link_.is_refused()) break;
             if (uptime() >= end) {
                 report("unreleased", "no leader answers, so the lock is free only after --ttl");
                 break;
@@ -152,8 +165,10 @@ private:
             auto answer = lease_ ? std::nullopt : grant();
             const Duration wait = has_told ? std::min(kAskWait, end - uptime()) : Duration();
             if (lease_) answer = link_.ask(request(wait), kAskWait + seconds(5));
+            if (link_.is_refused() || (answer && errors::is(*answer, errors::NoAuth)))
+                return std::unexpected(caller_.fail(kRefused, kPasswordWays));
             if (answer && errors::is(*answer, errors::NoLease, errors::NoClaim, errors::NoMember,
-                                     errors::NotFound, errors::NoKeyspace, errors::NoAuth)) {
+                                     errors::NotFound, errors::NoKeyspace)) {
                 lease_.reset();
                 continue;
             }
@@ -221,8 +236,7 @@ private:
     int stop_signal_ = 0;  // after it, an election is not entered again
 };
 
-}  // namespace
-
+// Returns the exit code of the program, or kCheckFailed if the lock was lost or not free in time.
 int run_under_lock(const LockRunOptions& options) {
     const Caller caller{options.elects ? "elect run" : "lock run", "--node", options.json};
     auto doors = RedisDoors::make(options.access, caller);
@@ -231,6 +245,53 @@ int run_under_lock(const LockRunOptions& options) {
     for (const int number : kPassedOn)
         catch_signal(number);
     return LockRun(options, caller, *doors).run();
+}
+
+LockRunOptions& as_lock_run(cli::Command& op, const char* name_help) {
+    auto& lock = op.state<LockRunOptions>();
+    op.option("name", lock.name, name_help).required();
+    op.option("command", lock.command, "Program and its arguments, after --").required();
+    op.option("--ttl", lock.ttl_s,
+              "Seconds without contact after which the holder is considered dead")
+        .shows_default()
+        .seconds(1, 86400);
+    op.json(lock.json, "Print events as JSON on standard error, one per line");
+    add_node_options(op, lock.access);
+    op.run = [&] { return run_under_lock(lock); };
+    return lock;
+}
+
+}  // namespace
+
+void add_lock_run(cli::Command& command) {
+    auto& op = command.add(
+        "run", "Wait for a lock, run a program, and stop the program if the lock is lost",
+        "The program finds its fencing token in ASTERIAS_TOKEN, and the name in ASTERIAS_LOCK.\n"
+        "The exit code is that of the program, or 4 if the lock was lost or not acquired in time.\n"
+        "Example: asterias lock run jobs:nightly -- ./report.sh");
+    auto& lock = as_lock_run(op, "Name of the lock");
+    op.option("--wait", lock.wait_s, "Seconds to wait for the lock; by default, there is no limit")
+        .seconds(0, 1e9);
+    op.option("--shared", lock.shared, "Hold the lock together with other shared holders");
+    op.option("--limit", lock.limit, "Use the lock as a semaphore with this number of permits")
+        .range(1, 10'000)
+        .excludes("--shared");
+}
+
+void declare_elect(cli::Command& command) {
+    auto& op = command.add(
+        "run",
+        "Run a program while this process is the leader, and campaign again if it loses the "
+        "leadership",
+        "Copies can overlap after a pause, so the program receives a fencing token in "
+        "ASTERIAS_TOKEN.\n"
+        "If the program exits, this command resigns and returns the program's exit code.\n"
+        "Example: asterias elect run scheduler --value 10.0.0.7:9000 -- ./scheduler");
+    auto& lock = as_lock_run(op, "Name of the election");
+    lock.elects = true;
+    op.option("--value", lock.value,
+              "Value that ELECTION.LEADER reports for this process, such as an address; by "
+              "default, HOST:PID");
 }
 
 }  // namespace asterias::app

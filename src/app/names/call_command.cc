@@ -4,8 +4,8 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "app/names/commands.h"
 #include "app/cli/hold_link.h"
+#include "app/names/commands.h"
 #include "client/console/json_output.h"
 #include "client/console/private_file.h"
 #include "client/console/text.h"

@@ -1,13 +1,35 @@
-// app/names/commands.h: the commands for calls by name. Each returns the exit code.
+// app/names/commands.h: asterias service, route and call. Each function returns the exit code.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "app/cli/commands.h"
+#include "client/access.h"
+#include "client/console/version.h"
 
 namespace asterias::app {
+
+struct ServiceOptions {
+    std::string op;  // register | deregister | link | unlink | list | find | watch
+    AccessOptions access;
+    std::string name, id;
+    std::string target;                   // of a link, or ADDRESS:PORT
+    std::vector<std::string> attributes;  // NAME=VALUE
+    std::optional<uint32_t> weight, check_port, failures;
+    std::optional<double> ttl_s, every_s, timeout_s;
+    bool tcp = false;
+    std::string http_path;
+    std::string under, where;
+    bool all = false, stale = false;
+    double seconds = 0;  // watch; 0: no end
+    uint64_t count = 0;  // watch: changes; 0: no end
+    bool json = false;
+};
+// kCheckFailed: find has found nothing, or there was nothing to remove.
+int run_service(const ServiceOptions& options);
+// The words of SERVICE.REGISTER. Errors: InvalidArgument.
+Result<RespClient::Command> registration_of(const ServiceOptions& options);
 
 // Each member is a path with dots and a JSON value.
 using RuleMembers = std::vector<std::pair<std::string, std::string>>;

@@ -1,9 +1,9 @@
 // asterias route, and the operations of asterias service on rules: the commands PROXY.*.
 #include <cstdio>
 
-#include "app/names/rule_text.h"
 #include "app/cli/port_operation.h"
 #include "app/config/toml_document.h"
+#include "app/names/rule_text.h"
 #include "client/console/json_output.h"
 #include "client/console/private_file.h"
 #include "client/console/text.h"

@@ -7,8 +7,8 @@
 #include <set>
 #include <thread>
 
-#include "app/cli/commands.h"
 #include "app/cli/port_operation.h"
+#include "app/names/commands.h"
 #include "base/hash.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"

@@ -9,9 +9,9 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include "app/names/program_server.h"
 #include "app/cli/guarded_program.h"
 #include "app/cli/hold_link.h"
+#include "app/names/program_server.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "wire/errors/kinds.h"

@@ -3,23 +3,24 @@
 #include <functional>
 #include <map>
 
-#include "app/parser/tree.h"
+#include "app/parser/help.h"
 
 namespace asterias::app {
 namespace {
 
-std::string at_of(const CommandWord& command) {
-    std::string at;
-    for (const auto& word : command.path)
-        at += "/" + word;
-    return at;
+using cli::joined;
+
+std::string at_of(const cli::Command& command) {
+    return command.parent ? at_of(*command.parent) + "/" + command.name : "";
 }
 
-std::string joined(const std::vector<std::string>& words, const char* between) {
-    std::string all;
-    for (const auto& word : words)
-        all += (all.empty() ? "" : between) + word;
-    return all;
+// True if the value of the option is the name of a file.
+bool is_file(const cli::Option& option) {
+    const std::string& last = option.names.back();
+    bool file = (option.type_name + option.labels).contains("FILE") || last.ends_with("file");
+    for (const char* name : {"config", "-cert", "-key", "-ca", "data"})
+        file |= !option.is_positional() && last.ends_with(name);
+    return file;
 }
 
 // '...' of a shell, on one line.
@@ -30,22 +31,22 @@ std::string quoted(const std::string& text, const char* quote = "'\\''") {
     return out + "'";
 }
 
-std::string places(const CommandWord& root) {
+std::string places(const cli::Command& root) {
     std::vector<std::string> all;
     for (const auto* command : all_of(root))
-        if (!command->path.empty()) all.push_back(at_of(*command));
+        if (command->parent) all.push_back(at_of(*command));
     return joined(all, "|");
 }
 
 // Branches of a case over "PLACE OPTION": what may follow an option.
-std::string value_branches(const CommandWord& root, const std::string& files,
+std::string value_branches(const cli::Command& root, const std::string& files,
                            const std::function<std::string(const std::string&)>& words) {
     std::map<std::string, std::string> patterns;  // by what is done
     for (const auto* command : all_of(root))
         for (const auto& option : command->options) {
-            if (option.positional || !option.takes_value) continue;
+            if (option.is_positional() || option.is_flag()) continue;
             std::string& all = patterns[!option.choices.empty() ? words(joined(option.choices, " "))
-                                        : option.file           ? files
+                                        : is_file(option)       ? files
                                                                 : ":"];
             for (const auto& name : option.names)
                 all += (all.empty() ? "" : "|") + quoted(at_of(*command) + " " + name);
@@ -56,28 +57,28 @@ std::string value_branches(const CommandWord& root, const std::string& files,
     return text;
 }
 
-bool takes_file(const CommandWord& command) {
+bool takes_file(const cli::Command& command) {
     for (const auto& option : command.options)
-        if (option.positional && option.file) return true;
+        if (option.is_positional() && is_file(option)) return true;
     return false;
 }
 
 // The choices of a positional, too.
-std::vector<std::pair<std::string, std::string>> words_at(const CommandWord& command) {
+std::vector<std::pair<std::string, std::string>> words_at(const cli::Command& command) {
     std::vector<std::pair<std::string, std::string>> words;
     for (const auto& below : command.commands)
-        words.emplace_back(below.path.back(), below.what);
+        words.emplace_back(below.name, below.help);
     for (const auto& option : command.options)
-        if (option.positional)
+        if (option.is_positional())
             for (const auto& choice : option.choices)
-                words.emplace_back(choice, option.what);
+                words.emplace_back(choice, option.help);
         else
             for (const auto& name : option.names)
-                words.emplace_back(name, option.what);
+                words.emplace_back(name, option.help);
     return words;
 }
 
-std::string bash(const CommandWord& root) {
+std::string bash(const cli::Command& root) {
     std::string text =
         "# Completion of asterias for bash: source <(asterias completion bash)\n"
         "_asterias() {\n"
@@ -122,7 +123,7 @@ std::string bash(const CommandWord& root) {
            "complete -o filenames -F _asterias asterias\n";
 }
 
-std::string zsh(const CommandWord& root) {
+std::string zsh(const cli::Command& root) {
     std::string text =
         "#compdef asterias\n"
         "# Completion of asterias for zsh: source <(asterias completion zsh)\n"
@@ -161,16 +162,16 @@ std::string zsh(const CommandWord& root) {
            "fi\n";
 }
 
-std::string fish_option(const OptionWord& option) {
+std::string fish_option(const cli::Option& option) {
     std::string text;
     for (const auto& name : option.names)
         text += name.starts_with("--") ? " -l " + name.substr(2) : " -s " + name.substr(1);
-    if (!option.takes_value) return text;
+    if (option.is_flag()) return text;
     if (!option.choices.empty()) return text + " -x -a " + quoted(joined(option.choices, " "));
-    return text + (option.file ? " -r -F" : " -x");
+    return text + (is_file(option) ? " -r -F" : " -x");
 }
 
-std::string fish(const CommandWord& root) {
+std::string fish(const cli::Command& root) {
     std::string at = places(root);
     for (char& c : at)
         if (c == '|') c = ' ';
@@ -194,14 +195,14 @@ std::string fish(const CommandWord& root) {
             "complete -c asterias -n \"__asterias_at '" + at_of(*command) + "'\"";
         const auto what = [](const std::string& words) { return " -d " + quoted(words, "\\'"); };
         for (const auto& below : command->commands)
-            text += here + " -a " + below.path.back() + what(below.what) + "\n";
+            text += here + " -a " + below.name + what(below.help) + "\n";
         for (const auto& option : command->options)
-            if (!option.positional)
-                text += here + fish_option(option) + what(option.what) + "\n";
+            if (!option.is_positional())
+                text += here + fish_option(option) + what(option.help) + "\n";
             else if (!option.choices.empty())
                 text +=
-                    here + " -a " + quoted(joined(option.choices, " ")) + what(option.what) + "\n";
-            else if (option.file)
+                    here + " -a " + quoted(joined(option.choices, " ")) + what(option.help) + "\n";
+            else if (is_file(option))
                 text += here + " -F\n";
     }
     return text;
@@ -209,7 +210,7 @@ std::string fish(const CommandWord& root) {
 
 }  // namespace
 
-std::string completion_of(const CommandWord& root, const std::string& shell) {
+std::string completion_of(const cli::Command& root, const std::string& shell) {
     return shell == "bash" ? bash(root) : shell == "zsh" ? zsh(root) : fish(root);
 }
 

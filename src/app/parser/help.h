@@ -1,14 +1,11 @@
-// app/parser/help.h: how a user finds a command: the overview, other spellings, and the answer to a
-// command line that has a mistake. Threading: one thread.
+// app/parser/help.h: how a user finds a command: the overview, other spellings, the answer to a
+// command line that has a mistake, and the texts that list all commands. Threading: one thread.
 #pragma once
 
 #include <string>
 #include <vector>
 
-namespace CLI {
-class App;
-class ParseError;
-}  // namespace CLI
+#include "proto/cli/parse.h"
 
 namespace asterias::app {
 
@@ -17,12 +14,19 @@ inline constexpr const char* kWhatItIs =
     "It serves the clients of Redis, RabbitMQ, Kafka, MQTT, etcd, S3 and PostgreSQL.";
 
 // The text of asterias --help.
-std::string overview();
+std::string overview(const cli::Command& program);
 std::string exit_codes_text();
 // Turns `Queues ls` into `queue list`. Arguments and options stay as they are.
-std::vector<std::string> with_declared_names(const CLI::App& app, std::vector<std::string> words);
+cli::Words with_declared_names(const cli::Command& program, cli::Words words);
 // Prints the help, the version, or what is wrong with `words`. Returns the exit code.
-int answer_unparsed(const CLI::App& app, const CLI::ParseError& error,
-                    const std::vector<std::string>& words);
+int answer_unparsed(const cli::Parsed& parsed, const cli::Words& words);
+
+// The command itself and all below it, parents first.
+std::vector<const cli::Command*> all_of(const cli::Command& root);
+bool repeats(const cli::Option& option);
+// `shell` is bash, zsh or fish.
+std::string completion_of(const cli::Command& root, const std::string& shell);
+std::string manual_of(const cli::Command& root, const std::string& version);  // man(7)
+std::string json_of(const cli::Command& root);
 
 }  // namespace asterias::app

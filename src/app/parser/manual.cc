@@ -1,6 +1,6 @@
 // The tree of commands as a manual page, in the macros of man(7).
-#include "app/cli/commands.h"
-#include "app/parser/tree.h"
+#include "app/parser/help.h"
+#include "client/console/version.h"
 
 namespace asterias::app {
 namespace {
@@ -22,53 +22,44 @@ std::string roff(const std::string& text) {
     return out;
 }
 
-std::string synopsis(const CommandWord& command) {
-    std::string text = ".B " + roff(command.name()) + "\n";
+std::string synopsis(const cli::Command& command) {
+    std::string text = ".B " + roff(command.path()) + "\n";
     for (const auto& option : command.options) {
-        if (!option.positional) continue;
-        const std::string name = option.names[0] + (option.repeats ? "..." : "");
-        text += ".RI " + std::string(option.required ? "" : "[ ") + roff(name) +
-                (option.required ? "" : " ]") + "\n";
+        if (!option.is_positional()) continue;
+        const std::string name = option.names[0] + (repeats(option) ? "..." : "");
+        text += ".RI " + std::string(option.is_required ? "" : "[ ") + roff(name) +
+                (option.is_required ? "" : " ]") + "\n";
     }
     if (!command.commands.empty()) text += ".I command\n";
     return text + "[options]\n";
 }
 
-std::string paragraph(const OptionWord& option) {
-    std::string names;
-    for (const auto& name : option.names)
-        names += (names.empty() ? "" : ", ") + name;
-    std::string text = ".TP\n.B " + roff(names) + "\n" + roff(option.what);
-    if (!option.choices.empty()) {
-        std::string all;
-        for (const auto& choice : option.choices)
-            all += (all.empty() ? "" : ", ") + choice;
-        text += " (" + roff(all) + ")";
-    }
-    if (option.takes_value && !option.otherwise.empty())
-        text += "; default: " + roff(option.otherwise);
+std::string paragraph(const cli::Option& option) {
+    std::string text =
+        ".TP\n.B " + roff(cli::joined(option.names, ", ")) + "\n" + roff(option.help);
+    if (!option.choices.empty()) text += " (" + roff(cli::joined(option.choices, ", ")) + ")";
+    if (!option.is_flag() && !option.default_text.empty())
+        text += "; default: " + roff(option.default_text);
     return text + ".\n";
 }
 
 }  // namespace
 
-std::string manual_of(const CommandWord& root, const std::string& version) {
+std::string manual_of(const cli::Command& root, const std::string& version) {
     std::string text = ".\\\" Made by: asterias help --man\n.TH ASTERIAS 1 \"\" \"asterias " +
                        version +
                        "\" \"User commands\"\n"
                        ".SH NAME\nasterias \\- many machines, one computer\n"
                        ".SH SYNOPSIS\n.B asterias\n.I command\n[options]\n"
                        ".SH DESCRIPTION\n" +
-                       roff(root.what) + "\n.SH COMMANDS\n";
+                       roff(root.help) + "\n.SH COMMANDS\n";
     for (const auto* command : all_of(root)) {
-        if (command->path.empty()) continue;
-        text += ".SS " + roff(command->name()) + "\n" + roff(command->what) + ".\n.PP\n" +
+        if (!command->parent) continue;
+        text += ".SS " + roff(command->path()) + "\n" + roff(command->help) + ".\n.PP\n" +
                 synopsis(*command);
         for (const auto& option : command->options)
             if (option.names[0] != "--help") text += paragraph(option);
-        // Who has none of its own has the program's, which stands at the end.
-        if (command->footer != root.footer)
-            text += ".PP\n.nf\n" + roff(command->footer) + "\n.fi\n";
+        if (!command->footer.empty()) text += ".PP\n.nf\n" + roff(command->footer) + "\n.fi\n";
     }
     text += ".SH EXIT STATUS\n";
     for (const ExitCode& each : exit_codes())

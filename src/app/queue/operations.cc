@@ -125,7 +125,18 @@ constexpr PortArgument kQueueArguments[] = {
 
 }  // namespace
 
-std::span<const PortOperation> queue_operations() { return kQueueOperations; }
 std::span<const PortArgument> queue_arguments() { return kQueueArguments; }
+
+void declare_queue(cli::Command& command) {
+    command.suggested_for = {"rabbitmq", "amqp"};
+    const auto add_all = [](cli::Command& family) {
+        for (const PortOperation& operation : kQueueOperations)
+            if (std::string_view(operation.command).starts_with(family.name + "."))
+                add_port_operation(family, operation, kQueueArguments, run_queue);
+    };
+    add_all(command);
+    add_all(command.add("vhost", "Manage virtual hosts, which are separate sets of names"));
+    add_all(command.add("exchange", "Manage exchanges, which route messages to queues"));
+}
 
 }  // namespace asterias::app

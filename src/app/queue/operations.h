@@ -1,12 +1,11 @@
-// app/queue/operations.h: the operations of `asterias queue` as data. The parser declares them
-// from this table, and queue_command.cc makes a command of the Redis port from their arguments.
+// app/queue/operations.h: the operations of `asterias queue` as data. command.cc makes a
+// command of the Redis port from their arguments.
 #pragma once
 
 #include "app/cli/port_operation.h"
 
 namespace asterias::app {
 
-std::span<const PortOperation> queue_operations();
 // The positional ones stand in the order of the command.
 std::span<const PortArgument> queue_arguments();
 

@@ -1,1 +1,1 @@
-module(COLD DEPS base wire/json client client/agent client/console client/files app/cli)
+module(COLD DEPS base core/dht client client/agent client/console client/files app/file)

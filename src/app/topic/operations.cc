@@ -87,7 +87,12 @@ constexpr PortArgument kTopicArguments[] = {
 
 }  // namespace
 
-std::span<const PortOperation> topic_operations() { return kTopicOperations; }
 std::span<const PortArgument> topic_arguments() { return kTopicArguments; }
+
+void declare_topic(cli::Command& command) {
+    command.suggested_for = {"kafka"};
+    for (const PortOperation& operation : kTopicOperations)
+        add_port_operation(command, operation, kTopicArguments, run_topic);
+}
 
 }  // namespace asterias::app

@@ -5,7 +5,6 @@
 
 namespace asterias::app {
 
-std::span<const PortOperation> topic_operations();
 // The positional ones stand in the order of the command.
 std::span<const PortArgument> topic_arguments();
 

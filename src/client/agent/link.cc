@@ -54,4 +54,10 @@ std::expected<AgentAnswer, int> ask_agent(const AgentAccess& access, const Calle
                   text.substr(text.find(' ') + 1));
 }
 
+void add_agent_options(cli::Command& command, AgentAccess& access) {
+    command.option("--data", access.data,
+                   "Directory of the agent; by default, ~/.local/state/asterias/agent");
+    command.json(access.json);
+}
+
 }  // namespace asterias::app

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "client/operate.h"
+#include "proto/cli/command.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {
@@ -18,6 +19,9 @@ struct AgentAccess {
 
     std::string directory() const;
 };
+
+// Adds --data and --json.
+void add_agent_options(cli::Command& command, AgentAccess& access);
 
 // The first word of an error on the agent's socket.
 std::string_view error_word(Errc code);

@@ -9,7 +9,6 @@ namespace asterias::app {
 inline constexpr uint32_t kStoreTimeoutSeconds = 3600;
 
 struct BackupOptions {
-    std::string op;  // backup, list, verify, prune, restore
     std::string target;
     TransferOptions link;  // access, timeout_s and json
     std::string http;      // HOST:PORT, or empty to ask the node

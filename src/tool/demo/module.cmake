@@ -1,1 +1,1 @@
-module(COLD DEPS base wire/errors wire/json client/console client tool/dev)
+module(COLD DEPS base wire/errors wire/json client/console client tool/dev proto/cli)

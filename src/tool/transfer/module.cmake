@@ -1,1 +1,2 @@
-module(COLD DEPS base wire/errors wire/json wire wire/rdb runtime/epoll client/console client)
+module(COLD
+       DEPS base wire/errors wire/json wire wire/rdb runtime/epoll client/console client proto/cli)

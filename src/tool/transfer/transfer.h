@@ -3,6 +3,7 @@
 #pragma once
 
 #include "client/access.h"
+#include "proto/cli/command.h"
 
 namespace asterias::app {
 
@@ -16,6 +17,8 @@ struct TransferOptions {
     double timeout_s = 60;
     bool json = false;
 };
+// Adds --timeout, and the options of the Redis port.
+void add_link_options(cli::Command& command, TransferOptions& options);
 
 // kCheckFailed: some keys were not imported. kRefused: the same with `strict`; nothing was written.
 int run_import(const TransferOptions& options);

@@ -8,6 +8,7 @@
 
 #include "client/console/version.h"
 #include "client/endpoints.h"
+#include "client/options.h"
 #include "tool/transfer/transfer_report.h"
 #include "wire/errors/kinds.h"
 
@@ -152,6 +153,15 @@ Result<resp::Value> Link::demand(Command command) {
 Result<resp::Value> Link::demand_once(Command command) {
     command.insert(command.begin(), {"ASTERIAS.REQUEST", client_id_, std::to_string(++sequence_)});
     return demand(std::move(command));
+}
+
+void add_link_options(cli::Command& command, TransferOptions& options) {
+    command
+        .option("--timeout", options.timeout_s,
+                "Seconds to keep trying while the cluster is unavailable")
+        .shows_default()
+        .seconds(0, 1e6);
+    add_node_options(command, options.access);
 }
 
 }  // namespace asterias::app

@@ -139,6 +139,16 @@ def test_the_program_can_ask_at_the_terminal(cluster):
     os.close(slave)
 
 
+def test_a_waiter_whose_login_is_refused_ends_at_once(cluster):
+    node = cluster.nodes[0]
+    surely(node, "LOCK.ACQUIRE", "job", lease(node))
+    with holding(node, "lock", "waiter") as waiter, node.resp_client() as client:
+        await_queue(node, "job", 1)
+        client.call("ACL", "SETUSER", "default", "resetpass", ">correct horse battery")
+        client.call("CLIENT", "KILL", "TYPE", "normal")
+        assert waiter.wait(60) == 5
+
+
 def test_exit_codes(cluster):
     node = cluster.nodes[0]
 

@@ -1,0 +1,28 @@
+// Defines the function of each row of the files cli_late.def as a stand-in.
+#include <algorithm>
+
+#include "client/console/version.h"
+#include "client/operate.h"
+#include "proto/cli/command.h"
+
+namespace asterias::app {
+namespace {
+
+void stand_in(cli::Command& command) {
+    command.run_unparsed = [&command](const cli::Words& words) {
+        const Caller caller{command.name.c_str(), "", std::ranges::count(words, "--json") > 0};
+        return caller.fail(kFailed,
+                           "this command is still being built, which takes a few minutes. Try "
+                           "again later, or wait for it with ./dev build release asterias");
+    };
+}
+
+}  // namespace
+
+#define CLI_COMMAND(name, ...) \
+    void declare_##name(cli::Command& command) { stand_in(command); }
+#define CLI_ADDITION(name, function) \
+    void function(cli::Command&) {}
+#include "gathered/cli_late.def"
+
+}  // namespace asterias::app

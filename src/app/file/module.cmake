@@ -1,0 +1,1 @@
+module(COLD DEPS base wire/errors client client/console client/files)

@@ -1,0 +1,108 @@
+// The options of asterias import and export, and the choice of the tool for a source.
+#include "client/console/version.h"
+#include "proto/cli/command.h"
+#include "tool/etcd/import.h"
+#include "tool/follow/follow.h"
+#include "tool/rabbitmq/import.h"
+#include "tool/transfer/transfer.h"
+
+namespace asterias::app {
+namespace {
+
+TransferOptions& add_transfer_options(cli::Command& command, const char* file_help) {
+    auto& transfer = command.state<TransferOptions>();
+    command.option("file", transfer.file, file_help).required().check([](auto& path) {
+        return path.empty() || path == "-" ? "takes the path of a file; a pipe cannot be used" : "";
+    });
+    command.option("--resume", transfer.resume,
+                   "Continue an interrupted run, if there is one, instead of starting again");
+    command.json(transfer.json);
+    add_link_options(command, transfer);
+    return transfer;
+}
+
+void add_source_options(cli::Command& command, SourceOptions& source) {
+    const auto add = [&](const char* name, auto& variable, const char* help) {
+        command.option(name, variable, help).group("Running server as the source");
+    };
+    AccessOptions& access = source.access;
+    add("--follow", source.follows,
+        "Make the cluster an exact copy of the Redis server, and apply its writes until Ctrl-C or "
+        "SIGTERM; a restarted import resumes");
+    add("--source-password-file", access.password_file,
+        "File whose first line is the password of the source; by default, "
+        "ASTERIAS_SOURCE_PASSWORD is used");
+    add("--source-tls-ca", access.tls_ca, "Like --tls-ca, for the source");
+    add("--source-tls-name", access.tls_name, "Like --tls-name, for the source");
+    add("--source-tls-cert", access.tls_cert, "Like --tls-cert, for the source");
+    add("--source-tls-key", access.tls_key, "Like --tls-key, for the source");
+    add("--source-tls-no-verify", access.tls_no_verify, "Like --tls-no-verify, for the source");
+}
+
+int import_any(const TransferOptions& options, const SourceOptions& source,
+               const std::string& vhost) {
+    const std::string& file = options.file;
+    const Caller caller{"import", "--node", options.json};
+    if (!source.follows && is_json_file(file)) return run_import_from_rabbitmq(options, vhost);
+    if (!vhost.empty())
+        return caller.fail(kUsage,
+                           "--vhost needs a file with the definitions of RabbitMQ, which is JSON");
+    if (is_etcd_url(file)) return run_import_from_etcd(options, source.access, source.follows);
+    if (file.starts_with("http") && file.contains("://"))
+        return caller.fail(kUsage,
+                           "the address of an etcd begins with etcd://, or with etcds:// for TLS");
+    if (source.follows || is_redis_url(file)) return run_import_from_redis(options, source);
+    return run_import(options);
+}
+
+}  // namespace
+
+void declare_import(cli::Command& command) {
+    auto& transfer = add_transfer_options(
+        command,
+        "RDB file, RabbitMQ's definitions.json, or a running server: redis://[USER@]HOST[:PORT] "
+        "or etcd://[USER@]HOST[:PORT]; rediss:// and etcds:// use TLS");
+    auto& source = command.state<SourceOptions>();
+    auto& vhost = command.state<std::string>();
+    add_source_options(command, source);
+    command.option("--replace", transfer.replace,
+                   "Overwrite keys that exist; by default, they are kept. With --follow, delete "
+                   "all keys of the cluster first");
+    command.option("--strict", transfer.strict,
+                   "Write nothing unless everything in the file can be imported");
+    command
+        .option("--vhost", vhost,
+                "Target virtual host, if RabbitMQ has exported a single one; by default, the "
+                "virtual host that the file names, or /")
+        .not_empty();
+    command.footer =
+        "Exit code 2: the file is damaged or truncated, and nothing was written.\n"
+        "Exit code 4: the listed keys or definitions were not imported, and all others were.\n"
+        "With --follow, exit code 4 means that the import was stopped before it had caught up.\n"
+        "Exit code 5: --strict has found keys that cannot be imported, or the cluster refuses to "
+        "write.\n"
+        "Example: asterias import dump.rdb --node 10.0.0.1:6379,10.0.0.2:6379\n"
+        "Example: asterias import redis://10.0.0.9:6379 --follow\n"
+        "Example: asterias import etcd://10.0.0.9:2379\n"
+        "Example: asterias import definitions.json";
+    command.run = [&] { return import_any(transfer, source, vhost); };
+}
+
+void declare_export(cli::Command& command) {
+    auto& transfer = add_transfer_options(command, "RDB file");
+    command.option("--replace", transfer.replace,
+                   "If the file exists, replace it when the new one is complete");
+    command
+        .option("--field-deadlines", transfer.field_deadlines,
+                "Format for the expiry times of hash fields: that of Redis 7.4, that of Valkey 9, "
+                "or drop them for older servers")
+        .shows_default()
+        .one_of_any_case({"redis", "valkey", "drop"});
+    command.footer =
+        "The file is not a snapshot: the keys are read at different moments.\n"
+        "Exit code 4: the file is written, but the listed keys kept changing meanwhile.\n"
+        "Example: asterias export backup.rdb";
+    command.run = [&] { return run_export(transfer); };
+}
+
+}  // namespace asterias::app

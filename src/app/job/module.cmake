@@ -1,0 +1,1 @@
+module(COLD DEPS base client tool/job tool/sql)

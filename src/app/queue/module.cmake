@@ -1,0 +1,1 @@
+module(COLD DEPS base facet/queue client client/console app/cli)

@@ -1,0 +1,218 @@
+#include "proto/cli/command.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <cstdlib>
+#include <ranges>
+
+#include "base/ascii.h"
+#include "base/check.h"
+#include "base/units.h"
+
+namespace asterias::cli {
+namespace {
+
+std::string short_text(double number) {
+    char text[32];
+    std::snprintf(text, sizeof text, "%g", number);
+    return text;
+}
+
+Words words_in(bool is_on) { return {is_on ? "true" : "false"}; }
+Words words_in(const std::string& text) { return {text}; }
+Words words_in(const Words& words) { return words; }
+Words words_in(double number) { return {short_text(number)}; }
+Words words_in(std::unsigned_integral auto number) { return {std::to_string(number)}; }
+template <typename T>
+Words words_in(const std::optional<T>& value) {
+    return value ? words_in(*value) : Words();
+}
+
+template <typename T>
+constexpr const char* kTypeName = std::is_same_v<T, bool>       ? ""
+                                  : std::is_integral_v<T>       ? "UINT"
+                                  : std::is_floating_point_v<T> ? "FLOAT"
+                                                                : "TEXT";
+template <typename T>
+constexpr const char* kTypeName<std::optional<T>> = kTypeName<T>;
+
+Option& add_choices(Option& option, const Words& words, bool ignores_case) {
+    const std::string set = "{" + joined(words, ",") + "}";
+    option.choices = words;
+    const auto choose = [=](std::string& value) {
+        for (const std::string& word : words)
+            if (ignores_case ? lower_case(word) == lower_case(value) : word == value) {
+                value = word;
+                return std::string();
+            }
+        return value + " not in " + set;
+    };
+    return option.check(choose, set);
+}
+
+// Lets each function of an option that only sets a field return the option.
+Option& with(Option& option, auto& field, auto value) {
+    field = std::move(value);
+    return option;
+}
+
+}  // namespace
+
+Option& Option::required(bool is_so) { return with(*this, is_required, is_so); }
+Option& Option::takes(int least, int most) {
+    return with(*this, word_count, std::pair(least, most));
+}
+Option& Option::separated_by(char separator) { return with(*this, delimiter, separator); }
+Option& Option::then(Take take) { return with(*this, on_value, std::move(take)); }
+Option& Option::type(std::string_view name) { return with(*this, type_name, name); }
+Option& Option::group(std::string_view heading) { return with(*this, group_name, heading); }
+Option& Option::by_default(std::string_view text) { return with(*this, default_text, text); }
+Option& Option::shows_default() { return by_default(joined(values(), ",")); }
+Option& Option::one_of(const Words& words) { return add_choices(*this, words, false); }
+Option& Option::one_of_any_case(const Words& words) { return add_choices(*this, words, true); }
+
+Option& Option::needs(std::string_view other) {
+    needed.emplace_back(other);
+    return *this;
+}
+
+Option& Option::excludes(std::string_view other) {
+    excluded.emplace_back(other);
+    return *this;
+}
+
+Option& Option::hides_choices() {
+    choices.clear();
+    return with(*this, labels, "");
+}
+
+Option& Option::check(Check check, std::string_view label) {
+    if (!label.empty()) labels.append(":").append(label);
+    checks.push_back(std::move(check));
+    return *this;
+}
+
+// An empty word is mostly a variable of the shell that is not set.
+Option& Option::not_empty() {
+    return check(
+        [](const std::string& value) { return value.empty() ? "the value is empty" : ""; });
+}
+
+Option& Option::range(const char* kind, uint64_t least, uint64_t most) {
+    const std::string from = std::to_string(least), to = std::to_string(most);
+    const auto is_within = [=](const std::string& value) {
+        char* end = nullptr;
+        const uint64_t number = std::strtoull(value.c_str(), &end, 0);
+        const bool fits = !value.empty() && !*end && number >= least && number <= most;
+        return fits ? "" : "Value " + value + " not in range " + from + " to " + to;
+    };
+    return check(is_within, kind + (" in [" + from + " - " + to + "]"));
+}
+
+Option& Option::seconds(double least, double most) {
+    return type("TIME").check([=](std::string& value) {
+        const double time = seconds_of(value).value_or(-1);
+        const bool fits = time >= least && time <= most;  // false for nan
+        if (fits) value = std::to_string(time);
+        return fits ? ""
+                    : "takes seconds from " + short_text(least) + " to " + short_text(most) +
+                          ", not '" + value + "'; a time may have a unit, such as 500ms, 30s or 2h";
+    });
+}
+
+Option& Option::time_in(Duration unit) {
+    const auto each = static_cast<uint64_t>(unit / milliseconds(1));
+    return type("TIME").check([each](std::string& value) {
+        if (value.find_first_not_of("0123456789") == value.npos) return std::string();
+        const auto millis = units::millis_of(value);
+        if (!millis) return "takes a time such as 500ms, 30s or 2h, not '" + value + "'";
+        value = std::to_string(*millis / each + (*millis % each != 0));
+        return std::string();
+    });
+}
+
+Option& Option::size(const char* least, const char* most) {
+    return type("SIZE").check([=](std::string& value) {
+        const auto bytes = units::bytes_of(value);
+        if (!bytes || bytes < units::bytes_of(least) || bytes > units::bytes_of(most))
+            return std::string("takes a size from ") + least + " to " + most + ", not '" + value +
+                   "'";
+        value = std::to_string(*bytes);
+        return std::string();
+    });
+}
+
+Words Option::values() const {
+    return std::visit([](const auto* value) { return words_in(*value); }, variable);
+}
+
+std::optional<double> seconds_of(const std::string& text) {
+    char* end = nullptr;
+    const double number = std::strtod(text.c_str(), &end);
+    if (!text.empty() && !*end) return number;
+    return units::millis_of(text).transform(
+        [](uint64_t ms) { return static_cast<double>(ms) / 1000; });
+}
+
+Command::Command(std::string_view own_name, std::string_view what) : name(own_name), help(what) {
+    option<bool>("-h,--help", "Print this help message and exit");
+}
+
+Command::~Command() = default;
+
+Command& Command::add(std::string_view own_name, std::string_view what, std::string_view below) {
+    Command& command = commands.emplace_back(own_name, what);
+    command.footer = below;
+    command.parent = this;
+    return command;
+}
+
+Option& Command::add_option(std::string_view names, Option::Variable variable,
+                            std::string_view what) {
+    Option& added = options.emplace_back();
+    added.names = split(names, ',');
+    const auto is_short = [](const std::string& each) { return each[0] == '-' && each[1] != '-'; };
+    if (is_short(added.names[0])) std::ranges::rotate(added.names, added.names.begin() + 1);
+    added.variable = variable;
+    added.help = what;
+    return added.type(std::visit([]<typename T>(T*) { return kTypeName<T>; }, variable));
+}
+
+Option& Command::json(bool& variable, std::string_view what) {
+    return option("--json", variable, what);
+}
+
+Option& Command::at(std::string_view option_name) {
+    const auto found = std::ranges::find_if(options, [=](const Option& each) {
+        return std::ranges::count(each.names, option_name) > 0;
+    });
+    CHECK(found != options.end(), "a declaration names only options that it has added");
+    return *found;
+}
+
+Command* Command::find(std::string_view command_name) {
+    const auto found = std::ranges::find(commands, command_name, &Command::name);
+    return found == commands.end() ? nullptr : &*found;
+}
+
+const Command* Command::find(std::string_view command_name) const {
+    return const_cast<Command*>(this)->find(command_name);
+}
+
+std::string Command::path() const { return parent ? parent->path() + " " + name : name; }
+
+std::string joined(const Words& words, std::string_view separator) {
+    std::string all;
+    for (const std::string& word : words)
+        all.append(&word == words.data() ? "" : separator).append(word);
+    return all;
+}
+
+Words split(std::string_view text, char separator) {
+    Words words;
+    for (const auto word : std::views::split(text, separator))
+        words.emplace_back(word.begin(), word.end());
+    return words;
+}
+
+}  // namespace asterias::cli

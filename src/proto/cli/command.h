@@ -1,0 +1,164 @@
+// proto/cli/command.h: the description of a command and its options. parse.h reads a command line
+// with it.
+// 1. The help lists options and subcommands in the order in which they were added.
+// 2. A reference to a command, an option or a state stays valid as long as the top command.
+// Threading: one thread.
+#pragma once
+
+#include <any>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <variant>
+#include <vector>
+
+#include "base/time.h"
+
+namespace asterias::cli {
+
+using Words = std::vector<std::string>;
+
+struct Option {
+    // A bool makes the option a flag, and Words let it repeat.
+    using Variable = std::variant<bool*, std::string*, Words*, uint16_t*, uint32_t*, uint64_t*,
+                                  double*, std::optional<std::string>*, std::optional<uint32_t>*,
+                                  std::optional<uint64_t>*, std::optional<double>*>;
+    // Returns what is wrong with a value, or an empty text. It may rewrite the value.
+    using Check = std::function<std::string(std::string& value)>;
+    using Take = std::function<void(const std::string& value)>;
+
+    Option& required(bool is_so = true);
+    Option& needs(std::string_view other);
+    Option& excludes(std::string_view other);
+    // Sets how many words the option takes; -1 is no limit. Without this call, a list takes one
+    // word each time that it is named, and a positional list takes all remaining words.
+    Option& takes(int least, int most);
+    Option& separated_by(char separator);
+    // Calls `take` for each value after parsing, unless the option is a flag that is turned off.
+    Option& then(Take take);
+
+    // These change only the help.
+    Option& type(std::string_view name);
+    Option& group(std::string_view heading);
+    Option& by_default(std::string_view text);
+    Option& shows_default();  // the present value of the variable
+    Option& hides_choices();
+
+    // Checks run in the order in which they were added. The help shows `label` behind the type.
+    Option& check(Check check, std::string_view label = "");
+    Option& not_empty();
+    Option& one_of(const Words& words);
+    Option& one_of_any_case(const Words& words);
+    template <typename Number>
+    Option& range(Number least, Number most) {
+        return range(std::is_signed_v<Number> ? "INT" : "UINT", least, most);
+    }
+    // Takes seconds, or a time with a unit, and stores seconds.
+    Option& seconds(double least, double most);
+    // Takes a whole number of `unit`, or a time with a unit, which it rounds up to such a number.
+    Option& time_in(Duration unit);
+    // Takes a size with a unit, and stores bytes.
+    Option& size(const char* least, const char* most);
+
+    bool is_positional() const { return !names.front().starts_with('-'); }
+    bool is_flag() const { return std::holds_alternative<bool*>(variable); }
+    bool is_list() const { return std::holds_alternative<Words*>(variable); }
+    // The content of the variable as text. A flag is "true" or "false".
+    Words values() const;
+
+    Words names;  // that of a positional argument, then the long ones, then the short ones
+    Variable variable;
+    std::string help, type_name, labels, default_text, group_name;
+    Words choices, needed, excluded;
+    std::vector<Check> checks;
+    std::optional<std::pair<int, int>> word_count;
+    char delimiter = 0;
+    Take on_value;
+    bool is_required = false;
+    bool is_given = false;  // set by parse()
+
+private:
+    Option& range(const char* kind, uint64_t least, uint64_t most);
+};
+
+// Reads seconds, or a time with a unit.
+std::optional<double> seconds_of(const std::string& text);
+
+// The headings of `asterias --help`. The manual page has the commands in this order.
+enum class Task : uint8_t {
+    SetUp,
+    Access,
+    Try,
+    Monitor,
+    Manage,
+    Transfer,
+    Store,
+    Messages,
+    Coordinate,
+    Services,
+    Jobs,
+    Agents,
+    Learn,
+};
+
+struct Command {
+    // The command has the option --help from the start.
+    Command(std::string_view own_name, std::string_view what);
+    Command(const Command&) = delete;
+    ~Command();
+
+    Command& add(std::string_view own_name, std::string_view what, std::string_view below = "");
+
+    // `names` are separated by commas, as in "-f,--follow". A name without a dash is positional.
+    template <typename T>
+    Option& option(std::string_view names, T& variable, std::string_view what) {
+        return add_option(names, &variable, what);
+    }
+    // The same for an option with a variable of its own. Read it with then() or values().
+    template <typename T = std::string>
+    Option& option(std::string_view names, std::string_view what) {
+        return option(names, states_.emplace_back().emplace<T>(), what);
+    }
+    Option& json(bool& variable, std::string_view what = "Print JSON");
+
+    // The command's one object of this type, to which it and its subcommands bind their options.
+    template <typename T>
+    T& state() {
+        for (std::any& each : states_)
+            if (T* found = std::any_cast<T>(&each)) return *found;
+        return states_.emplace_back().emplace<T>();
+    }
+
+    // Requires: the command has an option with this name.
+    Option& at(std::string_view option_name);
+    // These return null if there is no such subcommand.
+    Command* find(std::string_view command_name);
+    const Command* find(std::string_view command_name) const;
+    std::string path() const;  // "asterias kv get"
+
+    std::string name, help;
+    std::string footer;  // the end of --help; if it is empty, that of the parent is shown
+    Task task = Task::Manage;
+    Words suggested_for;  // a user who types one of these words is pointed to this command
+    // Returns the exit code. A command without this function requires a subcommand.
+    std::function<int()> run;
+    // Replaces `run` in a command that parses the words behind its name itself.
+    std::function<int(const Words&)> run_unparsed;
+    Command* parent = nullptr;
+    std::list<Option> options;
+    std::list<Command> commands;
+
+private:
+    Option& add_option(std::string_view names, Option::Variable variable, std::string_view what);
+
+    std::list<std::any> states_;
+};
+
+std::string joined(const Words& words, std::string_view separator);
+Words split(std::string_view text, char separator);
+
+}  // namespace asterias::cli

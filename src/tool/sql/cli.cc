@@ -1,0 +1,132 @@
+// The options of asterias sql.
+#include "client/options.h"
+#include "tool/sql/sql.h"
+
+namespace asterias::app {
+namespace {
+
+cli::Command& add_sql_operation(cli::Command& top, const char* name, sql::Operation& operation,
+                                const char* what, const char* footer) {
+    auto& options = top.state<sql::Options>();
+    cli::Command& op = top.add(name, what, footer);
+    op.option("name", options.name, "Name of the server or database").required();
+    op.json(options.json);
+    add_node_options(op, options.access);
+    op.run = [&] { return sql::run(operation, options); };
+    return op;
+}
+
+// Each setting excludes the options in `excluded`.
+void add_server_settings(cli::Command& op, sql::Options& options, const cli::Words& excluded = {}) {
+    constexpr double kYear = 366 * 86'400;
+    const auto add = [&](const char* flag, const char* setting, const char* help) -> cli::Option& {
+        cli::Option& option = op.option(flag, help);
+        option.excluded = excluded;
+        return option.then([&options, setting](const std::string& number) {
+            options.settings[setting] = number.substr(0, number.find('.'));
+        });
+    };
+    cli::Words counts;
+    for (int count = 1; count <= sql::kServerCopiesMax; ++count)
+        counts.push_back(std::to_string(count));
+    add("--copies", "copies",
+        "Number of replicas, on different nodes; by default 3, if there are enough nodes")
+        .one_of(counts)
+        .hides_choices()
+        .type("N");
+    add("--memory", "memory_bytes", "Memory of each replica; by default, 1GiB")
+        .size("256MiB", "65536GiB");
+    add("--disk", "disk_bytes", "Disk space of each replica; by default, 100GiB")
+        .size("2GiB", "65536GiB");
+    add("--lag", "lag_seconds", "Lag at which a standby receives no more reads; by default, 5s")
+        .seconds(1, 1800);
+    add("--replace-after", "replace_seconds",
+        "Time after which a replica on a failed node is rebuilt; by default, 5min")
+        .seconds(1, kYear);
+    add("--backup-every", "backup_seconds", "Time between base backups; by default, 1d")
+        .seconds(60, kYear);
+    add("--keep", "keep_seconds", "How far back a restore can go; by default, 7d")
+        .seconds(1, 10 * kYear);
+}
+
+void add_life_operations(cli::Command& top, sql::Options& options) {
+    auto& create = add_sql_operation(
+        top, "create", sql::create,
+        "Create a server with a database, and print its connection string",
+        "The nodes need --jobs, --etcd-port and --sql-port, and the packages postgresql, patroni\n"
+        "and python3-etcd. The password is shown only once.\n"
+        "Example: asterias sql create shop\n"
+        "Example: asterias sql create blog --in shop");
+    create.option("--in", options.server, "Add a database and its role to this server instead");
+    add_server_settings(create, options, {"--in"});
+
+    auto& restore = add_sql_operation(
+        top, "restore", sql::restore, "Create a new server from the backups of this server",
+        "Example: asterias sql restore shop --at '2026-03-01 09:12:40' --as shop2");
+    restore
+        .option("--at", "Time of the last commit to restore; by default, all commits are restored")
+        .then([&](auto& time) { options.at = time; });
+    restore.option("--as", options.new_name, "Name of the new server, if the old server is kept");
+    add_server_settings(restore, options);
+
+    auto& set =
+        add_sql_operation(top, "set", sql::change, "Change the settings of a server",
+                          "Example: asterias sql set shop --keep 30d --parameter work_mem=16MB");
+    add_server_settings(set, options);
+    set.option("--parameter", options.arguments,
+               "Set a PostgreSQL parameter, or reset it if no value is given (repeatable)")
+        .type("NAME=VALUE");
+
+    add_sql_operation(
+        top, "restart", sql::restart, "Restart the replicas of a server, one after the other",
+        "Run this after an upgrade, and after the cluster has received its first users or a new\n"
+        "certificate authority.\n"
+        "Example: asterias sql restart shop");
+
+    auto& drop = add_sql_operation(top, "drop", sql::drop,
+                                   "Delete a server, or one of its additional databases",
+                                   "Example: asterias sql drop shop --yes");
+    drop.option("-y,--yes", options.is_confirmed, "Confirm the deletion");
+    drop.option("--force", options.is_forced,
+                "Proceed even if the backups may lack the last commits");
+    drop.option("--with-backups", options.with_backups, "Delete the backups of the server, too");
+}
+
+}  // namespace
+
+void declare_sql(cli::Command& top) {
+    auto& options = top.state<sql::Options>();
+    top.suggested_for = {"postgres", "postgresql", "psql", "db"};
+    add_life_operations(top, options);
+    add_sql_operation(top, "list", sql::list,
+                      "Show the roles and the lag of all replicas, or one server with its backups",
+                      "Example: asterias sql list")
+        .at("name")
+        .required(false);
+
+    auto& shell = add_sql_operation(
+        top, "shell", sql::shell, "Run psql as the owner of a database",
+        "With --json, the command instead prints a connection string that is valid for 12 hours.\n"
+        "Example: asterias sql shell shop -- -c 'select now()'");
+    shell.option("arguments", options.arguments, "Arguments of psql, after --");
+    shell.option("--superuser", options.as_superuser, "Act as the superuser");
+
+    add_sql_operation(top, "password", sql::reset_password,
+                      "Replace the password of a database, and print its connection string",
+                      "Example: asterias sql password shop");
+    add_sql_operation(top, "switchover", sql::switch_over, "Make a synchronous standby the primary",
+                      "Example: asterias sql switchover shop");
+    add_sql_operation(top, "backup", sql::back_up, "Store a base backup now",
+                      "Example: asterias sql backup shop");
+
+    auto& outbox = add_sql_operation(
+        top, "outbox", sql::set_outbox,
+        "Create a table whose rows are delivered to a queue or topic exactly once",
+        "Example: asterias sql outbox shop --queue paid");
+    outbox.option("--queue", options.queue, "Queue that receives the rows");
+    outbox.option("--topic", options.topic, "Topic that receives the rows");
+    outbox.option("--off", options.turns_off, "Stop the delivery, and leave the rows in the table");
+    outbox.option("--table", options.table, "Name of the table").shows_default();
+}
+
+}  // namespace asterias::app
