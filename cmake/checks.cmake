@@ -30,8 +30,10 @@ if(NOT ASTERIAS_FUZZ)
   # failure is a failed test and not a broken build.
   add_test(NAME links COMMAND ${CMAKE_COMMAND} --build ${CMAKE_BINARY_DIR} --target link_tests)
   house_test(warnings tools/check_warnings.py ${CMAKE_BINARY_DIR})
-  # Both run ninja, and only one ninja may work in a build directory at a time.
-  set_tests_properties(links warnings PROPERTIES LABELS house RESOURCE_LOCK build_directory)
+  add_test(NAME early_program COMMAND ${CMAKE_SOURCE_DIR}/tools/check_early.sh)
+  # These run ninja, and only one ninja may work in a build directory at a time.
+  set_tests_properties(links warnings early_program
+                       PROPERTIES LABELS house RESOURCE_LOCK build_directory)
 endif()
 
 # The simulator, briefly: each scenario, and runs that must repeat themselves. The long form is

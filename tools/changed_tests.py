@@ -26,7 +26,7 @@ CHECKS = {
 TEST_CODE = re.compile(r"_test\.cc$|_test_[^/]*\.h$|_fuzz\.cc$|/testing/|/testdata/|/corpus/")
 IMPORT = re.compile(r"^\s*(?:from|import) ([\w.]+)", re.M)
 # The tests that run a program, by the module that has the program's main().
-PROGRAM_TESTS = {"app": ["tests/*"], "sim": ["sim_*", "mutants_listed"]}
+PROGRAM_TESTS = {"app": ["tests/*", "early_program"], "sim": ["sim_*", "mutants_listed"]}
 
 
 @dataclasses.dataclass(frozen=True)
