@@ -2,4 +2,4 @@ module(COLD
        DEPS base wire wire/errors wire/json wire/admin port core/raft core/store core/catalogue
             core/placement core/feed core/recovery core/trust core/session core/transaction
             service/rpc service/replica service/node/identity service/node/shard
-            service/ap facet/ap core/dial)
+            service/ap core/dial)

@@ -1,7 +1,5 @@
 #include "service/cluster/balancer/report.h"
 
-#include "wire/members.h"
-
 namespace asterias::node {
 
 Bytes encode(const NodeReport& r) {

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "core/placement/placement.h"
+#include "wire/members.h"
 
 namespace asterias::node {
 
@@ -16,11 +17,8 @@ struct LedGroup {
     LogIndex membership;  // the entry that has the members of the report
     placement::Report report;
     bool operator==(const LedGroup&) const = default;
-    auto fields(this auto& self) {
-        auto& r = self.report;
-        return std::tie(self.group, self.term, self.membership, r.changing, r.learner, r.retiring,
-                        r.bytes, r.sent, r.load, r.voters);
-    }
+    WIRE_FIELDS(group, term, membership, report.changing, report.learner, report.retiring,
+                report.bytes, report.sent, report.load, report.voters)
 };
 
 struct NodeReport {
@@ -33,10 +31,7 @@ struct NodeReport {
     std::vector<LedGroup> groups{};
     bool operator==(const NodeReport&) const = default;
     // The ID of the cluster precedes these fields, with a fixed size.
-    auto fields(this auto& self) {
-        return std::tie(self.node, self.generation, self.room, self.may_lead, self.transferred,
-                        self.groups);
-    }
+    WIRE_FIELDS(node, generation, room, may_lead, transferred, groups)
 };
 
 Bytes encode(const NodeReport& report);

@@ -4,7 +4,6 @@
 
 #include "service/cluster/calls.h"
 #include "service/cluster/home_shard.h"
-#include "wire/members.h"
 
 namespace asterias::node {
 namespace {

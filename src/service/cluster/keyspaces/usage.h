@@ -6,6 +6,7 @@
 #include "service/cluster/balancer/surveyor.h"
 #include "service/cluster/health/findings.h"
 #include "wire/admin/keyspaces.h"
+#include "wire/members.h"
 
 namespace asterias::node {
 
@@ -17,11 +18,7 @@ struct GroupUse {
     bool is_exact = false, is_weighed = false;
     replica::HotKey heaviest{};
     std::vector<replica::HotKey> hottest{};
-
-    auto fields(this auto& self) {
-        return std::tie(self.leader, self.term, self.copies_heard, self.bytes, self.load,
-                        self.is_exact, self.is_weighed, self.heaviest, self.hottest);
-    }
+    WIRE_FIELDS(leader, term, copies_heard, bytes, load, is_exact, is_weighed, heaviest, hottest)
 };
 using GroupUses = std::map<GroupId, GroupUse>;
 
