@@ -318,7 +318,8 @@ class Checker:
     def check_command_header(self, build: pathlib.Path) -> None:
         with contextlib.chdir(self.root):
             sources = Sources(build)
-            units = [one["file"] for one in sources.commands if "CMakeFiles/asterias" in one["command"]]
+            own = [one for one in sources.commands if "CMakeFiles/asterias" in one["command"]]
+            units = [one["file"] for one in own]
             count = sum(COMMAND_HEADER in sources.closure(unit) for unit in units)
         if count > COMMAND_SHARE_MAX * len(units):
             self.findings.append(

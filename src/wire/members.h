@@ -1,6 +1,6 @@
-// wire/members.h: the bytes of a struct that lists its members with WIRE_FIELDS. A number or an id is a
-// varint. Bytes, strings, vectors and optionals have their length before them. Members that the
-// bytes lack keep their defaults, so a later version may add some at the end of a record.
+// wire/members.h: the bytes of a struct that lists its members with WIRE_FIELDS. A number or an id
+// is a varint. Bytes, strings, vectors and optionals have their length before them. Members that
+// the bytes lack keep their defaults, so a later version may add some at the end of a record.
 #pragma once
 
 #include <algorithm>

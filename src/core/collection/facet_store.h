@@ -76,7 +76,7 @@ public:
         Bytes stored;                 // what the store has at the key, or empty
     };
 
-    // Reads the record if the command has not used it yet. The reference lasts as long as the cache.
+    // Reads the record at its first use. The reference lasts as long as the cache.
     std::optional<Record>& load(FacetStore& store, const std::string& key) {
         const auto [at, is_new] = entries.try_emplace(key);
         if (is_new)

@@ -42,7 +42,7 @@ enum class Op : uint8_t {
     // Only in a batch: goes on if Version still answers `number`, else the batch is Nil.
     IfVersion = 25,
     // Runs the commands of `batch` atomically and in order, and returns the replies of all but
-    // IfVersion. An error does not stop the batch, but a batch that exceeds a limit fails as a whole.
+    // IfVersion. An error does not stop the batch, but an exceeded limit fails all of it.
     // With a value it is a step of a transaction over groups (core/transaction/step.h).
     Batch = 26,
     // Commands without keys, on all keys of the keyspace in `database`; see core/store/span.h.

@@ -134,9 +134,7 @@ void FlowWorker::exchange() {
 }
 
 void FlowWorker::on_exchanged(const flow::Exchange& sent, Instant sent_at, const kv::Reply& reply) {
-    const auto given = reply.kind == kv::Reply::Kind::Bulk
-                           ? members::decode<flow::Tasks>(reply.text)
-                           : std::nullopt;
+    const auto given = kv::answer_in<flow::Tasks>(reply);
     if (!given) {
         wants_tasks_ = looks_at_claims_ = true;
         is_first_ |= sent.is_first;

@@ -146,9 +146,7 @@ void Runner::exchange() {
 
 void Runner::on_exchanged(Instant sent_at, const kv::Reply& reply) {
     is_exchanging_ = false;
-    const auto given = reply.kind == kv::Reply::Kind::Bulk
-                           ? members::decode<job::Orders>(reply.text)
-                           : std::nullopt;
+    const auto given = kv::answer_in<job::Orders>(reply);
     const Duration renewal = options_.lease / kRenewalsOfLease;
     const Instant deadline =
         sent_at + (MUTANT(job_copy_outlives_lease) ? 3 * options_.lease : options_.lease - renewal);

@@ -62,9 +62,7 @@ private:
 
     void on_read(const std::vector<mqtt::Want>& wants, const kv::Reply& reply) {
         is_reading_ = false;
-        const auto read = reply.kind == kv::Reply::Kind::Bulk
-                              ? members::decode<mqtt::Pages>(reply.text)
-                              : std::nullopt;
+        const auto read = kv::answer_in<mqtt::Pages>(reply);
         for (size_t i = 0; i < wants.size(); ++i) {
             Pump& pump = pumps_.at(wants[i].session);
             if (!read || read->feeds || i >= read->pages.size())
