@@ -22,6 +22,7 @@ from _tap import poll
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
 DAY = 24 * 3600
+LIVING = os.getpid()
 SOAK = pytest.mark.soak("backup_store", shows="backups survive a store that fails at any request")
 LONG = [pytest.param(kind, marks=SOAK) for kind in (S3, WebDav)]
 also_long = pytest.mark.parametrize("store", [WebDav, *LONG], indirect=True)
@@ -256,7 +257,7 @@ def test_a_key_that_may_not_delete_makes_backups_and_its_lock_stays(store, comma
 
 @pytest.mark.parametrize(
     "age, process, is_stale",
-    [(0, "$$", True), (2 * DAY, "$PPID", True), (-2 * DAY, "$PPID", True), (0, "$PPID", False)],
+    [(0, "$$", True), (2 * DAY, LIVING, True), (-2 * DAY, LIVING, True), (0, LIVING, False)],
     ids=["own process ID, as in the next container", "old", "from the future", "living process"],
 )
 def test_a_stale_lock_is_removed_and_another_one_refuses(cluster, tmp_path, age, process, is_stale):
