@@ -58,8 +58,8 @@ def claim_ports(first, count):
 
 
 def free_ports(count):
-    """A run of free ports below those that the kernel and `asterias demo` choose, so that nobody
-    takes the port of a node that is down for a moment."""
+    """A run of free ports below those that the kernel and `asterias demo` choose, so that no other
+    process takes the port of a node that is down for a moment."""
     draw = random.SystemRandom()
     for _ in range(1000):
         first = draw.randrange(10000, 26000 - count)
@@ -161,21 +161,21 @@ class Node:
         return self.process is not None and self.process.poll() is None
 
     def kill(self):
-        """kill -9, and its end."""
+        """Sends SIGKILL, and waits for the end of the process."""
         if self.process is not None:
             self.process.kill()
             self.process.wait()
         self.process = None
 
     def terminate(self, seconds=10):
-        """SIGTERM; the exit code."""
+        """Sends SIGTERM, and returns the exit code."""
         self.process.terminate()
         code = self.process.wait(seconds)
         self.process = None
         return code
 
     def kill_while_starting(self, prng, times=5):
-        """Dies at moments of its start and recovery that are drawn, then may live."""
+        """Kills the node at random moments of its start and recovery, and then lets it start."""
         for _ in range(times):
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self.process.wait(prng.uniform(0.001, 0.4))
@@ -361,7 +361,7 @@ class Cluster:
             return False
 
     def expect_alive(self):
-        """No process has ended that nobody has killed."""
+        """Fails if a node has ended by itself."""
         for node in self.nodes:
             if node.process is not None and node.process.poll() is not None:
                 raise Failure(
@@ -369,7 +369,7 @@ class Cluster:
                 )
 
     def expect_serving(self, seconds=10):
-        """Alive, and a write through each node is read back through the next one."""
+        """A write through each node must be readable through the next one."""
         self.expect_alive()
         nodes = self.running()
         for i, node in enumerate(nodes):

@@ -81,7 +81,7 @@ IDENTITY_FIELDS = [
 
 
 class Record:
-    """A record of a segment, whole as its header says."""
+    """A record of a segment, as its header describes it."""
 
     def __init__(self, path, offset, data):
         self.path = path
@@ -97,7 +97,7 @@ class Record:
 
 
 def records(path, behind=512):
-    """Of this segment, in order, up to where they stop to follow each other."""
+    """The records of a segment, up to the first gap."""
     with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
         return read_records(path, data, behind)
 
@@ -130,8 +130,7 @@ def varint(data, at):
 
 
 def is_table(path):
-    """One of RocksDB's that was written to its end, which is its magic number. One that a running
-    node has compacted away meanwhile is none."""
+    """Whether the file exists and is a complete table of RocksDB, which ends in a magic number."""
     try:
         return pathlib.Path(path).read_bytes()[-8:] == bytes.fromhex("f7cff485b741e288")
     except FileNotFoundError:

@@ -55,7 +55,7 @@ class Arena:
         return self.take(self.prng.choice(self.holders() or self.candidates()))
 
     def leader(self):
-        """Of one of the keyspaces; anybody, if there is none now."""
+        """The leader of a random keyspace, or another replica if it has no leader."""
         name = self.prng.choice(["default", *self.cluster.keyspaces])
         try:
             leader = self.cluster.leader(name, 5)
@@ -260,7 +260,7 @@ def cut(arena, node):
 def deaf(arena, node):
     for other in arena.others(node):
         arena.network.lose(other.index, node.index, 1)
-    yield f"{node} hears nobody"
+    yield f"{node} receives nothing"
     isolate(arena, node, 0)
 
 
@@ -268,7 +268,7 @@ def deaf(arena, node):
 def mute(arena, node):
     for other in arena.others(node):
         arena.network.lose(node.index, other.index, 1)
-    yield f"nobody hears {node}"
+    yield f"nothing from {node} arrives"
     isolate(arena, node, 0)
 
 
@@ -375,7 +375,7 @@ def slow_disk(arena, node):
 
 @fault("too_slow_disk", evidence=delays, alone=True)
 def too_slow_disk(arena):
-    """Slower than half an election timeout, and nobody else's is."""
+    """Only the leader's disk is slower than half an election timeout."""
     leader = arena.take(arena.cluster.leader("default"))
     arena.disks[leader.index].set(sync_ms=450)
     poll(lambda: arena.cluster.leader("default") is not leader, 10, "a slow leader hands over")
@@ -443,8 +443,8 @@ def attempt(node, *words):
 
 
 def write_bulk(arena, nodes):
-    """Until the disks that are full must have noticed, or nobody takes it any more: (MiB, the
-    errors of the end)."""
+    """Writes until the full disks must have an effect, or until writes are refused. Returns the
+    MiB written and the last errors."""
     done, errors = 0, []
     while done < BULK_MIB and len(errors) < 3 and all(node.alive() for node in nodes):
         through = arena.prng.choice(arena.cluster.running())
@@ -455,7 +455,7 @@ def write_bulk(arena, nodes):
 
 
 def full_disk(arena, nodes):
-    """Fills, then writes until it hurts. What must hold then is asked by whoever calls."""
+    """Fills the disks of these nodes, and returns the result of write_bulk()."""
     for node in arena.cluster.running():  # an earlier fault may have just started one again
         poll(lambda: attempt(node, "SET", "before", "1")[0] == "OK", 40, f"{node} takes writes")
     for node in nodes:
@@ -467,7 +467,7 @@ def full_disk(arena, nodes):
 
 
 def clear_disks(arena, nodes):
-    """By itself: whoever is alive stays the same process."""
+    """Frees the disks. The nodes must accept writes again without a restart."""
     for node in nodes:
         arena.volumes[node.index].clear()
         assert node.alive(), "a full disk has ended the node"

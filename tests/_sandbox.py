@@ -17,7 +17,7 @@ MIB = 1024 * 1024
 
 
 class Unavailable(Exception):
-    """What this machine does not let us do."""
+    """This machine lacks a program or a permission."""
 
 
 def tell(*command):
@@ -88,31 +88,31 @@ class Network:
 
     @staticmethod
     def prefix(at):
-        """What makes a program live on this node's side."""
+        """The words before a command that run it in this node's network."""
         return ["nsenter", f"--net=/run/netns/n{at}"]
 
     def inside(self, at, *command):
         return tell(*self.prefix(at), *command)
 
-    def lose(self, sender, hearer, share):
-        """Of what `hearer` would hear from `sender` this share vanishes; 1: all, 0: none."""
+    def lose(self, sender, receiver, share):
+        """Drops this share, from 0 to 1, of the packets from `sender` to `receiver`."""
         where = ["dev", "eth0", "parent", "ffff:", "prio", str(sender + 1)]
         with self.one_at_a_time:
-            if self.lost.get((sender, hearer), 0) == share:
+            if self.lost.get((sender, receiver), 0) == share:
                 return
-            if self.lost.pop((sender, hearer), 0):
-                self.inside(hearer, "tc", "filter", "del", *where)
+            if self.lost.pop((sender, receiver), 0):
+                self.inside(receiver, "tc", "filter", "del", *where)
             if share:
                 kind = ["protocol", "ip", "bpf", "da", "bytecode", drop_program(sender, share)]
-                self.inside(hearer, "tc", "filter", "add", *where, *kind)
-                self.lost[(sender, hearer)] = share
+                self.inside(receiver, "tc", "filter", "add", *where, *kind)
+                self.lost[(sender, receiver)] = share
 
     def cut(self, one, other, share=1):
         self.lose(one, other, share)
         self.lose(other, one, share)
 
     def dropped(self):
-        """Packets that have vanished."""
+        """The number of dropped packets."""
         total = 0
         for at in range(self.count):
             told = self.inside(at, *"tc -s qdisc show dev eth0 ingress".split())
@@ -123,18 +123,18 @@ class Network:
         tell("ip", "link", "set", f"v{at}", "down")
 
     def slow(self, at, kbit):
-        """What it sends waits for a line of so many kbit/s, with up to 256 KiB in the queue."""
+        """Limits what the node sends to this rate, with up to 256 KiB in the queue."""
         line = f"tbf rate {kbit}kbit burst 16kb limit 256kb"
         self.inside(at, "tc", "qdisc", "replace", "dev", "eth0", "root", *line.split())
 
     def reset(self, at):
-        """Its connections to other nodes end at once, on both sides."""
+        """Resets the connections between this node and the others."""
         with contextlib.suppress(Unavailable):  # none there
             self.inside(at, "ss", "-K", f"dst {NET}0/24 and not dst {GATEWAY}")
 
     def heal(self):
-        for sender, hearer in list(self.lost):
-            self.lose(sender, hearer, 0)
+        for sender, receiver in list(self.lost):
+            self.lose(sender, receiver, 0)
         for at in range(self.count):
             tell("ip", "link", "set", f"v{at}", "up")
             with contextlib.suppress(Unavailable):  # none there
