@@ -4,11 +4,10 @@
 #include <map>
 
 #include "app/parser/help.h"
+#include "base/text.h"
 
 namespace asterias::app {
 namespace {
-
-using cli::joined;
 
 std::string at_of(const cli::Command& command) {
     return command.parent ? at_of(*command.parent) + "/" + command.name : "";
@@ -35,7 +34,7 @@ std::string places(const cli::Command& root) {
     std::vector<std::string> all;
     for (const auto* command : all_of(root))
         if (command->parent) all.push_back(at_of(*command));
-    return joined(all, "|");
+    return join_text(all, "|");
 }
 
 // Branches of a case over "PLACE OPTION": what may follow an option.
@@ -45,9 +44,10 @@ std::string value_branches(const cli::Command& root, const std::string& files,
     for (const auto* command : all_of(root))
         for (const auto& option : command->options) {
             if (option.is_positional() || option.is_flag()) continue;
-            std::string& all = patterns[!option.choices.empty() ? words(joined(option.choices, " "))
-                                        : is_file(option)       ? files
-                                                                : ":"];
+            std::string& all =
+                patterns[!option.choices.empty() ? words(join_text(option.choices, " "))
+                         : is_file(option)       ? files
+                                                 : ":"];
             for (const auto& name : option.names)
                 all += (all.empty() ? "" : "|") + quoted(at_of(*command) + " " + name);
         }
@@ -105,7 +105,7 @@ std::string bash(const cli::Command& root) {
         std::vector<std::string> words;
         for (const auto& [word, what] : words_at(*command))
             words.push_back(word);
-        text += "        " + quoted(at_of(*command)) + ") words=" + quoted(joined(words, " ")) +
+        text += "        " + quoted(at_of(*command)) + ") words=" + quoted(join_text(words, " ")) +
                 " ;;\n";
     }
     text +=
@@ -167,7 +167,7 @@ std::string fish_option(const cli::Option& option) {
     for (const auto& name : option.names)
         text += name.starts_with("--") ? " -l " + name.substr(2) : " -s " + name.substr(1);
     if (option.is_flag()) return text;
-    if (!option.choices.empty()) return text + " -x -a " + quoted(joined(option.choices, " "));
+    if (!option.choices.empty()) return text + " -x -a " + quoted(join_text(option.choices, " "));
     return text + (is_file(option) ? " -r -F" : " -x");
 }
 
@@ -200,8 +200,8 @@ std::string fish(const cli::Command& root) {
             if (!option.is_positional())
                 text += here + fish_option(option) + what(option.help) + "\n";
             else if (!option.choices.empty())
-                text +=
-                    here + " -a " + quoted(joined(option.choices, " ")) + what(option.help) + "\n";
+                text += here + " -a " + quoted(join_text(option.choices, " ")) + what(option.help) +
+                        "\n";
             else if (is_file(option))
                 text += here + " -F\n";
     }

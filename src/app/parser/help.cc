@@ -8,6 +8,7 @@
 
 #include "app/config/nearest.h"
 #include "base/ascii.h"
+#include "base/text.h"
 #include "client/console/json_output.h"
 #include "client/console/version.h"
 
@@ -15,7 +16,6 @@ namespace asterias::app {
 namespace {
 
 using Names = cli::Words;
-using cli::joined;
 using cli::split;
 
 constexpr std::pair<cli::Task, const char*> kTasks[] = {
@@ -94,7 +94,7 @@ std::string deeper_commands(const cli::Command& command, const std::string& word
     for (const cli::Command& below : command.commands)
         for (const std::string& name : names_below(below))
             if (word == name || word == name + "s") found.push_back(below.name + " " + name);
-    return joined(found, ", or ");
+    return join_text(found, ", or ");
 }
 
 // What could have stood in the place of `word`.
@@ -115,7 +115,8 @@ std::string hint_for(const cli::Command& command, const std::string& word) {
         meant = deeper_commands(command, word);
     if (meant.empty()) meant = config::nearest_of(word, {names.begin(), names.end()});
     return (meant.empty() ? "" : "Did you mean " + meant + "?\n") +
-           (is_option || names.empty() ? "" : "The subcommands are: " + joined(names, " ") + "\n");
+           (is_option || names.empty() ? ""
+                                       : "The subcommands are: " + join_text(names, " ") + "\n");
 }
 
 struct HelpOptions {
@@ -162,7 +163,7 @@ std::string overview(const cli::Command& program) {
         Names names;
         for (const cli::Command& command : program.commands)
             if (command.task == task) names.push_back(command.name);
-        text += fmt::format("  {:25}{}\n", title, joined(names, ", "));
+        text += fmt::format("  {:25}{}\n", title, join_text(names, ", "));
     }
     return text +
            "\n"

@@ -1,5 +1,6 @@
 // The tree of commands as a manual page, in the macros of man(7).
 #include "app/parser/help.h"
+#include "base/text.h"
 #include "client/console/version.h"
 
 namespace asterias::app {
@@ -35,9 +36,8 @@ std::string synopsis(const cli::Command& command) {
 }
 
 std::string paragraph(const cli::Option& option) {
-    std::string text =
-        ".TP\n.B " + roff(cli::joined(option.names, ", ")) + "\n" + roff(option.help);
-    if (!option.choices.empty()) text += " (" + roff(cli::joined(option.choices, ", ")) + ")";
+    std::string text = ".TP\n.B " + roff(join_text(option.names, ", ")) + "\n" + roff(option.help);
+    if (!option.choices.empty()) text += " (" + roff(join_text(option.choices, ", ")) + ")";
     if (!option.is_flag() && !option.default_text.empty())
         text += "; default: " + roff(option.default_text);
     return text + ".\n";

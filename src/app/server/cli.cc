@@ -7,7 +7,7 @@
 namespace asterias::app {
 namespace {
 
-// Adds an option for each row of the settings. The values stay text, because app/config checks them.
+// Adds an option for each row of the settings. The values stay text, which app/config checks.
 ConfigOptions& add_setting_options(cli::Command& command, int (*run)(const ConfigOptions&)) {
     auto& options = command.state<ConfigOptions>();
     // An empty path is mostly a variable of the shell that is not set, so it selects no defaults.

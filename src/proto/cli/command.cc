@@ -7,6 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/check.h"
+#include "base/text.h"
 #include "base/units.h"
 
 namespace asterias::cli {
@@ -37,7 +38,7 @@ template <typename T>
 constexpr const char* kTypeName<std::optional<T>> = kTypeName<T>;
 
 Option& add_choices(Option& option, const Words& words, bool ignores_case) {
-    const std::string set = "{" + joined(words, ",") + "}";
+    const std::string set = "{" + join_text(words, ",") + "}";
     option.choices = words;
     const auto choose = [=](std::string& value) {
         for (const std::string& word : words)
@@ -67,7 +68,7 @@ Option& Option::then(Take take) { return with(*this, on_value, std::move(take));
 Option& Option::type(std::string_view name) { return with(*this, type_name, name); }
 Option& Option::group(std::string_view heading) { return with(*this, group_name, heading); }
 Option& Option::by_default(std::string_view text) { return with(*this, default_text, text); }
-Option& Option::shows_default() { return by_default(joined(values(), ",")); }
+Option& Option::shows_default() { return by_default(join_text(values(), ",")); }
 Option& Option::one_of(const Words& words) { return add_choices(*this, words, false); }
 Option& Option::one_of_any_case(const Words& words) { return add_choices(*this, words, true); }
 
@@ -200,13 +201,6 @@ const Command* Command::find(std::string_view command_name) const {
 }
 
 std::string Command::path() const { return parent ? parent->path() + " " + name : name; }
-
-std::string joined(const Words& words, std::string_view separator) {
-    std::string all;
-    for (const std::string& word : words)
-        all.append(&word == words.data() ? "" : separator).append(word);
-    return all;
-}
 
 Words split(std::string_view text, char separator) {
     Words words;

@@ -158,7 +158,6 @@ private:
     std::list<std::any> states_;
 };
 
-std::string joined(const Words& words, std::string_view separator);
 Words split(std::string_view text, char separator);
 
 }  // namespace asterias::cli

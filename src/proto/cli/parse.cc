@@ -2,11 +2,13 @@
 
 #include <CLI/CLI.hpp>
 
+#include "base/text.h"
+
 namespace asterias::cli {
 namespace {
 
 CLI::Option* add_to(CLI::App& app, const Option& option) {
-    const std::string names = joined(option.names, ",");
+    const std::string names = join_text(option.names, ",");
     const auto add = [&]<typename T>(T* variable) {
         if constexpr (std::is_same_v<T, bool>)
             return app.add_flag(names, *variable, option.help);
