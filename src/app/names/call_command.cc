@@ -26,7 +26,7 @@ std::string call_target_of(const CallOptions& options) {
     std::string target = "/v1/call/" + percent_encoded(options.name);
     if (!options.path.starts_with('/')) target += '/';
     for (const char c : options.path)
-        target += c > ' ' && c < 0x7f && c != '#' ? std::string(1, c) : percent_encoded({c});
+        target += c > ' ' && c < 0x7f && c != '#' ? std::string(1, c) : percent_encoded({&c, 1});
     return target;
 }
 
