@@ -92,8 +92,11 @@ class Resp:
             self._more()
 
     def _exactly(self, count):
-        while len(self.unread) < count:
-            self._more()
+        if len(self.unread) < count:
+            self.unread = bytearray(self.unread)  # grows without a copy for each TLS record
+            while len(self.unread) < count:
+                self._more()
+            self.unread = bytes(self.unread)
         data, self.unread = self.unread[:count], self.unread[count:]
         return data
 

@@ -10,6 +10,8 @@ import pytest
 from _cli import DONE, assert_contains, assert_ended, command_tree, leaves
 from _cluster import BUILD, ROOT, run
 
+pytestmark = pytest.mark.long
+
 
 def printed(*words):
     done = run(*words)
