@@ -143,9 +143,10 @@ endfunction()
 
 # Lets features add to a table without a change of the module that owns the table. Writes the header
 # `output`, which includes every file of other modules that matches `pattern` (below src/), and sets
-# `out` to the modules of these files.
+# `out` to the modules of these files. `pattern` may be a list.
 function(gather out pattern output)
-  file(GLOB files RELATIVE ${CMAKE_SOURCE_DIR}/src CONFIGURE_DEPENDS src/${pattern})
+  list(TRANSFORM pattern PREPEND src/)
+  file(GLOB files RELATIVE ${CMAKE_SOURCE_DIR}/src CONFIGURE_DEPENDS ${pattern})
   file(RELATIVE_PATH owner ${CMAKE_SOURCE_DIR}/src ${CMAKE_CURRENT_LIST_DIR})
   list(FILTER files EXCLUDE REGEX "^${owner}/[^/]+$")
   list(TRANSFORM files REPLACE "/[^/]+$" "" OUTPUT_VARIABLE modules)

@@ -8,12 +8,12 @@
 #include <string_view>
 #include <vector>
 
+#include "base/limits.def"
+
 namespace asterias {
 
 enum class GlobCase : uint8_t { Exact, Ignored };
 
-// What a door takes from a client: one text costs so many steps for each of its bytes at most.
-inline constexpr std::size_t kGlobBytesMax = 1024;  // glob-bytes-max
 inline constexpr std::string_view kGlobTooLong =
     "ERR the pattern is too long, at most 1024 bytes (glob-bytes-max)";
 

@@ -5,10 +5,9 @@
 #pragma once
 
 #include "client/client.h"
+#include "client/limits.def"
 
 namespace asterias::app {
-
-inline constexpr size_t kHttpAnswerBytesMax = 64 * 1024 * 1024;  // cli-answer-bytes-max
 
 struct HttpRequest {
     port::Address address;

@@ -1,21 +1,19 @@
 """metrics.md and limits.md of docs/reference, and openapi.json, agree with the program."""
 import functools
 import json
-import math
 import re
 
 import jsonschema
 import pytest
 from _cluster import ROOT
 from _http import Http
+from _limits_page import LIMITS, page_of_limits
 from _metrics_page import METRICS, node_with_every_metric, updated_page
 from _surface import fields
 
 pytestmark = pytest.mark.together
 
 OPENAPI = json.loads((ROOT / "src/edge/http/openapi.json").read_text())
-LIMITS = ROOT / "docs/reference/limits.md"
-SETTINGS = ROOT / "docs/reference/configuration.md"
 # An agent is not a node, and prints its own metrics.
 REGISTERED = re.compile(r'\b(?:counter|gauge|histogram)\(\s*"(asterias_(?!agent_)\w+)"')
 ROUTE = re.compile(r'"(/[\w/.]*\w)", "(?:GET|POST)')
@@ -23,10 +21,6 @@ OPERATOR_ROUTE = re.compile(r"^ +ROW\((\w+)\)", re.M)
 LIMIT = re.compile(r"(?<![\w-])(?:[a-z]+\d?-)+(?:max|timeout)(?![\w-])")
 # These words of AMQP, of HTTP and of files only look like names of limits.
 NO_LIMITS = {"frame-max", "x-consumer-timeout", "asterias-timeout", "backoff-max"}
-FACTORS = r"(?:uint64_t\{\d+\}|seconds\(\d+\)|\d)[\d' *]*"
-CONSTANT = re.compile(rf"((?:^ *//.*\n)*)^[\w: ]* (\w+) = ({FACTORS});(.*)", re.M)
-UNITS = {"KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "s": 1000, "min": 60_000, "h": 3_600_000}
-UNITS["days"] = 24 * UNITS["h"]
 
 
 @pytest.fixture(scope="module")
@@ -101,34 +95,8 @@ def test_openapi_has_an_example_for_every_path_that_the_code_serves():
     assert of_rows and in_sources(ROUTE) | of_rows <= asked
 
 
-def amount(text):
-    """Returns the leading number of a text such as `16 MiB`. Times are in milliseconds."""
-    number, unit = re.match(r"([\d,]+) ?(\w*)", text).groups()
-    return int(number.replace(",", "")) * UNITS.get(unit, 1)
-
-
-def limits_of_code():
-    """Maps a name such as `keys-max` to the default of that setting, or to the values of constants.
-
-    Such a constant is called kKeysMax, or a comment beside or above it has the name.
-    """
-    values = {}
-    for above, constant, product, beside in in_sources(CONSTANT):
-        own_name = re.sub(r"(?<=.)([A-Z])", r"-\1", constant.removeprefix("k")).lower()
-        factors = re.findall(r"\b\d+", product.replace("'", "").replace("seconds", "1000 "))
-        for name in {own_name, *LIMIT.findall(above + beside)}:
-            values.setdefault(name, set()).add(math.prod(map(int, factors)))
-    settings = re.findall(r"^\| `(.+?)` \| `(\d.*?)`", SETTINGS.read_text(), re.M)
-    return values | {name: {amount(default)} for name, default in settings}
-
-
-def test_the_page_of_limits_has_the_values_of_the_code():
-    rows = re.findall(r"^\| `([\w-]+)`.*? \| (.+?) \|", LIMITS.read_text(), re.M)
-    numbers = [(name, value) for name, value in rows if not value.startswith(("twice `", "none"))]
-    code = limits_of_code()
-    assert numbers
-    for name, value in numbers:
-        assert code.get(name) == {amount(value)}, name
+def test_the_page_of_limits_is_the_table_of_the_program():
+    assert LIMITS.read_text() == page_of_limits(), "run tests/_limits_page.py"
 
 
 def test_the_page_of_limits_has_every_limit_that_the_code_names():

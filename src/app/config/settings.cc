@@ -198,6 +198,7 @@ const Row kRows[] = {
 const std::pair<int, Row> kPortRows[] = {
 #define PORT(order, name, member, help) \
     {order, {"Node", name "-port", Kind::Number, 0, 65535, "", kStart, help, AT(member)}},
+#include "base/check.h"
 #include "edge/all/rows.def"
 };
 #undef AT
@@ -272,6 +273,13 @@ std::string shown(const Row& row, Number value) {
 std::span<const Row> rows() {
     static const std::vector<Row> kAll = merged_rows();
     return kAll;
+}
+
+uint64_t number_of(std::string_view name, const Settings& settings) {
+    const Row* row = find_row(name);
+    CHECK(row, "the caller names a setting");
+    const std::string text = get(*row, settings);
+    return (row->kind == Kind::Time ? units::millis_of(text) : units::bytes_of(text)).value();
 }
 
 uint16_t port_of(const Row& row, const Settings& settings) {

@@ -99,6 +99,8 @@ std::string range_of(const Row& row);
 Result<void> set(const Row& row, Settings& settings, std::string_view text);
 // As set() would take it; a Text without value is empty.
 std::string get(const Row& row, const Settings& settings);
+// Requires: the setting is a number, a size or a time. A time is returned in milliseconds.
+uint64_t number_of(std::string_view name, const Settings& settings);
 // Requires: the row is a setting NAME-port.
 uint16_t port_of(const Row& row, const Settings& settings);
 

@@ -10,13 +10,11 @@
 #include <string>
 #include <string_view>
 
+#include "app/config/limits.def"
 #include "base/result.h"
 #include "wire/json/form.h"
 
 namespace asterias::config {
-
-inline constexpr size_t kTomlBytesMax = 4 * 1024 * 1024;  // toml-bytes-max
-inline constexpr size_t kTomlDepthMax = 24;               // toml-depth-max
 
 struct TomlDocument {
     std::string json;

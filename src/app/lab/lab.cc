@@ -8,6 +8,7 @@
 #include <iostream>
 
 #include "app/config/nearest.h"
+#include "app/lab/limits.def"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
@@ -18,8 +19,6 @@
 
 namespace asterias::app {
 namespace {
-
-constexpr size_t kCalmBytesMax = 64 * 1024 * 1024;
 
 struct LabOptions {
     std::string name;  // or empty to list the experiments

@@ -6,6 +6,7 @@
 
 #include "app/cli/hold_link.h"
 #include "app/names/commands.h"
+#include "app/names/limits.def"
 #include "client/console/json_output.h"
 #include "client/console/private_file.h"
 #include "client/console/text.h"
@@ -17,8 +18,7 @@
 namespace asterias::app {
 namespace {
 
-constexpr size_t kCallInputBytesMax = 64 * 1024 * 1024;  // cli-call-bytes-max
-constexpr Duration kBeyondCall = seconds(5);             // so that the node's own answer arrives
+constexpr Duration kBeyondCall = seconds(5);  // so that the node's own answer arrives
 constexpr Duration kResultSlice = seconds(10);
 
 // What a URL cannot hold is escaped, and escapes that it has already stay.

@@ -9,12 +9,11 @@
 #include <string_view>
 
 #include "app/cli/launch.h"
+#include "app/names/limits.def"
 #include "base/time.h"
 #include "runtime/epoll/system.h"
 
 namespace asterias::app {
-
-inline constexpr size_t kProgramBodyBytesMax = 16 * 1024 * 1024;  // service-run-bytes-max
 
 struct ProgramRun {
     enum class End : unsigned char { Exited, NotStarted, TooLate, TooMuch };

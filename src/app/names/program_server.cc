@@ -7,14 +7,13 @@
 
 #include "app/cli/guarded_program.h"
 #include "app/cli/hold_link.h"
+#include "app/names/limits.def"
 #include "proto/http/server.h"
 #include "runtime/epoll/system.h"
 
 namespace asterias::app {
 namespace {
 
-constexpr size_t kVisitsMax = 256;                // service-run-connections-max
-constexpr size_t kVisitHeadBytesMax = 64 * 1024;  // service-run-head-bytes-max
 constexpr Duration kVisitPatience = seconds(10);  // for the head, and for the response to leave
 constexpr Duration kVisitLinger = seconds(1);     // for a refused request to end
 constexpr Duration kVisitLook = milliseconds(50);

@@ -8,6 +8,7 @@
 #include "client/console/private_file.h"
 #include "client/console/text.h"
 #include "client/reply_map.h"
+#include "edge/shared/limits.def"
 #include "facet/route/requests.h"
 #include "wire/json/document.h"
 
@@ -16,7 +17,7 @@ namespace {
 
 using route::Kind;
 
-constexpr size_t kAppliedMax = 10'000;  // as transaction-commands-max
+constexpr size_t kAppliedMax = edge::kTransactionCommandsMax;
 constexpr size_t kOtherMembersColumns = 60;
 
 // The members that `list` gives a column of their own.

@@ -84,7 +84,9 @@ void declare_config(cli::Command& command) {
     ConfigOptions& options = add_setting_options(command, run_config);
     command.option("--markdown", options.markdown,
                    "Print docs/reference/configuration.md, which describes all settings");
-    command.json(options.json).excludes("--markdown");
+    command.option("--limits", options.limits,
+                   "Print the tables of docs/reference/limits.md, with the default settings");
+    command.json(options.json).excludes("--markdown").excludes("--limits");
     command.footer = "Example: asterias config --config node.toml --resp-port 6380";
 }
 

@@ -19,6 +19,7 @@
 #include "runtime/epoll/tls/tls.h"
 #include "service/cluster/health/findings.h"
 #include "service/node/identity/keyspaces.h"
+#include "wire/limits/table.h"
 
 namespace asterias::app {
 namespace {
@@ -197,8 +198,9 @@ int tell_problems(const char* command, const config::Loaded& loaded) {
 }
 
 int run_config(const ConfigOptions& options) {
-    if (options.markdown) {
-        std::fputs(config::document().c_str(), stdout);
+    if (options.markdown || options.limits) {
+        const auto usual = [](std::string_view name) { return config::number_of(name, {}); };
+        std::fputs((options.limits ? limits::tables(usual) : config::document()).c_str(), stdout);
         return kDone;
     }
     const config::Loaded loaded = configure(options);

@@ -3,6 +3,7 @@
 #include "app/admin/all/table.h"
 #include "app/server/jobs.h"
 #include "app/server/layout.h"
+#include "app/server/limits.def"
 #include "app/server/process.h"
 #include "client/console/version.h"
 #include "edge/proxy/node/board.h"
@@ -13,8 +14,6 @@ namespace asterias::app {
 namespace {
 
 using edge::Cursors;
-
-constexpr size_t kCursorsSoughtMax = 64;  // cursors-sought-max: each takes a connection
 
 edge::DebugFor parse_debug(const std::string& text) {
     if (text == "yes") return edge::DebugFor::Everybody;

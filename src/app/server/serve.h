@@ -28,6 +28,7 @@ struct ConfigOptions {
     std::map<std::string, std::string> flags;  // by the name of their row (app/config)
     std::string default_data;                  // as config::Said has it
     bool markdown = false;
+    bool limits = false;
     bool json = false;
 };
 int run_serve(const ConfigOptions& options);

@@ -5,10 +5,9 @@
 #include <string>
 
 #include "base/result.h"
+#include "client/console/limits.def"
 
 namespace asterias::app {
-
-inline constexpr size_t kSmallFileBytesMax = 256 * 1024;  // pem-bytes-max
 
 // Reads a file, or standard input for `-`. It stops soon behind `bytes_max`, so the caller sees
 // that an input is too long. Errors: InvalidArgument.

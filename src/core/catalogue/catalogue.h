@@ -27,6 +27,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/result.h"
+#include "core/catalogue/limits.def"
 #include "core/dial/dial.h"
 #include "core/store/facet.h"
 #include "core/store/level.h"
@@ -215,9 +216,6 @@ struct Catalogue {
     bool moving() const;
 };
 
-inline constexpr size_t kNameBytesMax = 64;
-inline constexpr size_t kKeyspacesMax = 1000;  // without partitions
-inline constexpr size_t kGroupsMax = 8192;     // with them
 inline constexpr size_t kRefusalsKept = 16;
 inline constexpr uint64_t kNumberMax = 1 << 18;  // of keyspaces ever made; kv::Context::group
 inline constexpr uint32_t kCopiesMax = 7;

@@ -9,11 +9,10 @@
 #pragma once
 
 #include "core/catalogue/catalogue.h"
+#include "core/catalogue/limits.def"
 
 namespace asterias::catalogue {
 
-inline constexpr size_t kNodesMax = 64;
-inline constexpr uint64_t kNodeNumberMax = 4095;  // a cursor of SCAN has 12 bits for its node
 inline constexpr uint32_t kUsualCopies = 3;
 inline constexpr uint32_t kSystemCopiesMax = 5;
 

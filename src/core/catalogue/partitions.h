@@ -12,10 +12,10 @@
 #pragma once
 
 #include "core/catalogue/catalogue.h"
+#include "core/catalogue/limits.def"
 
 namespace asterias::catalogue {
 
-inline constexpr uint32_t kPartitionsMax = 1024;  // partitions-max, of one keyspace
 inline constexpr size_t kMoveSourcesMax = 8;
 
 // Such as "cart~12". No keyspace can have that name.

@@ -23,7 +23,7 @@ std::optional<Reply> parse_options(const std::vector<Bytes>& arguments, ScanOpti
         if (is_word(arguments[i], "match")) {
             options.pattern = arguments[i + 1].view();
             options.matches = true;
-            if (options.pattern.size() > kGlobBytesMax) return Reply::error(kGlobTooLong);
+            if (options.pattern.size() > limits::kGlobBytesMax) return Reply::error(kGlobTooLong);
         } else if (is_word(arguments[i], "count")) {
             int64_t count = 0;
             if (!parse_integer(arguments[i + 1].view(), count)) return Reply::error(kNotInteger);

@@ -10,13 +10,12 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "core/dht/limits.def"
 
 namespace asterias::dht {
 
-inline constexpr size_t kCopies = 20;            // Kademlia's k, which is also the size of a bucket
-inline constexpr size_t kKeyLengthMax = 200;     // dht-key-bytes-max
-inline constexpr size_t kValueLengthMax = 1024;  // dht-value-bytes-max
-inline constexpr size_t kProvidersMax = 64;      // that a member stores for one file
+inline constexpr size_t kCopies = 20;        // Kademlia's k, which is also the size of a bucket
+inline constexpr size_t kProvidersMax = 64;  // that a member stores for one file
 inline constexpr uint64_t kLifeDaysMax = 3650;
 inline constexpr uint64_t kLifeMsMax = kLifeDaysMax * 86'400'000;
 inline constexpr uint64_t kVersionMax = uint64_t{1} << 62;

@@ -9,11 +9,11 @@
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "core/dht/limits.def"
 #include "core/dht/messages.h"
 
 namespace asterias::dht {
 
-inline constexpr size_t kHeldKeysMax = 16384;  // dht-keys-max; and as many files
 inline constexpr Duration kProviderLife = std::chrono::hours(3);
 
 class Records {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "core/dial/limits.def"
 
 namespace asterias::dial {
 
@@ -18,7 +19,6 @@ enum class Mode : uint8_t {
 };
 std::string_view name_of(Mode mode);
 
-inline constexpr uint32_t kAgeMsMax = 3'600'000;  // read-age-max
 // A read has this age if it chooses a lag or a token, and no age.
 inline constexpr uint32_t kUsualAgeMs = 1000;
 inline constexpr uint32_t kUsualLagMs = 1000;
@@ -69,7 +69,7 @@ public:
         LogIndex index;
         bool operator==(const Mark&) const = default;
     };
-    static constexpr size_t kMarksMax = 64;
+    static constexpr size_t kMarksMax = kTokenMarksMax;
 
     void note(Mark mark);
     // For a write that no single mark describes.

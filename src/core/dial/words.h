@@ -6,10 +6,9 @@
 
 #include "base/result.h"
 #include "core/dial/dial.h"
+#include "core/dial/limits.def"
 
 namespace asterias::dial {
-
-inline constexpr size_t kChoiceBytesMax = 32 * 1024;  // choice-bytes-max
 
 // What the words of a choice say. They add to what was chosen before.
 struct Words {

@@ -8,12 +8,10 @@
 #pragma once
 
 #include "core/feed/event.h"
+#include "core/feed/limits.def"
 #include "core/store/evaluation.h"
 
 namespace asterias::feed {
-
-inline constexpr size_t kValueBytesMax = 4 * 1024;                 // feed-value-bytes-max
-inline constexpr size_t kCommandEventsBytesMax = 8 * 1024 * 1024;  // feed-command-bytes-max
 
 // Why a key was written, if no notice says so. `name` lives for ever.
 struct Cause {

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "core/placement/limits.def"
 
 namespace asterias::placement {
 
@@ -83,9 +84,6 @@ struct Move {
     Reason reason = Reason::TooFew;
     bool operator==(const Move&) const = default;
 };
-
-// Leads that are moved at a time.
-inline constexpr size_t kTransfersMax = 16;
 
 // The moves to begin now, the most urgent first. Together with those under way, at most
 // `copies_max` groups change their members. Each move is planned as if those before it were done.

@@ -35,6 +35,7 @@
 #include <vector>
 
 #include "base/prng.h"
+#include "core/raft/limits.def"
 #include "core/raft/types.h"
 
 namespace asterias::raft {
@@ -50,8 +51,8 @@ struct Config {
     Duration heartbeat_interval = milliseconds(100);
     size_t append_bytes_max = 256 * 1024;  // payload of one AppendRequest (one entry may exceed it)
     size_t inflight_messages_max = 128;    // unanswered AppendRequests per peer
-    size_t inflight_bytes_max = 16 * 1024 * 1024;     // their payload
-    size_t uncommitted_bytes_max = 64 * 1024 * 1024;  // propose() answers Overloaded above it
+    size_t inflight_bytes_max = 16 * 1024 * 1024;         // their payload
+    size_t uncommitted_bytes_max = kUncommittedBytesMax;  // propose() answers Overloaded above it
     // A learner is promoted once it lacks no more than so many entries (rule 17).
     uint64_t promotion_lag_max = 1000;
     // A group without proposals and reads for so long goes quiet (rule 40); 0: never.

@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "core/catalogue/catalogue.h"
+#include "core/recovery/limits.def"
 
 namespace asterias::recovery {
 
 inline constexpr Incarnation kFirstIncarnation{1};
-inline constexpr size_t kRecoveriesMax = 255;  // recoveries-max
 
 // The replica that continues a group as its only voter. It applies its whole log, and then goes on
 // behind `index`, which is far above every entry that the lost replicas can have.

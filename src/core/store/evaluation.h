@@ -7,6 +7,7 @@
 
 #include "core/store/deletions.h"
 #include "core/store/level.h"
+#include "core/store/limits.def"
 #include "core/store/op.h"
 #include "core/store/record.h"
 #include "core/store/reply/reply.h"
@@ -74,36 +75,20 @@ inline constexpr std::string_view kNotReleased =
     "ERR this cluster was upgraded, and stores only what the earlier version can read until "
     "asterias upgrade finalize is run; after that, the earlier version can no longer be started";
 
-inline constexpr size_t kKeyBytesMax = 64 * 1024;  // also of a field or member: member-bytes-max
 inline constexpr size_t kValueBytesMax = 16 * 1024 * 1024;
 inline constexpr size_t kStoredReplyBytesMax = 4 * 1024;
-// A collection lies in the record of its key while it has no more elements, and no more bytes of
-// them.
-inline constexpr size_t kInlineElementsMax = 128;
-inline constexpr size_t kInlineBytesMax = 4 * 1024;
-inline constexpr size_t kInlineRecordMost = 8 * 1024;  // with what holds them together
+inline constexpr size_t kInlineRecordMost = 8 * 1024;  // kInlineBytesMax and its encoding
 // To evaluate() a read of all keys: see span.h.
 inline constexpr std::string_view kReadElsewhere = "ERR all keys are not read like some keys";
-// Of one MGET or batch: a reply fits into one frame between nodes, and a node's memory holds it.
-inline constexpr size_t kReplyBytesMax = 32 * 1024 * 1024;
 inline constexpr std::string_view kReplyTooLong =
     "ERR the values asked for exceed 33554432 bytes together (reply-bytes-max); ask for fewer keys";
-// Of one command or batch: an entry travels whole, in one frame between nodes.
-inline constexpr size_t kEffectsBytesMax = 48 * 1024 * 1024;
 inline constexpr std::string_view kEffectsTooLong =
     "ERR what this command changes exceeds 50331648 bytes (effects-bytes-max); use several";
-// Of one command or batch: it is evaluated in one go.
-inline constexpr size_t kKeysMax = 65'536;
 inline constexpr std::string_view kTooManyKeys =
     "ERR too many keys in one command, at most 65536 (keys-max)";
-// Of one batch: keys of its own that its flushes meet, each as often as it is met.
-inline constexpr size_t kFlushedOverMax = 1024 * 1024;  // transaction-flushed-max
 inline constexpr std::string_view kFlushedTooMuch =
     "ERR the flushes in this transaction meet more than 1048576 of its keys "
     "(transaction-flushed-max); use several";
-// Of the table that LCS fills, (length + 1) * (length + 1), in all LCS of a command or batch: 16
-// MiB of memory for its time, some 10 ms of the group's loop.
-inline constexpr size_t kLcsCellsMax = 4 * 1024 * 1024;
 inline constexpr std::string_view kLcsTooLong =
     "ERR the strings are too long for LCS: their lengths, each plus one, multiply to more than "
     "4194304 (lcs-cells-max)";

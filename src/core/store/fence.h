@@ -13,12 +13,12 @@
 #include <string>
 
 #include "core/store/evaluation.h"
+#include "core/store/limits.def"
 
 namespace asterias::kv {
 
 inline constexpr size_t kTokenBytes = 26;
 inline constexpr uint64_t kTokenPartEnd = 10'000'000'000'000;  // above every era and number
-inline constexpr size_t kLockNameBytesMax = 512;               // lock-name-bytes-max
 
 std::string token_of(uint64_t era, uint64_t number);
 bool is_token(std::string_view text);

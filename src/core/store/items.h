@@ -7,6 +7,7 @@
 #pragma once
 
 #include "core/store/evaluation.h"
+#include "core/store/limits.def"
 
 namespace asterias::kv {
 
@@ -64,8 +65,6 @@ enum class CutStep : uint8_t {
     Freeze = 5,   // no write is evaluated either. Opens the view, and answers as ViewStep::Open
     Release = 6,  // ends the hold. OK if one leader has kept it until now
 };
-
-inline constexpr int64_t kHoldMillisMax = 4000;  // backup-hold-max
 
 template <typename Step>
 bool is_backup_step(const CommandView& command, Step step) {

@@ -17,10 +17,10 @@ std::string_view pattern_of(const Command& command) {
 SpanRead::SpanRead(const Command& command, int64_t now_ms, uint64_t seed)
     : command_(command),
       now_ms_(now_ms),
-      pattern_(pattern_of(command).substr(0, kGlobBytesMax)),
+      pattern_(pattern_of(command).substr(0, limits::kGlobBytesMax)),
       random_(seed) {
     CHECK(traits(command.op).span, "others are evaluated");
-    if (pattern_of(command).size() > kGlobBytesMax) {  // its door lets none of these pass
+    if (pattern_of(command).size() > limits::kGlobBytesMax) {  // its door lets none of these pass
         error_ = kGlobTooLong;
         full_ = true;
     }

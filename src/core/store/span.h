@@ -10,16 +10,13 @@
 #include "base/glob.h"
 #include "base/prng.h"
 #include "core/store/evaluation.h"
+#include "core/store/limits.def"
 
 namespace asterias::kv {
 
-// Of the keys in one reply, each counted with what holds it in memory.
-inline constexpr size_t kSpanReplyBytesMax = 32 * 1024 * 1024;
 inline constexpr std::string_view kSpanReplyTooLong =
     "ERR the keys found exceed 33554432 bytes of memory (span-reply-bytes-max); use SCAN";
-// Passed deadlines that one read may meet: their deletions are logged before it is answered.
-inline constexpr size_t kSpanExpiredMax = 16'384;
-inline constexpr size_t kSpanExpiredBytesMax = 8 * 1024 * 1024;  // of their names
+inline constexpr size_t kSpanExpiredBytesMax = 8 * 1024 * 1024;  // of the names of expired keys
 inline constexpr std::string_view kSpanTooManyExpired =
     "TRYAGAIN more than 16384 keys, or 8388608 bytes of their names, are past their deadline "
     "(span-expired-max); they are being deleted, ask again";

@@ -70,7 +70,7 @@ TEST(KvSpan, AScanGoesOnWhereItStoppedAndEndsWithNil) {
 
 TEST(KvSpan, APatternTooLongIsRefusedBeforeAnythingIsRead) {
     Filled store;
-    const std::string longest = "a" + std::string(kGlobBytesMax - 1, '*');
+    const std::string longest = "a" + std::string(limits::kGlobBytesMax - 1, '*');
     EXPECT_EQ(shown(read(store, span(Op::Keys, {longest}))), "[a, ab]");
     for (const Command& c :
          {span(Op::Keys, {longest + "*"}), span(Op::Scan, {longest + "*", ""})}) {

@@ -3,11 +3,10 @@
 #pragma once
 
 #include "core/store/evaluation.h"
+#include "core/store/limits.def"
 
 namespace asterias::kv {
 
-// Arrays within arrays, in one reply.
-inline constexpr int kReplyDepthMax = 32;  // reply-depth-max
 // An item takes one byte in a frame and 64 in memory. kReplyBytesMax counts at least 8 for each
 // value, and an array around each pair of them adds half as many items again.
 inline constexpr size_t kReplyItemsMax = kReplyBytesMax / reply_bytes(0) * 3 / 2 + 16;

@@ -23,13 +23,13 @@
 #include "base/ids.h"
 #include "base/prng.h"
 #include "core/peer/peer.h"
+#include "core/swarm/limits.def"
 #include "core/swarm/manifest.h"
 #include "core/swarm/messages.h"
 #include "core/swarm/picker.h"
 
 namespace asterias::swarm {
 
-inline constexpr size_t kNeighboursMax = 48;  // share-neighbours-max
 inline constexpr size_t kSlotsPerNeighbour = 4;
 inline constexpr uint32_t kTicksPerSecond = 10;
 

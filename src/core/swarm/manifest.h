@@ -8,12 +8,11 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "core/swarm/limits.def"
 
 namespace asterias::swarm {
 
 inline constexpr uint64_t kPieceBytes = 512 * 1024;
-// share-file-bytes-max
-inline constexpr uint64_t kFileBytesMax = uint64_t{1024} * 1024 * 1024 * 1024;
 inline constexpr uint64_t kPiecesMax = kFileBytesMax / kPieceBytes;
 inline constexpr size_t kHashBytes = 32;
 inline constexpr size_t kManifestHeadBytes = 9;

@@ -17,10 +17,10 @@
 
 #include "base/bytes.h"
 #include "core/peer/peer.h"
+#include "core/swim/limits.def"
 
 namespace asterias::swim {
 
-inline constexpr size_t kRosterSizeMax = 200'000;  // agent-members-max
 inline constexpr size_t kCardBytesMax = 800;
 inline constexpr size_t kUpdatesBytesMax = 1200;  // in one message
 

@@ -16,10 +16,9 @@
 
 #include "base/time.h"
 #include "core/catalogue/catalogue.h"
+#include "core/trust/limits.def"
 
 namespace asterias::trust {
-
-inline constexpr size_t kTokensMax = 64;  // join-tokens-max
 
 enum class Stage : uint8_t {
     Open = 0,    // there is no section

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "core/users/limits.def"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
 
@@ -13,10 +14,7 @@ namespace {
 
 using Kind = Edit::Kind;
 
-constexpr size_t kRightsBytesMax = 1024 * 1024;         // user-rights-bytes-max
-constexpr size_t kAllRightsBytesMax = 8 * 1024 * 1024;  // users-rights-bytes-max
-constexpr size_t kWildcardBytesMax = 1024;              // user-wildcard-bytes-max
-constexpr size_t kBytesOfRule = 16;                     // besides its text
+constexpr size_t kBytesOfRule = 16;  // besides its text
 
 std::string in_quotes(std::string_view name) {
     return "'" + without_controls(name.substr(0, kUserNameBytesMax)) + "'";

@@ -10,19 +10,12 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "core/users/limits.def"
 
 namespace asterias::users {
 
 // The user of a client that has not logged in, and of AUTH with only a password.
 inline constexpr std::string_view kDefault = "default";
-
-inline constexpr size_t kUsersMax = 1000;             // users-max; as many roles
-inline constexpr size_t kUsersBytesMax = 512 * 1024;  // users-bytes-max
-inline constexpr size_t kUserNameBytesMax = 128;      // user-name-bytes-max
-inline constexpr size_t kUserPasswordsMax = 8;        // user-passwords-max
-inline constexpr size_t kUserTokensMax = 100;         // user-tokens-max
-inline constexpr size_t kUserRulesMax = 1000;         // user-rules-max
-inline constexpr size_t kUserRuleBytesMax = 1024;     // user-rule-bytes-max
 
 // Bits. A command that only asks whether a name exists needs kAny: any pattern that matches.
 enum Access : uint8_t { kAny = 0, kRead = 1, kWrite = 2, kReadWrite = 3 };

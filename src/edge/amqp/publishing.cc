@@ -1,13 +1,12 @@
 #include "edge/amqp/publishing.h"
 
 #include "base/ascii.h"
+#include "edge/amqp/limits.def"
 
 namespace asterias::edge_amqp {
 namespace {
 
 using amqp::Property;
-
-constexpr size_t kFurtherKeysMax = 1000;  // amqp-routing-keys-max
 
 Checked<uint64_t> expiration_of(std::string_view text) {
     if (const auto ms = to_number(text); ms && *ms <= queue::kTimeMsMax) return *ms;

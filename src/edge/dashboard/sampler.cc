@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "edge/dashboard/limits.def"
 #include "service/cluster/calls.h"
 #include "service/rpc/call.h"
 #include "wire/json/writer.h"
@@ -17,7 +18,6 @@ constexpr Duration kIntervalEach = milliseconds(10);
 constexpr Duration kAnswerTime = milliseconds(500);
 constexpr Duration kLinger = seconds(120);  // a short absence leaves no hole in the charts
 constexpr size_t kPoints = 120;
-constexpr size_t kTimelineEventsMax = 500;
 
 void keep(std::deque<std::string>& list, std::string item, size_t most) {
     list.push_back(std::move(item));

@@ -2,6 +2,7 @@
 
 #include <list>
 
+#include "edge/dns/limits.def"
 #include "edge/dns/zone.h"
 #include "edge/shared/gateway.h"
 #include "service/names/view.h"
@@ -9,9 +10,6 @@
 namespace asterias::edge_dns {
 namespace {
 
-constexpr size_t kConnectionsMax = 256;  // dns-connections-max
-constexpr size_t kIdleSecondsMax = 10;   // dns-idle-seconds-max
-constexpr size_t kQueryBytesMax = 4096;  // dns-query-bytes-max
 constexpr size_t kUnsentBytesMost = 64 * 1024, kQueriesPerTurn = 32, kLengthBytes = 2;
 constexpr Duration kReadAgain = milliseconds(1), kSendLook = milliseconds(20);
 

@@ -4,6 +4,7 @@
 // Threading: one shard.
 #pragma once
 
+#include "edge/etcd/limits.def"
 #include "edge/etcd/methods.h"
 #include "edge/etcd/parts.h"
 #include "proto/grpc/framing.h"
@@ -13,7 +14,6 @@ namespace asterias::edge_etcd {
 
 // Up to here etcd reads a request, and then says that it is too large.
 inline constexpr size_t kMessageBytesMax = etcd::kRequestBytesMax + 512 * 1024;
-inline constexpr size_t kJsonBytesMax = 3 * 1024 * 1024;  // etcd-json-bytes-max
 
 class Connection;
 class LargeRange;

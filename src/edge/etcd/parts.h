@@ -2,19 +2,14 @@
 #pragma once
 
 #include "edge/etcd/access.h"
+#include "edge/etcd/limits.def"
 #include "edge/etcd/options.h"
 #include "edge/etcd/watches.h"
 
 namespace asterias::edge_etcd {
 
-// Of one shard.
-inline constexpr size_t kConnectionsMax = 16'384;  // etcd-connections-max
-inline constexpr size_t kCallsMax = 65'536;        // etcd-calls-max
-// Of unfinished requests, of unfinished and of unread responses, and of the keys of watches, each.
-inline constexpr size_t kBuffersBytesMax = 256 * 1024 * 1024;  // etcd-buffers-bytes-max
 // A connection may hold so much in any case, so that large messages never keep out small ones.
 inline constexpr size_t kSmallBytes = 64 * 1024;
-inline constexpr int64_t kRequestTimeoutMs = 10'000;  // etcd-request-timeout
 inline constexpr Duration kRequestTimeout = milliseconds(kRequestTimeoutMs);
 
 struct Metrics {

@@ -14,11 +14,10 @@
 #include <set>
 
 #include "edge/etcd/backend.h"
+#include "edge/etcd/limits.def"
 #include "service/feed/channel.h"
 
 namespace asterias::edge_etcd {
-
-inline constexpr size_t kWatchesMax = 262'144;  // etcd-watches-max
 
 class WatchStream;
 

@@ -3,13 +3,12 @@
 #include <algorithm>
 
 #include "base/backoff.h"
+#include "edge/file/limits.def"
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge {
 namespace {
 
-constexpr size_t kChunksOfStream = 8;  // file-stream-chunks-max
-constexpr size_t kChunksOfShard = 32;  // file-shard-chunks-max; beyond, each stream has one
 constexpr size_t kChunksUnderWayMax = 16;
 // Other commands wait behind these on the connections, and a leader commits about one at a time.
 constexpr size_t kChunkWritesMax = 4;

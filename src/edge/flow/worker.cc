@@ -4,13 +4,13 @@
 //    without tasks has no timer, and one without the keyspace @flows sends nothing.
 #include "edge/shared/worker.h"
 
+#include "edge/flow/limits.def"
 #include "edge/flow/runner.h"
 #include "edge/shared/drain.h"
 
 namespace asterias::edge_flow {
 namespace {
 
-constexpr size_t kTasksMax = 2048;  // flow-node-tasks-max
 constexpr size_t kHeldBytesMost = 64 * 1024 * 1024, kReportsBytesGoal = 1024 * 1024;
 constexpr size_t kTasksOfExchange = 128, kReportsOfExchange = 256, kDefinitionsKept = 64;
 constexpr Duration kExchangeTime = seconds(2), kExchangeAgain = milliseconds(100);

@@ -7,6 +7,7 @@
 
 #include "base/hash.h"
 #include "core/store/reply/map.h"
+#include "edge/http/limits.def"
 #include "edge/shared/rows.h"
 #include "port/sync.h"
 #include "service/execute/fingerprint.h"
@@ -18,8 +19,6 @@ namespace asterias::edge_http {
 namespace {
 
 using Kind = kv::Reply::Kind;
-
-constexpr size_t kIdempotencyKeyMax = 256;  // idempotency-key-bytes-max
 
 int status_of(std::string_view error) {
     const errors::Kind kind = errors::classify(error, {errors::ValueTooLarge, errors::Internal});

@@ -3,14 +3,13 @@
 // then goes on from the cursor of that page.
 #include "edge/http/calls.h"
 #include "edge/http/events.h"
+#include "edge/http/limits.def"
 #include "facet/rights/check.h"
 
 namespace asterias::edge_http {
 namespace {
 
-constexpr uint64_t kFeedWaitSecondsMax = 3600;  // feed-wait-max
 constexpr size_t kStreamUnsentGoal = 32 * 1024;
-constexpr int kStreamStallSecondsMax = 10;  // feed-stall-max
 constexpr Duration kStreamBeat = seconds(15), kStreamFirstLook = milliseconds(1),
                    kStreamLongestLook = milliseconds(250);
 constexpr std::string_view kTooSlow =

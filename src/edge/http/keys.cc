@@ -9,6 +9,7 @@
 #include <charconv>
 
 #include "edge/http/calls.h"
+#include "edge/http/limits.def"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_http {
@@ -16,7 +17,6 @@ namespace {
 
 constexpr std::string_view kPrefix = "/v1/kv/";
 constexpr uint64_t kPageKeys = 100;
-constexpr uint64_t kPageKeysMax = 10'000;  // http-page-keys-max
 constexpr size_t kPageBytesGoal = 1024 * 1024;
 constexpr int kScansOfPage = 32;
 constexpr std::string_view kNoConditions =

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "edge/http/limits.def"
 #include "edge/shared/users/sight.h"
 #include "wire/json/json.h"
 
@@ -10,8 +11,7 @@ namespace {
 
 // A connection may hold so much in any case, so that large requests never keep out small ones.
 constexpr size_t kSmallBytes = 64 * 1024;
-constexpr size_t kBodyStepBytes = 256 * 1024;         // each has http-request-timeout
-constexpr size_t kViewerUnsentMax = 4 * 1024 * 1024;  // http-viewer-unsent-bytes-max
+constexpr size_t kBodyStepBytes = 256 * 1024;  // each has http-request-timeout
 constexpr Duration kFirstLook = microseconds(200), kLongestLook = milliseconds(100);
 
 constexpr std::string_view kNoMemory =

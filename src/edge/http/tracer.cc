@@ -1,11 +1,11 @@
 #include "edge/http/tracer.h"
 
+#include "edge/http/limits.def"
 #include "proto/resp/command_table.h"
 
 namespace asterias::edge_http {
 namespace {
 
-constexpr size_t kSpansMax = 20;  // http-traces-max, in a second
 constexpr std::string_view kDigits = "0123456789abcdef";
 constexpr std::string_view kForm = "vv-tttttttttttttttttttttttttttttttt-pppppppppppppppp-ff";
 

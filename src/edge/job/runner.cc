@@ -8,6 +8,7 @@
 
 #include "base/mutant.h"
 #include "edge/job/held_copy.h"
+#include "edge/job/limits.def"
 #include "edge/shared/awake_timer.h"
 #include "edge/shared/worker.h"
 #include "port/sync.h"
@@ -20,7 +21,6 @@ constexpr int kRenewalsOfLease = 5;
 constexpr size_t kOutputBytesGoal = size_t{256} * 1024;
 constexpr Duration kOutputPause = milliseconds(40);
 constexpr Duration kRunnerTime = seconds(2), kRunnerAgain = milliseconds(100);
-constexpr int kCloseSecondsMax = 10;  // job-shutdown-seconds-max
 constexpr Duration kRunnerCloseLook = milliseconds(10);
 constexpr const char* kLostContact = "its node has lost contact with the cluster (jobs-lease)";
 const execute::StreamId kRunnerStream(UINT64_MAX - 800);  // those of clients count from 1

@@ -1,13 +1,14 @@
 // DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. The settings of a broker are those of
 // its node, and Kafka's clients can only read them.
 #include "edge/kafka/handlers.h"
+#include "edge/kafka/limits.def"
 #include "edge/kafka/listing.h"
 
 namespace asterias::edge_kafka {
 namespace {
 
 constexpr int8_t kTopicResource = 2, kBrokerResource = 4;
-constexpr size_t kDescribedBytesMax = 32 * 1024 * 1024;  // as kafka-metadata-bytes-max
+constexpr size_t kDescribedBytesMax = kMetadataBytesMax;
 
 enum class Source : int8_t { Topic = 1, Broker = 4, Default = 5 };
 enum class Operation : int8_t { Set, Delete, Append, Subtract };

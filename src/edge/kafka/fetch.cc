@@ -1,6 +1,7 @@
 // Fetch. It reads all groups at once, and reads a group again when the bell of a topic rings there.
 // The door keeps no fetch sessions, so clients name all their partitions in each request.
 #include "edge/kafka/handlers.h"
+#include "edge/kafka/limits.def"
 #include "edge/kafka/slots.h"
 #include "edge/shared/gateway.h"
 
@@ -26,8 +27,6 @@ constexpr Duration kRestTime = seconds(30);
 constexpr Duration kRestingWaitMin = milliseconds(100);
 constexpr size_t kRestingSlotsMax = 4096;
 
-constexpr Duration kFetchWaitMax = seconds(30);         // kafka-fetch-wait-max
-constexpr size_t kResponseBytesMax = 16 * 1024 * 1024;  // kafka-fetch-bytes-max
 // A fetch that has some records, but not enough, reads them again no more often than this.
 constexpr Duration kGatherTime = milliseconds(20);
 constexpr Duration kBudgetLook = milliseconds(2);

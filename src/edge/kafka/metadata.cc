@@ -2,6 +2,7 @@
 // nothing else, and the copies are not Kafka's to place. It has no leader epoch: no uncommitted
 // record is ever shown, so a consumer never has to look for a truncation.
 #include "edge/kafka/handlers.h"
+#include "edge/kafka/limits.def"
 #include "edge/kafka/listing.h"
 #include "proto/kafka/operations.h"
 
@@ -10,7 +11,6 @@ namespace {
 
 // Further unknown topics of one request are created when the client asks again.
 constexpr size_t kCreatedMax = 16;
-constexpr size_t kMetadataBytesMax = 32 * 1024 * 1024;  // kafka-metadata-bytes-max
 
 struct Described {
     std::string name;

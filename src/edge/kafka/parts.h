@@ -2,19 +2,14 @@
 #pragma once
 
 #include "edge/kafka/brokers.h"
+#include "edge/kafka/limits.def"
 #include "edge/kafka/store.h"
 #include "edge/shared/users/logins.h"
 #include "port/scope.h"
 
 namespace asterias::edge_kafka {
 
-inline constexpr size_t kConnectionsMax = 65'536;             // kafka-connections-max
-inline constexpr size_t kRequestBytesMax = 32 * 1024 * 1024;  // kafka-request-bytes-max
-inline constexpr size_t kLoginBytesMax = 16 * 1024;           // kafka-login-bytes-max
-inline constexpr Duration kLoginTime = seconds(10);           // kafka-login-timeout
-inline constexpr Duration kStallTime = seconds(30);           // kafka-stall-timeout
-// For each of the sums in Parts. A connection with no more than kSmallBytes goes on above it.
-inline constexpr size_t kBuffersBytesMax = 128 * 1024 * 1024;  // kafka-buffers-bytes-max
+// A connection may hold this much even if the door has reached kBuffersBytesMax.
 inline constexpr size_t kSmallBytes = 64 * 1024;
 
 struct Metrics {

@@ -1,5 +1,6 @@
 // Produce. Whatever `acks` asks for, a batch is acknowledged when it is on the disks of a quorum.
 #include "edge/kafka/handlers.h"
+#include "edge/kafka/limits.def"
 #include "edge/kafka/slots.h"
 #include "edge/shared/gateway.h"
 
@@ -10,7 +11,6 @@ namespace {
 constexpr size_t kAppendedMax = 64, kAppendBytes = 1024 * 1024;
 // All connections together check about so many bytes in one turn of the event loop.
 constexpr size_t kCheckedBytesOfTurn = 4 * 1024 * 1024;
-constexpr size_t kCheckedBytesMax = 256 * 1024 * 1024;  // kafka-inflated-bytes-max
 constexpr Duration kEarlierLook = milliseconds(5);
 
 Fault fault_of_batch(const Error& error) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "edge/mqtt/holder.h"
+#include "edge/mqtt/limits.def"
 #include "edge/mqtt/relay.h"
 #include "edge/shared/users/logins.h"
 
@@ -9,12 +10,7 @@ namespace asterias::edge_mqtt {
 
 using mqtt::Checked, mqtt::Fault, mqtt::fault, mqtt::Reason, mqtt::Type, mqtt::Verb;
 
-inline constexpr size_t kConnectionsMax = 262'144;           // mqtt-connections-max
-inline constexpr Duration kConnectTime = seconds(10);        // mqtt-connect-timeout
-inline constexpr size_t kInFlightMax = 256;                  // mqtt-in-flight-max
-inline constexpr size_t kUnreadBytesMax = 16 * 1024 * 1024;  // mqtt-unread-bytes-max
-// For the steps of the holder, and for each of the two sums below.
-inline constexpr size_t kBuffersBytesMax = 256 * 1024 * 1024;  // mqtt-buffers-bytes-max
+// A connection may hold this much even if the door has reached kBuffersBytesMax.
 inline constexpr size_t kSmallBytes = 16 * 1024;
 
 struct Metrics {

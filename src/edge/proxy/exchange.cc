@@ -2,13 +2,13 @@
 
 #include "base/hash.h"
 #include "edge/proxy/heads.h"
+#include "edge/proxy/limits.def"
 
 namespace asterias::edge_proxy {
 namespace {
 
 using Outcome = Service::Outcome;
 
-constexpr size_t kKeptBytesMax = 64 * 1024;  // proxy-retry-bytes-max
 // An instance may close an idle connection just as a request is sent. A request that cannot be
 // repeated takes only a connection that is younger than any usual limit on idle time.
 constexpr Duration kSafeIdleTime = milliseconds(500);
@@ -21,10 +21,10 @@ Duration idle_time_of(const http::Message& response) {
             std::string_view item = http::cut(rest, ",");
             if (!http::is_named(http::trimmed(http::cut(item, "=")), "timeout")) continue;
             const uint64_t told = std::min<uint64_t>(http::number_of(item).value_or(60), 60);
-            return std::min(Pool::kIdleTimeMax, seconds(told) - kSafeIdleTime);
+            return std::min(kIdleTimeMax, seconds(told) - kSafeIdleTime);
         }
     }
-    return Pool::kIdleTimeMax;
+    return kIdleTimeMax;
 }
 
 }  // namespace

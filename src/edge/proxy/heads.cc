@@ -4,12 +4,12 @@
 #include <set>
 
 #include "base/ascii.h"
+#include "edge/proxy/limits.def"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_proxy {
 namespace {
 
-constexpr size_t kPassesMax = 8;  // proxy-passes-max
 constexpr std::string_view kVia = "1.1 asterias";
 
 // CGI and WSGI give X_Real_IP and X-Real-IP the same name.

@@ -1,11 +1,11 @@
 #include "edge/proxy/limiter.h"
 
+#include "edge/proxy/limits.def"
 #include "facet/lua/sha1.h"
 
 namespace asterias::edge_proxy {
 namespace {
 
-constexpr size_t kLinesMax = 100'000;  // proxy-limit-keys-max
 constexpr Duration kPatience = seconds(1), kProbePause = milliseconds(250);
 
 std::string_view cookie_in(const http::Message& request, std::string_view name) {

@@ -3,6 +3,7 @@
 
 #include "base/prng.h"
 #include "edge/proxy/limiter.h"
+#include "edge/proxy/limits.def"
 #include "edge/proxy/options.h"
 #include "edge/proxy/pool.h"
 #include "edge/proxy/table.h"
@@ -10,10 +11,6 @@
 #include "port/scope.h"
 
 namespace asterias::edge_proxy {
-
-// A side of an exchange is not read while the other one has so many bytes to send.
-inline constexpr size_t kWindowBytes = 128 * 1024;  // proxy-window-bytes-max
-inline constexpr size_t kHeadBytesMax = 64 * 1024;  // proxy-head-bytes-max
 
 // A session, a tunnel or a call. The door owns it.
 class Guest {

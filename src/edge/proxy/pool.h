@@ -5,6 +5,7 @@
 #include <map>
 #include <tuple>
 
+#include "edge/proxy/limits.def"
 #include "edge/shared/lifetime.h"
 #include "port/net.h"
 
@@ -42,8 +43,6 @@ private:
 
 class Pool {
 public:
-    static constexpr Duration kIdleTimeMax = seconds(30);  // proxy-pool-idle-max
-
     explicit Pool(port::Shard& shard) : shard_(shard) {}
 
     // The connection that was used last, if it has been idle for less than `age`. Else null.

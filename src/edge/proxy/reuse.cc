@@ -2,10 +2,11 @@
 
 #include <algorithm>
 
+#include "edge/proxy/limits.def"
+
 namespace asterias::edge_proxy {
 namespace {
 
-constexpr Duration kWaitTimeMax = seconds(60);  // proxy-cache-wait-max
 constexpr Duration kBodyTimeMax = seconds(10);  // a slower body is taken for a stream
 constexpr Duration kPassAfterFailure = seconds(1), kPassTimeMax = seconds(10);
 

@@ -3,16 +3,13 @@
 #include <algorithm>
 
 #include "edge/resp/client.h"
+#include "edge/resp/limits.def"
 #include "edge/shared/commands/admin.h"
 #include "proto/resp/errors.h"
 
 namespace asterias::edge_resp {
 
 namespace {
-
-// A connection that has never authenticated may cost next to nothing.
-constexpr uint32_t kGuestCommandsMax = 8;  // guest-commands-max, AUTH among them
-constexpr size_t kGuestUnsentMax = 1024;   // guest-unsent-max
 
 constexpr std::string_view kTooManyOfGuest =
     "ERR too many commands before AUTH (guest-commands-max); the connection is closed";

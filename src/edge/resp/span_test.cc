@@ -95,7 +95,7 @@ TEST_F(Spans, ACursorIsNotHonouredByAnOlderCatalogueThanThatWhichItWasGivenBy) {
 }
 
 TEST_F(Spans, APatternTooLongIsRefusedAtTheDoor) {
-    const std::string longest(kGlobBytesMax, '*');
+    const std::string longest(limits::kGlobBytesMax, '*');
     const std::string refused = "-" + std::string(kGlobTooLong) + "\r\n";
     EXPECT_EQ(say("KEYS *" + longest + "\r\n"), refused);
     EXPECT_EQ(say("SCAN 0 MATCH *" + longest + "\r\n"), refused);

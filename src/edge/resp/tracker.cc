@@ -1,6 +1,7 @@
 #include "edge/resp/tracker.h"
 
 #include "core/store/evaluation.h"
+#include "edge/resp/limits.def"
 #include "edge/resp/session.h"
 #include "facet/script/call.h"
 #include "proto/resp/errors.h"
@@ -11,8 +12,6 @@ namespace {
 using edge::bulk_of, edge::is;
 
 constexpr Duration kOpenPatience = seconds(1);
-constexpr size_t kPrefixesMax = 1000;     // tracking-prefixes-max
-constexpr size_t kPrefixBytesMax = 1024;  // tracking-prefix-bytes-max
 constexpr std::string_view kNoTarget = "ERR The client ID you want redirect to does not exist";
 
 // Returns the error, or an empty text.

@@ -1,9 +1,10 @@
 #include "edge/resp/tracking.h"
 
+#include "edge/resp/limits.def"
+
 namespace asterias::edge_resp {
 namespace {
 
-constexpr size_t kTrackedBytesMax = 256 * 1024 * 1024;            // tracking-table-bytes-max
 constexpr size_t kTrackedKeyBytes = 128, kTrackedItemBytes = 48;  // beside the key itself
 
 }  // namespace

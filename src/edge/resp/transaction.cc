@@ -3,15 +3,14 @@
 #include <algorithm>
 #include <array>
 
+#include "edge/resp/limits.def"
+
 namespace asterias::edge_resp {
 
 using edge::Watched;
 using resp::CommandId;
 
 namespace {
-
-constexpr size_t kWatchedMax = 1000;                  // watched-keys-max
-constexpr size_t kWatchedBytesMax = 4 * 1024 * 1024;  // watched-keys-bytes-max
 
 constexpr std::string_view kTooManyWatched =
     "ERR a connection may watch at most 1000 keys, and 4 MiB in total (watched-keys-max, "

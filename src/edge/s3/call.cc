@@ -1,12 +1,12 @@
 #include "edge/s3/call.h"
 
+#include "edge/s3/limits.def"
 #include "proto/resp/command_table.h"
 
 namespace asterias::edge_s3 {
 namespace {
 
-// A document of up to kSmallDocumentBytes is read even above the limit.
-constexpr size_t kDocumentsBytesMax = uint64_t{64} * 1024 * 1024;  // s3-documents-bytes-max
+// A document of up to this size is read even above kDocumentsBytesMax.
 constexpr size_t kSmallDocumentBytes = size_t{16} * 1024;
 
 const resp::CommandSpec& command_of(Right right) {

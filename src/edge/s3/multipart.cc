@@ -1,6 +1,7 @@
 // The operations of multipart uploads. The checksum of a part is stored as "crc32:TEXT".
 #include "base/ascii.h"
 #include "edge/file/download.h"
+#include "edge/s3/limits.def"
 #include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
 #include "proto/s3/dates.h"
@@ -8,8 +9,6 @@
 
 namespace asterias::edge_s3 {
 namespace {
-
-constexpr uint64_t kS3PartBytesMin = uint64_t{5} * 1024 * 1024;  // s3-part-bytes-min
 
 bool is_crc(s3::Algorithm algorithm) { return algorithm < s3::Algorithm::Sha1; }
 

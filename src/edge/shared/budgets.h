@@ -6,6 +6,7 @@
 #include <deque>
 
 #include "edge/shared/context.h"
+#include "edge/shared/limits.def"
 
 namespace asterias::edge {
 
@@ -84,7 +85,7 @@ public:
 
 private:
     static constexpr size_t kWorkOfTurn = 4096;
-    static constexpr size_t kShareOfTurn = 256;
+    static constexpr size_t kShareOfTurn = kTurnCommandsMax;
     static constexpr size_t kBytesOfWork = 1024;
 
     size_t left_ = kWorkOfTurn;

@@ -9,13 +9,12 @@
 
 #include "core/dial/words.h"
 #include "edge/shared/guard.h"
+#include "edge/shared/limits.def"
 #include "port/net.h"
 #include "proto/resp/request.h"
 #include "service/execute/execute.h"
 
 namespace asterias::edge {
-
-inline constexpr size_t kTransactionCommandsMax = 10'000;  // transaction-commands-max
 
 inline constexpr std::string_view kNotServing =
     "TRYAGAIN nothing was done: this node is starting or stopping; ask another node";

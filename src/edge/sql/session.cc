@@ -1,11 +1,11 @@
 #include "edge/sql/session.h"
 
+#include "edge/sql/limits.def"
 #include "service/names/view.h"
 
 namespace asterias::edge_sql {
 namespace {
 
-constexpr int kOpeningSecondsMax = 10;  // sql-opening-seconds-max
 constexpr Duration kDialTime = seconds(2), kSeekAgain = milliseconds(200);
 constexpr size_t kShownNameBytes = 63;
 

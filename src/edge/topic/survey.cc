@@ -1,5 +1,6 @@
 // TOPIC.LIST, TOPIC.INFO and TOPIC.GROUPS.
 #include "edge/shared/gateway.h"
+#include "edge/topic/limits.def"
 #include "edge/topic/steps.h"
 #include "facet/consumer/calls.h"
 
@@ -7,7 +8,6 @@ namespace asterias::edge {
 namespace {
 
 constexpr size_t kSurveyedTogetherMost = 8192;  // partitions in one step
-constexpr size_t kGroupRowsMax = 65'536;        // topic-group-rows-max
 
 Fields figures_of(const topic::Topic& topic, std::span<const topic::Position> partitions) {
     int64_t records = 0, bytes = 0, appended = 0;

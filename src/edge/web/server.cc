@@ -4,11 +4,10 @@
 #include "edge/shared/drain.h"
 #include "edge/shared/gateway.h"
 #include "edge/web/connection.h"
+#include "edge/web/limits.def"
 
 namespace asterias::edge_web {
 namespace {
-
-constexpr size_t kConnectionsMax = 16'384;  // s3-connections-max
 
 class Server final : public edge::Door {
 public:

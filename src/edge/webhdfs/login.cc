@@ -1,12 +1,12 @@
 #include "edge/webhdfs/login.h"
 
+#include "edge/webhdfs/limits.def"
 #include "port/sync.h"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_webhdfs {
 namespace {
 
-constexpr size_t kFormBytesMax = 4096;  // webhdfs-form-bytes-max
 constexpr int kTokenSeconds = 24 * 3600;
 
 // A web page can lead a browser to this port under a name of its own (DNS rebinding).

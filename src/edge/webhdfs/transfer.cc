@@ -2,14 +2,12 @@
 
 #include "edge/file/download.h"
 #include "edge/file/upload.h"
+#include "edge/webhdfs/limits.def"
 #include "proto/http/percent.h"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_webhdfs {
 namespace {
-
-// A task opens its file, and may then compute for a long time before it needs the next byte.
-constexpr Duration kTransferPatience = seconds(3600);  // webhdfs-stall-max
 
 Answered<> redirect(const Visit& visit, const std::string& added) {
     const http::Head& head = visit.exchange.head();

@@ -9,11 +9,10 @@
 
 #include "edge/file/files.h"
 #include "edge/shared/gateway.h"
+#include "edge/webhdfs/limits.def"
 #include "edge/webhdfs/request.h"
 
 namespace asterias::edge_webhdfs {
-
-inline constexpr size_t kListedFilesMax = 200'000;  // webhdfs-listed-max
 
 struct Status {
     std::string suffix{};  // its name in a listing

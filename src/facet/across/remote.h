@@ -11,11 +11,11 @@
 #include <map>
 
 #include "core/transaction/fetch.h"
+#include "facet/across/limits.def"
 #include "facet/across/plan.h"
 
 namespace asterias::across {
 
-inline constexpr size_t kFetchedBytesMax = 64 * 1024 * 1024;  // transaction-fetched-bytes-max
 inline constexpr std::string_view kFetchedTooMuch =
     "ERR nothing was done: the command would read more than 67108864 bytes of keys in different "
     "keyspaces or partitions (transaction-fetched-bytes-max). Give them one prefix and hash tag";

@@ -3,6 +3,7 @@
 #include <cmath>
 #include <cstdlib>
 
+#include "facet/algebra/limits.def"
 #include "facet/hash/hash.h"
 #include "facet/list/list.h"
 #include "facet/parse/request.h"
@@ -12,7 +13,6 @@
 namespace asterias::kv {
 namespace {
 
-constexpr size_t kSortBytesMax = 512 * 1024 * 1024;  // sort-bytes-max
 constexpr std::string_view kTooLarge =
     "ERR sorting this needs more than 536870912 bytes of memory (sort-bytes-max); keep the "
     "elements in a sorted set instead";

@@ -6,15 +6,9 @@
 
 #include "core/store/op.h"
 #include "facet/ap/ids.h"
+#include "facet/ap/limits.def"
 
 namespace asterias::ap {
-
-// Concurrent values of a cell are stored, logged and sent together.
-inline constexpr size_t kCellValueBytesMax = 1024 * 1024;    // ap-value-bytes-max
-inline constexpr size_t kWriteBytesMax = 8 * 1024 * 1024;    // ap-command-bytes-max
-inline constexpr size_t kWriteArgumentsMax = 32'768;         // ap-command-arguments-max
-inline constexpr size_t kSiblingsMax = 64;                   // ap-siblings-max
-inline constexpr size_t kSiblingBytesMax = 4 * 1024 * 1024;  // ap-sibling-bytes-max
 
 // The error for a command that needs coordination or exceeds a limit. Not for those on all keys.
 std::optional<std::string> refusal_of(const kv::Command& command);

@@ -4,11 +4,11 @@
 #include <functional>
 
 #include "facet/bitmap/bitmap.h"
+#include "facet/bitmap/limits.def"
 
 namespace asterias::kv {
 namespace {
 
-constexpr uint64_t kBitopBytesMax = 1024 * 1024 * 1024;
 constexpr std::string_view kBitopTooLong =
     "ERR the sources of BITOP exceed 1073741824 bytes together (bitop-bytes-max); combine them in "
     "several steps";

@@ -13,18 +13,7 @@
 
 namespace asterias::consumer {
 
-inline constexpr size_t kNameBytesMax = 255;                    // consumer-name-bytes-max
-inline constexpr size_t kConsumerGroupsMax = 100'000;           // consumer-groups-max
-inline constexpr size_t kConsumerMembersMax = 2048;             // consumer-members-max
-inline constexpr size_t kProtocolsMax = 64;                     // group-protocols-max
-inline constexpr size_t kGroupBytesMax = 8 * 1024 * 1024;       // group-bytes-max
 inline constexpr int32_t kSessionMsMin = 1000;                  // group-session-ms-min
-inline constexpr int32_t kSessionMsMax = 1'800'000;             // group-session-ms-max
-inline constexpr size_t kOffsetMetadataBytesMax = 4096;         // offset-metadata-bytes-max
-inline constexpr size_t kOffsetsMax = 4096;                     // commit-offsets-max
-inline constexpr size_t kTransactionalIdsMax = 100'000;         // transactional-ids-max
-inline constexpr size_t kTransactionPartitionsMax = 4096;       // transaction-partitions-max
-inline constexpr int32_t kTransactionMsMax = 900'000;           // transaction-timeout-ms-max
 inline constexpr int64_t kTransactionalIdKeptMs = 604'800'000;  // transactional-id-kept-ms
 inline constexpr size_t kPageItems = 1024;
 
@@ -32,6 +21,7 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/consumer/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
+#include "facet/consumer/limits.def"
 };
 
 enum class Refusal : uint8_t {

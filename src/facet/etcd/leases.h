@@ -2,12 +2,10 @@
 // it (core/store/lease.h). Threading: pure functions.
 #pragma once
 
+#include "facet/etcd/limits.def"
 #include "facet/etcd/store.h"
 
 namespace asterias::etcd {
-
-// A lease with more keys ends in several revisions.
-inline constexpr size_t kRevokedTogetherMax = 16'384;  // etcd-revoked-keys-max
 
 Answered<LeaseResponse> grant(kv::Run& run, Store& store, const LeaseOrder& order);
 Answered<Revoked> revoke(kv::Run& run, Store& store, const LeaseOrder& order);

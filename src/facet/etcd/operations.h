@@ -4,14 +4,10 @@
 // Threading: it lives for one evaluation.
 #pragma once
 
+#include "facet/etcd/limits.def"
 #include "facet/etcd/store.h"
 
 namespace asterias::etcd {
-
-// The ranges of a transaction may visit so many keys, beside those of its longest one.
-inline constexpr size_t kVisitedKeysMax = 1'000'000;  // etcd-visited-keys-max
-// Each deletion stores three records, in one entry of the log.
-inline constexpr size_t kDeletedKeysMax = 65'536;  // etcd-deleted-keys-max
 
 class Operations {
 public:

@@ -5,6 +5,7 @@
 
 #include "core/store/op.h"
 #include "core/store/reply/reply.h"
+#include "facet/etcd/limits.def"
 #include "proto/etcd/requests.h"
 
 namespace asterias::etcd {
@@ -32,8 +33,6 @@ enum class Step : uint8_t {
 // What a step may do. A full disk or quota refuses only what grows.
 enum class Effect : uint8_t { Reads, Frees, Grows };
 
-// A response has to fit into one frame between nodes.
-inline constexpr size_t kResponseBytesMax = 30 * 1024 * 1024;  // etcd-response-bytes-max
 inline constexpr KnownError kResponseTooLong{
     Code::ResourceExhausted,
     "the response would exceed 30 MiB (etcd-response-bytes-max); set a limit, or name a smaller "

@@ -13,24 +13,15 @@
 
 namespace asterias::file {
 
-inline constexpr size_t kBucketNameBytesMax = 63;        // file-bucket-name-max
-inline constexpr uint64_t kBucketsMax = 10'000;          // file-buckets-max
-inline constexpr size_t kKeyBytesMax = 1024;             // file-key-bytes-max
-inline constexpr size_t kHeadersBytesMax = 16 * 1024;    // file-headers-bytes-max
-inline constexpr uint32_t kPartsMax = 10'000;            // file-parts-max
-inline constexpr size_t kRenamedMax = 50'000;            // file-renamed-max
-inline constexpr size_t kArrivalRulesMax = 16;           // file-arrival-rules-max
 inline constexpr size_t kListedMax = 1000;               // items in a page, and keys in a Remove
 inline constexpr size_t kTagBytesMax = 256;              // of an ETag, a checksum or an owner
 inline constexpr size_t kUnchunkedBytesMax = 16 * 1024;  // a larger object has chunks
-inline constexpr int64_t kBlobLeaseMs = 30'000;          // file-upload-timeout
-inline constexpr int64_t kGraceMs = 10'000;              // file-reader-timeout
-inline constexpr int64_t kMultipartDays = 7;             // file-multipart-days-max
 
 enum class Call : int16_t {
 #define ROWS_OF "facet/file/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
+#include "facet/file/limits.def"
 };
 
 enum class Refusal : uint8_t {

@@ -8,11 +8,10 @@
 #include <span>
 
 #include "facet/file/calls.h"
+#include "facet/file_commands/limits.def"
 #include "proto/resp/command_table.h"
 
 namespace asterias::file_commands {
-
-inline constexpr uint64_t kReadBytesMax = 16 * 1024 * 1024;  // file-read-bytes-max
 
 struct Request {
     resp::CommandId command{};

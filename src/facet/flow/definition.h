@@ -5,15 +5,12 @@
 #include <expected>
 #include <set>
 
+#include "facet/flow/limits.def"
 #include "facet/flow/outline.h"
 #include "wire/json/form.h"
 
 namespace asterias::flow {
 
-inline constexpr size_t kDefinitionBytesMax = 64 * 1024;  // flow-definition-bytes-max
-inline constexpr size_t kDataDepthMax = 24;               // flow-data-depth-max
-inline constexpr size_t kHeadersMax = 64;                 // flow-headers-max
-inline constexpr uint64_t kAttemptsMax = 10'000;          // flow-attempts-max
 inline constexpr Duration kCallTimeMost = std::chrono::hours(1);
 inline constexpr Duration kTimeMost = std::chrono::days(3650);
 

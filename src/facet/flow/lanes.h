@@ -6,11 +6,10 @@
 //    the lane, and is dropped when it comes to the front.
 #pragma once
 
+#include "facet/flow/limits.def"
 #include "facet/flow/store.h"
 
 namespace asterias::flow {
-
-inline constexpr uint64_t kLaneClaimsMax = 256;  // flow-claims-max
 
 // Lives within one command.
 class LaneRef {

@@ -8,11 +8,10 @@
 #include <tuple>
 #include <vector>
 
+#include "facet/flow/limits.def"
 #include "wire/members.h"
 
 namespace asterias::flow {
-
-inline constexpr size_t kStepsMax = 64;  // flow-steps-max
 
 // Bit i stands for step i.
 using StepSet = uint64_t;

@@ -6,11 +6,10 @@
 
 #include <functional>
 
+#include "facet/flow/limits.def"
 #include "wire/json/json.h"
 
 namespace asterias::flow {
-
-inline constexpr size_t kFilledBytesMax = 4 * 1024 * 1024;  // flow-filled-bytes-max
 
 struct Piece {
     std::string_view text;  // of a placeholder: what stands between its braces

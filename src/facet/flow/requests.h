@@ -2,13 +2,11 @@
 // the leader receives a Request. Threading: pure functions.
 #pragma once
 
+#include "facet/flow/limits.def"
 #include "facet/flow/work.h"
 #include "proto/resp/command_table.h"
 
 namespace asterias::flow {
-
-inline constexpr size_t kNameBytesMax = 255;     // flow-name-bytes-max
-inline constexpr uint64_t kListCountMax = 1000;  // flow-count-max
 
 enum class State : uint8_t { Running, Compensating, Stuck, Completed, Compensated };
 inline constexpr std::string_view kStateNames[] = {"running", "compensating", "stuck", "completed",

@@ -8,11 +8,9 @@
 #pragma once
 
 #include "facet/flow/lanes.h"
+#include "facet/flow/limits.def"
 
 namespace asterias::flow {
-
-inline constexpr uint64_t kResultsBytesMax = 4 * 1024 * 1024;  // flow-results-bytes-max
-inline constexpr size_t kRepeatedEventsMax = 32;               // flow-history-repeats-max
 
 // Lives within one command.
 class Saga {

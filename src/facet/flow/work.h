@@ -12,7 +12,6 @@
 namespace asterias::flow {
 
 inline constexpr int64_t kClaimMs = 4000;
-inline constexpr size_t kDataBytesMax = 1024 * 1024;  // flow-data-bytes-max
 inline constexpr size_t kErrorBytesMost = 240;
 // It rings when tasks begin to wait for a worker, and when the number of stuck runs changes.
 inline constexpr std::string_view kWorkBell = "w";
@@ -21,6 +20,7 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/flow/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
+#include "facet/flow/limits.def"
 };
 
 // The user who has started a run. The serial tells it from a later user of the same name.

@@ -1,11 +1,10 @@
 // facet/job/dispatch.h: the store's side of work.h.
 #pragma once
 
+#include "facet/job/limits.def"
 #include "facet/job/store.h"
 
 namespace asterias::job {
-
-inline constexpr int64_t kFollowerSecondsMax = 60;  // job-follower-seconds-max
 
 // Nothing if a later exchange of the session has come first.
 std::optional<Orders> exchange_work(Store& store, const Exchange& exchange);

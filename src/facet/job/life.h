@@ -8,13 +8,11 @@
 // 3. Every change of a program is followed by advance(), which keeps its indexes true.
 #pragma once
 
+#include "facet/job/limits.def"
 #include "facet/job/store.h"
 
 namespace asterias::job {
 
-inline constexpr uint64_t kProgramsMax = 1000;      // job-programs-max
-inline constexpr uint64_t kEndedMax = 256;          // job-ended-max
-inline constexpr int64_t kTickLateSecondsMax = 60;  // job-tick-late-seconds-max
 inline constexpr int64_t kClaimMs = 3000;
 inline constexpr int64_t kSteadyMs = 10'000;  // after so long, an end does not count as quick
 

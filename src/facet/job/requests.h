@@ -2,6 +2,7 @@
 // the leader receives a Request. Threading: pure functions.
 #pragma once
 
+#include "facet/job/limits.def"
 #include "facet/job/schedule.h"
 #include "facet/job/spec.h"
 #include "facet/job/work.h"
@@ -9,8 +10,6 @@
 
 namespace asterias::job {
 
-inline constexpr uint64_t kListCountMax = 1000;                  // job-count-max
-inline constexpr uint64_t kLogBytesMax = uint64_t{1024} * 1024;  // job-log-bytes-max
 // A piece of output counts so much more than its bytes, which bounds their number.
 inline constexpr uint64_t kBytesOfPiece = 128;
 

@@ -3,21 +3,12 @@
 #pragma once
 
 #include "base/result.h"
+#include "facet/job/limits.def"
 #include "wire/members.h"
 
 namespace asterias::job {
 
 inline constexpr uint64_t kMebibyte = uint64_t{1024} * 1024;
-inline constexpr size_t kSpecBytesMax = 8 * 1024 * 1024;  // job-description-bytes-max
-inline constexpr size_t kWordsBytesMax = 120 * 1024;      // job-words-bytes-max
-inline constexpr size_t kInputsMax = 64;                  // job-inputs-max
-inline constexpr size_t kPathsMax = 32;                   // job-paths-max
-inline constexpr uint64_t kCopiesMax = 256;               // job-copies-max
-inline constexpr uint64_t kPortsMax = 16;                 // job-ports-max
-inline constexpr uint64_t kProcessesMax = 8192;           // job-processes-max
-inline constexpr uint64_t kGraceSecondsMax = 3600;        // job-grace-seconds-max
-// job-disk-bytes-max
-inline constexpr uint64_t kDiskBytesUsual = uint64_t{100} * 1024 * 1024 * 1024;
 inline constexpr uint64_t kMemoryBytesLeast = 8 * kMebibyte;
 
 struct Variable {

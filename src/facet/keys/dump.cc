@@ -3,12 +3,12 @@
 // parse.cc checks the options and the payload of RESTORE, and turns that of a string into a SET.
 // For a collection it sends the payload without compression, and the deadline as text. The flags
 // kNx, kExpire and kRelative, and the reply, are as for Op::Set.
+#include "facet/keys/limits.def"
 #include "facet/types/types.h"
 
 namespace asterias::kv {
 namespace {
 
-constexpr uint64_t kDumpElementsMax = 1024 * 1024;
 constexpr std::string_view kTooManyToDump =
     "ERR the collection has more than 1048576 elements (dump-elements-max); use asterias export";
 constexpr std::string_view kTooLongToDump =

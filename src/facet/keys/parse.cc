@@ -2,6 +2,7 @@
 #include <limits>
 
 #include "core/store/evaluation.h"
+#include "facet/keys/limits.def"
 #include "facet/parse/request.h"
 #include "proto/resp/errors.h"
 #include "wire/rdb/dump.h"
@@ -17,8 +18,6 @@ constexpr std::string_view kSameObject = "ERR source and destination objects are
 // SET where it cannot, and does not know of RESTORE.
 constexpr int64_t kLongestRestore = std::numeric_limits<int64_t>::max() / 2;
 
-// One command may change so many, even if each takes two records.
-constexpr uint64_t kRestoreElementsMax = 120'000;
 constexpr std::string_view kBadPayload = "ERR Bad data format";
 
 // The string of a payload, or the payload of a collection without compression, so that its size is

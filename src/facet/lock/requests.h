@@ -15,19 +15,11 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/lock/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
+#include "facet/lock/limits.def"
 };
 kv::Command command_of(Call call, std::vector<Bytes> words);
 
 inline constexpr size_t kLeaseIdBytes = 24;
-inline constexpr int64_t kLeaseMsMin = 100;
-inline constexpr int64_t kLeaseDaysMax = 30;           // lease-days-max
-inline constexpr size_t kClaimValueBytesMax = 1024;    // lock-value-bytes-max
-inline constexpr size_t kLockClaimsMax = 10'000;       // lock-claims-max
-inline constexpr size_t kLeaseClaimsMax = 10'000;      // lease-claims-max
-inline constexpr size_t kListedMax = 1000;             // lock-list-max
-inline constexpr size_t kMembersMax = 256;             // group-members-max
-inline constexpr size_t kMessageBytesMax = 64 * 1024;  // group-message-bytes-max
-inline constexpr size_t kBacklogMax = 10'000;          // group-backlog-max
 
 inline constexpr std::string_view kNoLease =
     "NOLEASE this lease has ended, and so has all that it held. Get a new one with LEASE.GRANT";

@@ -18,11 +18,11 @@
 #include <vector>
 
 #include "core/store/evaluation.h"
+#include "facet/lua/limits.def"
 #include "proto/resp/request.h"
 
 namespace asterias::lua {
 
-inline constexpr size_t kScriptMemoryMax = 128 * 1024 * 1024;  // script-memory-max
 inline constexpr std::string_view kOutOfMemory =
     "ERR nothing was done: the script needs more than 134217728 bytes of memory "
     "(script-memory-max); let it work on less data at a time";

@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "base/ascii.h"
+#include "facet/lua/limits.def"
 #include "facet/lua/machine_internal.h"
 #include "facet/lua/sha1.h"
 
@@ -11,8 +12,6 @@ namespace asterias::lua {
 namespace {
 
 constexpr size_t kLogLineBytesMost = 1024;
-constexpr size_t kLibraryFunctionsMax = 1000;  // library-functions-max
-constexpr size_t kFunctionNameBytesMax = 256;  // function-name-bytes-max
 constexpr size_t kDescriptionBytesMost = 1024;
 enum LogLevel : uint8_t { kLogDebug, kLogVerbose, kLogNotice, kLogWarning };
 

@@ -12,16 +12,15 @@
 
 namespace asterias::mqtt {
 
-inline constexpr Duration kHolderTime = seconds(6);  // mqtt-lease-timeout
 // The holder of all feeds. The link of a feed is its session.
 inline constexpr uint64_t kFeeder = 1;
-inline constexpr size_t kClientIdBytesMax = 1024;  // mqtt-client-id-bytes-max
 
 // FrugalOrders pass a full disk or quota, and refuse new messages.
 enum class Call : int16_t {
 #define ROWS_OF "facet/mqtt/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
+#include "facet/mqtt/limits.def"
 };
 
 auto command_of(Call call, const auto& argument) {

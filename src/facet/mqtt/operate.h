@@ -1,11 +1,10 @@
 // facet/mqtt/operate.h: the store's side of Change and Survey.
 #pragma once
 
+#include "facet/mqtt/limits.def"
 #include "facet/mqtt/store.h"
 
 namespace asterias::mqtt {
-
-inline constexpr size_t kFeedsMax = 64;  // mqtt-feeds-max
 
 kv::Reply apply_change(Store& store, const Change& change);
 kv::Reply take_survey(Store& store, const Survey& survey);

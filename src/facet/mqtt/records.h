@@ -3,6 +3,7 @@
 #pragma once
 
 #include "facet/mqtt/calls.h"
+#include "facet/mqtt/limits.def"
 
 namespace asterias::mqtt {
 
@@ -73,9 +74,6 @@ struct Inbox {
     WIRE_FIELDS(holder, link, first, next, repeated_below, entries, bytes, dropped, receipts,
                 subscriptions, filter_bytes, has_ended, swept_to)
 };
-
-inline constexpr uint64_t kWaitingMax = 1'000'000;               // mqtt-waiting-max
-inline constexpr uint64_t kWaitingBytesMax = 256 * 1024 * 1024;  // mqtt-waiting-bytes-max
 
 inline bool is_full(const Inbox& inbox) {
     return inbox.entries >= kWaitingMax || inbox.bytes >= kWaitingBytesMax;

@@ -2,13 +2,10 @@
 // reads only the branches that match its topic.
 #pragma once
 
+#include "facet/mqtt/limits.def"
 #include "facet/mqtt/store.h"
 
 namespace asterias::mqtt {
-
-inline constexpr size_t kFiltersBytesMax = 2 * 1024 * 1024;  // mqtt-filters-bytes-max
-// It bounds the reads and the effects of one message.
-inline constexpr size_t kFanOutMax = 100'000;  // mqtt-fan-out-max
 
 // These three require that the inbox exists.
 Checked<> subscribe(Store& store, uint64_t session, std::string_view filter, Options options);

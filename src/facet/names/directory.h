@@ -8,11 +8,11 @@
 #include <set>
 
 #include "facet/names/entry.h"
+#include "facet/names/limits.def"
 #include "facet/names/path.h"
 
 namespace asterias::names {
 
-inline constexpr size_t kChangesKeptMax = 16'384;  // service-changes-kept-max
 // The topic of a change of rules. No name or ID has it.
 inline constexpr std::string_view kRulesTopic = "@rules";
 

@@ -7,11 +7,9 @@
 #include <array>
 #include <string_view>
 
-namespace asterias::names {
+#include "facet/names/limits.def"
 
-inline constexpr size_t kLabelBytesMax = 63;  // service-label-bytes-max
-inline constexpr size_t kNameBytesMax = 128;  // service-name-bytes-max
-inline constexpr size_t kLinksMax = 8;        // service-links-max
+namespace asterias::names {
 
 // A leading underscore is left to the names of RFC 2782.
 inline bool is_label(std::string_view text) {

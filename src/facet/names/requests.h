@@ -15,17 +15,11 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/names/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
+#include "facet/names/limits.def"
 };
 kv::Command command_of(Call call, std::vector<Bytes> words);
 inline Call call_of(const kv::CommandView& command) { return static_cast<Call>(command.number); }
 
-inline constexpr size_t kAttributesMax = 32;        // service-attributes-max
-inline constexpr size_t kAttributeBytesMax = 191;   // service-attribute-bytes-max
-inline constexpr size_t kCheckPathBytesMax = 512;   // check-path-bytes-max
-inline constexpr uint32_t kCheckMsMin = 100;        // check-ms-min
-inline constexpr uint32_t kCheckSecondsMax = 3600;  // check-seconds-max
-inline constexpr uint32_t kCheckFailuresMax = 100;  // check-failures-max
-inline constexpr size_t kFoundMax = 1000;           // service-page-max
 inline constexpr size_t kReasonBytesMax = 200;
 
 inline constexpr std::string_view kNoInstance =

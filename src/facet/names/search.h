@@ -11,11 +11,10 @@
 #include <functional>
 
 #include "facet/names/directory.h"
+#include "facet/names/limits.def"
 #include "facet/names/requests.h"
 
 namespace asterias::names {
-
-inline constexpr size_t kLookedMax = 10'000;  // service-looked-max
 
 // The references outlive it.
 struct Searching {

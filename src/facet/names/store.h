@@ -10,12 +10,10 @@
 
 #include "core/collection/facet_store.h"
 #include "facet/names/entry.h"
+#include "facet/names/limits.def"
 #include "facet/names/path.h"
 
 namespace asterias::names {
-
-// Every node holds all entries in memory. This bounds an estimate of that.
-inline constexpr uint64_t kNamesBytesMax = 512 * 1024 * 1024;  // names-bytes-max
 
 class Store : public kv::FacetStore {
 public:

@@ -10,11 +10,9 @@
 #pragma once
 
 #include "facet/names/entry.h"
+#include "facet/names/limits.def"
 
 namespace asterias::names {
-
-inline constexpr size_t kWhereBytesMax = 4096;  // service-where-bytes-max
-inline constexpr size_t kConditionsMax = 32;    // service-conditions-max
 
 bool is_attribute_name(std::string_view text);
 

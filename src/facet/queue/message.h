@@ -2,6 +2,7 @@
 // place: it is delayed, ready, leased or claimed.
 #pragma once
 
+#include "facet/queue/limits.def"
 #include "proto/amqp/properties.h"
 #include "wire/members.h"
 
@@ -9,10 +10,6 @@ namespace asterias::queue {
 
 using members::decode;
 using members::encode;
-
-inline constexpr size_t kBodyBytesMax = 16 * 1024 * 1024;  // queue-message-bytes-max
-inline constexpr size_t kPropertiesBytesMax = 128 * 1024;  // queue-properties-bytes-max
-inline constexpr size_t kDeathsMax = 64;                   // queue-history-max
 
 enum class Reason : uint8_t { Rejected, Expired, Overflowed, Exhausted };
 // As RabbitMQ names it.

@@ -3,14 +3,13 @@
 #include <algorithm>
 
 #include "facet/queue/consumers.h"
+#include "facet/queue/limits.def"
 #include "facet/queue/routing.h"
 #include "facet/queue/topology.h"
 
 namespace asterias::queue {
 namespace {
 
-// The copies of one dead letter, without their content: queue-copies-bytes-max.
-constexpr size_t kCopiesBytesMax = 16 * 1024 * 1024;
 // Between the tries of a dead letter that has no route.
 constexpr uint64_t kRoutePauseMsMin = 1000, kRoutePauseMsMax = 60'000;
 

@@ -9,10 +9,10 @@
 #include <string>
 
 #include "base/bytes.h"
+#include "facet/queue/limits.def"
 
 namespace asterias::queue {
 
-inline constexpr size_t kNameBytesMax = 255;  // queue-name-bytes-max
 inline constexpr std::string_view kRootHost = "/";
 // The queues of direct reply-to begin with this name and a dot.
 inline constexpr std::string_view kReplyQueue = "amq.rabbitmq.reply-to";

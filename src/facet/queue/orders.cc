@@ -4,6 +4,7 @@
 #include "core/store/lease.h"
 #include "facet/queue/chores.h"
 #include "facet/queue/consumers.h"
+#include "facet/queue/limits.def"
 #include "facet/queue/topology.h"
 
 namespace asterias::queue {
@@ -11,7 +12,6 @@ namespace {
 
 // Orders that are not atomic end early when they have written so much.
 constexpr size_t kRecordsEnough = 4096, kBytesEnough = 4 * 1024 * 1024;
-constexpr size_t kAtomicRecordsMax = 65'536;  // amqp-transaction-records-max
 constexpr size_t kAtomicBytesEnough = 40 * 1024 * 1024;
 constexpr size_t kFetchedBytes = 1024 * 1024;  // for all sessions of a command
 

@@ -23,6 +23,7 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/queue/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
+#include "facet/queue/limits.def"
 };
 kv::Command command_of(Call call, std::vector<Bytes> words);
 
@@ -33,7 +34,6 @@ inline constexpr size_t kSessionIdBytes = 16;  // it begins with the id of its h
 inline constexpr uint64_t kWindow = 512;
 inline constexpr uint64_t kSettledMax = 512;  // claims in one step
 inline constexpr uint64_t kNone = UINT64_MAX;
-inline constexpr uint64_t kTimeMsMax = uint64_t{3650} * 24 * 3600 * 1000;  // queue-days-max
 
 // The bells of all sessions of a holder begin with the bell of the holder's id.
 inline std::string bell_of_session(std::string_view id) { return std::string("s").append(id); }

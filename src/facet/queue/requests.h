@@ -4,11 +4,11 @@
 
 #include <span>
 
+#include "facet/queue/limits.def"
 #include "facet/queue/settings.h"
 
 namespace asterias::queue {
 
-inline constexpr uint64_t kCountMax = 1000;  // queue-count-max
 inline constexpr uint64_t kLeaseMsMin = 100;
 
 struct Request {

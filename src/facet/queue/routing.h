@@ -5,11 +5,10 @@
 
 #include <functional>
 
+#include "facet/queue/limits.def"
 #include "facet/queue/store.h"
 
 namespace asterias::queue {
-
-inline constexpr size_t kFanOutMax = 20'000;  // queue-fan-out-max
 
 // The words of a pattern, as they stand in the key of a binding.
 std::string path_of(std::string_view pattern);

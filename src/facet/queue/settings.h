@@ -1,11 +1,10 @@
 // facet/queue/settings.h: how a queue behaves, and how the arguments of AMQP say that.
 #pragma once
 
+#include "facet/queue/limits.def"
 #include "facet/queue/orders.h"
 
 namespace asterias::queue {
-
-inline constexpr size_t kArgumentsBytesMax = 16 * 1024;  // queue-arguments-bytes-max
 
 enum class Overflow : uint8_t { DropHead, Reject, RejectAsDead };
 std::string_view name_of(Overflow overflow);

@@ -11,12 +11,12 @@
 
 #include "base/check.h"
 #include "core/collection/facet_store.h"
+#include "facet/queue/limits.def"
 #include "facet/queue/names.h"
 #include "facet/queue/records.h"
 
 namespace asterias::queue {
 
-inline constexpr uint64_t kDefinitionsMax = 1'000'000;  // queue-definitions-max
 inline constexpr std::string_view kTimerLease = "due";
 // Most timers are cleared long before they are due. A look beyond this time would pass over all of
 // these in the engine, so the leader looks again then.

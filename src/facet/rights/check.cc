@@ -80,7 +80,7 @@ Verdict check_channels(const Grant& grant, const Request& request, size_t end, b
     for (size_t at = 1; at < end; ++at) {
         const std::string_view name = request[at].view();
         if (are_patterns ? !grant.has_pattern(Space::Channel, name)
-                         : name.size() <= kGlobBytesMax &&  // a longer one is refused later
+                         : name.size() <= limits::kGlobBytesMax &&  // a longer one is refused later
                                !grant.allows(Space::Channel, users::kAny, name))
             return Denial{Reason::Channel, name, at};
     }

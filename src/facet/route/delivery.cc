@@ -2,12 +2,12 @@
 
 #include "facet/names/path.h"
 #include "facet/queue/names.h"
+#include "facet/route/limits.def"
 #include "facet/route/requests.h"
 
 namespace asterias::route {
 namespace {
 
-constexpr uint32_t kDeliveryCallsMax = 256;  // delivery-concurrency-max
 constexpr size_t kDeliveryTextBytesMax = 1024;
 
 std::optional<Delivery::Feed> read_feed(json::Form& owner) {

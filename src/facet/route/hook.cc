@@ -4,14 +4,13 @@
 
 #include "base/text.h"
 #include "facet/lua/sha1.h"
+#include "facet/route/limits.def"
 #include "facet/route/rules.h"
 #include "proto/http/message.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::route {
 namespace {
-
-constexpr size_t kHookBytesMax = 1024 * 1024;  // proxy-hook-bytes-max
 
 // The beginning is one line, so that errors name the lines of the hook. A header that occurs
 // several times is a list.

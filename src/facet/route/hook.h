@@ -6,11 +6,10 @@
 #include <expected>
 
 #include "facet/lua/interpreter.h"
+#include "facet/route/limits.def"
 #include "proto/http/request.h"
 
 namespace asterias::route {
-
-inline constexpr uint64_t kHookWorkMax = 5'000'000;  // proxy-hook-work-max: about 5 ms
 
 // Returns why the text does not compile.
 std::optional<std::string> check_hook(std::string_view text);

@@ -13,11 +13,8 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/route/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
+#include "facet/route/limits.def"
 };
-
-inline constexpr size_t kListedMax = 1000;                // proxy-page-max
-inline constexpr size_t kCallHeadBytesMax = 60 * 1024;    // call-head-bytes-max
-inline constexpr Duration kCallTimeMax = seconds(86400);  // call-timeout-max
 
 struct ServiceCall {
     std::string service, method, target;

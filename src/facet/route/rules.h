@@ -7,13 +7,10 @@
 
 #include "core/balance/balancer.h"
 #include "core/balance/breaker.h"
+#include "facet/route/limits.def"
 #include "wire/json/form.h"
 
 namespace asterias::route {
-
-inline constexpr size_t kRuleBytesMax = 64 * 1024;  // proxy-rule-bytes-max
-inline constexpr size_t kLimitsMax = 8;             // proxy-limits-max
-inline constexpr size_t kHeaderRulesMax = 64;       // proxy-header-rules-max
 
 enum class Kind : uint8_t { Route, Service, Breaker, Drain, Delivery };
 inline constexpr std::string_view kKindNames[] = {"route", "service", "breaker", "drain",
@@ -69,10 +66,10 @@ struct Policy {
 
     balance::Method balance = balance::Method::Fewest;
     Trait hash_by{};
-    Duration connect_timeout = seconds(5);  // connect-timeout
-    Duration timeout = seconds(60);         // for the head of the response
-    Duration idle_timeout = seconds(600);   // idle-timeout, for a body or tunnel
-    uint32_t calls_max = 0;                 // at a time on each node; 0 for no limit
+    Duration connect_timeout = kConnectTimeout;
+    Duration timeout = seconds(60);  // for the head of the response
+    Duration idle_timeout = kIdleTimeout;
+    uint32_t calls_max = 0;  // at a time on each node; 0 for no limit
     uint32_t retries = 2;
     uint32_t retry_percent = 20;  // of the calls of a caller
     uint32_t eject_after = 5;     // failures in a row; 0 for never

@@ -111,7 +111,7 @@ std::optional<Bytes> walk_keys(ScriptRun& script, Walk walk, Take take) {
 
 std::pair<Reply, std::optional<Bytes>> list_keys(ScriptRun& script, resp::CommandId command,
                                                  const Walk& walk) {
-    if (walk.pattern.size() > kGlobBytesMax) return {Reply::error(kGlobTooLong), {}};
+    if (walk.pattern.size() > limits::kGlobBytesMax) return {Reply::error(kGlobTooLong), {}};
     require_all_keys(script, command, walk.pattern);
     Reply keys = Reply::list();
     size_t bytes = 0;

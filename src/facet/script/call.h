@@ -11,7 +11,6 @@
 
 namespace asterias::kv {
 
-inline constexpr size_t kScriptBytesMax = 1024 * 1024;  // script-bytes-max
 inline constexpr std::string_view kScriptTooLong =
     "ERR the script or library is longer than 1048576 bytes (script-bytes-max)";
 inline constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";
@@ -28,6 +27,7 @@ enum class ScriptCall : int16_t {
 #define ROWS_OF "facet/script/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
+#include "facet/script/limits.def"
 };
 // True if the command is a call from Eval, which is the first row, up to `last`.
 inline bool is_script_call(const Command& command, ScriptCall last) {

@@ -124,7 +124,7 @@ Reply function_list(Run& run) {
         } else if (!pattern && is_word(values[i], "libraryname")) {
             if (++i == values.size())
                 return Reply::error("ERR library name argument was not given");
-            if (values[i].size() > kGlobBytesMax) return Reply::error(kGlobTooLong);
+            if (values[i].size() > limits::kGlobBytesMax) return Reply::error(kGlobTooLong);
             pattern.emplace(values[i].view(), GlobCase::Ignored);
         } else {
             return error_of("ERR Unknown argument " + excerpt_of(values[i].view()));

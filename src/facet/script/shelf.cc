@@ -3,16 +3,12 @@
 #include "base/ascii.h"
 #include "base/check.h"
 #include "facet/lua/sha1.h"
+#include "facet/script/limits.def"
 
 namespace asterias::kv {
 namespace {
 
-constexpr uint64_t kStoredScriptsBytesMax = 256 * 1024 * 1024;  // stored-scripts-bytes-max
-constexpr uint64_t kEvalScriptsMax = 1000;                      // eval-scripts-max
-constexpr uint64_t kLibrariesMax = 1000;                        // libraries-max
-// FUNCTION RESTORE has to take what FUNCTION DUMP returns.
-constexpr uint64_t kLibrariesBytesMax = 15 * 1024 * 1024;  // libraries-bytes-max
-constexpr uint64_t kRecordsOfOneBytes = 128;               // beside its text
+constexpr uint64_t kRecordsOfOneBytes = 128;  // beside its text
 
 // The first byte behind the keyspace, and the second.
 constexpr char kOfScripts = 's', kOfLibraries = 'f';

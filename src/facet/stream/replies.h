@@ -1,12 +1,11 @@
 // facet/stream/replies.h: the parts of replies that several commands on streams have.
 #pragma once
 
+#include "facet/stream/limits.def"
 #include "facet/stream/stream.h"
 
 namespace asterias::kv {
 
-// Of one XREAD, XREADGROUP or XAUTOCLAIM, which then answer as if COUNT were lower.
-inline constexpr uint64_t kStreamReadEntriesMax = 100'000;
 inline constexpr std::string_view kTooManyEntries =
     "ERR the reply would exceed 33554432 bytes (reply-bytes-max); ask for less, with COUNT or with "
     "fewer streams or IDs";

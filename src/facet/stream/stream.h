@@ -16,11 +16,10 @@
 
 #include "core/collection/rank_index.h"
 #include "facet/stream/ids.h"
+#include "facet/stream/limits.def"
 
 namespace asterias::kv {
 
-// Of the fields and values of one entry together, with 16 bytes for each of them.
-inline constexpr size_t kStreamEntryBytesMax = 16 * 1024 * 1024;
 inline constexpr std::string_view kEntryTooLong =
     "ERR the fields and values of the entry exceed 16777216 bytes (stream-entry-bytes-max)";
 

@@ -1,12 +1,12 @@
 // CL.THROTTLE.
 #include "core/store/run.h"
+#include "facet/throttle/limits.def"
 
 namespace asterias::kv {
 namespace {
 
 __extension__ using Nanos = __int128;
 constexpr int64_t kNanosPerMs = 1'000'000, kNanosPerSecond = 1'000'000'000;
-constexpr int64_t kThrottleYearsMax = 100;
 constexpr int64_t kRefillSecondsMax = kThrottleYearsMax * 365 * 24 * 3600;
 
 // Less than a millisecond is dropped, as in redis-cell.

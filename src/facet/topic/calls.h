@@ -16,16 +16,13 @@
 
 namespace asterias::topic {
 
-inline constexpr int32_t kTopicPartitionsMax = 4096;       // topic-partitions-max
-inline constexpr uint64_t kTopicsMax = 10'000;             // topics-max
-inline constexpr size_t kFetchBytesMax = 4 * 1024 * 1024;  // topic-fetch-bytes-max
-inline constexpr size_t kCallPartitionsMax = 8192;         // topic-call-partitions-max
-inline constexpr size_t kListedMax = 1000;                 // topics in one Listing
+inline constexpr size_t kListedMax = 1000;  // topics in one Listing
 
 enum class Call : int16_t {
 #define ROWS_OF "facet/topic/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
+#include "facet/topic/limits.def"
 };
 
 struct Partition {

@@ -5,12 +5,12 @@
 // 3. The state of a producer changes in the command that stores its batch.
 #pragma once
 
+#include "facet/topic/limits.def"
 #include "facet/topic/log.h"
 
 namespace asterias::topic {
 
 inline constexpr size_t kRememberedBatches = 5;
-inline constexpr int64_t kProducerKeptMs = 86'400'000;  // topic-producer-timeout
 
 // Requires: records::validate() has accepted the batch. `may_overtake` is that of Append.
 Position append(Log& log, const Bytes& batch, bool has_keyless, bool may_overtake);

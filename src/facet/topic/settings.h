@@ -8,11 +8,10 @@
 #include <vector>
 
 #include "base/result.h"
+#include "facet/topic/limits.def"
 #include "wire/members.h"
 
 namespace asterias::topic {
-
-inline constexpr size_t kNameBytesMax = 249;  // topic-name-bytes-max
 
 // Errors: InvalidArgument, with a sentence that gives the rule.
 Result<> check_name(std::string_view name);

@@ -11,13 +11,13 @@
 
 namespace asterias::topic_commands {
 
-inline constexpr int64_t kCountMax = 1000;  // topic-count-max
 inline constexpr int64_t kCountUsual = 100;
 
 enum class Call : int16_t {
 #define ROWS_OF "facet/topic_commands/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
+#include "facet/topic_commands/limits.def"
 };
 
 struct Request {

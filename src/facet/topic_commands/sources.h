@@ -5,10 +5,9 @@
 #pragma once
 
 #include "facet/topic/calls.h"
+#include "facet/topic_commands/limits.def"
 
 namespace asterias::topic_commands {
-
-inline constexpr size_t kSourcesMax = 64;  // topic-sources-max
 
 struct Source {
     topic::Topic topic{};

@@ -9,10 +9,9 @@
 
 #include "base/result.h"
 #include "proto/amqp/bytes.h"
+#include "proto/amqp/limits.def"
 
 namespace asterias::amqp {
-
-inline constexpr size_t kTableDepthMax = 16;  // amqp-table-depth-max
 
 struct Field {
     Bytes name;  // empty in an array

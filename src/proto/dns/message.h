@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/result.h"
+#include "proto/dns/limits.def"
 
 namespace asterias::dns {
 
@@ -42,7 +43,6 @@ inline constexpr size_t kHeaderBytes = 12;
 inline constexpr size_t kPlainUdpBytes = 512;  // without EDNS
 inline constexpr size_t kMessageBytesMax = 65'535;
 inline constexpr size_t kPointerEnd = 0x4000;  // a name from here on cannot be pointed to
-inline constexpr size_t kZoneBytesMax = 100;   // dns-zone-bytes-max
 
 // The name of a question, in lower case.
 class Name {

@@ -5,14 +5,10 @@
 #include <functional>
 
 #include "proto/etcd/errors.h"
+#include "proto/etcd/limits.def"
 #include "proto/etcd/messages.h"
 
 namespace asterias::etcd {
-
-inline constexpr size_t kRequestBytesMax = 1536 * 1024;  // etcd-request-bytes-max
-inline constexpr size_t kOperationsMax = 128;            // etcd-txn-operations-max
-// Keys stand in the keys of the engine.
-inline constexpr size_t kKeyBytesMax = 64 * 1024;  // etcd-key-bytes-max
 
 // The keys from `first` to before `end`. An empty `end` means that there is none.
 struct KeyRange {

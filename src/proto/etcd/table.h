@@ -14,12 +14,9 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "proto/etcd/limits.def"
 
 namespace asterias::etcd {
-
-inline constexpr size_t kNestingMax = 32;  // etcd-nesting-max
-// Of one request. An empty message takes two bytes there, and a hundred when it is decoded.
-inline constexpr size_t kPartsMax = 65'536;  // etcd-request-parts-max
 
 // Bytes that JSON shows as a string, and not in base64.
 struct Text : Bytes {};

@@ -10,12 +10,11 @@
 #include <memory>
 
 #include "base/chain.h"
+#include "proto/grpc/limits.def"
 #include "proto/http/request.h"
 
 namespace asterias::grpc {
 
-inline constexpr size_t kHeadBytesMax = 16 * 1024;  // etcd-head-bytes-max
-inline constexpr uint32_t kStreamsMax = 4096;       // etcd-streams-max
 // A client may send so much on a stream before the owner calls consume().
 inline constexpr uint32_t kStreamWindowBytes = 256 * 1024;
 

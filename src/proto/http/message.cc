@@ -4,11 +4,11 @@
 #include <array>
 
 #include "base/ascii.h"
+#include "proto/http/limits.def"
 
 namespace asterias::http {
 namespace {
 
-constexpr size_t kChunkLineMax = 1024;  // http-chunk-line-bytes-max
 constexpr size_t kNone = std::string_view::npos;
 
 constexpr std::array<bool, 256> kTokenBytes = [] {

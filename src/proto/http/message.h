@@ -11,10 +11,9 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "proto/http/limits.def"
 
 namespace asterias::http {
-
-inline constexpr size_t kFieldsMax = 256;  // http-headers-max
 
 struct Refusal {
     int code;

@@ -9,12 +9,10 @@
 #include "base/big_endian.h"
 #include "base/chain.h"
 #include "proto/kafka/errors.h"
+#include "proto/kafka/limits.def"
 #include "wire/big_endian_reader.h"
 
 namespace asterias::kafka {
-
-// Of all arrays of one request together.
-inline constexpr size_t kElementsMax = 100'000;  // kafka-elements-max
 
 class Reader : public wire::BigEndianReader {
 public:

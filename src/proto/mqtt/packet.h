@@ -11,14 +11,10 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "proto/mqtt/limits.def"
 
 namespace asterias::mqtt {
 
-inline constexpr size_t kPacketBytesMax = 8 * 1024 * 1024;  // mqtt-packet-bytes-max
-inline constexpr size_t kConnectBytesMax = 256 * 1024;      // mqtt-connect-bytes-max
-inline constexpr size_t kPropertiesBytesMax = 256 * 1024;   // mqtt-properties-bytes-max
-inline constexpr size_t kSubscriptionsMax = 20'000;         // mqtt-subscriptions-max
-inline constexpr uint16_t kAliasesMax = 64;                 // mqtt-aliases-max
 inline constexpr uint32_t kNeverExpires = UINT32_MAX;
 
 enum class Version : uint8_t { V31 = 3, V311 = 4, V5 = 5 };

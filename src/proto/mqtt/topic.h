@@ -5,10 +5,9 @@
 #include <optional>
 #include <string_view>
 
-namespace asterias::mqtt {
+#include "proto/mqtt/limits.def"
 
-inline constexpr size_t kTopicBytesMax = 4096;  // mqtt-topic-bytes-max
-inline constexpr size_t kLevelsMax = 128;       // mqtt-levels-max
+namespace asterias::mqtt {
 
 // The levels of a topic or filter that are still to be read. An empty text has one level.
 class Levels {

@@ -7,10 +7,10 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "proto/postgres/limits.def"
 
 namespace asterias::postgres {
 
-inline constexpr size_t kStartupBytesMax = 10'000;  // sql-startup-bytes-max
 inline constexpr std::string_view kTlsRequest{"\0\0\0\x08\x04\xd2\x16\x2f", 8};
 
 struct Opening {

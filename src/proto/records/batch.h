@@ -15,13 +15,11 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "proto/records/codec.h"
+#include "proto/records/limits.def"
 
 namespace asterias::records {
 
 inline constexpr size_t kHeadBytes = 61;
-inline constexpr size_t kBatchBytesMax = 8 * 1024 * 1024;      // topic-batch-bytes-max
-inline constexpr size_t kInflatedBytesMax = 16 * 1024 * 1024;  // topic-inflated-bytes-max
-inline constexpr size_t kHeadersMax = 4096;                    // topic-headers-max
 
 struct Producer {
     int64_t id = -1;  // negative if the batch has no sequence numbers

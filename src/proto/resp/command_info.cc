@@ -10,6 +10,7 @@
 #include "proto/resp/arguments.h"
 #include "proto/resp/command_syntax.h"
 #include "proto/resp/errors.h"
+#include "proto/resp/limits.def"
 
 namespace asterias::resp {
 namespace {
@@ -150,7 +151,6 @@ std::vector<const CommandSpec*> named_or_all(const Request& request) {
 
 // A reply is some hundred times as large as the name that asks for it.
 bool too_many_names(ReplyWriter& out, const Request& request) {
-    constexpr size_t kNamesMax = 1000;
     if (request.size() <= kNamesMax + 2) return false;
     out.error("ERR at most " + std::to_string(kNamesMax) + " command names at a time");
     return true;
@@ -209,7 +209,7 @@ void write_list(ReplyWriter& out, const Request& request) {
     const bool category = equals_ignoring_case(by, "aclcat");
     const bool pattern = !all && !module && !category;
     if (pattern && !equals_ignoring_case(by, "pattern")) return out.error(kSyntaxError);
-    if (pattern && what.size() > kGlobBytesMax) return out.error(kGlobTooLong);
+    if (pattern && what.size() > limits::kGlobBytesMax) return out.error(kGlobTooLong);
     const Glob glob(pattern ? what : "", GlobCase::Ignored);
     const auto wanted = [&](const CommandSpec& spec) {
         if (all) return true;

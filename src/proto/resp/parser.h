@@ -29,13 +29,14 @@
 #include <variant>
 
 #include "base/bytes.h"
+#include "proto/resp/limits.def"
 #include "proto/resp/request.h"
 
 namespace asterias::resp {
 
 struct Limits {
     size_t line_bytes_max = 64 * 1024;  // an inline request; a count line without an end
-    int64_t arguments_max = 1024 * 1024;
+    int64_t arguments_max = kRequestArgumentsMax;
     int64_t bulk_bytes_max = 512ll * 1024 * 1024;
     size_t request_bytes_max = 1024ull * 1024 * 1024;  // all arguments of one request
     // Before the client has authenticated, where that is required.

@@ -3,12 +3,10 @@
 // Threading: values and pure functions.
 #pragma once
 
+#include "proto/s3/limits.def"
 #include "proto/s3/request.h"
 
 namespace asterias::s3 {
-
-inline constexpr int64_t kSkewSecondsMax = 900;           // s3-clock-skew-max
-inline constexpr int64_t kPresignedSecondsMax = 604'800;  // s3-presigned-time-max
 
 // How a request says that it is signed. Nothing in here is verified yet.
 struct Claim {

@@ -4,13 +4,10 @@
 
 #include <vector>
 
+#include "proto/s3/limits.def"
 #include "proto/s3/payload.h"
 
 namespace asterias::s3 {
-
-inline constexpr size_t kDocumentBytesMax = uint64_t{4} * 1024 * 1024;  // s3-document-bytes-max
-inline constexpr size_t kKeysOfRequestMax = 1000;                       // s3-keys-max
-inline constexpr uint32_t kPartsMax = 10'000;                           // s3-parts-max
 
 // Names are literals. Any bytes of a value stay text.
 class Document {

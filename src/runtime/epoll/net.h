@@ -8,6 +8,7 @@
 
 #include "base/metrics.h"
 #include "port/net.h"
+#include "runtime/epoll/limits.def"
 #include "runtime/epoll/read_buffer.h"
 #include "runtime/epoll/shard.h"
 #include "runtime/epoll/socket.h"
@@ -87,7 +88,6 @@ private:
                                                                       std::string expected,
                                                                       Duration timeout);
 
-    static constexpr int kHandshakeStepsPerTurn = 8;
     EpollShard& shard_;
     Gauge &gauge_, &plain_gauge_;
     Counter &handshakes_, &handshake_failures_, &resumptions_;

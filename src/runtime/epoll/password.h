@@ -16,6 +16,7 @@
 
 #include "base/result.h"
 #include "port/shard.h"
+#include "runtime/epoll/limits.def"
 
 namespace asterias::runtime {
 
@@ -61,8 +62,7 @@ public:
     enum class Verdict : unsigned char { Right, Wrong, Busy };
     // Computations on their way to the thread, beyond which the verdict is Busy.
     static constexpr size_t kWaitingMax = 64;
-    static constexpr size_t kWaitingOfHostMax = 8;         // of them, of one host
-    static constexpr size_t kPasswordSharersMax = 16'384;  // calls that share one computation
+    static constexpr size_t kWaitingOfHostMax = 8;  // of them, of one host
 
     explicit Users(const Table& table);
     ~Users();

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "port/disk.h"
+#include "runtime/sandbox/limits.def"
 #include "runtime/sandbox/walls.h"
 
 namespace asterias::sandbox {
@@ -27,8 +28,6 @@ constexpr int kLockTries = 100, kLockPauseMs = 50;
 constexpr Duration kMeasurePause = seconds(1);
 constexpr int kIdleTimesOfMeasure = 50;  // so many times as long as du has worked, it rests
 constexpr uint64_t kReservesKept = 2;
-constexpr uint64_t kFreeFilesLeast = 1000;
-constexpr uint32_t kAllocationBytesMax = 16 * 1024 * 1024;  // job-allocation-bytes-max
 constexpr std::string_view kErased = ".erased";
 
 // The tool works in `folder`, and its complaints are dropped.

@@ -15,6 +15,7 @@
 #include <climits>
 
 #include "runtime/sandbox/directory.h"
+#include "runtime/sandbox/limits.def"
 
 namespace asterias::sandbox {
 namespace {
@@ -22,7 +23,6 @@ namespace {
 namespace fs = std::filesystem;
 using runtime::errno_fail, runtime::Fd;
 
-constexpr size_t kSearchedNamesMax = 5000;  // job-searched-names-max
 constexpr int kLevelsOfLocal = 4;
 constexpr const char* kSystemFolders[] = {"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64"};
 // The rest of /etc may hold secrets. A name that ends with a star is a beginning.

@@ -4,10 +4,9 @@
 
 #include "facet/names/where.h"
 #include "service/agent/agent.h"
+#include "service/agent/limits.def"
 
 namespace asterias::agent {
-
-inline constexpr size_t kConditionsBytesMax = 1024;  // agent-where-bytes-max
 
 // An empty text holds for all. Errors: InvalidArgument, Limit.
 Result<names::Where> conditions_of(const std::string& text);

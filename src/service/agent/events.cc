@@ -2,13 +2,11 @@
 
 #include "base/text.h"
 #include "core/peer/codec.h"
+#include "service/agent/limits.def"
 
 namespace asterias::agent {
 namespace {
 
-constexpr size_t kEventBytesMax = 1024;  // agent-event-bytes-max
-// Half of what a member can remember, so that an event that its origin takes finds room in all.
-constexpr size_t kEventsMax = 4096;  // agent-events-max
 constexpr size_t kNoticeBytesMax = kEventBytesMax + 128;
 constexpr uint32_t kRumorRounds = 6;  // 18 copies miss a member with a chance of e^-18
 

@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/text.h"
+#include "facet/names/limits.def"
 #include "facet/names/path.h"
 #include "facet/names/where.h"
 #include "wire/members.h"
@@ -9,7 +10,7 @@
 namespace asterias::agent {
 namespace {
 
-constexpr size_t kLabelValueBytesMax = 191;  // service-attribute-bytes-max
+constexpr size_t kLabelValueBytesMax = names::kAttributeBytesMax;
 // The registry holds these beside the tags.
 constexpr std::string_view kReserved[] = {"name", "site", "state", "super-peer", "neighbours"};
 

@@ -9,13 +9,10 @@
 
 #include "base/ids.h"
 #include "port/net.h"
+#include "service/agent/limits.def"
 #include "wire/json/writer.h"
 
 namespace asterias::agent {
-
-inline constexpr size_t kLabelsBytesMax = 512;  // agent-tags-bytes-max
-inline constexpr size_t kLabelsMax = 24;        // agent-tags-max
-inline constexpr size_t kSharedKeysMax = 4;     // agent-keys-max
 
 // Tags, which every member stores, or attributes, which stay with their agent.
 using Labels = std::map<std::string, std::string>;

@@ -5,12 +5,12 @@
 #include <cmath>
 
 #include "base/ascii.h"
+#include "service/agent/limits.def"
 #include "wire/members.h"
 
 namespace asterias::agent {
 namespace {
 
-constexpr size_t kTotalsMax = 128;  // agent-totals-max
 constexpr size_t kAnswersKeptMax = 1024;
 constexpr int64_t kTotalRoundsMax = 200, kLingerRounds = 500;
 constexpr uint64_t kSlowRoundTicks = 4;  // of a member that waits for an answer

@@ -1,11 +1,8 @@
 #include "service/cluster/calls.h"
 
+#include "service/cluster/limits.def"
+
 namespace asterias::node {
-namespace {
-
-constexpr size_t kCallsMax = 64;  // that this node works on; any process may ask
-
-}  // namespace
 
 Result<void> check_standing(const rpc::CallBody& call) {
     if (call.standing == rpc::Standing::Member || call.name == kJoin) return {};

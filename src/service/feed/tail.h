@@ -8,13 +8,11 @@
 #include <memory>
 
 #include "service/feed/channel.h"
+#include "service/feed/limits.def"
 
 namespace asterias::feed {
 
 inline constexpr Duration kTailTime = seconds(30);  // of an event, and of a tail without readers
-inline constexpr size_t kTailBytesMax = 16 * 1024 * 1024;         // feed-tail-bytes-max
-inline constexpr size_t kTailsBytesMax = 64 * 1024 * 1024;        // feed-tails-bytes-max
-inline constexpr size_t kUnusedTailsBytesMax = 32 * 1024 * 1024;  // feed-kept-bytes-max
 
 class Tails;
 

@@ -29,6 +29,7 @@
 #include "base/glob.h"
 #include "base/metrics.h"
 #include "service/pubsub/codec.h"
+#include "service/pubsub/limits.def"
 #include "service/pubsub/messages.h"
 #include "service/rpc/endpoint.h"
 
@@ -37,11 +38,9 @@ namespace asterias::pubsub {
 struct Options {
     NodeId self;
     Incarnation incarnation;  // of this start
-    // pubsub-names-bytes-max: names of all subscriptions of a shard. What a shard wants fits one
-    // frame.
-    size_t names_bytes_max = 16 * 1024 * 1024;
-    size_t between_bytes_max = 64 * 1024 * 1024;  // messages on their way to another shard
-    size_t waiting_bytes_max = 64 * 1024 * 1024;  // of others, until they are compared
+    size_t names_bytes_max = kNamesBytesMax;
+    size_t between_bytes_max = kBetweenBytesMax;  // messages on their way to another shard
+    size_t waiting_bytes_max = kWaitingBytesMax;  // of others, until they are compared
 };
 
 class Hub;
@@ -171,8 +170,6 @@ private:
     void on_known(NodeId node, const InterestKnown& known);
 
     // walk.cc: messages
-    // As base/glob.h counts steps: some milliseconds.
-    static constexpr uint64_t kStepsOfTurn = 1024 * 1024;
     void spend(uint64_t steps) { steps_left_ -= std::min(steps, steps_left_); }
     // False: it goes on in a later turn.
     bool go_on(Walk& walk);

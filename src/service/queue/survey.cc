@@ -5,11 +5,11 @@
 #include "base/text.h"
 #include "facet/queue/requests.h"
 #include "service/cluster/access.h"
+#include "service/queue/limits.def"
 
 namespace asterias::node {
 namespace {
 
-constexpr size_t kQueuesSurveyedMax = 20'000;  // queue-survey-max
 // The findings are reused for this time per queue, so surveys take a constant share of the leader.
 constexpr Duration kKeptPerQueue = milliseconds(5);
 constexpr uint64_t kOldBacklogMs = uint64_t{15} * 60 * 1000;

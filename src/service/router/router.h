@@ -29,12 +29,10 @@
 #include "port/pooled_deque.h"
 #include "port/shard.h"
 #include "service/router/catalogue.h"
+#include "service/router/limits.def"
 #include "service/router/near_reads.h"
 
 namespace asterias::router {
-
-// A larger command is refused: it must fit into one frame, behind what fills that up to its goal.
-inline constexpr size_t kCommandBytesMax = 60 * 1024 * 1024;  // command-bytes-max
 
 struct Options {
     // Per group, from the oldest that has no answer to the newest (router-inflight-max).

@@ -6,13 +6,13 @@
 #include "base/backoff.h"
 #include "base/mutant.h"
 #include "service/rpc/hello.h"
+#include "service/rpc/limits.def"
 #include "service/rpc/relay.h"
 
 namespace asterias::rpc {
 namespace {
 // Hello and Calls are short: who is not known to be a member is not lent more memory.
 constexpr size_t kStrangerFrameBytesMax = 1024 * 1024 + 64 * 1024;  // a Call may name a key
-constexpr size_t kStrangerUnsentMax = 1024 * 1024;                  // answers that it does not read
 // Of a long frame more is asked for before it is whole, because its bytes are signs of life.
 constexpr size_t kProgressBytes = 64 * 1024;
 constexpr size_t kRefusalBytesMax = 500;  // of what a peer says, that much goes to the log

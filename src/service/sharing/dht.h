@@ -9,10 +9,9 @@
 
 #include "core/dht/kademlia.h"
 #include "service/agent/part.h"
+#include "service/sharing/limits.def"
 
 namespace asterias::sharing {
-
-inline constexpr size_t kOperationsMax = 1024;  // dht-operations-max
 
 class Dht final : public agent::Part {
 public:

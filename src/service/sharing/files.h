@@ -13,13 +13,11 @@
 #include <string>
 
 #include "port/scope.h"
+#include "service/sharing/limits.def"
 #include "service/sharing/shelf.h"
 #include "service/sharing/transfer.h"
 
 namespace asterias::sharing {
-
-inline constexpr size_t kFilesMax = 4096;  // share-files-max
-inline constexpr size_t kLinksMax = 512;   // share-links-max
 
 class Files final : public agent::Part, Link::Owner {
 public:

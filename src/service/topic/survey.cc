@@ -5,11 +5,11 @@
 #include "facet/consumer/calls.h"
 #include "facet/topic/calls.h"
 #include "service/cluster/access.h"
+#include "service/topic/limits.def"
 
 namespace asterias::node {
 namespace {
 
-constexpr size_t kTopicSurveyMax = 100'000;  // topic-survey-max
 // The findings are reused for a multiple of the time that their survey took, so surveys take a
 // constant share of the leaders.
 constexpr int kKeptPerSurveyTime = 20;

@@ -4,12 +4,9 @@
 #include "client/agent/link.h"
 #include "proto/resp/parser.h"
 #include "runtime/agent/sockets.h"
+#include "tool/agent/limits.def"
 
 namespace asterias::agent {
-namespace {
-constexpr size_t kLocalClientsMax = 512;                    // agent-clients-max
-constexpr size_t kLocalRequestBytesMax = 17 * 1024 * 1024;  // agent-request-bytes-max
-}  // namespace
 
 class Control::Session final : public port::ConnectionHandler,
                                public std::enable_shared_from_this<Session> {

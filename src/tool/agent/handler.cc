@@ -7,12 +7,10 @@
 #include <unistd.h>
 
 #include "runtime/epoll/system.h"
+#include "tool/agent/limits.def"
 
 namespace asterias::agent {
 namespace {
-
-constexpr size_t kHandlersWaitingMax = 8192;  // agent-handler-queue-max
-constexpr int kHandlerSecondsMax = 600;       // agent-handler-seconds-max
 
 // In a process group of its own, and with its output in the agent's log.
 Result<pid_t> spawn_shell(std::string command, Words variables, int input) {

@@ -17,13 +17,13 @@
 #include "tool/backup/backup_cut.h"
 #include "tool/backup/backup_directory.h"
 #include "tool/backup/backup_wal.h"
+#include "tool/backup/limits.def"
 #include "tool/transfer/transfer_report.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::app {
 namespace {
 
-constexpr int kAttemptsMax = 10;  // backup-attempts-max
 constexpr Duration kBetweenRenewals = seconds(3);
 // A leader that is slow to read gets so many times as long for its clients.
 constexpr int kRestFactor = 2;

@@ -2,11 +2,10 @@
 // (docs/operate/backup.md). Each returns an exit code, or an error that is not printed yet.
 #pragma once
 
+#include "tool/backup/limits.def"
 #include "tool/transfer/transfer.h"
 
 namespace asterias::app {
-
-inline constexpr uint32_t kStoreTimeoutSeconds = 3600;
 
 struct BackupOptions {
     std::string target;

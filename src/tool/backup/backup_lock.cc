@@ -6,11 +6,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "tool/backup/limits.def"
+
 namespace asterias::app {
 namespace {
 
-constexpr int64_t kStaleSeconds = 24 * 3600, kRenewalSeconds = 3600;
-constexpr unsigned kReleaseSeconds = 20;  // after a signal
+constexpr int64_t kRenewalSeconds = 3600;
 constexpr timespec kBetweenLooks{0, 20'000'000};
 
 int64_t unix_seconds() {

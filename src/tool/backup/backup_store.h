@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "tool/backup/limits.def"
 
 namespace asterias::app {
 
@@ -40,7 +41,6 @@ public:
 inline constexpr std::string_view kPartial = ".partial";
 // Ends with kPartial, and is random, because two backups may write the same file at the same time.
 std::string partial_suffix();
-inline constexpr size_t kStoredFileBytesMost = 1024 * 1024 * 1024;
 
 // `target` is a directory, or rclone:REMOTE:PATH. Nothing is created yet. `timeout` is for one call
 // of rclone.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "tool/dev/limits.def"
 #include "wire/errors/kinds.h"
 
 namespace asterias::app {
@@ -13,7 +14,6 @@ using dashboard::Verdict;
 constexpr Duration kWritePause = milliseconds(10);
 constexpr Duration kReadPause = milliseconds(400);
 constexpr Duration kWriteTime = seconds(2), kReadTime = seconds(1);
-constexpr size_t kCheckerWritesMax = 60'000;  // of each client
 constexpr size_t kPage = 2000;
 
 Fate fate_of(const Result<resp::Value>& answer) {

@@ -9,13 +9,12 @@
 #include <span>
 
 #include "tool/follow/doubts.h"
+#include "tool/follow/limits.def"
 
 namespace asterias::app::follow {
 
 // In the last database; other keyspaces than `default` put their name and a colon before it.
 inline constexpr std::string_view kMarkKey = "asterias-follow";
-// Of one transaction, in which a step may become four commands.
-inline constexpr size_t kFollowStepsMax = 2000;
 
 class Lane {
 public:

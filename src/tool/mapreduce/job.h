@@ -7,12 +7,11 @@
 #include <vector>
 
 #include "client/access.h"
+#include "tool/mapreduce/limits.def"
 
 namespace asterias::mapreduce {
 
-inline constexpr size_t kLineBytesMax = 64 * 1024 * 1024;  // mapreduce-line-bytes-max
-inline constexpr uint32_t kReducersMax = 4096;             // mapreduce-reducers-max
-inline constexpr uint64_t kSplitBytes = 128 << 20;         // as a block of Hadoop
+inline constexpr uint64_t kSplitBytes = 128 << 20;  // as a block of Hadoop
 
 struct Location {
     enum class Kind : uint8_t { Local, Files, Keyspace, Topic, Standard };

@@ -10,10 +10,9 @@
 
 #include "base/result.h"
 #include "client/files/progress.h"
+#include "tool/mapreduce/limits.def"
 
 namespace asterias::mapreduce {
-
-inline constexpr size_t kCountersMax = 1000;  // mapreduce-counters-max
 
 class JobState {
 public:

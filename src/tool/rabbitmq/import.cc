@@ -10,6 +10,7 @@
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "tool/rabbitmq/definitions.h"
+#include "tool/rabbitmq/limits.def"
 #include "tool/transfer/transfer_link.h"
 #include "tool/transfer/transfer_report.h"
 #include "wire/errors/kinds.h"
@@ -17,7 +18,6 @@
 namespace asterias::app {
 namespace {
 
-constexpr size_t kDefinitionsBytesMax = 256 * 1024 * 1024;  // import-definitions-bytes-max
 constexpr size_t kEntriesAtOnce = 500;
 constexpr const char* kImportedKinds[] = {"vhost", "exchange", "queue", "binding"};
 

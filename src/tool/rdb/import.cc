@@ -13,6 +13,7 @@
 #include "facet/hash/hash.h"
 #include "facet/stream/stream.h"
 #include "tool/rdb/import_value.h"
+#include "tool/rdb/limits.def"
 #include "tool/rdb/transfer_fetch.h"
 #include "tool/transfer/transfer_report.h"
 #include "wire/errors/kinds.h"
@@ -22,8 +23,6 @@ namespace {
 
 using rdb::Type;
 
-// Of one string of the file, which may hold several packed elements.
-constexpr size_t kImportStringBytesMax = 64 * 1024 * 1024;
 constexpr size_t kImportKeysAtOnce = 2000, kBytesAtOnce = 1024 * 1024, kElementsAtOnce = 10'000;
 constexpr uint64_t kSampledKeys = 100;
 constexpr const char* kNotForRing =

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/collection/members.h"
+#include "tool/rdb/limits.def"
 #include "tool/rdb/stream_fetch.h"
 #include "wire/errors/kinds.h"
 
@@ -14,8 +15,6 @@ using Take = std::function<Result<>(size_t, const Fetched&)>;
 
 // What is asked for at a time, so that the commands of other clients do not wait long behind it.
 constexpr uint64_t kFetchBytesAtOnce = 4 * 1024 * 1024, kFetchElementsAtOnce = 4096;
-// By MEMORY USAGE. The DUMP of a larger collection may exceed command-timeout on a busy leader.
-constexpr int64_t kExportAtomicBytesMax = 16 * 1024 * 1024;
 // A key may change its type between DUMP and TYPE, but an error that stays must end the export.
 constexpr int kDumpAttempts = 10;
 

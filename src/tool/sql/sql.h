@@ -5,10 +5,9 @@
 #include <map>
 
 #include "client/access.h"
+#include "tool/sql/limits.def"
 
 namespace asterias::sql {
-
-inline constexpr int kServerCopiesMax = 7;  // sql-copies-max
 
 template <typename T = void>
 using Outcome = std::expected<T, int>;

@@ -5,10 +5,9 @@
 
 #include "base/result.h"
 #include "base/time.h"
+#include "tool/sql/limits.def"
 
 namespace asterias::sql {
-
-inline constexpr size_t kDatabaseNameBytesMax = 40;  // sql-name-bytes-max
 
 // For a new server, database or table.
 Result<> check_name(const std::string& name);

@@ -2,6 +2,7 @@
 
 #include "client/reply_map.h"
 #include "facet/all/translate.h"
+#include "facet/queue/limits.def"
 #include "facet/topic/calls.h"
 #include "facet/topic_commands/requests.h"
 #include "port/co_try.h"
@@ -10,7 +11,7 @@
 namespace asterias::agent {
 namespace {
 
-constexpr size_t kMessageBytesMost = 16 * 1024 * 1024;  // queue-message-bytes-max
+constexpr size_t kMessageBytesMost = queue::kBodyBytesMax;
 
 // As a node would read it, so that a mistake is refused now and not days later.
 Result<kv::Command> command_in(const Words& words) {

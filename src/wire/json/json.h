@@ -11,11 +11,9 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "wire/json/limits.def"
 
 namespace asterias::json {
-
-inline constexpr size_t kDepthMax = 32;            // json-depth-max
-inline constexpr size_t kValuesMax = 1024 * 1024;  // json-values-max
 
 struct Value {
     enum class Kind : uint8_t { Null, Boolean, Number, String, Array, Object };

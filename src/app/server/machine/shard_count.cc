@@ -7,13 +7,13 @@
 
 #include "app/config/identity_file.h"
 #include "app/config/memory.h"
+#include "app/server/limits.def"
 #include "app/server/machine/descriptors.h"
 #include "app/server/machine/disk_size.h"
 
 namespace asterias::app {
 namespace {
 
-constexpr uint64_t kDefaultShardsMax = 16;  // default-shards-max
 constexpr uint64_t kMemoryOfShard = uint64_t{1} << 30, kDiskOfShard = uint64_t{2} << 30;
 constexpr uint64_t kDescriptorsOfShard = 4096;
 

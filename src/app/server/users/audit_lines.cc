@@ -5,12 +5,9 @@
 #include <unistd.h>
 #include <utility>
 
+#include "app/server/limits.def"
+
 namespace asterias::app {
-namespace {
-
-constexpr size_t kAuditUnwrittenBytesMax = 1024 * 1024;  // audit-unwritten-bytes-max
-
-}  // namespace
 
 AuditLines::AuditLines(std::string path, Log log) : path_(std::move(path)), log_(log) {
     if (!path_.empty()) thread_.emplace("ast-audit", 1);

@@ -1,5 +1,6 @@
 #include "app/server/users/keeper.h"
 
+#include "app/server/limits.def"
 #include "app/server/users/files.h"
 #include "facet/rights/check.h"
 #include "port/sync.h"
@@ -10,7 +11,6 @@ namespace {
 
 using catalogue::Section;
 
-constexpr size_t kUserChangesMax = 64;  // user-changes-max
 constexpr Duration kEnforceTime = seconds(1);
 
 constexpr const char* kNoAclFile =

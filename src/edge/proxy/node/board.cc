@@ -1,12 +1,12 @@
 #include "edge/proxy/node/board.h"
 
+#include "edge/proxy/limits.def"
 #include "service/names/view.h"
 
 namespace asterias::edge_proxy {
 namespace {
 
-constexpr size_t kLabelledMax = 256;       // proxy-metric-services-max
-constexpr size_t kAloneKeysMax = 100'000;  // proxy-limit-keys-max
+constexpr size_t kAloneKeysMax = kLinesMax;
 constexpr size_t kFindingsMax = 20, kNamedIds = 5;
 
 std::string listed(const std::vector<std::string>& ids) {

@@ -11,12 +11,11 @@
 #include <mutex>
 
 #include "base/metrics.h"
+#include "edge/proxy/limits.def"
 #include "port/shard.h"
 #include "proto/http/request.h"
 
 namespace asterias::edge_proxy {
-
-inline constexpr size_t kCachedBytesMax = 8 * 1024 * 1024;  // proxy-cached-bytes-max
 
 // How long a response may be reused, at most `longest`. 0 if it must not be kept.
 Duration freshness_of(const http::Message& response, Duration longest);

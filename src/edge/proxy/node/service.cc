@@ -1,9 +1,9 @@
 #include "edge/proxy/node/service.h"
 
+#include "edge/proxy/limits.def"
+
 namespace asterias::edge_proxy {
 namespace {
-
-constexpr size_t kCallersMax = 1024;  // proxy-callers-max; further ones share a budget
 
 std::string label_of(const std::string& service) { return "service=\"" + service + "\""; }
 

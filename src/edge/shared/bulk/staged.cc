@@ -1,12 +1,11 @@
 // ASTERIAS.APPLY.
 #include "edge/shared/bulk/commands.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/limits.def"
 #include "proto/resp/parser.h"
 
 namespace asterias::edge {
 namespace {
-
-constexpr size_t kStagedCommandsMax = 5000;  // staged-commands-max
 
 resp::Request staged_request(std::initializer_list<Bytes> words) {
     resp::Request request;

@@ -81,7 +81,7 @@ void fill_in_limit(const About& about, Parameters::Value& parameter) {
 kv::Reply get_config(Gateway& gateway, const resp::Request& request) {
     std::vector<Glob> patterns;
     for (const auto& pattern : request.arguments().subspan(2)) {
-        if (pattern.size() > kGlobBytesMax) return error_of(kGlobTooLong);
+        if (pattern.size() > limits::kGlobBytesMax) return error_of(kGlobTooLong);
         patterns.emplace_back(pattern.view(), GlobCase::Ignored);
     }
     kv::Reply found = kv::Reply::list(kv::Reply::Kind::Map);

@@ -3,11 +3,11 @@
 #pragma once
 
 #include "edge/shared/context.h"
+#include "edge/shared/limits.def"
 #include "edge/shared/request.h"
 
 namespace asterias::edge {
 
-inline constexpr size_t kLocalArgumentsMax = 1000;  // local-arguments-max
 inline constexpr std::string_view kTooManyArguments =
     "ERR too many arguments: a command about the node takes at most 1000 (local-arguments-max)";
 inline constexpr size_t kWorkOfLocal = 16 * 1024;
@@ -34,7 +34,6 @@ inline constexpr std::string_view kNoDebug =
     "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you "
     "can run it from a local connection, otherwise you need to set this option in the "
     "configuration file, and then restart the server.";
-inline constexpr Duration kSleepMost = seconds(60);
 bool is_sleep(const resp::CommandSpec& spec, const resp::Request& request);
 // What DEBUG SLEEP asks for, kSleepMost at most, or zero for any other command.
 Duration sleep_of(const resp::CommandSpec& spec, const resp::Request& request);

@@ -5,6 +5,7 @@
 #include "edge/shared/commands/client_search.h"
 #include "edge/shared/commands/messages.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/limits.def"
 #include "edge/shared/users/permits.h"
 
 namespace asterias::edge {
@@ -13,13 +14,6 @@ using resp::CommandClass;
 using resp::CommandId;
 
 namespace {
-
-// Answers of an EXEC that this node gives from what it knows: transaction-local-bytes-max. The
-// last may be beyond it.
-constexpr size_t kLocalBytesMax = 8 * 1024 * 1024;
-
-// Commands about the node that EXEC runs in one go: transaction-local-commands-max.
-constexpr size_t kLocalCommandsMax = 64;
 
 size_t transaction_bytes_max(const Context& gateway) { return 2 * gateway.options.value_bytes_max; }
 

@@ -14,6 +14,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "edge/shared/limits.def"
 
 namespace asterias::edge {
 
@@ -21,7 +22,7 @@ class Cursors {
 public:
     static constexpr size_t kMost = 10'000;
     static constexpr size_t kBytesMost = 16 * 1024 * 1024;
-    static constexpr Duration kIdle = seconds(600);
+    static constexpr Duration kIdle = kCursorIdleMax;
 
     struct Place {
         KeyspaceId keyspace;

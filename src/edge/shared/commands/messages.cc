@@ -3,6 +3,7 @@
 #include "base/glob.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/gateway.h"
+#include "edge/shared/limits.def"
 #include "edge/shared/users/sight.h"
 
 namespace asterias::edge {
@@ -12,8 +13,6 @@ using resp::CommandId;
 
 namespace {
 
-// Each message is matched with each pattern: both are bounded.
-constexpr size_t kChannelBytesMax = 1024;  // channel-bytes-max
 constexpr std::string_view kChannelTooLong =
     "ERR the name of the channel is longer than 1024 bytes (channel-bytes-max)";
 
@@ -45,7 +44,7 @@ std::string_view check_names(const resp::CommandSpec& spec, const resp::Request&
     if (is_publish(spec.id)) names = names.first(1);
     const bool patterns = lists || spec.id == CommandId::PSubscribe;
     for (const auto& name : names)
-        if (name.size() > (patterns ? kGlobBytesMax : kChannelBytesMax))
+        if (name.size() > (patterns ? limits::kGlobBytesMax : kChannelBytesMax))
             return patterns ? kGlobTooLong : kChannelTooLong;
     return {};
 }

@@ -1,12 +1,12 @@
 #include "edge/shared/commands/stamps.h"
 
 #include "core/store/arguments.h"
+#include "edge/shared/limits.def"
 
 namespace asterias::edge {
 namespace {
 
 constexpr int kCounterBits = 12;
-constexpr uint64_t kStampAheadSecondsMax = 60;
 
 std::string hex_digits(uint64_t number, size_t count) {
     std::string digits(count, '0');

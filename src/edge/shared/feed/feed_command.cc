@@ -1,12 +1,12 @@
 #include "edge/shared/feed/feed_command.h"
 
 #include "edge/shared/gateway.h"
+#include "edge/shared/limits.def"
 
 namespace asterias::edge {
 namespace {
 
 constexpr int64_t kFeedCount = 1000;
-constexpr int64_t kFeedCountMax = 10'000;  // feed-page-events-max
 constexpr size_t kFeedPageBytesGoal = 1024 * 1024;
 constexpr int64_t kFeedBlockMsMax = int64_t{365} * 24 * 3600 * 1000;
 constexpr std::string_view kFeedSyntax =

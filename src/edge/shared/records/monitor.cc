@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "edge/shared/gateway.h"
+#include "edge/shared/limits.def"
 
 namespace asterias::edge {
 
@@ -11,8 +12,6 @@ using resp::CommandId;
 
 namespace {
 
-constexpr size_t kShownBytesMax = 16 * 1024;        // of one command: monitor-line-bytes-max
-constexpr size_t kShownQueueMax = 4 * 1024 * 1024;  // of what one EXEC runs, about
 constexpr std::string_view kRedacted = "(redacted)";
 
 void append_quoted(std::string& out, std::string_view text) {

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/metrics.h"
+#include "edge/shared/limits.def"
 #include "proto/resp/command_table.h"
 
 namespace asterias::edge {
@@ -73,7 +74,7 @@ struct SlowCommand {
 };
 
 struct LatencyEvent {
-    static constexpr size_t kSamplesMax = 160;
+    static constexpr size_t kSamplesMax = kLatencySamplesMax;
     struct Sample {
         int64_t seconds;  // since 1970
         uint64_t millis;
@@ -84,8 +85,6 @@ struct LatencyEvent {
 
 class Records {
 public:
-    static constexpr size_t kErrorCodesMax = 64;
-
     // The figures of another door; they stay to the end.
     Figures& add_door();
 

@@ -15,13 +15,10 @@
 
 #include "base/metrics.h"
 #include "base/time.h"
+#include "edge/shared/limits.def"
 #include "wire/json/writer.h"
 
 namespace asterias::edge {
-
-inline constexpr size_t kAuditEventsMax = 2500;      // audit-events-max, of each kind
-inline constexpr size_t kAuditTextBytesMax = 1024;   // audit-text-bytes-max
-inline constexpr size_t kAuditLinesPerSecond = 100;  // audit-lines-per-second, of each kind
 
 struct Actor {
     std::string user, address;

@@ -12,14 +12,13 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "runtime/epoll/limits.def"
 #include "runtime/epoll/tls/openssl_internal.h"
 #include "runtime/epoll/tls/pem_files.h"
 
 namespace asterias::runtime {
 namespace {
 
-constexpr size_t kBarrenMost = 64 * 1024;   // more than four of the largest records
-constexpr size_t kAnswersMost = 64 * 1024;  // alerts and the like, while the network takes nothing
 // RFC 8446, 5.5 wants a new key every 2^24 records. Making one costs some microseconds, and asking
 // for it 27 bytes.
 constexpr uint64_t kFreeKeyUpdates = 64, kRecordsPerKeyUpdate = 1000;

@@ -5,14 +5,12 @@
 
 #include "base/time.h"
 #include "core/catalogue/catalogue.h"
+#include "service/cluster/limits.def"
 #include "wire/admin/fields.h"
 
 namespace asterias::node {
 
-// A fault that comes back after so many repairs is not one of the copy.
-inline constexpr size_t kRepairsInADayMax = 3;
 inline constexpr Duration kRepairRemembered = seconds(24 * 3600);
-inline constexpr size_t kLedgerEntriesMax = 64;  // finished repairs, and as many doubts
 inline constexpr size_t kReasonBytesMax = 400;
 
 struct FaultyCopy {

@@ -8,12 +8,12 @@
 #pragma once
 
 #include "service/cluster/access.h"
+#include "service/cluster/limits.def"
 #include "service/node/identity/store.h"
 
 namespace asterias::node {
 
 inline constexpr std::string_view kSetAsidePrefix = "set-aside-";
-inline constexpr size_t kSetAsideMax = 3;  // folders in one directory
 
 // The folder for the next renewal. `disk` outlives the task. Errors: Conflict (kSetAsideMax).
 port::Task<Result<std::string>> free_folder(port::Disk& disk, std::string directory);

@@ -4,13 +4,12 @@
 // Threading: values and pure functions.
 #pragma once
 
+#include "service/cluster/limits.def"
 #include "service/cluster/repair/ledger.h"
 #include "service/replica/scrub/digest.h"
 #include "wire/admin/replicas.h"
 
 namespace asterias::node {
-
-inline constexpr size_t kKeptSlicesMax = 8;  // of a copy that differs
 
 struct ComparedCopy {
     enum class State : uint8_t {

@@ -5,12 +5,11 @@
 
 #include <deque>
 
+#include "service/cluster/limits.def"
 #include "service/cluster/repair/comparer.h"
 #include "wire/admin/verification.h"
 
 namespace asterias::node {
-
-inline constexpr size_t kVerificationsMax = 4;  // that one node runs at a time
 
 // Stores what `change` makes of the newest ledger. `access` outlives the task. Errors: those of
 // `change` and of ClusterAccess::change_catalogue().

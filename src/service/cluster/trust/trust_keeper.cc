@@ -4,6 +4,7 @@
 
 #include "base/backoff.h"
 #include "service/cluster/calls.h"
+#include "service/cluster/limits.def"
 #include "service/cluster/membership/upgrade.h"
 
 namespace asterias::node {
@@ -14,7 +15,6 @@ using trust::Trust;
 
 constexpr Duration kTrustAnswerTime = seconds(2);
 constexpr Duration kFetchPauseLeast = milliseconds(50), kFetchPauseMost = seconds(1);
-constexpr size_t kTokenChecksMax = 8;  // join-checks-max: so that strangers leave room for calls
 constexpr std::string_view kMakeKey = "key";
 
 uint64_t epoch_seconds(WallTime time) { return static_cast<uint64_t>(time.micros / 1'000'000); }

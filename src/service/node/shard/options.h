@@ -8,6 +8,7 @@
 #include "core/store/level.h"
 #include "port/keyring.h"
 #include "port/net.h"
+#include "service/node/shard/limits.def"
 #include "service/replica/snapshot/snapshot_send.h"
 #include "service/router/router.h"
 #include "service/rpc/endpoint.h"
@@ -52,7 +53,7 @@ struct Options {
     RepairOptions repair;
     std::string check_networks = "auto";  // as names::Networks reads it
     std::string address_owners = "none";  // as names::Owners reads it
-    size_t checks_running_max = 1024;     // checks-running-max
+    size_t checks_running_max = kChecksRunningMax;
     std::string damage;  // that the last start found in the journal or the engine, or empty
     Duration tick = milliseconds(20);
     // What an operator has set, or 0 if the failure detector adapts. See follow_election_timeout().

@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "core/store/facet.h"
 #include "port/disk_pace.h"
+#include "service/node/shard/limits.def"
 #include "service/node/shard/node_shard.h"
 #include "service/node/shard/reshard.h"
 #include "service/replica/apply/state.h"
@@ -18,7 +19,6 @@ constexpr int kFirstElections = 20;  // with pauses that grow by kSoon
 // A look at all replicas takes a microsecond or two for each, which is a hundredth of this.
 constexpr Duration kLookPauseEach = microseconds(200);
 
-constexpr size_t kBulkWindowBytes = size_t{1024} * 1024;
 // Their entries are large. The journal recycles its segments only if they are purged soon.
 constexpr uint64_t kBulkCompactEntries = 2;
 // Bulk groups are many, and wait for their engine as a matter of course.

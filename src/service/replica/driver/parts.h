@@ -16,6 +16,7 @@
 #include "port/shard.h"
 #include "service/execute/execute.h"
 #include "service/forward/codec.h"
+#include "service/replica/limits.def"
 #include "service/replica/snapshot/snapshot_send.h"
 
 namespace asterias::replica {
@@ -137,9 +138,9 @@ struct Parts {
     size_t held_replies_max = 16 * 1024 * 1024;  // replica-held-replies-max
     size_t engine_bytes = 1024 * 1024;  // applied effects go to the engine when they are so many
     // And nothing is applied any more when an engine that takes no writes lacks so many.
-    size_t unwritten_bytes_max = 64 * 1024 * 1024;
+    size_t unwritten_bytes_max = kUnwrittenBytesMax;
     // Of replies that are kept for a session's second deliveries.
-    size_t window_bytes_max = 8 * 1024 * 1024;  // session-window-bytes-max
+    size_t window_bytes_max = kSessionWindowBytesMax;
     // The payload that a log keeps for peers who are behind (log-retained-bytes-max); half of it is
     // kept in any case. A copy that is being made gets more (new_copies.h).
     uint64_t log_retained_bytes_max = 64 * 1024 * 1024;

@@ -1,12 +1,11 @@
 #include "service/replica/leader/backup_views.h"
 
 #include "core/store/items.h"
+#include "service/replica/limits.def"
 
 namespace asterias::replica {
 namespace {
 
-constexpr size_t kViewsMax = 16;              // backup-views-max
-constexpr Duration kViewLease = seconds(15);  // backup-view-lease
 // A slice takes about a millisecond. Items and seeks count as so many bytes more.
 constexpr size_t kBackupViewsSliceBytes = 256 * 1024, kItemCost = 96, kScanCost = 2048;
 constexpr port::ScanLimit kBackupViewsStep{.entries = 128, .bytes = 64 * 1024};

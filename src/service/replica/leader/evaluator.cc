@@ -15,6 +15,7 @@
 #include "service/replica/leader/costs.h"
 #include "service/replica/leader/deadline_index.h"
 #include "service/replica/leader/named.h"
+#include "service/replica/limits.def"
 
 namespace asterias::replica {
 namespace {
@@ -24,8 +25,6 @@ constexpr size_t kEntryHeadBytes = 64;         // of an entry without commands
 constexpr size_t kRemovalsMax = 256, kRemovalBytesMax = 64 * 1024;
 constexpr size_t kIntentBytesMax = 4 * 1024 * 1024;  // beside the effects in it
 constexpr size_t kHeldKeysMax = 64;                  // that a removal is compared with
-// Each replica takes so many in one go. Deletions do not count.
-constexpr size_t kEffectsRecordsMax = 262'144;  // effects-records-max
 constexpr std::string_view kTooManyRecords =
     "ERR this command stores more than 262144 records (effects-records-max); use several";
 // Kept in any case: what would stand for it is no shorter.

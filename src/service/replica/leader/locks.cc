@@ -6,6 +6,7 @@
 #include "core/transaction/participant.h"
 #include "facet/all/evaluate.h"
 #include "service/execute/execute.h"
+#include "service/replica/limits.def"
 
 namespace asterias::replica {
 namespace {
@@ -13,7 +14,6 @@ namespace {
 constexpr Duration kLookInterval = milliseconds(40), kDoubtInterval = milliseconds(200);
 // The waiting steps of a dead coordinator take their locks one after the other.
 constexpr Duration kSuspectedFor = seconds(3), kSuspectedPatience = kLookInterval;
-constexpr size_t kListedMax = 1000;  // transaction-list-max
 
 // A command alone finds out while it runs whether it meets a lock (PagedView::mind).
 bool touches_any_key(const kv::Command& command) {

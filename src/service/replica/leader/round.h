@@ -7,6 +7,7 @@
 #include "core/feed/event.h"
 #include "core/session/effects.h"
 #include "service/replica/driver/parts.h"
+#include "service/replica/limits.def"
 
 namespace asterias::replica {
 
@@ -46,9 +47,6 @@ struct Round {  // one evaluation of the queue; becomes one entry
     bool full = false;  // the next command has to wait until proposals are applied
     kv::Revision revision() const { return kv::revision_of(index, commands); }
 };
-// Some 5 ms, and with large values those of one more. Counted, not measured: the same command
-// stands in the same round whatever machine it is.
-inline constexpr uint64_t kRoundWorkMax = 8 * 1024 * 1024;
 // What a write takes in an entry beside its key and record, at most.
 inline constexpr size_t kWriteBytes = 12;
 

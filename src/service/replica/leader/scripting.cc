@@ -1,14 +1,13 @@
 #include "service/replica/leader/scripting.h"
 
 #include "facet/script/call.h"
+#include "service/replica/limits.def"
 
 namespace asterias::replica {
 namespace {
 
 constexpr size_t kIdleInterpretersMost = 3;  // one for the loop, and one for each long command
-constexpr size_t kScriptCursorsMax = 256;    // script-cursors-max
 constexpr size_t kCountedChannelsMost = 64;
-constexpr size_t kScriptLogLinesMax = 100;  // script-log-lines-max, in a second
 constexpr Duration kTimeoutRemembered = seconds(300);
 
 // The boundary may name a new keyspace that the catalogue of this node does not have yet.

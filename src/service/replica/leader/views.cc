@@ -2,12 +2,11 @@
 
 #include "base/big_endian.h"
 #include "core/store/items.h"
+#include "service/replica/limits.def"
 
 namespace asterias::replica {
 namespace {
 
-// What one command may do on the shard: some milliseconds.
-constexpr uint64_t kWorkMax = 2 * 1024 * 1024;
 constexpr uint64_t kFindWork = 512, kPairWork = 64;           // in the overlay
 constexpr uint64_t kReadWork = 2048, kScannedPairWork = 256;  // in the engine
 // Of one read of the engine. It reads ahead, because the next command often goes on from there.
