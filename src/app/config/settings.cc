@@ -8,6 +8,7 @@
 
 #include "app/config/nearest.h"
 #include "base/ascii.h"
+#include "base/check.h"
 #include "base/units.h"
 #include "edge/shared/feed/notifications.h"
 #include "facet/names/address.h"
@@ -198,7 +199,6 @@ const Row kRows[] = {
 const std::pair<int, Row> kPortRows[] = {
 #define PORT(order, name, member, help) \
     {order, {"Node", name "-port", Kind::Number, 0, 65535, "", kStart, help, AT(member)}},
-#include "base/check.h"
 #include "edge/all/rows.def"
 };
 #undef AT

@@ -9,6 +9,7 @@
 #include <expected>
 
 #include "core/store/lease.h"
+#include "facet/consumer/limits.def"
 #include "wire/members.h"
 
 namespace asterias::consumer {
@@ -21,7 +22,6 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/consumer/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
-#include "facet/consumer/limits.def"
 };
 
 enum class Refusal : uint8_t {

@@ -10,6 +10,7 @@
 #include <expected>
 
 #include "core/store/calls.h"
+#include "facet/file/limits.def"
 
 namespace asterias::file {
 
@@ -21,7 +22,6 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/file/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
-#include "facet/file/limits.def"
 };
 
 enum class Refusal : uint8_t {

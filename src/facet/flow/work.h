@@ -8,6 +8,7 @@
 #pragma once
 
 #include "core/store/calls.h"
+#include "facet/flow/limits.def"
 
 namespace asterias::flow {
 
@@ -20,7 +21,6 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/flow/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
-#include "facet/flow/limits.def"
 };
 
 // The user who has started a run. The serial tells it from a later user of the same name.

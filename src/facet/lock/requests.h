@@ -8,6 +8,7 @@
 #include "base/time.h"
 #include "core/store/calls.h"
 #include "core/store/command.h"
+#include "facet/lock/limits.def"
 
 namespace asterias::lock {
 
@@ -15,7 +16,6 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/lock/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
-#include "facet/lock/limits.def"
 };
 kv::Command command_of(Call call, std::vector<Bytes> words);
 

@@ -8,6 +8,7 @@
 
 #include "base/time.h"
 #include "core/store/calls.h"
+#include "facet/mqtt/limits.def"
 #include "proto/mqtt/replies.h"
 
 namespace asterias::mqtt {
@@ -20,7 +21,6 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/mqtt/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
-#include "facet/mqtt/limits.def"
 };
 
 auto command_of(Call call, const auto& argument) {

@@ -6,6 +6,7 @@
 #include <span>
 
 #include "core/store/calls.h"
+#include "facet/names/limits.def"
 #include "facet/names/path.h"
 #include "facet/names/where.h"
 
@@ -15,7 +16,6 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/names/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
-#include "facet/names/limits.def"
 };
 kv::Command command_of(Call call, std::vector<Bytes> words);
 inline Call call_of(const kv::CommandView& command) { return static_cast<Call>(command.number); }

@@ -12,6 +12,7 @@
 
 #include "base/time.h"
 #include "core/store/calls.h"
+#include "facet/queue/limits.def"
 #include "facet/queue/message.h"
 #include "proto/amqp/frame.h"
 
@@ -23,7 +24,6 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/queue/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
-#include "facet/queue/limits.def"
 };
 kv::Command command_of(Call call, std::vector<Bytes> words);
 

@@ -4,6 +4,7 @@
 
 #include <span>
 
+#include "facet/route/limits.def"
 #include "facet/route/rules.h"
 #include "proto/http/request.h"
 
@@ -13,7 +14,6 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/route/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
-#include "facet/route/limits.def"
 };
 
 struct ServiceCall {

@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "facet/parse/request.h"
+#include "facet/script/limits.def"
 
 namespace asterias::kv {
 
@@ -27,7 +28,6 @@ enum class ScriptCall : int16_t {
 #define ROWS_OF "facet/script/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
-#include "facet/script/limits.def"
 };
 // True if the command is a call from Eval, which is the first row, up to `last`.
 inline bool is_script_call(const Command& command, ScriptCall last) {

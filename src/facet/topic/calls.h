@@ -11,6 +11,7 @@
 #pragma once
 
 #include "core/store/calls.h"
+#include "facet/topic/limits.def"
 #include "facet/topic/settings.h"
 #include "proto/records/batch.h"
 
@@ -22,7 +23,6 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/topic/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
-#include "facet/topic/limits.def"
 };
 
 struct Partition {

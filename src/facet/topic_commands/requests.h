@@ -7,6 +7,7 @@
 #include <span>
 
 #include "facet/topic_commands/cursor.h"
+#include "facet/topic_commands/limits.def"
 #include "proto/resp/command_table.h"
 
 namespace asterias::topic_commands {
@@ -17,7 +18,6 @@ enum class Call : int16_t {
 #define ROWS_OF "facet/topic_commands/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
-#include "facet/topic_commands/limits.def"
 };
 
 struct Request {
