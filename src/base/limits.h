@@ -16,8 +16,11 @@
 // limited, `effect` says what happens at the limit, and `remark` follows the value on the page.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <string_view>
 
 #include "base/time.h"
 
@@ -29,3 +32,15 @@
 #define SETTING_LIMIT(...)
 #define OTHER_LIMIT(...)
 #define SECTION(...)
+
+namespace asterias::limits {
+
+// How much of each limit is in use, by the name of the limit, which is a literal.
+using Uses = std::map<std::string_view, uint64_t>;
+
+// Keeps the highest use of a limit that applies to several things, such as to each shard.
+inline void note_use(Uses& uses, std::string_view name, uint64_t used) {
+    uses[name] = std::max(uses[name], used);
+}
+
+}  // namespace asterias::limits

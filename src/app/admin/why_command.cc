@@ -1,5 +1,4 @@
 // asterias why: the findings of all nodes.
-#include <algorithm>
 #include <cstdio>
 
 #include "app/admin/invocation.h"
@@ -15,14 +14,22 @@ AdminReply answer_why(const AdminTarget& target, const Arguments& arguments) {
     co_return json_or_error(diagnosis);
 }
 
+// Requires: the findings are only advice.
+const char* headline_of(const std::vector<admin::Finding>& findings) {
+    const char* headline = "All is well";
+    for (const admin::Finding& finding : findings) {
+        if (finding.open.value_or(false)) return "The cluster works, but is open to strangers";
+        if (finding.is(admin::FindingCode::LimitRefused))
+            headline = "The cluster works, but a limit has refused requests";
+    }
+    return headline;
+}
+
 void print_diagnosis(const json::Value& reply, const Arguments&) {
     const auto diagnosis = admin::from_json<admin::Diagnosis>(reply);
-    const bool open = std::ranges::any_of(
-        diagnosis.findings, [](const admin::Finding& f) { return f.open.value_or(false); });
     if (diagnosis.well())
         std::printf("%s: %s %s, and every one of %s groups has a leader and all its replicas.\n",
-                    open ? "The cluster works, but is open to strangers" : "All is well",
-                    std::to_string(diagnosis.nodes).c_str(),
+                    headline_of(diagnosis.findings), std::to_string(diagnosis.nodes).c_str(),
                     diagnosis.nodes == 1 ? "node answers" : "nodes answer",
                     std::to_string(diagnosis.groups).c_str());
     for (const admin::Finding& f : diagnosis.causes.value_or(diagnosis.findings))

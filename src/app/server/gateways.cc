@@ -8,6 +8,7 @@
 #include "client/console/version.h"
 #include "edge/proxy/node/board.h"
 #include "edge/s3/door.h"
+#include "service/cluster/health/limits.h"
 #include "service/cluster/services.h"
 
 namespace asterias::app {
@@ -58,7 +59,8 @@ std::vector<KeyspaceId> partitions_of(const catalogue::Catalogue& known, std::st
 Gateways::Gateways(Parts parts)
     : parts_(std::move(parts)),
       needs_certificates_(!parts_.settings.tls_client_ca.empty()),
-      opened_(parts_.runtime.shard_count()) {
+      opened_(parts_.runtime.shard_count()),
+      uses_(opened_.size()) {
     board_ =
         std::make_shared<edge_proxy::Board>(parts_.registry, parts_.settings.proxy.cache_bytes_max);
     parts_.node.cluster().diagnoser().add_source([this]() -> std::vector<admin::Finding> {
@@ -99,6 +101,11 @@ edge::Doors& Gateways::open(ShardId shard) {
         if (!opened_[0].doors) return {};
         return admin::about_applications(opened_[0].doors->findings());
     });
+    parts_.node.cluster().diagnoser().add_source([this] {
+        return node::findings_of_limits(highest_uses(), refusals(), settings_in_force());
+    });
+    sample_timer_.emplace(home());
+    sample_uses();
     return *doors;
 }
 
@@ -183,6 +190,47 @@ void Gateways::visit(ShardId from, std::vector<ShardId> route,
             if (const auto& gateway = opened_[next.value].gateway) visitor(*gateway);
             visit(next, std::move(route), std::move(visitor));
         });
+}
+
+// On shard 0. The uses are collected in advance, so that a blocked shard cannot hold up /metrics.
+void Gateways::sample_uses() {
+    for (size_t i = 0; i < opened_.size(); ++i)
+        home().submit(ShardId(i), [this, i] {
+            if (!opened_[i].doors) return;
+            parts_.runtime.shard(ShardId(i))
+                .submit(ShardId(0),
+                        [this, i, uses = opened_[i].doors->uses()] { uses_[i] = uses; });
+        });
+    sample_timer_->start(seconds(1), [this] { sample_uses(); });
+}
+
+limits::Uses Gateways::highest_uses() const {
+    limits::Uses highest;
+    for (const limits::Uses& of_shard : uses_)
+        for (const auto& [name, used] : of_shard)
+            limits::note_use(highest, name, used);
+    return highest;
+}
+
+limits::Refusals::Counts Gateways::refusals() {
+    limits::Refusals::Counts counts;
+    records_.with([&](edge::Records& all) { counts = all.refusals.counts(home().clock().now()); });
+    return counts;
+}
+
+// These include the changes by CONFIG SET, and the cut of maxclients for a lack of descriptors.
+limits::SettingValue Gateways::settings_in_force() const {
+    config::Settings settings = parts_.running.settings;
+    static_cast<edge::Live&>(settings.gateway) = parts_.parameters.live();
+    settings.gateway.connections_max = parts_.limits.clients;
+    return
+        [all = std::move(settings)](std::string_view name) { return config::number_of(name, all); };
+}
+
+std::string Gateways::limit_metrics() {
+    limits::Uses uses = highest_uses();
+    uses.merge(parts_.node.cluster().diagnoser().cluster_uses());
+    return limits::metrics_text(settings_in_force(), uses, refusals());
 }
 
 edge_http::Plain Gateways::plain_clients() const {
@@ -280,6 +328,7 @@ void Gateways::review_users() {
 
 port::Task<> Gateways::close() {
     closing_ = true;
+    sample_timer_.reset();
     port::Signal closed(home());
     size_t open = opened_.size();
     for (size_t i = 0; i < opened_.size(); ++i)

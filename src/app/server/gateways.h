@@ -44,6 +44,8 @@ public:
     void tune();
     // On shard 0: the users have changed.
     void review_users();
+    // On shard 0. Returns the metrics asterias_limit*.
+    std::string limit_metrics();
     // On shard 0. What was accepted is answered, as far as that is possible soon.
     port::Task<> close();
 
@@ -60,6 +62,10 @@ private:
     void add_siblings(edge::About& about, ShardId shard);
     void visit(ShardId from, std::vector<ShardId> route,
                std::function<void(edge::Gateway&)> visitor);
+    void sample_uses();
+    limits::Uses highest_uses() const;
+    limits::Refusals::Counts refusals();
+    limits::SettingValue settings_in_force() const;
     edge_http::Plain plain_clients() const;
     edge::DoorHost host(ShardId shard);
     Result<std::unique_ptr<port::Listener>> listen(ShardId shard, const port::Address& address,
@@ -80,7 +86,9 @@ private:
     std::map<std::string_view, port::Address> addresses_;  // of the doors of the first shard
     std::vector<Opened> opened_;                           // each belongs to its shard
     std::shared_ptr<edge_proxy::Board> board_;
-    bool closing_ = false;  // on shard 0, as the next one
+    bool closing_ = false;            // on shard 0, as the following members
+    std::vector<limits::Uses> uses_;  // by shard
+    std::optional<edge::Timer> sample_timer_;
     port::Scope fetches_{home()};
 };
 

@@ -292,7 +292,7 @@ private:
                 "to prevent that, set http-open");
         add_operator_routes(http, *node_, running_, guard_, [this] {
             count_cache();
-            return registry_.print();
+            return registry_.print() + gateways_->limit_metrics();
         });
         dashboard_ = std::make_unique<dashboard::NodeDashboard>(
             *node_, registry_, http, port::Address{options_.host, options_.http_port});

@@ -141,6 +141,13 @@ std::vector<admin::Finding> Doors::findings() const {
     return all;
 }
 
+limits::Uses Doors::uses() const {
+    limits::Uses all = gateway_.uses();
+    for (const Entry& entry : doors_)
+        all.merge(entry.door->uses());
+    return all;
+}
+
 std::map<std::string_view, port::Address> Doors::addresses() const {
     std::map<std::string_view, port::Address> all;
     for (const Entry& entry : doors_)

@@ -50,6 +50,8 @@ public:
     std::expected<void, Failure> listen();
     // The problems that the workers report. Only the first shard has workers.
     std::vector<admin::Finding> findings() const;
+    // How much of their limits the gateway and the doors use.
+    limits::Uses uses() const;
     // Returns the address of each door that has a port. Requires: listen() has succeeded.
     std::map<std::string_view, port::Address> addresses() const;
     // Drains the gateway, and closes the workers and doors in the reverse order of their start.

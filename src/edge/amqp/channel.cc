@@ -251,6 +251,7 @@ void Channel::fail(const amqp::Fault& fault, Method cause) {
     if (fault.ends_connection() || is_winding_up_) return line_.fail(fault, cause);
     const bool owes_close_ok = state_ == State::Closing;
     line_.parts().metrics.errors.add();
+    line_.parts().gateway.recorder.count_refusal(fault.text);
     amqp::Writer out = amqp::method(Method::ChannelClose);
     send(out.u16(std::to_underlying(fault.code))
              .short_text(fault.reply_text())

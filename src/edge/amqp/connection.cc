@@ -372,6 +372,7 @@ void Connection::shut_down(std::string why) {
 void Connection::fail(const amqp::Fault& fault, Method cause) {
     if (state_ >= State::Failed) return;
     parts_.metrics.errors.add();
+    parts_.gateway.recorder.count_refusal(fault.text);
     const bool is_closing = std::exchange(state_, State::Failed) == State::Closing;
     amqp::Writer out = amqp::method(Method::ConnectionClose);
     send(0, out.u16(std::to_underlying(fault.code))

@@ -49,6 +49,11 @@ public:
     }
     port::Address address() const override { return listener_->address(); }
     size_t connections() const override { return connections_.size(); }
+    limits::Uses uses() const override {
+        return {{"amqp-connections-max", connections()},
+                {"amqp-buffers-bytes-max", std::max({parts_.unfinished_bytes, parts_.unread_bytes,
+                                                     parts_.holder.queued_bytes})}};
+    }
     void shed() override {
         if (Connection* last = connections_.surplus())
             last->shut_down("this node has too many connections");
@@ -69,7 +74,10 @@ public:
 
 private:
     void accept(std::unique_ptr<port::Connection> socket) {
-        if (!connections_.make_room()) return parts_.metrics.errors.add();
+        if (!connections_.make_room()) {
+            parts_.gateway.recorder.count_limit("amqp-connections-max");
+            return parts_.metrics.errors.add();
+        }
         connections_.add(parts_, std::move(socket));
     }
 

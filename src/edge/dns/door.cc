@@ -154,6 +154,7 @@ public:
     }
     port::Address address() const override { return tcp_->address(); }
     size_t connections() const override { return sessions_.size(); }
+    limits::Uses uses() const override { return {{"dns-connections-max", connections()}}; }
     // The oldest connection gives way, since a resolver needs its own only for a moment.
     void shed() override {
         if (sessions_.size() > std::min(kConnectionsMax, options_.descriptors()))

@@ -265,6 +265,7 @@ void Call::answer_page(int status, std::string_view type, std::string_view text)
 // also do so after kNoLeader, which etcd sends only to a watch that has asked for it.
 void Call::fail(const Status& status) {
     parts_.metrics.errors.add(!is_finished_);
+    if (!is_finished_) parts_.gateway.recorder.count_refusal(status.message);
     if (method_ && method_->run == serve_watch && !needs_leader_ &&
         status == etcd::kNoLeader.status())
         return finish({Code::Unavailable, "asterias: this node reaches no majority; watch again"});

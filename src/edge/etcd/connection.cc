@@ -59,7 +59,10 @@ void Connection::take_events() {
             Call& call =
                 calls_.try_emplace(event.stream, *this, event.stream, event.head).first->second;
             if (is_closing_) call.fail(etcd::kStopped.status());
-            if (parts_.calls > kCallsMax) call.fail(etcd::kTooManyRequests.status());
+            if (parts_.calls > kCallsMax) {
+                parts_.gateway.recorder.count_limit("etcd-calls-max");
+                call.fail(etcd::kTooManyRequests.status());
+            }
         } else if (const auto call = calls_.find(event.stream); call == calls_.end()) {
             continue;
         } else if (event.kind == grpc::Event::Kind::Data) {

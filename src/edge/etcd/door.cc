@@ -45,6 +45,13 @@ public:
     }
     port::Address address() const override { return listener_->address(); }
     size_t connections() const override { return connections_.size(); }
+    limits::Uses uses() const override {
+        return {{"etcd-connections-max", connections()},
+                {"etcd-calls-max", parts_.calls},
+                {"etcd-watches-max", parts_.watches.size()},
+                {"etcd-buffers-bytes-max", std::max({parts_.request_bytes, parts_.gathered_bytes,
+                                                     parts_.unread_bytes, parts_.watched_bytes})}};
+    }
     void shed() override {
         if (Connection* last = connections_.surplus()) last->shut_down();
     }
@@ -67,7 +74,10 @@ public:
 
 private:
     void accept(std::unique_ptr<port::Connection> socket) {
-        if (!connections_.make_room()) return parts_.metrics.errors.add();
+        if (!connections_.make_room()) {
+            parts_.gateway.recorder.count_limit("etcd-connections-max");
+            return parts_.metrics.errors.add();
+        }
         connections_.add(parts_, std::move(socket));
     }
 

@@ -80,6 +80,7 @@ std::string_view WatchStream::obstacle(const Watch& watch, int64_t wanted_id) co
 void WatchStream::create(const etcd::WatchCreateRequest& request, int64_t revision) {
     Watch watch = watch_of(request, revision);
     if (const std::string_view reason = obstacle(watch, request.watch_id); !reason.empty()) {
+        call_.parts().gateway.recorder.count_refusal(reason);
         if (reason == kDenied) call_.denial(watch.range.first.view());
         return send(revision, {.watch_id = kNoWatch,
                                .created = true,

@@ -93,6 +93,7 @@ port::Task<Response> show_user(const Request& request) {
 
 std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
     options.guard = gateway.options.guard;
+    options.count_refusal = std::bind_front(&edge::Recorder::count_refusal, &gateway.recorder);
     auto paths = std::move(options.openapi_paths);
     auto door = std::make_unique<Door>(gateway.shard, std::move(options), gateway.log);
     const auto calls = std::make_shared<Calls>(gateway);

@@ -89,6 +89,7 @@ port::Task<Response> serve_call(Calls& calls, Request& request) {
     call.peer = request.peer;
     call.user = request.user;
     port::OneShot<edge::Answer> answered(calls.gateway().shard);
+    request.has_run = true;
     calls.gateway().run(std::move(call),
                         [&answered](edge::Answer answer) { answered.set(std::move(answer)); });
     const edge::Answer answer = co_await answered;

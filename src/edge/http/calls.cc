@@ -228,6 +228,7 @@ port::Task<edge::Answer> Calls::run(Request& request, edge::Call call) {
     const auto span = tracer_.begin(request, call);
     if (span) call.trace = Bytes::copy(span->id);
     port::OneShot<edge::Answer> answered(gateway_.shard);
+    request.has_run = true;
     request.give_up = gateway_.run(
         std::move(call), [&answered](edge::Answer answer) { answered.set(std::move(answer)); });
     edge::Answer answer = co_await answered;

@@ -39,6 +39,14 @@ port::Shard& Door::shard() { return parts_->shard; }
 port::Address Door::address() const { return listener_->address(); }
 size_t Door::connections() const { return parts_->sessions.size(); }
 
+// Each shard has an equal share of these limits, so the result is scaled to the whole node.
+limits::Uses Door::uses() const {
+    const size_t shards = parts_->shard.shard_count();
+    return {
+        {"http-connections-max", shards * connections()},
+        {"http-buffers-bytes-max", shards * std::max(parts_->body_bytes, parts_->unread_bytes)}};
+}
+
 Result<void> Door::listen() {
     listener_ =
         TRY(parts_->options.listener(shard(), {std::bind_front(&Door::accept, this, false),

@@ -16,6 +16,8 @@ enum class Plain : uint8_t { All, Loopback, None };
 struct Options : edge::DoorOptions {
     edge::Guard* guard = nullptr;  // outlives the door; null if there are never users
     std::function<Plain()> plain = [] { return Plain::All; };
+    // Receives the body of each error that Gateway::run() has not counted.
+    std::function<void(std::string_view)> count_refusal = [](std::string_view) {};
     std::string names;            // http-names
     std::string open = "orders";  // http-open: changes (or orders), status, probes or none
     std::map<std::string, std::string> openapi_paths{};  // of routes added later, see openapi.h

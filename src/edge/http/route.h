@@ -24,6 +24,7 @@ struct Request : http::Head {
     bool encrypted = false;
     edge::User user;
     std::string evidence;  // header lines for the response, if a command has run on keys
+    bool has_run = false;  // it has passed Gateway::run(), which counts its refusals
     // A handler that may wait for long sets this. It is called when the client has gone.
     std::move_only_function<void()> give_up;
 };

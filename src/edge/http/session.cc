@@ -79,6 +79,7 @@ void DoorParts::write(Chain& out, http::ServerConnection& http, const Response& 
 void DoorParts::turn_away(port::Connection& connection) {
     const Response refusal =
         problem(503, "TRYAGAIN all connections of this node are in use (http-connections-max)");
+    options.count_refusal(refusal.body.view());
     http::ServerConnection http;
     http.close();
     write(connection.out(), http, as_own(refusal, ""));
@@ -225,6 +226,9 @@ void Session::reject_and_close(const Response& refusal) {
 }
 
 void Session::answer(const Response& response) {
+    // A missing page and a failed probe, which answers in plain text, are no refusals.
+    if (response.code >= 400 && response.code != 404 && response.type != kText && !request_.has_run)
+        door_.options.count_refusal(response.body.view());
     if (lost_) return end();
     const bool streams = response.stream && request_.method == "GET" && !closing_;
     if (closing_ || response.stream) http_.close();

@@ -33,6 +33,7 @@ Parts::Parts(edge::Gateway& owner, Options settings, port::Scope& tasks)
 // The protocol has no way to tell the client.
 void Parts::report_closed(const port::PeerIdentity& peer, std::string_view why) {
     metrics.errors.add();
+    gateway.recorder.count_refusal(why);
     if (reported_at && gateway.now() - *reported_at < seconds(1)) return;
     reported_at = gateway.now();
     gateway.log.named("kafka").warn("the client at " + peer.address +
@@ -66,6 +67,10 @@ public:
     }
     port::Address address() const override { return listener_->address(); }
     size_t connections() const override { return connections_.size(); }
+    limits::Uses uses() const override {
+        return {{"kafka-connections-max", connections()},
+                {"kafka-buffers-bytes-max", std::max(parts_.request_bytes, parts_.response_bytes)}};
+    }
     void shed() override {
         if (Connection* last = connections_.surplus()) last->end();
     }

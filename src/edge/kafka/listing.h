@@ -22,6 +22,7 @@ port::Task<Result<T>> ask_topics(Parts& parts, Call call) {
             weak.get()->wait.wake();
         });
     co_await asked.wait.until(parts.gateway.now() + std::chrono::hours(1));
+    if (!asked.result) parts.gateway.recorder.count_refusal(asked.result.error().context);
     co_return std::move(asked.result);
 }
 

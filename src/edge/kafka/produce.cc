@@ -122,10 +122,12 @@ port::Task<> settle_gaps(Exchange& exchange, Slots& slots) {
             slot.fault = {Code::NotLeaderOrFollower, "an earlier batch has to be sent again first"};
 }
 
-void count_batches(Metrics& metrics, const Slots& slots) {
+void count_batches(Parts& parts, const Slots& slots) {
+    Metrics& metrics = parts.metrics;
     for (const Slot& slot : slots.all) {
         if (slot.fault) {
             metrics.refused_batches.add();
+            parts.gateway.recorder.count_refusal(slot.fault.message);
             continue;
         }
         metrics.produced.add(records::read_head(slot.batches.bytes.view())->count);
@@ -170,7 +172,7 @@ port::Task<> serve_produce(Exchange& exchange) {
     note_failures(exchange, slots);
     if (std::ranges::any_of(slots.all, has_gap)) co_await settle_gaps(exchange, slots);
 
-    count_batches(exchange.parts.metrics, slots);
+    count_batches(exchange.parts, slots);
     if (acks != 0) co_return write_produced(exchange, slots);
     exchange.has_response = false;
     // As in Kafka, only the end of the connection can tell such a producer of an error.

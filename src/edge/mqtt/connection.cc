@@ -282,6 +282,7 @@ void Connection::fail(const Fault& fault) {
     if (is_closed_) return on_progress();
     session_ && session_->was_accepted() ? replies().disconnect(fault) : replies().refuse(fault);
     parts.metrics.errors.add();
+    parts.gateway.recorder.count_refusal(fault.why);
     const Instant now = parts.gateway.now();
     if (!parts.last_logged || now - *parts.last_logged >= seconds(1)) {
         parts.last_logged = now;

@@ -43,6 +43,11 @@ public:
     }
     port::Address address() const override { return listener_->address(); }
     size_t connections() const override { return connections_.size(); }
+    limits::Uses uses() const override {
+        return {{"mqtt-connections-max", connections()},
+                {"mqtt-buffers-bytes-max", std::max({parts_.unfinished_bytes, parts_.unread_bytes,
+                                                     parts_.holder.queued_bytes()})}};
+    }
     void shed() override {
         if (Connection* last = connections_.surplus())
             last->fail({Reason::Busy, "this node has too many connections"});
@@ -63,7 +68,10 @@ public:
 
 private:
     void accept(std::unique_ptr<port::Connection> socket) {
-        if (!connections_.make_room()) return parts_.metrics.errors.add();
+        if (!connections_.make_room()) {
+            parts_.gateway.recorder.count_limit("mqtt-connections-max");
+            return parts_.metrics.errors.add();
+        }
         connections_.add(parts_, std::move(socket));
     }
 

@@ -213,6 +213,7 @@ void Passage::forward() {
 }
 
 void Passage::refuse(const Refusal& refusal) {
+    if (refusal.status != 404) parts_.gateway.recorder.count_refusal(refusal.text);
     parts_.buffer.clear();
     write_refusal(parts_.buffer, refusal);
     answer_whole(refusal.status, Bytes::copy(body_of(refusal)));

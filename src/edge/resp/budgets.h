@@ -26,6 +26,7 @@ public:
 
     explicit RequestBudget(const Context& door) : door_(door), timer_(door.gateway.shard) {}
 
+    size_t bytes() const { return bytes_; }
     bool may_hold(const Client& client, const Claim& claim) {
         return claim.wanted <= std::max(kSmallRequest, claim.held) || may_grow(client, claim);
     }

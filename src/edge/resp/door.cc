@@ -62,6 +62,7 @@ std::unique_ptr<edge::Door> make_door(Gateway& gateway, edge::DoorOptions option
 
 port::Address Door::address() const { return parts_->gateway.redis_address; }
 size_t Door::connections() const { return parts_->sessions.size(); }
+limits::Uses Door::uses() const { return {{"requests-bytes-max", parts_->request_budget.bytes()}}; }
 
 edge::Acceptor Door::acceptor(bool follows_slots) {
     Gateway& gateway = parts_->gateway;
@@ -71,6 +72,7 @@ edge::Acceptor Door::acceptor(bool follows_slots) {
             .refuse =
                 [&gateway] {
                     gateway.metrics.refused.add();
+                    gateway.recorder.count_limit("maxclients");
                     return kRefusal;
                 },
             .needs_tls = "-ERR this cluster is closed, and takes only connections with TLS\r\n"};
@@ -105,6 +107,7 @@ void Door::accept(bool follows_slots, std::unique_ptr<port::Connection> connecti
     const edge::Metrics& metrics = parts_->gateway.metrics;
     if (!take_seat()) {
         metrics.refused.add();
+        parts_->gateway.recorder.count_limit("maxclients");
         connection->out().append(kRefusal);
         return connection->close_after_flush();
     }

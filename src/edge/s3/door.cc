@@ -86,15 +86,11 @@ Served check_host(Call& call, const s3::Hosts& hosts) {
     co_return Checked<>();
 }
 
-void send_fault(edge_web::Exchange& exchange, const s3::Fault& fault) {
-    exchange.respond(fault.status, {{"Content-Type", "application/xml"}},
-                     s3::document_of(fault, exchange.head().path));
-}
-
 class S3Handler final : public edge_web::Handler {
 public:
     S3Handler(edge::Gateway& gateway, const edge_web::Options& options)
-        : parts_{edge::files_of(gateway),
+        : recorder_(gateway.recorder),
+          parts_{edge::files_of(gateway),
                  {gateway.shard, gateway.options.guard, "s3"},
                  edge::WrongPasswordLog(gateway.log.named("s3"))},
           hosts_{options.domains, options.names + "," + options.advertised_host} {}
@@ -112,6 +108,12 @@ public:
     }
 
 private:
+    void send_fault(edge_web::Exchange& exchange, const s3::Fault& fault) {
+        if (fault.status != 404) recorder_.count_refusal(fault.message);
+        exchange.respond(fault.status, {{"Content-Type", "application/xml"}},
+                         s3::document_of(fault, exchange.head().path));
+    }
+
     // The exchange outlives the task.
     Served run(edge_web::Exchange& exchange) {
         s3::Request request = CO_TRY(s3::read_request(exchange.head(), hosts_));
@@ -124,6 +126,7 @@ private:
         co_return co_await start(call, operation);
     }
 
+    edge::Recorder& recorder_;
     Parts parts_;
     const s3::Hosts hosts_;
 };

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 
+#include "base/limits.h"
 #include "port/net.h"
 #include "port/shard.h"
 #include "port/task.h"
@@ -50,6 +51,8 @@ public:
     virtual port::Address address() const { return {}; }
     // Each takes one descriptor.
     virtual size_t connections() const { return 0; }
+    // How much of its limits the door uses on this shard.
+    virtual limits::Uses uses() const { return {}; }
     // Another door has taken a descriptor. A door that borrows them ends a connection if it has
     // more than DoorOptions::descriptors allows.
     virtual void shed() {}

@@ -79,6 +79,7 @@ GiveUp Gateway::run(Call call, Answered done) {
         if (call.user.account->backlog(now()) > Duration::zero()) {
             Logins(shard, options.guard, call.door)
                 .record_limit(call.user, call.peer, "commands-per-second");
+            recorder.count_refusal(kTooManyCommands);
             return refuse(kTooManyCommands);
         }
         call.user.account->spend(std::max<size_t>(call.commands.size(), 1), now());
@@ -111,6 +112,15 @@ void Gateway::review_users() {
     for (const auto& [id, client] : clients)
         review(*client);
     if (on_tuned) on_tuned();
+}
+
+limits::Uses Gateway::uses() const {
+    return {{"maxclients", metrics.connected.value()},
+            {"inflight-bytes-max", command_budget.bytes()},
+            {"replies-bytes-max", reply_budget.bytes()},
+            {"scan-cursors-max", cursors.size()},
+            {"scan-cursors-bytes-max", cursors.bytes()},
+            {"pubsub-names-bytes-max", about.messages ? about.messages->names_bytes() : 0}};
 }
 
 uint64_t Gateway::new_client_id() {

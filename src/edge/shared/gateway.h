@@ -39,6 +39,7 @@ public:
     void tune(const Live& live);
     // The users have changed, or a token has expired.
     void review_users();
+    limits::Uses uses() const;
     // Above the ids of all earlier clients of the node. It names the shard (shard_of()).
     uint64_t new_client_id();
     // Null if this shard has no such client.

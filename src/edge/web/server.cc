@@ -37,6 +37,7 @@ public:
     }
     port::Address address() const override { return listener_->address(); }
     size_t connections() const override { return connections_.size(); }
+    limits::Uses uses() const override { return {{"s3-connections-max", connections()}}; }
     void shed() override {
         if (Connection* last = connections_.surplus()) last->end();
     }
@@ -60,6 +61,7 @@ private:
     void accept(bool is_encrypted, std::unique_ptr<port::Connection> socket) {
         if (!connections_.make_room()) {
             parts_.failures.add();
+            gateway_.recorder.count_limit("s3-connections-max");
             socket->out().append(
                 "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\n\r\n"
                 "the port is full (s3-connections-max)\n");

@@ -10,6 +10,7 @@
 
 #include <functional>
 
+#include "base/limits.h"
 #include "base/metrics.h"
 #include "base/time.h"
 #include "core/store/facet.h"
@@ -34,6 +35,8 @@ struct Findings {
     std::vector<Finding> all{};
     // The findings are reused for this time, because the dashboard asks for them every second.
     Duration valid_for{};
+    // The uses of limits that the survey has come across. `why` reports those that are high.
+    limits::Uses uses{};
 };
 
 // A fault in the data that all replicas share, so that no comparison of replicas finds it.

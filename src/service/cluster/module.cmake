@@ -1,5 +1,7 @@
 module(COLD
-       DEPS base wire wire/errors wire/json wire/admin port core/raft core/store core/catalogue
+       DEPS base wire/limits core/users wire wire/errors wire/json wire/admin port core/raft
+            core/store
+            core/catalogue
             core/placement core/feed core/recovery core/trust core/session core/transaction
             service/rpc service/replica service/node/identity service/node/shard
             service/ap core/dial)

@@ -36,7 +36,7 @@ port::Task<Result<Findings>> find_file_problems(ClusterAccess& access) {
     const auto waited_ms = [&survey](int64_t since_ms) {
         return since_ms == 0 ? 0 : survey.now_ms - since_ms;
     };
-    Findings found;
+    Findings found{.uses = {{"file-buckets-max", survey.totals.buckets}}};
     if (waited_ms(survey.garbage_since_ms) > kGarbageLateMs)
         found.all.emplace_back(
             FindingCode::FileCleanupLate,

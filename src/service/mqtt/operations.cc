@@ -31,7 +31,7 @@ port::Task<Result<>> create_mqtt_keyspace(ClusterAccess& access) {
 
 port::Task<Result<Findings>> find_mqtt_problems(ClusterAccess& access) {
     const admin::MqttSurvey survey = CO_TRY(co_await survey_mqtt(access, {}));
-    Findings found;
+    Findings found{.uses = {{"mqtt-feeds-max", survey.feeds.size()}}};
     if (survey.overflowing)
         found.all.emplace_back(
             FindingCode::MqttSessionFull,

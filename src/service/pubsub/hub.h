@@ -67,6 +67,7 @@ public:
     void announce(Message message) override;
     std::optional<Names> names(Kind kind, std::string_view pattern, Later<Names> later) override;
     size_t name_count(Kind kind) const override { return table(kind).size(); }
+    size_t names_bytes() const override { return names_bytes_; }
     uint64_t listeners(Kind kind, std::string_view name) const override;
     std::string_view first_name(Kind kind, std::string_view from) const override;
 

@@ -67,7 +67,8 @@ public:
     // Of all nodes, as publish() counts, those that match. Ascending.
     using Names = std::vector<Bytes>;
     virtual std::optional<Names> names(Kind kind, std::string_view pattern, Later<Names> later) = 0;
-    virtual size_t name_count(Kind kind) const = 0;  // O(1)
+    virtual size_t name_count(Kind kind) const = 0;   // O(1)
+    virtual size_t names_bytes() const { return 0; }  // what counts against pubsub-names-bytes-max
     virtual uint64_t listeners(Kind kind, std::string_view name) const = 0;
     // Of all nodes, the first name that is not before `from`, or nothing. The view lasts until
     // the names change.

@@ -87,7 +87,9 @@ port::Task<Result<std::vector<QueueFigures>>> survey_queues(ClusterAccess& acces
 
 port::Task<Result<Findings>> find_queue_problems(ClusterAccess& access) {
     const auto queues = CO_TRY(co_await survey_queues(access, ""));
-    co_return Findings{judge_queues(queues), kKeptPerQueue * std::ssize(queues)};
+    co_return Findings{judge_queues(queues),
+                       kKeptPerQueue * std::ssize(queues),
+                       {{"queue-survey-max", queues.size()}}};
 }
 
 port::Task<Result<std::string>> queue_metrics(ClusterAccess& access, std::string prefix,

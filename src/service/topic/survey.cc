@@ -29,6 +29,7 @@ struct GroupLag {
 struct TopicSurvey {
     std::vector<TopicFigures> topics;
     std::vector<GroupLag> lags;
+    limits::Uses uses;
 };
 
 class TopicSurveyor {
@@ -58,6 +59,7 @@ private:
     ClusterAccess& access_;
     std::map<std::string, Surveyed> topics_;
     std::vector<GroupLag> lags_;
+    limits::Uses uses_;
     size_t items_ = 0;
 };
 
@@ -129,6 +131,8 @@ port::Task<Result<>> TopicSurveyor::read_groups() {
 // The offsets of a group come in the order of their topics.
 port::Task<Result<>> TopicSurveyor::read_lags(consumer::GroupView group) {
     CO_TRY(count(1));
+    ++uses_["consumer-groups-max"];
+    limits::note_use(uses_, "consumer-members-max", group.member_count);
     for (consumer::ReadOffsets next{group.name};;) {
         const auto page = CO_TRY(co_await ask<consumer::Offsets>(consumer::command_of(next)));
         for (const consumer::Offset& one : page.offsets) {
@@ -170,8 +174,10 @@ port::Task<std::set<std::string>> TopicSurveyor::find_unlisted() {
 }
 
 TopicSurvey TopicSurveyor::take() {
-    TopicSurvey survey{{}, std::move(lags_)};
+    uses_.insert({{"topics-max", topics_.size()}, {"topic-survey-max", items_}});
+    TopicSurvey survey{{}, std::move(lags_), std::move(uses_)};
     for (const auto& [name, one] : topics_) {
+        limits::note_use(survey.uses, "topic-partitions-max", one.partitions.size());
         TopicFigures& figures = survey.topics.emplace_back(name, one.partitions.size());
         for (const topic::Position& at : one.partitions) {
             figures.lacks_partitions |= at.end < 0;
@@ -248,7 +254,7 @@ port::Task<Result<TopicSurvey>> survey_topics(ClusterAccess& access, std::string
 port::Task<Result<std::string>> topic_metrics(ClusterAccess& access, std::string prefix,
                                               MayRead may_read) {
     TopicSurvey survey = CO_TRY(co_await survey_topics(access, std::move(prefix)));
-    auto& [topics, lags] = survey;
+    auto& [topics, lags, uses] = survey;
     std::erase_if(topics, [&](const TopicFigures& one) { return !may_read(one.name); });
     std::erase_if(
         lags, [&](const GroupLag& one) { return !may_read(one.topic) || !may_read(one.group); });
@@ -287,6 +293,7 @@ port::Task<Result<Findings>> find_topic_problems(ClusterAccess& access) {
     }
     auto unlisted = co_await finding_of_unlisted(access);
     Findings found{{}, std::min((access.now() - began) * kKeptPerSurveyTime, kKeptLongest)};
+    if (survey) found.uses = survey->uses;
     if (unlisted) found.all.push_back(std::move(*unlisted));
     if (const GroupId list = access.group_of(kv::Facet::Topics); list && !lacking.empty())
         found.all.emplace_back(

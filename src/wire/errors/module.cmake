@@ -1,1 +1,1 @@
-module(DEPS base TEST_DEPS core/store facet/file facet/topic service/execute)
+module(DEPS base wire/limits TEST_DEPS core/store facet/file facet/topic service/execute)

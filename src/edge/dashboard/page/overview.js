@@ -43,6 +43,8 @@ function headline({ nodes, keyspaces }) {
   if (away > 0) return ["warning", `Serving, with ${plural(away, "node")} away`];
   if (worst) return [worst, "The cluster needs attention"];
   if (live.findings?.some((f) => f.open)) return ["warning", "Serving, but open to strangers"];
+  const refuses = live.findings?.some((f) => f.code === "limit-refused");
+  if (refuses) return ["note", "Serving, but a limit has refused requests"];
   return ["good", "All is well"];
 }
 

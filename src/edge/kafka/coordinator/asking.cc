@@ -7,6 +7,7 @@ namespace asterias::edge_kafka {
 
 Code coordinator_code(Exchange& exchange, const kv::Reply& reply) {
     using consumer::Refusal;
+    exchange.parts.gateway.recorder.count_refusal(reply.text.view());
     if (errors::is(reply, errors::OverLimit))
         exchange.parts.report_refusal(exchange.line->peer, errors::sentence(reply.text.view()));
     switch (consumer::refusal_in(reply)) {

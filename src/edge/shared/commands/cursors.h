@@ -49,6 +49,7 @@ public:
     // A door of this node and shard gave it, or one that was here before a restart.
     bool is_own(uint64_t cursor) const { return cursor >> kRandomBits == prefix_ >> kRandomBits; }
     size_t size() const { return entries_.size(); }
+    size_t bytes() const { return bytes_; }
     // With those that are gone and not forgotten yet: some hundred more than twice size().
     size_t uses() const { return by_use_.size(); }
 

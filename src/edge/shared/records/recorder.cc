@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "edge/shared/gateway.h"
+#include "wire/errors/limit.h"
 
 namespace asterias::edge {
 
@@ -51,6 +52,17 @@ void Recorder::note_slow(const resp::CommandSpec& spec, SlowCommand command) {
 void Recorder::on_error(std::string_view text) {
     ++errors_;
     with_records([text](Records& records) { records.note_error(text); });
+    count_refusal(text);
+}
+
+void Recorder::count_refusal(std::string_view text) {
+    if (const limits::Limit* limit = errors::limit_in(text)) count_limit(limit->name);
+}
+
+void Recorder::count_limit(std::string_view name) {
+    const limits::Limit* limit = limits::find(name);
+    CHECK(limit, "the caller names a limit");
+    with_records([&](Records& records) { records.refusals.add(*limit, gateway_.now()); });
 }
 
 void Recorder::reject(const resp::Request& request) {

@@ -29,6 +29,11 @@ public:
     bool is_slow(uint64_t micros) const { return micros >= slow_from_; }
     void note_slow(const resp::CommandSpec& spec, SlowCommand command);
     void on_error(std::string_view text) override;
+    // Counts a refusal if its text names a limit. A door calls this for each error that it sends,
+    // unless the error has passed on_error(), as the answers of Gateway::run() have.
+    void count_refusal(std::string_view text);
+    // Counts a refusal by the limit with this name.
+    void count_limit(std::string_view name);
     uint64_t errors() const { return errors_; }
     // Counts a request that was refused before it ran.
     void reject(const resp::Request& request);

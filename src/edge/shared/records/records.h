@@ -18,6 +18,7 @@
 #include "base/metrics.h"
 #include "edge/shared/limits.def"
 #include "proto/resp/command_table.h"
+#include "wire/limits/metrics.h"
 
 namespace asterias::edge {
 
@@ -106,6 +107,8 @@ public:
     void add_event(std::string_view event, int64_t seconds, uint64_t millis);
     std::map<std::string, LatencyEvent, std::less<>>& events() { return events_; }
     const std::map<std::string, LatencyEvent, std::less<>>& events() const { return events_; }
+
+    limits::Refusals refusals;  // reset() keeps them, because they are metrics
 
 private:
     CommandSums ever(resp::CommandId id) const;

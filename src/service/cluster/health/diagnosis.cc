@@ -5,6 +5,7 @@
 
 #include "service/cluster/calls.h"
 #include "service/cluster/health/causes.h"
+#include "service/cluster/health/limits.h"
 #include "service/cluster/health/modes.h"
 #include "service/cluster/home_shard.h"
 #include "service/cluster/repair/repairs.h"
@@ -13,6 +14,7 @@ namespace asterias::node {
 namespace {
 
 constexpr Duration kWhyAnswerTime = seconds(1);
+constexpr Duration kSurveyedUsesKept = seconds(600);
 
 // The name of a keyspace stands for its partitions, too.
 bool is_part_of(const std::string& name, const std::string& keyspace) {
@@ -84,8 +86,16 @@ port::Task<std::vector<Finding>> Diagnoser::feature_findings(const Feature& feat
         finding.keyspace = kv::row_of(feature.facet).keyspace;
     }
     if (!feature.has_public_findings) found.all = admin::about_applications(std::move(found.all));
-    cached_[feature.facet] = {found.all, access_.now() + found.valid_for};
+    cached_[feature.facet] = {found.all, access_.now() + found.valid_for, std::move(found.uses)};
     co_return std::move(found.all);
+}
+
+limits::Uses Diagnoser::cluster_uses() const {
+    limits::Uses uses = uses_of(*access_.catalogue());
+    for (const auto& [facet, survey] : cached_)
+        if (access_.now() < survey.until + kSurveyedUsesKept)
+            uses.insert(survey.uses.begin(), survey.uses.end());
+    return uses;
 }
 
 port::Task<Result<Bytes>> Diagnoser::answer(Bytes keyspace) {
@@ -161,6 +171,10 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
     for (const Feature& feature : access_.features().all)
         if (silent.empty() && (keyspace.empty() || kv::facet_of(keyspace) == feature.facet))
             add(co_await feature_findings(feature));
+    for (Finding& finding : findings_of_limits(cluster_uses())) {
+        finding.node = access_.self();
+        if (keyspace.empty()) add({finding});
+    }
     merge_unit_limits(reported, *access_.catalogue());
     merge_unit_limits(out.findings, *access_.catalogue());
     for (Finding& finding : out.findings)

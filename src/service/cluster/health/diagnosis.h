@@ -27,6 +27,9 @@ public:
     void add_source(Source source) { sources_.push_back(std::move(source)); }
     // If `keyspace` is not empty, the findings of other keyspaces are left out. Errors: NotFound.
     port::Task<Result<admin::Diagnosis>> diagnose(std::string keyspace);
+    // Returns the uses of the limits of the whole cluster. Those of a feature are known only if
+    // diagnose() has recently surveyed the feature.
+    limits::Uses cluster_uses() const;
     // The call `why`.
     port::Task<Result<Bytes>> answer(Bytes keyspace);
     // The call `groups`.
@@ -36,6 +39,7 @@ private:
     struct Cached {
         std::vector<Finding> findings;
         Instant until;
+        limits::Uses uses;
     };
 
     // `feature` outlives the task.

@@ -1,0 +1,19 @@
+// service/cluster/health/limits.h: the findings for limits that are nearly or fully reached. Pure.
+#pragma once
+
+#include "core/catalogue/catalogue.h"
+#include "wire/admin/findings.h"
+#include "wire/limits/metrics.h"
+
+namespace asterias::node {
+
+// Returns the uses of the limits that the catalogue is subject to.
+limits::Uses uses_of(const catalogue::Catalogue& known);
+
+// Returns a finding for each limit that is used to 80 %, or has recently refused a request. The
+// findings name no node. `setting` may be empty if none of these limits is a setting.
+std::vector<admin::Finding> findings_of_limits(const limits::Uses& uses,
+                                               const limits::Refusals::Counts& refusals = {},
+                                               const limits::SettingValue& setting = {});
+
+}  // namespace asterias::node

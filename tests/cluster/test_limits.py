@@ -1,0 +1,65 @@
+"""The metrics and `asterias why` show the limits that refuse requests or are nearly reached."""
+import contextlib
+import re
+import socket
+import struct
+
+import pytest
+from _cli import asterias, told
+from _cluster import fetch
+from _http import Http
+from _resp import Error
+from _tap import poll
+
+
+def by_limit(node, metric):
+    lines = re.findall(rf'^{metric}{{name="(.+)"}} (\S+)$', fetch(node.http, "/metrics"), re.M)
+    return {name: float(value) for name, value in lines}
+
+
+def refusals(node):
+    counts = by_limit(node, "asterias_limit_refusals_total")
+    return {name: count for name, count in counts.items() if count}
+
+
+def findings(node, code):
+    return [one for one in told(node, "why")["findings"] if one["code"] == code]
+
+
+@pytest.mark.cluster(shards=2, kafka=True, options=["--value-bytes-max", "1KiB"])
+def test_each_refusal_is_counted_once_and_every_node_reports_it(cluster):
+    node, other = cluster.nodes[:2]
+    assert by_limit(node, "asterias_limit")["value-bytes-max"] == 1024
+    with node.resp_client() as client:
+        with pytest.raises(Error, match="value-bytes-max"):
+            client.call("SET", "k", "v" * 1025)
+        for own_text in (["NOSUCH", "(keys-max)"], ["EVAL", 'error("(keys-max)")', 0]):
+            with pytest.raises(Error, match="keys-max"):
+                client.call(*own_text)
+    assert Http(node).command("SET", "k", "v" * 1025).status >= 400
+    assert Http(node).ask("GET", "/v1/kv?limit=10001").status == 400
+    with socket.create_connection(node.kafka, timeout=30) as link:
+        link.sendall(struct.pack(">i", 2**30))
+        assert link.recv(1) == b""
+    wanted = {"value-bytes-max": 2, "http-page-keys-max": 1, "kafka-request-bytes-max": 1}
+    assert (refusals(node), refusals(other)) == (wanted, {})
+
+    poll(lambda: asterias(other, "why").startswith("The cluster works, but"), 20, "the headline")
+    found = findings(other, "limit-refused")
+    assert [one["node"] for one in found] == 3 * [node.status()["node"]]
+    assert "value-bytes-max has refused 2 requests" in found[2]["what"]
+    assert "raise the setting value-bytes-max" in found[2]["next"]
+    assert fetch(node.http, "/readyz")
+
+
+@pytest.mark.cluster(nodes=1, shards=2, options=["--maxclients", "10"])
+def test_a_capacity_is_reported_while_eighty_percent_of_it_are_used(cluster):
+    node = cluster.nodes[0]
+    with contextlib.ExitStack() as clients:
+        for _ in range(8):
+            assert clients.enter_context(node.resp_client()).call("PING") == "PONG"
+        poll(lambda: by_limit(node, "asterias_limit_used").get("maxclients") == 8, 20, "the gauge")
+        [found] = findings(node, "limit-nearly-reached")
+        assert found["what"] == "the limit maxclients is used to 80%: 8 of 10"
+    poll(lambda: not findings(node, "limit-nearly-reached"), 20, "the end of the finding")
+    assert by_limit(node, "asterias_limit_used")["keyspaces-max"] == 1
