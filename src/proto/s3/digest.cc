@@ -9,7 +9,7 @@
 #include "base/big_endian.h"
 #include "base/check.h"
 #include "base/crc32c.h"
-#include "base/crc64.h"
+#include "base/hash.h"
 #include "proto/http/message.h"
 
 namespace asterias::s3 {

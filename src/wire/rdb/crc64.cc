@@ -1,5 +1,4 @@
-#include "base/crc64.h"
-
+#include "base/hash.h"
 #include "wire/rdb/format.h"
 
 namespace asterias::rdb {
