@@ -5,8 +5,8 @@ import socket
 import struct
 
 import pytest
-from _cli import asterias, told
-from _cluster import fetch
+from _cli import DONE, asterias, finished
+from _cluster import fetch, fetch_json
 from _http import Http
 from _resp import Error
 from _tap import poll
@@ -23,7 +23,8 @@ def refusals(node):
 
 
 def findings(node, code):
-    return [one for one in told(node, "why")["findings"] if one["code"] == code]
+    found = fetch_json(node.http, "/v1/why", 30)["findings"]
+    return [one for one in found if one["code"] == code]
 
 
 @pytest.mark.cluster(shards=2, kafka=True, options=["--value-bytes-max", "1KiB"])
@@ -44,7 +45,8 @@ def test_each_refusal_is_counted_once_and_every_node_reports_it(cluster):
     wanted = {"value-bytes-max": 2, "http-page-keys-max": 1, "kafka-request-bytes-max": 1}
     assert (refusals(node), refusals(other)) == (wanted, {})
 
-    poll(lambda: asterias(other, "why").startswith("The cluster works, but"), 20, "the headline")
+    poll(lambda: finished(other, "why").returncode == DONE, 20, "a healthy cluster")
+    assert asterias(other, "why").startswith("The cluster works, but a limit has refused")
     found = findings(other, "limit-refused")
     assert [one["node"] for one in found] == 3 * [node.status()["node"]]
     assert "value-bytes-max has refused 2 requests" in found[2]["what"]
