@@ -17,8 +17,6 @@ const resp::Value& queue_field(const resp::Value& map, std::string_view name) {
 
 }  // namespace
 
-// --- the worker ----------------------------------------------------------------------------------
-
 QueueWorker::QueueWorker(port::Shard& shard, std::vector<port::Address> doors, Books& books,
                          Prng prng)
     : Talker(shard, std::move(doors), books.seen.strange, prng),
@@ -35,7 +33,7 @@ void QueueWorker::ask(Asked what, const std::vector<std::string>& commands) {
     }
 }
 
-// A COPY between groups changes nothing here, but makes the coordinator evaluate the transfer.
+// The COPY between groups changes no data, but makes the coordinator evaluate the transfer.
 void QueueWorker::ask_for_change(Asked what, std::string command) {
     must_fail_ = false;
     if (books_.seen.stopping || prng_.chance(0.5)) return ask(what, {command});
@@ -87,7 +85,7 @@ void QueueWorker::settle() {
     ask_for_change(Asked::Ack, std::move(command));
 }
 
-// It hesitates under a short lease, which then often ends before its acknowledgement arrives.
+// The worker delays under a short lease, so the lease often ends before the acknowledgement.
 void QueueWorker::step() {
     if (asked_ != Asked::Nothing || !books_.is_declared) return;
     if (configured_ < kBrokerQueues.size())
@@ -103,7 +101,7 @@ void QueueWorker::step() {
          (is_lease_short_ ? "100" : "1500") + (prng_.chance(0.3) ? " WAIT 100" : "")});
 }
 
-// In the shared queue, a message that AMQP has given back unseen also has the count 1.
+// In the shared queue, a message that AMQP has requeued undelivered also has the count 1.
 void QueueWorker::take_messages(const resp::Value& reply) {
     const uint64_t pipeline = books_.new_number();
     for (const resp::Value& message : reply.items) {
@@ -132,7 +130,7 @@ void QueueWorker::take_error(Asked asked, std::string_view error) {
 }
 
 void QueueWorker::take(const resp::Value& reply) {
-    if (--replies_left_ > 0) return;  // of MULTI, and what it queues
+    if (--replies_left_ > 0) return;  // skips the replies to MULTI and its queued commands
     const Asked asked = std::exchange(asked_, Asked::Nothing);
     if (asked != Asked::Take) books_.tell(publisher_, reply.describe());
     if (reply.is_error()) return take_error(asked, reply.text.view());
@@ -144,8 +142,6 @@ void QueueWorker::take(const resp::Value& reply) {
     books_.end_change(change_, BrokerHistory::Fate::Confirmed);
     books_.sites["broker.transferred"] += !reply.items.empty();
 }
-
-// --- the auditor ---------------------------------------------------------------------------------
 
 std::string QueueAuditor::missing() const {
     const bool is_stale = deliveries_read_ != books_.history.deliveries.size();
@@ -165,7 +161,7 @@ void QueueAuditor::step() {
 }
 
 void QueueAuditor::take(const resp::Value& reply) {
-    if (reply.kind == resp::ValueKind::Simple) return;  // of MULTI, and what it queues
+    if (reply.kind == resp::ValueKind::Simple) return;  // MULTI, or a queued command
     is_asking_ = false;
     deliveries_read_ = deliveries_asked_;
     books_.tell(0, "the audit reads " + reply.describe());

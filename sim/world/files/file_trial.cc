@@ -56,7 +56,7 @@ bool FileTrial::succeeds(Work work) {
 
 bool FileTrial::is_founded() { return has_succeeded_ || succeeds(&FileTrial::found); }
 
-// The groups of chunks are made by the uploads, under faults.
+// Creates no chunk groups, so that the uploads create them while faults are injected.
 port::Task<> FileTrial::found(edge::Files& files) {
     const auto made = co_await files.ask(file::MakeBucket{kSimBucket});
     if (!made) note(made.error());
@@ -123,7 +123,7 @@ port::Task<> FileTrial::put_in_parts(edge::Files& files) {
     const auto begun = co_await files.ask(file::BeginMultipart{path});
     if (!begun) co_return note(begun.error());
     const size_t cut = prng_.below(content.size() + 1);
-    // The first part is sent twice, and so replaced.
+    // Part 1 is sent twice, so the second upload replaces the first.
     for (const uint32_t number : {1u, 2u, 1u}) {
         edge::Upload upload(files);
         const auto written =
@@ -137,7 +137,7 @@ port::Task<> FileTrial::put_in_parts(edge::Files& files) {
     end_write(place, co_await files.ask(completion));
 }
 
-// The upload ends while its chunk is under way.
+// Abandons an upload while its chunk is still being sent.
 port::Task<> FileTrial::abandon(edge::Files& files) {
     if (prng_.below(8) != 0) co_return;
     edge::Upload upload(files);
@@ -194,7 +194,7 @@ port::Task<bool> FileTrial::read(edge::Files& files, std::string key, bool is_wh
 }
 
 port::Task<> FileTrial::read_everything(edge::Files& files) {
-    // The collector has to have its turn first, in case it deletes too much.
+    // Waits for the garbage collector first, so that the reads notice if it deletes too much.
     const auto survey = co_await files.ask(file::Survey());
     if (!survey) co_return;
     const file::Totals& totals = survey->totals;

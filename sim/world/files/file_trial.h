@@ -10,7 +10,7 @@
 
 namespace asterias::sim {
 
-// The coroutines run on a node, and end with its process. The trial and `files` outlive them.
+// The coroutines run on a node and end with its process. The trial and `files` outlive them.
 class FileTrial final : public Trial {
 public:
     FileTrial(Cluster& cluster, const WorldSpec& world);
@@ -27,7 +27,7 @@ private:
     void launch(Work work);
     port::Task<> counted(Work work, edge::Files& files, uint64_t* busy);
     bool is_idle() const;
-    // Launches the work again and again, until it sets has_succeeded_.
+    // Launches `work` repeatedly until it sets has_succeeded_. Returns false on a timeout.
     bool succeeds(Work work);
 
     port::Task<> found(edge::Files& files);
@@ -39,13 +39,13 @@ private:
     port::Task<> get(edge::Files& files);
     port::Task<> read_everything(edge::Files& files);
     port::Task<> delete_everything(edge::Files& files);
-    // False if it failed.
+    // Downloads the file, or a random range of it. Returns false if the download fails.
     port::Task<bool> read(edge::Files& files, std::string key, bool is_whole);
     std::string judge_arrivals();
     std::string leftovers();
 
     std::string any_key(std::string_view folder);
-    // The place of the new write in the ledger.
+    // Adds a write to the ledger, and returns its index.
     size_t begin_write(bool is_upload);
     template <typename T>
     void end_write(size_t place, const file::Outcome<T>& outcome);

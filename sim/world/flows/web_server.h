@@ -1,4 +1,4 @@
-// sim/world/flows/web_server.h: the HTTP port of a simulated service. It is often slow.
+// sim/world/flows/web_server.h: the HTTP port of a simulated service, which often answers slowly.
 #pragma once
 
 #include <list>
@@ -17,7 +17,7 @@ public:
     WebServer(port::Shard& shard, const std::string& host, Prng prng);
     virtual ~WebServer() = default;
 
-    bool is_calm = false;  // it answers at once, and refuses nothing
+    bool is_calm = false;  // if true, the server answers at once and refuses no request
 
 protected:
     // Returns the status, or 0 if the connection is to be closed without one.

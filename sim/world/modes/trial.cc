@@ -15,7 +15,7 @@ namespace asterias::sim {
 namespace {
 
 constexpr size_t kTrialBreachesMax = 8;
-constexpr uint64_t kTrialStreams = uint64_t{1} << 60;  // above those of connections
+constexpr uint64_t kTrialStreams = uint64_t{1} << 60;  // above the stream ids of connections
 
 }  // namespace
 
@@ -146,7 +146,7 @@ std::optional<std::vector<kv::Reply>> Trial::read_all(const std::vector<kv::Comm
         for (size_t i = 0; i < reads.size(); ++i)
             if (!replies->contains(i))
                 ask(any_running(), reads[i], {}, [replies, i](const auto& outcome, Fate fate) {
-                    // A node that has not noticed the end of a cut may ask only stand-ins.
+                    // A node unaware that a partition has ended may ask only fallback replicas.
                     const execute::Evidence& evidence = outcome.evidence;
                     const bool is_sloppy = evidence.mode == dial::Mode::Ap && !evidence.is_strict;
                     if (fate == Fate::Done && !is_sloppy) replies->emplace(i, outcome.reply);

@@ -5,11 +5,11 @@
 namespace asterias::sim {
 namespace {
 
-constexpr double kLeaves = 0.03;  // after a page
+constexpr double kLeaves = 0.03;  // the probability of disconnecting after a page
 
 bool is_counter(std::string_view key) { return key.contains("counter"); }
 
-// Of a map in RESP2, or an empty text.
+// Returns the value of the field `name` in a RESP2 map, or an empty string.
 std::string text_named(const resp::Value& map, std::string_view name) {
     for (size_t i = 0; i + 1 < map.items.size(); i += 2)
         if (map.items[i].text.view() == name) return map.items[i + 1].text.str();
@@ -42,7 +42,7 @@ void Consumer::take(const resp::Value& page) {
     }
     for (const resp::Value& event : page.items[5].items) {
         take_event(event);
-        // It may go on from the middle of a page.
+        // The consumer may disconnect here, and resume from the middle of the page.
         cursor_ = text_named(event, "cursor");
         if (prng_.chance(kLeaves / 10)) return hang_up();
     }

@@ -10,13 +10,13 @@ namespace asterias::sim {
 namespace {
 
 constexpr Duration kHolderLease = milliseconds(800);
-constexpr double kPauses = 0.25;  // of the holders
+constexpr double kPauses = 0.25;  // the probability that a lock holder pauses
 
 size_t recoveries_in(const catalogue::Catalogue& known) {
     return recovery::record_of(known).incarnations.size();
 }
 
-// 0 while a key is between two groups.
+// Returns the keyspace that holds the key, or 0 while the key moves between groups.
 KeyspaceId home_of(const catalogue::Catalogue& known, std::string_view key) {
     for (const catalogue::Keyspace& k : known.keyspaces)
         if (!k.is_of_facet() && k.holds() && known.belongs_to(k.id, key)) return k.id;
@@ -43,8 +43,8 @@ void LockHolder::write() {
                           any_list() + " " + token_ + "\r\nEXEC");
 }
 
-// Keys never return to a group, so two that were in one before and after the write were there
-// during it. The measurement brings no token.
+// Keys never return to a group, so two keys that share a group before and after the write also
+// shared it during the write. The measuring command carries no fencing token.
 void LockHolder::measure_neighbour() {
     const KeyspaceId home = home_of(*asked_in_, used_on_);
     const auto now = all_.catalogue();
@@ -84,7 +84,7 @@ void LockHolder::step() {
         --writes_left_;
         return write();
     }
-    // The release may be lost, so the same token may come again.
+    // The release may be lost, so the next acquisition may return the same token.
     token_.clear();
     ask(Asked::Release, "LOCK.RELEASE the-lock " + lease_);
     if (std::exchange(is_paused_, false)) lease_.clear();
@@ -102,13 +102,13 @@ void LockHolder::take_token(const std::string& token) {
 void LockHolder::take_error(Asked asked, std::string_view error) {
     if (errors::is(error, errors::Fenced)) {
         ++(error == kv::kEarlierEra ? all_.fenced_by_era : all_.fenced);
-        // It tries other lists for a while, which may lie in new groups.
+        // The holder keeps writing for a while, because other lists may be in new groups.
         writes_left_ = std::min<uint64_t>(writes_left_, 40);
     } else if (errors::is(error, errors::NoLease) && asked != Asked::Release) {
         const bool is_recovered = recovered_before_grant_ < recoveries_in(*all_.catalogue());
         if (seen_.now() - renewed_at_ < kHolderLease / 10 * 9 && !is_recovered)
             breaches_.push_back("lease " + lease_ + " has ended before its time");
-        // It tries its token, as a program does that has not noticed yet.
+        // The holder keeps using its token, like a program that has not noticed the expiry.
         if (!token_.empty() && !std::exchange(is_paused_, true)) {
             writes_left_ = 10;
             return;
@@ -143,7 +143,7 @@ void LockHolder::judge_list(const resp::Value& list) {
 }
 
 void LockHolder::take(const resp::Value& reply) {
-    if (reply.kind == resp::ValueKind::Simple) return;  // of MULTI, and what it queues
+    if (reply.kind == resp::ValueKind::Simple) return;  // MULTI, or a queued command
     const Asked asked = std::exchange(asked_, Asked::Nothing);
     if (reply.is_error()) return take_error(asked, reply.text.view());
     if (asked == Asked::Grant) {

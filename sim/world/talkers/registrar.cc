@@ -54,7 +54,7 @@ void Registrar::switch_listener() {
     listener_ = shard_.net().listen({address_, kCheckedPort}, [](const auto&) {}).value();
 }
 
-// The number of the request keeps a late copy of it from undoing the next one.
+// The sequence number keeps a delayed duplicate of a request from undoing the next request.
 void Registrar::choose_change() {
     change_ = "ASTERIAS.REQUEST " + service_ + " " + std::to_string(++sequence_);
     const auto instance = [this](int64_t port) {
@@ -75,7 +75,7 @@ void Registrar::choose_change() {
 
 void Registrar::step() {
     ask_dns(hosts_[prng_.below(hosts_.size())]);
-    // The last change of health comes when no fault is left to hide that it was not noticed.
+    // Health changes once more after the faults end, so that no fault can hide a missed change.
     if (seen_.stopping ? !std::exchange(has_ended_, true) : prng_.chance(0.02)) switch_listener();
     if (asked_ != Asked::Nothing) return;
     const bool goes_on = !seen_.stopping || last_port_ < kLeasedPort;
