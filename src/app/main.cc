@@ -26,7 +26,7 @@ constexpr CommandRow kCommandRows[] = {
 
 namespace {
 
-// Half an answer, as on a full disk, must not pass for a whole one. Whoever closed a pipe knows.
+// Fails if the output is incomplete, as on a full disk. A closed pipe gets no error message.
 int told_whole(int code) {
     if (std::fflush(stdout) == 0 && !std::ferror(stdout)) return code;
     if (errno != EPIPE) std::fputs("asterias: standard output could not be written\n", stderr);

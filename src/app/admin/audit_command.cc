@@ -1,5 +1,5 @@
 // asterias audit: the latest logins, refusals and commands of administrators. Each node keeps its
-// own, so the command line asks all of them.
+// own events, so the command line asks all nodes.
 #include <algorithm>
 #include <cstdio>
 #include <map>

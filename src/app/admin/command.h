@@ -1,4 +1,4 @@
-// app/admin/command.h: the row of an operator command.
+// app/admin/command.h: the definition of an operator command, as a row of the command table.
 // 1. An operation that changes something is POST /v1/NAME?op=OPERATION. Every other one is a GET.
 // 2. The command line checks the type and presence of each parameter. A handler checks them again,
 //    through Arguments, because any HTTP client may call it.
@@ -36,33 +36,33 @@ struct Parameter {
         Flag,    // --NAME sends 1
         Switch,  // --NAME sends 1, and --no-NAME sends 0
         Number,
-        Node,  // the number of a node
+        Node,  // a node number
         Size,  // such as 2GiB on the command line, and a number of bytes in the request
     };
     std::string name;  // in the request; the option is --NAME, with hyphens for underscores
     Type type = Type::Text;
     std::string help;
-    std::string off_help{};  // of --no-NAME
-    std::string position{};  // if not empty, the value is an argument of this name and no option
+    std::string off_help{};  // the help text of --no-NAME
+    std::string position{};  // if not empty, the name of a positional argument, not an option
     bool required = false;
     std::vector<std::string> choices{};
-    int most = 0;            // if not 0, a Number is from 1 to this
+    int most = 0;            // if not 0, the maximum of a Number, whose minimum is then 1
     bool local = false;      // only the command line uses the value
-    std::string fallback{};  // the value if none is given
-    bool secret = false;     // it travels in a JSON body, and never in a URL; needs Rights::Users
+    std::string fallback{};  // the default value
+    bool secret = false;     // sent in a JSON body, never in a URL; needs Rights::Users
     bool http_only = false;  // the command line computes the value
 
     std::string option() const;
 };
 
-// What a handler works on.
+// The parts of the node that a handler uses, and the client that sent the request.
 struct AdminTarget {
     node::ClusterServices& cluster;
     node::ClusterAccess& access;
-    const config::Loaded& settings;  // with which the node runs now
+    const config::Loaded& settings;  // the settings that the node is running with
     edge::Guard& guard;
-    std::string user{}, address{};  // of the client
-    // Whether it may read that key. Empty on a route that may be open to strangers.
+    std::string user{}, address{};  // identify the client
+    // Checks whether the client may read `key`. Unset on a route that may need no login.
     std::function<bool(std::string_view key)> may_read{};
     const edge::User* viewer = nullptr;  // the client; null only where a node asks for its status
 };
@@ -82,22 +82,22 @@ struct Operation {
     std::string help{};
     std::string footer{};
     bool changes = false;
-    bool http_only = false;         // a step of another operation of the command line
-    bool tells_users_more = false;  // so the command line tries admin_path() first
+    bool http_only = false;         // true for an internal step of another CLI operation
+    bool tells_users_more = false;  // users see more, so the CLI tries admin_path() first
     std::vector<Parameter> parameters{};
     // Both arguments outlive the task.
     AdminReply (*handler)(const AdminTarget&, const Arguments&) = nullptr;
-    // The rest is optional. `print` replaces the generic printer, and is not called with --json.
+    // The hooks below are optional. `print` replaces the generic printer, except with --json.
     void (*print)(const json::Value& reply, const Arguments&) = nullptr;
     int (*exit_code)(const json::Value& reply) = nullptr;
-    // Replaces all that the command line does, for example to follow a change until it is done.
+    // Replaces the default behaviour of the CLI, for example to wait until a change is done.
     int (*run)(Invocation&) = nullptr;
 };
 
 // The rights that a client needs for /v1/NAME. /v1/admin/NAME always needs a user.
 enum class Rights : uint8_t {
-    Operator,  // a user with asterias.view; to change something, with asterias.operate
-    Users,     // a user who may run ACL LIST; to change something, ACL SETUSER
+    Operator,  // a user with asterias.view, or with asterias.operate for changes
+    Users,     // a user who may run ACL LIST, or ACL SETUSER for changes
     HttpOpen,  // as the setting http-open says; only for routes that were released without users
 };
 
@@ -108,12 +108,12 @@ struct AdminCommand {
     Rights rights = Rights::Operator;
     // If not empty, this page of edge/http/pages.h takes the place of /v1/NAME.
     std::string page{};
-    std::string route{};  // if /v1/NAME is taken
+    std::string route{};  // replaces /v1/NAME if that path is already in use
     bool http_only = false;
-    bool makes_profile = false;       // so a profile that is named need not exist
-    bool is_about_data = false;       // so a name that does not exist gives exit code 4, and not 2
-    Duration patience = seconds(20);  // of the command line, for one request
-    // Of all operations. One that is required is required only for changes.
+    bool makes_profile = false;       // the command creates a profile, which need not exist yet
+    bool is_about_data = false;       // if true, an unknown name gives exit code 4 instead of 2
+    Duration patience = seconds(20);  // the CLI's timeout for one request
+    // The parameters that all operations share. Here `required` applies only to changes.
     std::vector<Parameter> parameters{};
     std::vector<Operation> operations;
 
@@ -121,10 +121,10 @@ struct AdminCommand {
         return !page.empty() ? page : route.empty() ? "/v1/" + name : route;
     }
     std::string admin_path() const { return "/v1/admin/" + name; }
-    // The shared parameters, and then those of the operation.
+    // Returns the shared parameters, followed by the operation's own parameters.
     std::vector<Parameter> parameters_of(const Operation& operation) const;
-    // The operation that a request means, or null if the command has none of that kind. Errors:
-    // InvalidArgument (`op` names no change).
+    // Returns the operation that a request selects, or null if the command has none of that kind.
+    // Errors: InvalidArgument (`op` names no change).
     Result<const Operation*> operation_for(bool changes, const std::string& op) const;
 };
 

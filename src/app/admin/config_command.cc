@@ -1,4 +1,4 @@
-// asterias config set, unset and list: the settings for all nodes, and which nodes do not use them.
+// asterias config set, unset and list: cluster-wide settings, and the nodes that do not use them.
 #include <cstdio>
 
 #include "app/admin/invocation.h"
@@ -41,7 +41,7 @@ struct SettingsReport {
     JSON_FIELDS(settings, unused)
 };
 
-// Asks every node that is up. Each one first waits for the catalogue of that generation.
+// Asks each live node for the settings that it does not use, as of catalogue `generation`.
 std::vector<SettingsReport::Unused> unused_settings(Invocation& call, uint64_t generation) {
     std::vector<SettingsReport::Unused> all;
     const Arguments query{{{"generation", std::to_string(generation)}}};
@@ -56,7 +56,7 @@ std::vector<SettingsReport::Unused> unused_settings(Invocation& call, uint64_t g
 
 int run_settings(Invocation& call) {
     auto& values = call.arguments.values;
-    // NAME=VALUE may be one word.
+    // Accepts NAME=VALUE as a single argument.
     if (const size_t at = values["name"].find('=');
         at != std::string::npos && values["value"].empty()) {
         values["value"] = values["name"].substr(at + 1);

@@ -18,7 +18,7 @@ namespace {
 
 constexpr Duration kOtherNodeTime = seconds(4);
 
-// Returns the exit code if a size is invalid.
+// Converts the size arguments to bytes. Returns an exit code if a size is invalid.
 std::optional<int> convert_sizes(const std::vector<Parameter>& parameters, Invocation& call) {
     for (const Parameter& parameter : parameters) {
         const std::string text = call.arguments.text(parameter.name);

@@ -18,8 +18,6 @@ namespace {
 
 using admin::KeyspaceList;
 
-// ------------------------------------------------------------------------------- on the node
-
 std::unexpected<Error> invalid(std::string why) {
     return fail(Errc::InvalidArgument, std::move(why));
 }
@@ -188,14 +186,12 @@ AdminReply change_keyspace(const AdminTarget& target, const Arguments& arguments
     co_return json_or_error(co_await target.cluster.keyspaces().apply(change));
 }
 
-// ------------------------------------------------------------------------------- command line
-
 void print_keyspaces(const json::Value& reply, const Arguments&) {
     for (const auto& keyspace : admin::from_json<admin::KeyspaceList>(reply).keyspaces)
         std::fputs(text_of(keyspace).c_str(), stdout);
 }
 
-// A GET, so that an earlier version, which does not know the question, changes nothing.
+// Sends the dry run as a GET, so that an older node that does not support it changes nothing.
 int run_dry(Invocation& call) {
     Arguments query = call.arguments;
     query.values["op"] = "plan";
@@ -214,7 +210,6 @@ class KeyspaceRun {
 public:
     explicit KeyspaceRun(Invocation& call) : call_(call), op_(call.arguments.op()) {}
 
-    // Returns the exit code.
     int run() {
         const Caller& caller = call_.caller;
         const std::string see = ". To see the progress, run asterias keyspace list";
@@ -288,8 +283,6 @@ private:
 };
 
 int run_keyspace_change(Invocation& call) { return KeyspaceRun(call).run(); }
-
-// ------------------------------------------------------------------------------- the row
 
 Parameter keyspace_name_parameter() {
     return {.name = "name",

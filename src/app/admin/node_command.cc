@@ -18,8 +18,6 @@ using SteadyClock = std::chrono::steady_clock;
 
 constexpr Duration kTellEvery = seconds(2);
 
-// ------------------------------------------------------------------------------- on the node
-
 Result<node::NodeChange> node_change_of(const Arguments& arguments) {
     using What = node::NodeChange::What;
     const std::map<std::string, What> ops{{"drain", What::Drain},
@@ -51,8 +49,6 @@ AdminReply change_node(const AdminTarget& target, const Arguments& arguments) {
     const auto change = CO_TRY(node_change_of(arguments));
     co_return json_or_error(co_await target.cluster.roster().apply(change));
 }
-
-// ------------------------------------------------------------------------------- command line
 
 std::string time_text(uint64_t s) {
     if (s < 120) return std::to_string(s) + " s";
@@ -98,7 +94,6 @@ public:
     explicit NodeRun(Invocation& call)
         : call_(call), op_(call.arguments.op()), number_(call.arguments.text("node")) {}
 
-    // Returns the exit code.
     int run() {
         const Caller& caller = call_.caller;
         if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
@@ -125,7 +120,7 @@ public:
 private:
     std::optional<int> judge(const json::Value& reply) {
         const auto list = admin::from_json<NodeList>(reply);
-        // Another node may not know of the change yet.
+        // The reply may come from a node that has not seen the change yet.
         if (list.generation < generation_) return std::nullopt;
         generation_ = list.generation;
         for (const NodeList::Node& n : list.nodes) {
@@ -138,12 +133,12 @@ private:
         }
         return done();
     }
-    // The node reckons with balance-rate, which disks and network may not reach.
+    // The node's estimate assumes balance-rate, which the disks and the network may not reach.
     void tell_progress(const NodeList::Node& n) {
         const uint64_t left = n.bytes_left.value_or(0);
         const auto now = SteadyClock::now();
         bytes_ = std::max(bytes_, left);
-        // A keyspace has no leader for a moment whenever its lead moves.
+        // A leader transfer makes the drain look stuck for a moment, so a short stall is not shown.
         if (!n.stuck) moved_ = now;
         if (now < next_told_ || (n.stuck && now < moved_ + kTellEvery)) return;
         uint64_t time = n.seconds_left.value_or(0);
@@ -181,8 +176,6 @@ private:
 };
 
 int run_node_change(Invocation& call) { return NodeRun(call).run(); }
-
-// ------------------------------------------------------------------------------- the row
 
 Operation node_change(const std::string& name, const char* help, const char* example,
                       std::vector<Parameter> parameters) {

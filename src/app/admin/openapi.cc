@@ -18,7 +18,7 @@ json::Object schema_of(const Parameter& parameter) {
     return schema;
 }
 
-// A parameter of the query, as all operations of one method take it.
+// A query parameter, merged over all operations of one HTTP method.
 struct QueryParameter {
     std::string name;
     std::vector<std::string> schemas{};
@@ -55,7 +55,7 @@ json::Object in_query(const std::string& name, const std::string& description, b
         .add("required", required);
 }
 
-// The secret parameters.
+// Describes the request body, which holds the secret parameters.
 std::optional<json::Object> body_of(const AdminCommand& command,
                                     const std::vector<const Operation*>& operations) {
     std::map<std::string, std::string> described;

@@ -5,7 +5,7 @@
 
 namespace asterias::app {
 
-// The Path Item of /v1/NAME and /v1/admin/NAME.
+// Returns the OpenAPI Path Item for /v1/NAME and /v1/admin/NAME.
 json::Object openapi_path(const AdminCommand& command);
 
 }  // namespace asterias::app

@@ -1,4 +1,4 @@
-// asterias recover: goes on with the nodes that are left after a majority was lost for good.
+// asterias recover: continues with the surviving nodes after a majority was lost for good.
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -19,7 +19,7 @@ using admin::Recovery;
 
 constexpr Duration kRecoveryLook = milliseconds(200);
 
-// Words that are separated by commas or spaces.
+// Splits the text at commas and spaces.
 std::set<std::string> listed_words(const std::string& text) {
     std::set<std::string> words;
     for (size_t from = 0; from < text.size();) {
@@ -42,8 +42,6 @@ Result<std::set<NodeId>> listed_nodes(const std::string& text) {
     return nodes;
 }
 
-// ------------------------------------------------------------------------------- on the node
-
 AdminReply answer_recover(const AdminTarget& target, const Arguments& arguments) {
     const auto stopped = CO_TRY(listed_nodes(arguments.text("stopped")));
     const node::RecoveryOrder order{.dry_run = arguments.op() != "apply",
@@ -52,13 +50,11 @@ AdminReply answer_recover(const AdminTarget& target, const Arguments& arguments)
     co_return json_or_error(co_await target.cluster.recoverer().recover(order));
 }
 
-// ------------------------------------------------------------------------------- command line
-
 std::string with_commas(const std::vector<uint64_t>& nodes) {
     return join_text(nodes, ",", [](uint64_t node) { return std::to_string(node); });
 }
 
-// A restart may revive a stopped copy, and a recovery deletes it.
+// Warns of stopped replicas: a restart may revive them, but a recovery deletes them.
 std::string stopped_copies_text(const Recovery& plan) {
     std::string text;
     for (const Recovery::Keyspace& k : plan.keyspaces)
@@ -98,7 +94,6 @@ class RecoverRun {
 public:
     explicit RecoverRun(Invocation& call) : call_(call), caller_(call.caller) {}
 
-    // Returns the exit code.
     int run() {
         if (const auto nodes = listed_nodes(call_.arguments.text("stopped")); !nodes)
             return caller_.fail(kUsage, nodes.error().context);
@@ -171,7 +166,7 @@ private:
                ". Run asterias why, and then this command again";
     }
 
-    // Only asks: an order could begin a second recovery that the operator has not seen.
+    // Polls with dry runs, because a real request could start a second, unconfirmed recovery.
     std::optional<int> wait() {
         using Clock = std::chrono::steady_clock;
         const auto deadline = Clock::now() + seconds(call_.arguments.number("timeout").value_or(0));

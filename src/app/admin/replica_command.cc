@@ -1,4 +1,4 @@
-// asterias replica: which nodes hold a keyspace, and changes of that, followed until they are done.
+// asterias replica: shows or changes the nodes that hold a keyspace, and waits for each change.
 #include <algorithm>
 #include <cstdio>
 
@@ -11,9 +11,7 @@ namespace {
 using admin::GroupMembers;
 
 constexpr int kOutcomeUnknown = 504;
-constexpr int kLooksMost = 10;  // that find nothing under way, and not what was ordered
-
-// ------------------------------------------------------------------------------- on the node
+constexpr int kLooksMost = 10;  // polls in a row that find the change neither running nor done
 
 Result<node::ReplicaChange> replica_change_of(const Arguments& arguments) {
     using What = node::ReplicaChange::What;
@@ -59,8 +57,6 @@ AdminReply answer_replica(const AdminTarget& target, const Arguments& arguments)
     co_return json_or_error(members);
 }
 
-// ------------------------------------------------------------------------------- command line
-
 void print_group_members(const GroupMembers& g) {
     const auto silent = std::ranges::count_if(g.members, [](const GroupMembers::Member& m) {
         return m.is_voter() && !m.witness && m.heard != true;
@@ -102,7 +98,7 @@ int replicas_exit_code(const json::Value& reply) {
     return list.groups.empty() ? kFailed : kCheckFailed;
 }
 
-// One line, or nothing if no change is under way.
+// Returns one line of progress, or an empty string if no change is under way.
 std::string catching_up(const GroupMembers& g, uint64_t node) {
     const GroupMembers::Member* copy = g.on(node);
     if (!copy || !copy->is_learner())
@@ -124,14 +120,13 @@ std::string catching_up(const GroupMembers& g, uint64_t node) {
 
 class ReplicaRun {
 public:
-    // `is_step`: the change is one of several, and prints no outcome.
+    // If `is_step` is true, the change is one of several and prints no outcome.
     ReplicaRun(Invocation& call, bool is_step)
         : call_(call),
           is_step_(is_step),
           change_(replica_change_of(call.arguments).value()),
           query_{{{"keyspace", change_.keyspace}}} {}
 
-    // Returns the exit code.
     int run() {
         if (change_.what == What::Transfer && !change_.node)
             if (const auto reply = call_.look(query_)) {
@@ -152,7 +147,7 @@ public:
         return follow("The request was accepted, and continues by itself");
     }
 
-    // False if the group has no copy that the change could move or remove, or has the new one.
+    // Returns false if the group lacks the replica to move or remove, or has the one to add.
     bool applies_to(const GroupMembers& group) const {
         if (change_.what == What::Transfer) return !change_.node || group.on(change_.node.value);
         if (change_.what == What::Add) return !reached(group);
@@ -217,7 +212,7 @@ std::optional<GroupMembers> members_of(Invocation& call, const std::string& name
     return reply ? std::optional(admin::from_json<GroupMembers>(*reply)) : std::nullopt;
 }
 
-// The name of a keyspace stands for all its partitions, one after the other.
+// If the keyspace has partitions, applies the change to each of them in turn.
 int run_replica_change(Invocation& call) {
     if (const auto learnt = call.learn_nodes(); !learnt) return learnt.error();
     const std::string keyspace = call.arguments.text("keyspace");
@@ -230,7 +225,7 @@ int run_replica_change(Invocation& call) {
     for (const std::string& name : names) {
         call.arguments.values["keyspace"] = name;
         ReplicaRun step(call, true);
-        // If the order applies to no group, the last one says why.
+        // If the change applies to no group, the last group still runs it to report the error.
         const bool may_pass = has_changed || name != keyspace;
         if (const auto group = members_of(call, name);
             may_pass && group && !step.applies_to(*group))
@@ -241,8 +236,6 @@ int run_replica_change(Invocation& call) {
     }
     return call.finish(call.arguments.flag("no_wait") ? "under way" : "done");
 }
-
-// ------------------------------------------------------------------------------- the row
 
 Parameter node_parameter(const char* name, const char* help, bool required = true) {
     return {.name = name, .type = Parameter::Type::Node, .help = help, .required = required};

@@ -51,7 +51,7 @@ void print_status(const json::Value& reply, const Arguments& arguments) {
     print_members(status);
     std::printf("%-6s %-14s %-12s %6s %6s %10s %10s %9s\n", "group", "keyspace", "role here",
                 "leader", "term", "commit", "applied", "copies up");
-    // On a screen there must be room for what is not well.
+    // Prints the unhealthy groups first, and limits the healthy ones to fit the screen.
     const bool all = arguments.flag("all");
     size_t shown = 0;
     for (const bool well : {false, true})
@@ -83,7 +83,7 @@ AdminCommand status_command() {
         .operations = {{.handler = answer_status, .print = print_status}}};
 }
 
-// A client reads this list to know where to ask when this node is gone.
+// Clients use this list to fail over when this node is down.
 AdminCommand nodes_command() {
     return {.name = "nodes",
             .help = "List the HTTP ports of this node, and of the nodes that are connected to it",

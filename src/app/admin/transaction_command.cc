@@ -1,4 +1,4 @@
-// asterias transaction: the transactions over groups that are in doubt.
+// asterias transaction: lists the cross-group transactions that are in doubt.
 #include <cstdio>
 
 #include "app/admin/command.h"

@@ -1,4 +1,4 @@
-// asterias upgrade: whether the formats of a new version are in use, and their release.
+// asterias upgrade: shows whether the formats of a new version are in use, and enables them.
 #include <cstdio>
 
 #include "app/admin/command.h"

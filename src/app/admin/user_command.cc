@@ -25,10 +25,8 @@ namespace {
 using EditKind = users::Edit::Kind;
 using Type = Parameter::Type;
 
-// An access key has the lengths of those of Amazon, which some clients check.
+// The id and secret of an access key are as long as Amazon's, because some clients check that.
 constexpr size_t kKeyIdDigits = 17, kKeySecretDigits = 40;
-
-// ------------------------------------------------------------------------------- on a node
 
 admin::User record_of(const edge::Account& account) {
     const users::User& user = account.user;
@@ -87,7 +85,7 @@ Result<users::Change> change_of(const Arguments& arguments) {
     return users::Change{{std::move(edit)}};
 }
 
-// A number with one of the units s, min, h and d.
+// Parses a number with the unit s, min, h or d.
 Result<int64_t> seconds_of(const std::string& text) {
     constexpr std::pair<std::string_view, int64_t> kUnits[] = {
         {"s", 1}, {"min", 60}, {"h", 3600}, {"d", 86'400}};
@@ -142,8 +140,6 @@ AdminReply change_users(const AdminTarget& target, const Arguments& arguments) {
     co_return to_json(reply);
 }
 
-// ------------------------------------------------------------------------------- command line
-
 Result<std::string> role_rules(const Arguments& arguments) {
     const std::string roles = arguments.text("role"), keys = arguments.text("keys");
     if (roles.empty() && !keys.empty())
@@ -160,7 +156,7 @@ Result<std::string> role_rules(const Arguments& arguments) {
     return rules;
 }
 
-// Sets `new_password` if it reads one.
+// Turns the options into ACL rules. If it reads a password, stores it in `new_password`.
 Result<std::string> rules_of_options(const Arguments& arguments, std::string& new_password) {
     const bool adds = arguments.op() == "add";
     if (adds && !arguments.has("role") && !arguments.has("rules"))
@@ -229,7 +225,7 @@ void print_change(const json::Value& value, const Arguments& arguments) {
             "asterias user set default --no-login");
 }
 
-// The profile would otherwise lock its owner out.
+// Saves a changed password in the user's own profile, whose login would otherwise fail.
 Result<void> update_profile(const std::string& user, const std::string& password) {
     if (password.empty() || !uses_profile()) return {};
     const std::string path = login_profile_path();
@@ -239,7 +235,7 @@ Result<void> update_profile(const std::string& user, const std::string& password
     return write_profile(path, profile);
 }
 
-// Patterns do not take the commands of a role, since a forgotten ~* would then open all keys.
+// Patterns do not apply to a role's commands, because a forgotten ~* would then open all keys.
 void warn_of_idle_patterns(const Arguments& arguments) {
     const auto rules = users::join_selectors(users::split_rules(arguments.text("rules")));
     if (!arguments.has("role") || !rules) return;

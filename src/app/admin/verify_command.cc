@@ -1,4 +1,4 @@
-// asterias verify: compares the copies of keyspaces now, and repairs those that are faulty.
+// asterias verify: compares the replicas of keyspaces now, and repairs the faulty ones.
 #include <algorithm>
 #include <cstdio>
 
@@ -15,7 +15,7 @@ using admin::Verification;
 using admin::VerifiedKeyspace;
 
 constexpr int kVerifyStartsMax = 4;
-constexpr uint64_t kProgressBytes = 16 * 1024 * 1024;  // between two lines about one keyspace
+constexpr uint64_t kProgressBytes = 16 * 1024 * 1024;  // between two progress lines
 
 AdminReply answer_verify_start(const AdminTarget& target, const Arguments& arguments) {
     node::VerifyOrder order{arguments.text("keyspace"), arguments.flag("report_only")};
@@ -31,15 +31,13 @@ AdminReply answer_verify_cancel(const AdminTarget& target, const Arguments&) {
 AdminReply answer_verify_progress(const AdminTarget& target, const Arguments& arguments) {
     const auto id = CO_TRY(arguments.number("id"));
     Verification seen = co_await target.cluster.repairs().verifier().progress(id);
-    // If no copy is to blame, the text has the paths of files.
+    // If no replica is faulty, `what` lists file paths, which not every user may see.
     for (VerifiedKeyspace& k : seen.keyspaces)
         if (k.keyspace == "@files" && k.state == VerifiedKeyspace::kFaulty && k.faulty.empty() &&
             !edge::sees_all_state(*target.viewer))
             k.what = "the details are only for a user who may read all files";
     co_return to_json(seen);
 }
-
-// ------------------------------------------------------------------------------- command line
 
 std::string amount_of(const VerifiedKeyspace& k) {
     return count_text(k.records, "record") + ", " + size_text(k.bytes);
@@ -64,11 +62,10 @@ class VerifyRun {
 public:
     explicit VerifyRun(Invocation& call) : call_(call) {}
 
-    // Returns the exit code.
     int run() {
         if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
         Arguments query{{{"id", call_.arguments.text("id")}}};
-        // A node forgets its verification if it starts again, as it does to renew its directory.
+        // A node forgets its verification when it restarts, for example to rebuild its directory.
         for (int starts = 0; starts < kVerifyStartsMax; ++starts) {
             if (!call_.arguments.has("id")) {
                 const auto id = start();
@@ -136,8 +133,6 @@ private:
 };
 
 int run_verify(Invocation& call) { return VerifyRun(call).run(); }
-
-// ------------------------------------------------------------------------------- the row
 
 std::vector<Parameter> verify_parameters(bool local) {
     return {{.name = "keyspace",

@@ -1,4 +1,4 @@
-// asterias why: the findings of all nodes.
+// asterias why: shows the problems that the nodes have found.
 #include <cstdio>
 
 #include "app/admin/invocation.h"
@@ -14,7 +14,7 @@ AdminReply answer_why(const AdminTarget& target, const Arguments& arguments) {
     co_return json_or_error(diagnosis);
 }
 
-// Requires: the findings are only advice.
+// Requires: all findings are advice, and none is a failure.
 const char* headline_of(const std::vector<admin::Finding>& findings) {
     const char* headline = "All is well";
     for (const admin::Finding& finding : findings) {

@@ -30,7 +30,7 @@ void declare_kv(cli::Command& command) {
     put.option("--if-present", kv.if_present, "Set the key only if it exists")
         .excludes("--if-absent");
 
-    // It takes no list, because CLI11 would read the key [a,b] as two keys.
+    // `del` takes a single key, because CLI11 would parse the key [a,b] as a list of two keys.
     add("del", "Delete a key, and print 1 if it existed, or else 0",
         "Example: asterias kv del cart:7")
         .option("key", kv.key, "Key to delete")

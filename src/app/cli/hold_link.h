@@ -13,12 +13,12 @@ inline Duration duration_of(double in_seconds) {
     return std::chrono::duration_cast<Duration>(std::chrono::duration<double>(in_seconds));
 }
 
-// A connection that goes on to the next node after any trouble.
+// A connection that fails over to the next node after any failure.
 class HoldLink {
 public:
     explicit HoldLink(RedisDoors doors) : doors_(std::move(doors)) {}
 
-    // nullopt: there was no answer, or one that may change.
+    // Returns nullopt if there was no reply, or if the reply is a temporary error.
     std::optional<resp::Value> ask(const RespClient::Command& command, Duration within) {
         if (!client_) {
             auto entered = doors_.enter(true);

@@ -9,7 +9,7 @@
 namespace asterias::app {
 namespace {
 
-// Leaves a whole number: a count, bytes, or the milliseconds of a time.
+// Rewrites `text` as a whole number (a count, bytes or milliseconds), or returns an error text.
 std::string check_port_number(PortArgument::Kind kind, std::string& text) {
     using enum PortArgument::Kind;
     std::optional<uint64_t> number;

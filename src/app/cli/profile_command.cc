@@ -1,4 +1,4 @@
-// asterias profile: shows and makes the file that the other commands log in with.
+// asterias profile: shows or creates the file with the login that the other commands use.
 #include <cstdio>
 
 #include "app/cli/commands.h"

@@ -21,16 +21,16 @@ struct TomlDocument {
     std::string file_name;
     std::map<std::string, uint32_t> lines;  // by the JSON pointer of a value, such as /step/0/url
 
-    // "FILE:LINE: what". For a value that the file lacks, it is the line of the table around it.
+    // Returns "FILE:LINE: what". For a missing value, LINE is the line of the enclosing table.
     std::string explain(const json::Mistake& mistake) const;
 };
 
 // Errors: InvalidArgument, as "FILE:LINE: what".
 Result<TomlDocument> read_toml(std::string_view text, std::string_view file_name);
 
-// A name as a step of a JSON pointer, with its slash in front (RFC 6901).
+// Returns `name` as one segment of a JSON pointer, with its leading slash (RFC 6901).
 std::string pointer_step(std::string_view name);
-// A key or a value as TOML writes it, on one line. TOML has no null, so such members are left out.
+// These format a key or a value as one line of TOML. Null members are omitted: TOML has no null.
 std::string toml_key(std::string_view name);
 std::string toml_value(const json::Value& value);
 

@@ -1,4 +1,4 @@
-// Defines the function of each row of the files cli_late.def as a stand-in.
+// Defines a stub for the function of each row in the cli_late.def files.
 #include <algorithm>
 
 #include "client/console/version.h"

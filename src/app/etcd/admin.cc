@@ -1,4 +1,4 @@
-// asterias etcd status: the store behind the etcd port.
+// asterias etcd status: shows the state of the store that serves the etcd port.
 #include <cstdio>
 
 #include "app/admin/command.h"

@@ -6,7 +6,7 @@
 namespace asterias::app {
 namespace {
 
-// The directory of a job of PostgreSQL is a replica of its databases.
+// Checks before erasing a PostgreSQL job, because its directory is a replica of the databases.
 int run_guarded(const JobOptions& options) {
     if (options.erases && !options.is_forced && options.name.starts_with("sql/"))
         if (const int code =

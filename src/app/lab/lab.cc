@@ -63,7 +63,7 @@ json::Object json_of(const lab::Report& report) {
         .add("hash", std::to_string(report.hash));
 }
 
-// Cells can hold lines of a user's file, which must not steer a terminal.
+// Escapes the cells, because lines from a user's file may contain terminal control codes.
 std::string text_of(const lab::Report& report) {
     lab::Report safe{report.tables, report.notes, report.checks};
     for (lab::Table& table : safe.tables)
@@ -133,7 +133,7 @@ std::string command_of(const LabOptions& options) {
     return text;
 }
 
-// kCheckFailed: a protocol has broken a rule that it promises.
+// Returns kCheckFailed if a protocol has violated one of its guarantees.
 int run_lab(const LabOptions& options) {
     const Caller caller{"lab", "", options.json};
     const bool view = !options.view.empty();
@@ -180,7 +180,7 @@ void declare_lab(cli::Command& command) {
     command.run = [&] { return run_lab(given); };
 }
 
-// The simulator is also a program of its own, which has the same options.
+// Passes the arguments on unparsed, because the standalone simulator has the same options.
 void declare_sim(cli::Command& command) {
     command.run_unparsed = [](const cli::Words& words) {
         return sim::run_command(program_invocation_name + std::string(" sim"), words);

@@ -1,8 +1,8 @@
-// asterias lock run and elect run: a program that runs while this process holds a lock.
+// asterias lock run and elect run: runs a program while this process holds a lock.
 //
-// The lease is sure to last for its time from the moment at which a successful renewal was sent.
-// The program gets SIGTERM when three quarters of that have passed, and SIGKILL at the end. A
-// thread renews, so a node that hangs does not delay either signal.
+// The lease lasts at least for its TTL, counted from when the last successful renewal was sent. The
+// program gets SIGTERM after three quarters of the TTL, and SIGKILL at its end. A separate thread
+// renews the lease, so a node that hangs does not delay either signal.
 #include <atomic>
 #include <bit>
 #include <cstdio>
@@ -22,27 +22,27 @@ namespace asterias::app {
 namespace {
 
 struct LockRunOptions {
-    bool elects = false;  // it campaigns again after it has lost the lock
+    bool elects = false;  // if true, the command campaigns again after losing the lock
     AccessOptions access;
     std::string name, value;
     std::vector<std::string> command;
     double ttl_s = 10;
     std::optional<double> wait_s;
     bool shared = false;
-    uint32_t limit = 0;  // of a semaphore
+    uint32_t limit = 0;  // the number of holders that a semaphore admits
     bool json = false;
 };
 
 constexpr Duration kHoldStep = milliseconds(20), kHoldRetry = milliseconds(100);
-constexpr Duration kAskWait = seconds(1);  // of one request; the place in the queue stays
-// For the processes that the program leaves behind, between SIGTERM and SIGKILL.
+constexpr Duration kAskWait = seconds(1);  // per request; the queue position is kept
+// The time between SIGTERM and SIGKILL for processes that the program leaves behind.
 constexpr Duration kLeftoverTime = seconds(10);
 constexpr Duration kReleasePatience = seconds(5);
 constexpr int kPassedOn[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
 
-std::atomic<uint32_t> received{0};  // a bit for each signal that is not passed on yet
+std::atomic<uint32_t> received{0};  // one bit for each signal that is not yet forwarded
 
-// A signal that was ignored stays so, as under nohup. Returns the earlier handler.
+// An ignored signal stays ignored, as under nohup. Returns the previous handler.
 sighandler_t catch_signal(int number) {
     const auto before = ::signal(number, [](int caught) { received |= 1u << caught; });
     if (before == SIG_IGN) ::signal(number, SIG_IGN);
@@ -63,7 +63,7 @@ public:
           until_(asked_at + ttl),
           renewer_([this, doors](const std::stop_token& stop) { renew(HoldLink(doors), stop); }) {}
 
-    // For so long it is sure to last.
+    // Returns how much longer the lease is guaranteed to last.
     Duration left() const { return is_over_ ? Duration() : until_.load() - uptime(); }
     Duration end() const { return until_; }
     bool is_over() const { return is_over_; }
@@ -120,7 +120,7 @@ private:
         std::fprintf(stderr, "%s\n", std::move(line).text().c_str());
     }
 
-    // The connection was idle while the program ran, so its node may be gone.
+    // Retries, because the connection was idle while the program ran and its node may be down.
     void release() {
         const Duration end = uptime() + kReleasePatience;
         while (lease_ && !link_.ask({"LEASE.REVOKE", lease_->id}, seconds(2))) {
@@ -156,7 +156,7 @@ private:
         return answer;
     }
 
-    // The token, or the exit code.
+    // Returns the fencing token, or an exit code on failure.
     std::expected<std::string, int> acquire() {
         const Duration end =
             options_.wait_s ? uptime() + duration_of(*options_.wait_s) : Duration::max();
@@ -198,14 +198,14 @@ private:
         }
     }
 
-    // The exit code of the program, or nullopt if the lock was lost.
+    // Returns the exit code of the program, or nullopt if the lock was lost.
     std::optional<int> supervise(const std::string& token) {
         report("acquired", options_.elects ? "leading " + shown(options_.name) : "", token);
         const auto on_stop = catch_signal(SIGTSTP);
         GuardedProgram program(options_.command,
                                {"ASTERIAS_LOCK=" + options_.name, "ASTERIAS_TOKEN=" + token},
                                lease_->end());
-        std::optional<Duration> kill_at;  // the group has had its SIGTERM
+        std::optional<Duration> kill_at;  // set once the process group has been sent SIGTERM
         const auto end_within = [&](Duration time) {
             if (!kill_at) program.signal(SIGTERM);
             kill_at = std::min(kill_at.value_or(Duration::max()), uptime() + time);
@@ -233,7 +233,7 @@ private:
     HoldLink link_;
     const Duration ttl_;
     std::optional<HeldLease> lease_;
-    int stop_signal_ = 0;  // after it, an election is not entered again
+    int stop_signal_ = 0;  // once this is set, the command does not campaign again
 };
 
 // Returns the exit code of the program, or kCheckFailed if the lock was lost or not free in time.

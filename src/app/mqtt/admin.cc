@@ -14,7 +14,7 @@ namespace {
 
 using MqttRows = std::vector<std::vector<std::string>>;
 
-// A session shows the topics of its client, so it is for its own user and for readers of all.
+// A session reveals its topics, so only its own user and readers of all channels may see it.
 void hide_in_survey(admin::MqttSurvey& survey, const edge::User& user) {
     if (!edge::may_read_all_channels(user)) {
         std::erase_if(survey.sessions, [&](auto& one) { return one.user != user.shown_name(); });

@@ -1,4 +1,4 @@
-// Describes the rows of app/admin as commands.
+// Turns the rows of app/admin into commands of the command line.
 #include "app/admin/all/table.h"
 #include "app/admin/invocation.h"
 #include "app/parser/program.h"

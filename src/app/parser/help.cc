@@ -34,7 +34,7 @@ constexpr std::pair<cli::Task, const char*> kTasks[] = {
     {cli::Task::Learn, "Learn"},
 };
 
-// Each word of `typed` stands for the first word of `meant` that the command has.
+// Each word in `typed` is an alias for the first word in `meant` that the command has.
 struct Spelling {
     const char *typed, *meant;
 };
@@ -46,7 +46,7 @@ constexpr Spelling kAccepted[] = {
     {"delete drop remove rm del", "delete drop remove rm del deregister"},
     {"move mv", "move mv"},
 };
-// These may mean something else, so they are only suggested.
+// These aliases are ambiguous, so they are suggested but not accepted.
 constexpr Spelling kSuggested[] = {
     {"add new make", "create register start"},
     {"put send push publish produce upload", "put append"},
@@ -82,13 +82,13 @@ Names names_below(const cli::Command& command) {
     return names;
 }
 
-// True if the next word can only be the name of a command.
+// Returns true if the next word can only be the name of a subcommand.
 bool is_family(const cli::Command& command) {
     return !command.commands.empty() &&
            std::ranges::none_of(command.options, &cli::Option::is_positional);
 }
 
-// The commands one level further down: `bucket` leads to `file bucket`.
+// Finds `word` among the subcommands one level down. For `bucket`, returns `file bucket`.
 std::string deeper_commands(const cli::Command& command, const std::string& word) {
     Names found;
     for (const cli::Command& below : command.commands)
@@ -97,7 +97,7 @@ std::string deeper_commands(const cli::Command& command, const std::string& word
     return join_text(found, ", or ");
 }
 
-// What could have stood in the place of `word`.
+// Suggests commands or options that the user may have meant by the unknown `word`.
 std::string hint_for(const cli::Command& command, const std::string& word) {
     const bool is_option = word.starts_with('-');
     Names names = is_option ? Names() : names_below(command);

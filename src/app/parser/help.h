@@ -1,5 +1,5 @@
-// app/parser/help.h: how a user finds a command: the overview, other spellings, the answer to a
-// command line that has a mistake, and the texts that list all commands. Threading: one thread.
+// app/parser/help.h: the overview of the commands, their aliases, the messages for usage errors,
+// and the texts that list all commands. Threading: one thread.
 #pragma once
 
 #include <string>
@@ -13,7 +13,7 @@ inline constexpr const char* kWhatItIs =
     "Asterias keeps keys, queues, topics and files on a cluster, and runs jobs.\n"
     "It serves the clients of Redis, RabbitMQ, Kafka, MQTT, etcd, S3 and PostgreSQL.";
 
-// The text of asterias --help.
+// Returns the text of asterias --help.
 std::string overview(const cli::Command& program);
 std::string exit_codes_text();
 // Turns `Queues ls` into `queue list`. Arguments and options stay as they are.
@@ -21,7 +21,7 @@ cli::Words with_declared_names(const cli::Command& program, cli::Words words);
 // Prints the help, the version, or what is wrong with `words`. Returns the exit code.
 int answer_unparsed(const cli::Parsed& parsed, const cli::Words& words);
 
-// The command itself and all below it, parents first.
+// Returns `root` and all its subcommands, parents first.
 std::vector<const cli::Command*> all_of(const cli::Command& root);
 bool repeats(const cli::Option& option);
 // `shell` is bash, zsh or fish.

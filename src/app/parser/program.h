@@ -1,4 +1,4 @@
-// app/parser/program.h: the whole command line.
+// app/parser/program.h: builds the command line from its rows, and runs it.
 #pragma once
 
 #include <span>
@@ -9,10 +9,10 @@ namespace asterias::app {
 
 // A row of a cli.def. README.md describes the rows.
 struct CommandRow {
-    const char* name;  // with _ for -
+    const char* name;  // an underscore stands for a hyphen
     void (*declare)(cli::Command&) = nullptr;
     cli::Task task = {};
-    int place = 0;  // within the task, from 1; a row with 0 adds to the command of another row
+    int place = 0;  // the position within the task, from 1, or 0 to extend another row's command
     const char* help = nullptr;  // null if a row of app/admin creates the command
 };
 

@@ -10,7 +10,7 @@ namespace {
 // Adds an option for each row of the settings. The values stay text, which app/config checks.
 ConfigOptions& add_setting_options(cli::Command& command, int (*run)(const ConfigOptions&)) {
     auto& options = command.state<ConfigOptions>();
-    // An empty path is mostly a variable of the shell that is not set, so it selects no defaults.
+    // An empty path usually comes from an unset shell variable, so it is refused.
     command.option("--config", options.file, "Settings file (TOML)").check([](auto& path) {
         return path.empty() ? "takes the path of a file, but the value is empty" : "";
     });

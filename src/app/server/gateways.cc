@@ -30,7 +30,7 @@ port::Address broker_address(const config::Settings& settings) {
     return address;
 }
 
-// For INFO.
+// Returns the lines about this node's ports for the reply to INFO.
 std::string port_lines(const config::Settings& settings, bool needs_tls) {
     const std::pair<std::string, int> figures[] = {{"http_port", settings.http_port},
                                                    {"s3_port", settings.s3.address.port},
@@ -179,7 +179,7 @@ void Gateways::add_siblings(edge::About& about, ShardId shard) {
     about.waiting_order = &waiting_order_;
 }
 
-// On `from`.
+// Calls `visitor` on each shard of `route` in turn. Runs on the shard `from`.
 void Gateways::visit(ShardId from, std::vector<ShardId> route,
                      std::function<void(edge::Gateway&)> visitor) {
     if (route.empty()) return;
@@ -192,7 +192,7 @@ void Gateways::visit(ShardId from, std::vector<ShardId> route,
         });
 }
 
-// On shard 0. The uses are collected in advance, so that a blocked shard cannot hold up /metrics.
+// Runs on shard 0. Samples limit usage in advance, so that a blocked shard cannot delay /metrics.
 void Gateways::sample_uses() {
     for (size_t i = 0; i < opened_.size(); ++i)
         home().submit(ShardId(i), [this, i] {
@@ -218,7 +218,7 @@ limits::Refusals::Counts Gateways::refusals() {
     return counts;
 }
 
-// These include the changes by CONFIG SET, and the cut of maxclients for a lack of descriptors.
+// The result includes changes by CONFIG SET, and a maxclients lowered for lack of descriptors.
 limits::SettingValue Gateways::settings_in_force() const {
     config::Settings settings = parts_.running.settings;
     static_cast<edge::Live&>(settings.gateway) = parts_.parameters.live();
@@ -242,7 +242,7 @@ edge::DoorHost Gateways::host(ShardId shard) {
     edge::DoorHost host;
     host.make_s3 = edge_s3::make_door;
     host.address = [this, &settings = parts_.settings](std::string_view name) {
-        // With port 0 the first shard has got any port, and the others share it.
+        // If the port is 0, the first shard binds any free port, and the other shards reuse it.
         if (const auto taken = addresses_.find(name); taken != addresses_.end())
             return port::Address{settings.host, taken->second.port};
         const config::Row* row = config::find_row(std::string(name) + "-port");
@@ -346,7 +346,7 @@ port::Task<> Gateways::close() {
     co_await fetches_.close();
 }
 
-// On `asker`, where `found` is called.
+// Runs on the shard `asker`, and calls `found` there.
 void Gateways::find_cursor(ShardId asker, uint64_t cursor, edge::About::Found found) {
     auto back = [this, asker, to = std::move(found)](Result<Cursors::Place> place) mutable {
         home().submit(asker, [place = std::move(place), to = std::move(to)]() mutable {
@@ -363,7 +363,7 @@ void Gateways::find_cursor(ShardId asker, uint64_t cursor, edge::About::Found fo
     });
 }
 
-// On shard 0, where `found` is called: of a cursor that a gateway of this node gave.
+// Looks up a cursor that this node issued. Runs on shard 0, and calls `found` there.
 void Gateways::place_of(uint64_t cursor, PlaceFound found) {
     const ShardId at = Cursors::shard_of(cursor);
     if (at.value >= opened_.size())
@@ -378,7 +378,7 @@ void Gateways::place_of(uint64_t cursor, PlaceFound found) {
     });
 }
 
-// On shard 0: of a cursor of another node.
+// Looks up a cursor that another node issued. Runs on shard 0.
 port::Task<> Gateways::fetch_place(uint64_t cursor, PlaceFound found) {
     const Result<Bytes> bytes =
         co_await parts_.node.fetch_cursor(Cursors::node_of(cursor), 12, cursor);
@@ -386,14 +386,14 @@ port::Task<> Gateways::fetch_place(uint64_t cursor, PlaceFound found) {
     found(Cursors::decode(*bytes));
 }
 
-// On `asker`, where `found` is called unless the node stops.
+// Runs on the shard `asker`, and calls `found` there unless the node is stopping.
 void Gateways::find_brokers(ShardId asker, edge_kafka::Options::Found found) {
     parts_.runtime.shard(asker).submit(ShardId(0), [this, asker, to = std::move(found)]() mutable {
         if (!closing_) fetches_.spawn("serve.brokers", fetch_brokers(asker, std::move(to)));
     });
 }
 
-// On shard 0. A node without a Kafka port does not know the call.
+// Runs on shard 0. A node without a Kafka port answers the call with Unsupported.
 port::Task<> Gateways::fetch_brokers(ShardId asker, edge_kafka::Options::Found found) {
     node::ClusterAccess& access = parts_.node.cluster().access();
     const auto members = co_await access.reachable();

@@ -23,10 +23,10 @@ public:
     struct Parts {
         runtime::Runtime& runtime;
         node::Node& node;
-        const config::Settings& settings;  // of the start
-        const config::Loaded& running;     // on shard 0
+        const config::Settings& settings;  // the settings at startup
+        const config::Loaded& running;     // the current settings; read only on shard 0
         ConnectionLimits limits;
-        std::shared_ptr<runtime::Tls> tls;  // of the doors; it may get its certificate later
+        std::shared_ptr<runtime::Tls> tls;  // for the doors; its certificate may be set later
         edge::Guard& guard;
         Parameters& parameters;
         Registry& registry;
@@ -36,17 +36,17 @@ public:
 
     explicit Gateways(Parts parts);
 
-    // On `shard`, when the node has started. The doors do not listen yet.
+    // Call on `shard` after the node has started. The doors do not listen yet.
     edge::Doors& open(ShardId shard);
-    // On `shard`. The first one comes first, and no other one before all are about to open.
+    // Call on `shard`: first on shard 0, and on the others after every open() has been submitted.
     std::expected<void, edge::Doors::Failure> listen_on(ShardId shard);
-    // On any shard. A gateway takes what holds when it comes to it, so the last change wins.
+    // Call on any shard. Each gateway reads the latest settings itself, so the last change wins.
     void tune();
-    // On shard 0: the users have changed.
+    // Call on shard 0 when the users have changed.
     void review_users();
-    // On shard 0. Returns the metrics asterias_limit*.
+    // Call on shard 0. Returns the metrics asterias_limit*.
     std::string limit_metrics();
-    // On shard 0. What was accepted is answered, as far as that is possible soon.
+    // Call on shard 0. Accepted requests are still answered if they finish soon.
     port::Task<> close();
 
 private:
@@ -82,11 +82,11 @@ private:
     edge::WaitingOrder waiting_order_;
     std::atomic<uint64_t> clients_{0};
     std::atomic<int64_t> connections_{0};
-    std::atomic<bool> needs_certificates_;  // the setting tls-client-ca, for all shards
-    std::map<std::string_view, port::Address> addresses_;  // of the doors of the first shard
+    std::atomic<bool> needs_certificates_;  // true if tls-client-ca is set; read by all shards
+    std::map<std::string_view, port::Address> addresses_;  // where the first shard listens
     std::vector<Opened> opened_;                           // each belongs to its shard
     std::shared_ptr<edge_proxy::Board> board_;
-    bool closing_ = false;            // on shard 0, as the following members
+    bool closing_ = false;            // this and the members below belong to shard 0
     std::vector<limits::Uses> uses_;  // by shard
     std::optional<edge::Timer> sample_timer_;
     port::Scope fetches_{home()};

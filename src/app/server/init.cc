@@ -1,4 +1,4 @@
-// asterias init: the directory of the first node of a cluster.
+// asterias init: creates the data directory of the first node of a cluster.
 #include <cstdio>
 #include <optional>
 

@@ -7,7 +7,7 @@
 namespace asterias::app {
 namespace {
 
-// An instance of a service needs a numeric address, and one that is not that of all interfaces.
+// Service instances need a numeric address that is not the wildcard address.
 std::string address_for_programs(const config::Settings& settings) {
     const port::Address given{settings.advertise.empty() ? settings.host : settings.advertise};
     std::string host = given.host;

@@ -10,7 +10,7 @@
 namespace asterias::app {
 namespace {
 
-// The wall clock may jump, so it is looked at again and again.
+// The wall clock may jump, so the keyring polls it at this interval.
 constexpr Duration kRenewalCheck = milliseconds(500);
 constexpr Duration kAuthoritySoon = std::chrono::days(30);
 

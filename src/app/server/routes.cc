@@ -25,7 +25,7 @@ int status_of(Errc code) {
             return 409;
         case Errc::Timeout:
         case Errc::Closed:
-            return 504;  // it may have been done, or go on
+            return 504;  // the change may be done, or still running
         default:
             return 503;
     }
@@ -54,7 +54,7 @@ Result<void> take_secrets(const AdminCommand& command, const Operation& operatio
     return {};
 }
 
-// The command and the request outlive this task, and the next one.
+// `command` and `request` outlive this task and the task of the next function.
 AdminReply dispatch(const AdminCommand& command, AdminTarget target, const Request& request) {
     Arguments arguments{request.query, request.body.str()};
     const auto operation = CO_TRY(command.operation_for(request.changes(), arguments.op()));

@@ -12,8 +12,8 @@ class Node;
 
 namespace asterias::app {
 
-// Adds the pages, and the routes of all operator commands. On shard 0. The node and `running`,
-// which is kept up to date there, outlive the door. `metrics` returns the page /metrics.
+// Adds the pages and the routes of all operator commands. Call on shard 0, which keeps `running` up
+// to date. `node` and `running` outlive the door. `metrics` returns the page /metrics.
 void add_operator_routes(edge_http::Door& door, node::Node& node, const config::Loaded& running,
                          edge::Guard& guard, std::function<std::string()> metrics);
 

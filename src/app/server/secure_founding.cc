@@ -74,7 +74,7 @@ void SecureFounding::print() const {
                 options_.nodes == 1 ? "" : "s", data);
     std::printf("Its address, certificate authority and administrator are in the profile %s.\n",
                 profile_path_.c_str());
-    // The profile and the lines for the other machines name these ports.
+    // The printed command must use the same ports as the profile and the join commands.
     const InitOptions usual;
     std::string place = options_.host;
     if (options_.http_port != usual.http_port)

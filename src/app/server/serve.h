@@ -12,9 +12,9 @@ namespace asterias::app {
 struct InitOptions {
     std::string data = "asterias-data";
     uint32_t nodes = 1;
-    uint32_t shards = 0;  // 0: default_shards()
+    uint32_t shards = 0;  // or 0 for default_shards()
     std::vector<std::string> keyspaces;
-    bool secure = false;  // the rest is only for that
+    bool secure = false;  // the addresses and credentials below apply only if this is true
     std::string host = "127.0.0.1";
     uint16_t http_port = 8080, peer_port = 7400;
     std::string profile, token_ttl, ca_cert, ca_key;
@@ -22,18 +22,18 @@ struct InitOptions {
 };
 int run_init(InitOptions options);
 
-// Settings as they were said on the command line; the environment is read with them.
+// The settings that were given on the command line. The commands also read the environment.
 struct ConfigOptions {
-    std::string file;                          // empty: none
-    std::map<std::string, std::string> flags;  // by the name of their row (app/config)
-    std::string default_data;                  // as config::Said has it
+    std::string file;                          // or empty for no settings file
+    std::map<std::string, std::string> flags;  // by the name of the setting (app/config)
+    std::string default_data;                  // if not empty, the default of `data`
     bool markdown = false;
     bool limits = false;
     bool json = false;
 };
 int run_serve(const ConfigOptions& options);
 int run_config(const ConfigOptions& options);
-// kUsage when something is wrong with it.
+// Returns kUsage if the configuration is invalid.
 int run_check_config(const ConfigOptions& options);
 
 }  // namespace asterias::app

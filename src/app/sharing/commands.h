@@ -17,18 +17,18 @@ struct ValueOptions {
     bool raw = false, shows_cost = false;
 };
 int run_peers_put(const ValueOptions& options);
-// kCheckFailed: the key has no value.
+// Returns kCheckFailed if the key has no value.
 int run_peers_get(const ValueOptions& options);
 
 struct ShareOptions {
     AgentAccess agent;
-    AccessOptions cluster;  // for `object`
+    AccessOptions cluster;  // the cluster that stores `object`
     std::string path, id, object;
     uint64_t rate = 0;
     double wait_s = 0;  // or 0 for the agent's default
     bool lists = false, stops = false, replaces = false, quiet = false;
 };
-// kCheckFailed, from both: the file was not found.
+// Both return kCheckFailed if the file was not found.
 int run_share(const ShareOptions& options);
 int run_fetch(const ShareOptions& options);
 

@@ -1,4 +1,4 @@
-// asterias share and fetch. The agent does the work, and these commands follow it.
+// asterias share and fetch. The agent transfers the file, and these commands show its progress.
 #include <algorithm>
 #include <cmath>
 #include <cstdio>
@@ -17,7 +17,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// The id in lower case, if the text is one.
+// Returns the text in lower case if it is a valid file id.
 std::optional<std::string> file_id_of(std::string text) {
     std::ranges::transform(text, text.begin(), [](unsigned char c) { return std::tolower(c); });
     const bool is_id =
@@ -25,7 +25,7 @@ std::optional<std::string> file_id_of(std::string text) {
     return is_id ? std::optional(text) : std::nullopt;
 }
 
-// The one name by which the agent knows a file, which need not exist.
+// Returns the canonical path, by which the agent identifies a file. The file need not exist.
 Result<std::string> path_for_agent(const fs::path& given) {
     std::error_code error;
     const fs::path path = fs::weakly_canonical(fs::absolute(given, error), error);
@@ -47,7 +47,7 @@ std::string progress_text(const json::Value& file) {
     return amount + ", " + count_text(file.number("peers"), "peer");
 }
 
-// `words` are a command whose first argument is the path.
+// Sends the command `words`, whose first argument is the path, and waits for the transfer.
 std::expected<AgentAnswer, int> follow_transfer(const ShareOptions& options, const Caller& caller,
                                                 const std::vector<std::string>& words) {
     ProgressLine line(options.quiet);
@@ -112,7 +112,7 @@ int stop_sharing(const ShareOptions& options, const Caller& caller) {
 
 int copy_object(const ShareOptions& options, const std::string& path) {
     const Caller caller{"share", "--node", options.agent.json};
-    // A missing agent should not show only after a long download.
+    // Checks for the agent first, so that the command does not fail after a long download.
     if (const auto agent = ask_agent(options.agent, caller, {"shares"}); !agent)
         return agent.error();
     auto doors = RedisDoors::make(options.cluster, caller);

@@ -1,4 +1,4 @@
-// The table of operator commands, and what follows from a row.
+// Tests the table of operator commands, and the behaviour that is derived from its rows.
 #include <algorithm>
 #include <set>
 

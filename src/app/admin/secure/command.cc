@@ -1,4 +1,4 @@
-// asterias secure: closes a running cluster to strangers, and admits machines to a closed one.
+// asterias secure: secures a running cluster, and admits machines to a secured cluster.
 #include <algorithm>
 #include <cstdio>
 
@@ -13,7 +13,7 @@
 namespace asterias::app {
 namespace {
 
-// Clients without a password keep their access to data until the cluster is closed.
+// Clients without a password keep their access to data until the cluster is fully secured.
 Result<catalogue::Catalogue> with_administrator(const catalogue::Catalogue& now,
                                                 const std::string& name, const std::string& hash) {
     if (users::has_stored_users(now))
@@ -76,7 +76,7 @@ AdminReply answer_join_token(const AdminTarget& target, const Arguments& argumen
     co_return json_or_error(co_await target.cluster.trust().make_token(lifetime));
 }
 
-// Only the token goes to standard output, for $(asterias secure token).
+// Prints only the token to standard output, so that $(asterias secure token) works.
 void print_join_token(const json::Value& reply, const Arguments& arguments) {
     const auto made = admin::from_json<admin::NewJoinToken>(reply);
     std::fprintf(stderr,
@@ -98,7 +98,7 @@ Parameter administrator_parameter() {
             .fallback = kFirstAdministrator};
 }
 
-// Not on the command line, which takes these steps for `asterias secure`.
+// Defines an HTTP-only operation, which the command line calls as a step of `asterias secure`.
 Operation step(std::string name, std::string help, std::vector<Parameter> parameters = {}) {
     return {.name = std::move(name),
             .help = std::move(help),

@@ -1,5 +1,4 @@
-// app/admin/secure/options.h: the options that `asterias init --secure` and `asterias secure`
-// share.
+// app/admin/secure/options.h: the options shared by `asterias init --secure` and `asterias secure`.
 // Errors: InvalidArgument. Threading: any thread.
 #pragma once
 

@@ -23,7 +23,7 @@ std::string date_of(uint64_t seconds_since_1970) {
 
 class Steps {
 public:
-    using Done = std::expected<void, int>;  // the error is the exit code, and has been printed
+    using Done = std::expected<void, int>;  // the error is an exit code, after a printed reason
 
     explicit Steps(Invocation& call) : call_(call), address_(call.address()) {}
 
@@ -74,7 +74,7 @@ private:
         return take(http_ask(address_, "POST", "/v1/secure?op=" + op, kStepTime, body));
     }
 
-    // The node that takes the order knows only its own names.
+    // Checks the CA against all hosts, because the node that is asked knows only its own names.
     Result<void> check_given_authority() const {
         std::vector<std::string> hosts;
         for (const admin::NodeSecurity& node : state_.nodes)
@@ -85,7 +85,7 @@ private:
         return {};
     }
 
-    // Whatever can be refused is refused before the cluster changes.
+    // Runs all checks that can refuse the command before the cluster is changed.
     Done prepare() {
         auto given =
             authority_in_files(call_.arguments.text("ca_cert"), call_.arguments.text("ca_key"));
@@ -112,7 +112,7 @@ private:
         return {};
     }
 
-    // The certificates of the nodes name their own addresses, so the profile has those.
+    // Saves the nodes' own addresses in the profile, because their certificates name them.
     Done keep_profile(const std::string& authorities) {
         const auto& nodes = state_.nodes;
         if (!std::ranges::all_of(nodes, &admin::NodeSecurity::own_certificate)) {
@@ -132,7 +132,7 @@ private:
         return {};
     }
 
-    // The password is stored before the user, so that no lost answer leaves it unknown.
+    // Saves the password before creating the user, so that a lost response cannot lose it.
     Done add_administrator() {
         const NewPassword password = draw_password();
         Profile next = profile_;
@@ -149,7 +149,7 @@ private:
         return take(answer);
     }
 
-    // While the nodes change, the profile has both authorities.
+    // The profile trusts both CAs while the nodes switch to the new one.
     Done change_authority() {
         const std::string earlier = state_.certificates;
         TRY(keep_profile(earlier + given_.certificates));
@@ -180,7 +180,7 @@ private:
     runtime::Credentials given_;
     admin::Security state_;
     Profile profile_;
-    std::string foreign_;  // the authorities of nodes with tls-cert
+    std::string foreign_;  // the CAs of nodes that use tls-cert
 };
 
 }  // namespace

@@ -32,7 +32,7 @@ uint64_t cores_allowed(const ReadFile& read, uint64_t cores) {
         const auto text = [&](const char* file) {
             return read(group.directory + file).value_or("");
         };
-        // Microseconds: the quota, which may be "max" or -1, and the period.
+        // Reads the quota, which may be "max" or -1, and the period. Both are in microseconds.
         std::istringstream words(group.is_version_2 ? text("/cpu.max")
                                                     : text("/cpu.cfs_quota_us") + " " +
                                                           text("/cpu.cfs_period_us"));
@@ -43,7 +43,7 @@ uint64_t cores_allowed(const ReadFile& read, uint64_t cores) {
 }
 
 uint32_t shards_for(const Machine& machine) {
-    // A machine or a disk that is sold with a round size offers a little less.
+    // Allows an eighth less, because memory and disks are smaller than their nominal size.
     const auto fit = [](uint64_t bytes, uint64_t each) { return bytes / (each - each / 8); };
     const uint64_t least = std::min({machine.cores, fit(machine.memory_bytes, kMemoryOfShard),
                                      fit(machine.disk_bytes, kDiskOfShard),

@@ -31,7 +31,7 @@ bool AuditLines::write(std::string line) {
     return true;
 }
 
-// Lines that the file does not take go to the log.
+// If the audit file cannot be written, the lines go to the log instead.
 void AuditLines::flush() {
     std::unique_lock lock(mutex_);
     const std::string lines = std::exchange(unwritten_, {});
@@ -39,7 +39,7 @@ void AuditLines::flush() {
     if (lines.empty()) return;
     const int file =
         ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0600);
-    errno = file < 0 ? errno : ENOSPC;  // for a short write
+    errno = file < 0 ? errno : ENOSPC;  // a short write sets no errno
     const bool failed = file < 0 || ::write(file, lines.data(), lines.size()) != std::ssize(lines);
     const std::string why = std::generic_category().message(errno);
     if (file >= 0) ::close(file);

@@ -52,8 +52,6 @@ void UserKeeper::on_catalogue() {
     if (!std::exchange(is_watching_, true)) scope_.spawn("users.watch", watch());
 }
 
-// ------------------------------------------------------------------------------- changes
-
 void UserKeeper::order(port::Shard& from, Order order, Guard::Changed done) {
     from.submit(ShardId(0), [this, asker = from.id(), order = std::move(order),
                              done = std::move(done)]() mutable {
@@ -97,7 +95,7 @@ port::Task<Result<size_t>> UserKeeper::change(edge::Actor actor, users::Change w
         result = co_await store(*hashed);
     else
         result = std::unexpected(hashed.error());
-    // A rule that is wrong may be a password without its sign.
+    // An invalid rule may be a password without its `>`, so refused rules are not audited.
     const bool is_wrong = !result && result.error().code != Errc::Timeout;
     for (users::Edit& edit : wanted.edits)
         if (is_wrong) edit.rules.clear();
@@ -132,7 +130,7 @@ port::Task<Result<size_t>> UserKeeper::store(const users::Change& change) {
     co_return removed;
 }
 
-// Answers when every shard has reviewed its clients by the catalogue of that generation.
+// Returns when every shard has rechecked its clients against the catalogue of `generation`.
 port::Task<Result<Bytes>> UserKeeper::enforce(Bytes generation) {
     co_await access().pause(kEnforceTime, wire::Reader(generation).u64() - 1);
     on_catalogue();
@@ -145,8 +143,6 @@ port::Task<Result<Bytes>> UserKeeper::enforce(Bytes generation) {
     }
     co_return Bytes();
 }
-
-// ------------------------------------------------------------------------------- each second
 
 port::Task<> UserKeeper::watch() {
     for (int64_t before = now().millis() / 1000; !stops_ && !access().closing();) {
