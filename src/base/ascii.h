@@ -1,4 +1,4 @@
-// base/ascii.h: letters and digits, whatever the locale is. Pure.
+// base/ascii.h: locale-independent functions on ASCII letters and digits. Pure.
 #pragma once
 
 #include <charconv>
@@ -33,7 +33,7 @@ constexpr bool take_prefix(std::string_view& text, std::string_view prefix) {
     return true;
 }
 
-// Two lower-case digits for each byte.
+// Returns two lower-case hexadecimal digits for each byte.
 inline std::string to_hex(std::string_view bytes) {
     constexpr std::string_view kHexDigits = "0123456789abcdef";
     std::string digits;

@@ -10,8 +10,8 @@
 
 namespace asterias {
 
-// The result is the same in every build and version, because engines hold it on disk
-// (docs/internals/formats/record.md). Not for keys that an attacker chooses to collide.
+// The result is the same in every build and version, because engines store it on disk
+// (docs/internals/formats/record.md). Do not use it for keys that an attacker can choose.
 inline uint64_t stable_hash(std::string_view bytes) {
     constexpr uint64_t kFactor = 0x9E37'79B9'7F4A'7C15ull;
     uint64_t h = bytes.size() * kFactor;
@@ -32,8 +32,8 @@ inline uint64_t stable_hash(std::string_view bytes) {
     return h;
 }
 
-// A CRC with reflected bits, for any polynomial. It takes eight bytes a step. The caller inverts
-// the first and the last value if its format does.
+// Computes a reflected CRC for any polynomial, eight bytes at a time. The caller inverts the
+// initial and the final value if its format requires that.
 template <uint64_t kPolynomial>
 uint64_t reflected_crc64(std::string_view bytes, uint64_t crc) {
     static_assert(std::endian::native == std::endian::little);

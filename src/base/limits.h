@@ -35,7 +35,7 @@
 
 namespace asterias::limits {
 
-// How much of each limit is in use, by the name of the limit, which is a literal.
+// The current use of each limit, by the limit's name. The names are string literals.
 using Uses = std::map<std::string_view, uint64_t>;
 
 // Keeps the highest use of a limit that applies to several things, such as to each shard.

@@ -1,4 +1,4 @@
-// base/text.h: bytes from outside as text for a terminal or a log. Pure.
+// base/text.h: makes untrusted bytes safe to print to a terminal or a log. Pure.
 #pragma once
 
 #include <algorithm>
@@ -10,7 +10,7 @@
 
 namespace asterias {
 
-// The length of the UTF-8 character at the front of `text`, or 0 if there is none (RFC 3629).
+// Returns the length of the first UTF-8 character of `text`, or 0 if it is invalid (RFC 3629).
 // Requires: `text` is not empty.
 size_t character_bytes(std::string_view text);
 

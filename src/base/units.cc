@@ -14,12 +14,12 @@ struct Unit {
     uint64_t factor;
     std::string_view spellings;  // in lower case, each between blanks
 };
-// All spellings count in steps of 1,024.
+// Every spelling is a power of 1,024, so "kb" means KiB.
 constexpr Unit kByteUnits[] = {{"GiB", 1 << 30, " gib gb g "},
                                {"MiB", 1 << 20, " mib mb m "},
                                {"KiB", 1 << 10, " kib kb k "},
                                {"B", 1, " b "}};
-// Days stand last, so they are read and never printed.
+// Days come last, so they are parsed but never printed.
 constexpr Unit kTimeUnits[] = {{"h", 3'600'000, " h hr hrs hour hours "},
                                {"min", 60'000, " min m mins minute minutes "},
                                {"s", 1000, " s sec secs second seconds "},
@@ -52,7 +52,7 @@ std::optional<uint64_t> number_in(std::span<const Unit> units, std::string_view 
         name.remove_prefix(1);
     if (units.data() == kByteUnits && name.size() > 2 && name.ends_with("/s"))
         name.remove_suffix(2);
-    // Only the time 0 needs no unit.
+    // A number without a unit is valid, except for a time other than 0.
     if (name.empty() && !point && (units.data() != kTimeUnits || value == 0)) return value;
     for (const Unit& unit : units)
         if (!name.contains(' ') && unit.spellings.contains(" " + lower_case(name) + " ") &&

@@ -1,4 +1,4 @@
-// base/units.h: sizes and times with a unit, as settings and options have them. Pure.
+// base/units.h: parses and formats sizes and times with a unit, for settings and options. Pure.
 #pragma once
 
 #include <cstdint>
@@ -8,7 +8,7 @@
 
 namespace asterias::units {
 
-// These return nothing unless the whole text is a whole number in the smallest unit.
+// These return nullopt unless the text is valid and gives a whole number of the smallest unit.
 std::optional<uint64_t> bytes_of(std::string_view text);   // "2GiB", "512 mb", "1.5g" or "100"
 std::optional<uint64_t> millis_of(std::string_view text);  // "10min", "24 hours" or "0"
 std::optional<uint64_t> count_of(std::string_view text);   // has no unit
