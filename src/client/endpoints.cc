@@ -59,7 +59,7 @@ constexpr PortKind kRedisPort{"Redis", ask_redis_port}, kHttpPort{"HTTP", ask_ht
 
 Result<port::Address> cross(const port::Address& given, PortKind from, PortKind to) {
     const auto here = from.ask(given);
-    // No right, or no libcurl: the port is not to blame.
+    // A refused login or a missing libcurl does not mean that the port is wrong.
     const auto is_ours = [](const Error& error) {
         return error.code == Errc::Conflict || error.code == Errc::Unsupported;
     };

@@ -13,9 +13,9 @@ namespace asterias::app {
 Result<port::Address> http_endpoint_of(const port::Address& redis);
 Result<port::Address> redis_endpoint_of(const port::Address& http);
 
-// The value of a field in a reply of INFO, or an empty text.
+// Returns the value of a field in an INFO reply, or an empty string.
 std::string_view info_field(std::string_view info, std::string_view name);
-// The id of the cluster in a reply of INFO replication, or an empty text if no node sent the reply.
+// Returns the cluster id in a reply to INFO replication, or "" if the server is not a node.
 std::string cluster_in_info(std::string_view info);
 
 }  // namespace asterias::app

@@ -11,12 +11,12 @@ namespace asterias::app {
 
 struct HttpRequest {
     port::Address address;
-    std::string method, path;          // the path has its query
+    std::string method, path;          // the path includes the query
     std::vector<std::string> headers;  // "Name: value", with Host
     std::shared_ptr<tls::ClientContext> tls;
     Duration timeout;  // for each address of the host, from the connect to the last byte
     std::string body{};
-    bool* was_sent = nullptr;  // receives whether a byte of the request has left
+    bool* was_sent = nullptr;  // set to whether any byte of the request was sent
 };
 
 // Errors name the address: Corrupt if the port accepts connections but does not speak HTTP;

@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::chrono::seconds kLinkPatience{30};
 constexpr std::chrono::milliseconds kLinkPauseLeast{20}, kLinkPauseMost{500};
-constexpr Duration kLinkAnswerTime = seconds(45);  // a node ends its own tries before
+constexpr Duration kLinkAnswerTime = seconds(45);  // longer than a node's own retries
 
 bool is_interrupt_pending() {
     sigset_t pending;

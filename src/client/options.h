@@ -12,11 +12,11 @@ namespace asterias::app {
 
 inline constexpr std::string_view kConnectionGroup = "Connection";
 
-// --profile, --user, --password-file and the options of TLS.
+// Adds --profile, --user, --password-file and the TLS options.
 void add_login_options(cli::Command& command, AccessOptions& access);
-// The same behind --node, for a command that asks a Redis port.
+// Adds --node and the login options, for a command that uses a Redis port.
 void add_node_options(cli::Command& command, AccessOptions& access);
-// --node for a command that asks an HTTP port.
+// Adds --node, for a command that uses an HTTP port.
 void add_http_node_option(cli::Command& command, std::string& address,
                           std::string_view names = "--node,--node-address");
 cli::Option& add_profile_option(cli::Command& command, AccessOptions& access);

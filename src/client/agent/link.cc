@@ -10,7 +10,7 @@ namespace asterias::app {
 namespace {
 
 Result<resp::Value> converse(Socket socket, std::string_view request) {
-    // An agent that refuses a request closes early, and its reason can still be read.
+    // Ignores a failed write: an agent that refuses a request closes early, but sends its reason.
     std::ignore = socket.write(request);
     auto reply = RespClient(std::move(socket)).answer();
     if (reply) return reply;

@@ -1,4 +1,4 @@
-// client/agent/link.h: how a command asks the agent of this machine. Threading: one thread.
+// client/agent/link.h: sends requests to the agent on this machine. Threading: one thread.
 #pragma once
 
 #include <expected>
@@ -14,7 +14,7 @@ namespace asterias::app {
 inline constexpr const char* kAgentSocket = "agent.sock";
 
 struct AgentAccess {
-    std::string data;  // the agent's directory, or empty for the usual one
+    std::string data;  // the agent's directory, or empty for the default
     bool json = false;
 
     std::string directory() const;
@@ -23,14 +23,14 @@ struct AgentAccess {
 // Adds --data and --json.
 void add_agent_options(cli::Command& command, AgentAccess& access);
 
-// The first word of an error on the agent's socket.
+// Returns the word that begins an error reply with this code on the agent's socket.
 std::string_view error_word(Errc code);
 
 struct AgentAnswer {
-    std::string text;  // a document of JSON
+    std::string text;  // a JSON document
     json::Value value;
 };
-// `words` are a command and its arguments. Error: the exit code; it is said already.
+// Sends the command `words`. On failure, prints the reason and returns the exit code.
 std::expected<AgentAnswer, int> ask_agent(const AgentAccess& access, const Caller& caller,
                                           const std::vector<std::string>& words,
                                           Duration timeout = seconds(60));

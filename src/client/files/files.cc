@@ -105,7 +105,7 @@ Result<uint64_t> FileClient::remove_all(const std::string& prefix) {
     }
 }
 
-// A file keeps its version. So one of them shows whether a rename without an answer was done.
+// A renamed file keeps its version, so one file shows whether an unanswered rename took effect.
 Result<> FileClient::rename(const std::string& from, const std::string& to, bool replaces) {
     RespClient::Command command{"FILE.RENAME", from, to};
     if (replaces) command.emplace_back("REPLACE");

@@ -87,7 +87,7 @@ Result<> LocalFile::seek(uint64_t offset) {
     return local_error("cannot seek in", name_);
 }
 
-// Some file systems cannot sync a folder, and say so with EINVAL.
+// Ignores EINVAL, which some file systems return because they cannot sync a folder.
 Result<> LocalFile::sync() {
     if (::fsync(fd_.get()) == 0 || errno == EINVAL) return {};
     return local_error("cannot write", name_);
