@@ -1,5 +1,5 @@
-// The orders of a move, one after the other at one group, and the cursors and writes that they
-// carry. Whatever the orders are, the group can read the boundary that it stores.
+// Fuzzes one group with a sequence of move orders, including their cursors and writes. After any
+// sequence, the group must be able to decode the boundary that it stores.
 #include <algorithm>
 #include <cstdlib>
 
@@ -45,7 +45,7 @@ void take_order(const Order& order, LogIndex entry, Boundary& boundary) {
     if (!decided.boundary) return;
     boundary = *decided.boundary;
     require(decode_boundary(encode(boundary)).value() == boundary);
-    // What a group has taken in is what a later move reads from it.
+    // A later move reads the writes that the group has received, so they are sorted too.
     if (order.what == Order::What::Fill) sort_writes(decided.evaluation.writes);
 }
 

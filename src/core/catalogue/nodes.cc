@@ -24,7 +24,7 @@ Result<Keyspace*> keyspace_in(Catalogue& catalogue, std::string_view name) {
     return fail(Errc::NotFound, "there is no keyspace " + std::string(name));
 }
 
-// Two copies survive no more failures than one, and four no more than three.
+// Avoids even counts: two replicas survive no more failures than one, and four no more than three.
 void follow_nodes(Catalogue& c) {
     const uint32_t active = active_nodes(c);
     c.system_pinned = false;
@@ -223,7 +223,7 @@ bool is_pinned(const Catalogue& catalogue, GroupId group) {
 
 uint32_t wanted_copies(const Catalogue& catalogue, GroupId group) {
     const Keyspace* k = catalogue.of(group);
-    // The own group of a ring has no keys, but no node can be removed or replaced without it.
+    // A ring's own group has no keys, but must be available to remove or replace a node.
     return k && k->settings.mode != dial::Mode::Ap ? k->copies : catalogue.system_copies;
 }
 

@@ -18,7 +18,7 @@ namespace asterias::catalogue {
 
 inline constexpr size_t kMoveSourcesMax = 8;
 
-// Such as "cart~12". No keyspace can have that name.
+// Returns a name such as "cart~12", which is not a valid name for a keyspace.
 std::string partition_name(std::string_view owner, KeyspaceId id);
 // Checks a decoded catalogue: the holders of each keyspace cover every slot exactly once.
 bool has_each_slot_once(const Catalogue& catalogue);
@@ -26,39 +26,39 @@ bool has_tenure(const Catalogue& catalogue, KeyspaceId owner, Tenure tenure);
 // Errors: Limit.
 Result<void> check_room(const Catalogue& catalogue, size_t new_groups);
 
-// Sets how many partitions the keyspace wants, or 0 for `auto`. A move that is still copying is
-// called off if the number changes. Errors: NotFound, InvalidArgument, Limit, Conflict.
+// Sets the wanted number of partitions, or 0 for `auto`. If the number changes, cancels a move that
+// is still copying. Errors: NotFound, InvalidArgument, Limit, Conflict.
 Result<Catalogue> with_partitions(const Catalogue& catalogue, std::string_view name,
                                   uint32_t partitions);
-// Marks the targets of a move that is still copying.
+// Cancels a move that is still copying, by marking its targets as CalledOff.
 void call_off(Catalogue& catalogue, KeyspaceId owner);
 
-// The slots of so many partitions of nearly one size.
+// Divides `all` into `partitions` slot ranges of nearly equal size.
 std::vector<kv::Slots> even_slots(uint32_t partitions, kv::Slots all = {});
-// Of its holders, ascending.
+// Returns the slot range of each group that holds keys of `owner`, in ascending order.
 std::vector<kv::Slots> held_slots(const Catalogue& catalogue, KeyspaceId owner);
-// The targets of the next move towards the wanted number, or none.
+// Returns the targets of the next move towards the wanted number of partitions, if any.
 std::vector<kv::Slots> next_targets(const Catalogue& catalogue, const Keyspace& owner);
-// The slots of each move that leads to that number of partitions.
+// Returns the slot range of each move that is needed to reach `partitions` partitions.
 std::vector<kv::Slots> moves_towards(std::vector<kv::Slots> held, uint32_t partitions);
-// A recovery has found that a holder is still closed or retired, or tracks a move that the
-// catalogue does not know. It marks the holder with a `retired_at`, until it is open again.
+// A recovery sets `retired_at` on a holder that is still closed or retired, or that tracks a move
+// unknown to the catalogue. The mark stays until the holder is open again.
 inline bool is_to_be_reopened(const Keyspace& k) { return k.holds() && k.retired_at; }
 bool has_move(const Catalogue& catalogue, KeyspaceId owner);
-// It has the wanted partitions, although retired ones may be left.
+// Returns true if the keyspace has the wanted partitions. Retired partitions may remain.
 bool is_divided_as_wanted(const Catalogue& catalogue, const Keyspace& owner);
-// No move is under way, and no keyspace is on its way that takes keys from this one.
+// Returns true if no move is under way and no new keyspace is taking keys from `owner`.
 bool may_begin_move(const Catalogue& catalogue, const Keyspace& owner);
 
-// The targets of a move are pinned if this one is. Requires: there are targets.
+// A move's targets are pinned if its first source is pinned. Requires: `targets` is not empty.
 const Keyspace& first_source(const Catalogue& catalogue, KeyspaceId owner,
                              const std::vector<kv::Slots>& targets);
 // Begins a move. Requires: may_begin_move(); the targets ascend without gaps, and cover whole
-// holders. `nodes` may get copies. Errors: Limit, Unavailable (too few nodes).
+// holders. Replicas go to `nodes`. Errors: Limit, Unavailable (too few nodes).
 Result<Catalogue> with_move(const Catalogue& catalogue, KeyspaceId owner,
                             const std::vector<kv::Slots>& targets, const std::vector<Birth>& nodes);
 
-// Keys on their way from some groups to others.
+// A transfer of keys from source groups to target groups.
 struct Move {
     struct Side {
         GroupId group;
@@ -66,23 +66,23 @@ struct Move {
         bool operator==(const Side&) const = default;
     };
     std::vector<Side> sources, targets;  // ascending by slot
-    std::string prefix{};                // of a new keyspace, or empty if all keys move
-    bool takes_keys = true;              // else only the results of requests
+    std::string prefix{};                // the prefix of a new keyspace, or empty if all keys move
+    bool takes_keys = true;              // if false, only request results and fence marks move
     bool operator==(const Move&) const = default;
 
-    // What the sources track (Order::What::Track).
+    // Returns the name under which the sources track the move (Order::What::Track).
     std::string tracked_name() const { return prefix.empty() ? std::string(kAllKeys) : prefix; }
 };
-// The move whose targets have this tenure. It has no sides if there is none.
+// Returns the move whose targets have this tenure, or an empty Move.
 Move move_of(const Catalogue& catalogue, KeyspaceId owner, Tenure of_targets);
-// From `default` into a keyspace that is being created.
+// Returns the move of keys from `default` into a keyspace that is being created.
 Move move_into(const Catalogue& catalogue, const Keyspace& created);
 
-// Steps of whoever carries a move on.
+// The functions below are the steps by which a move advances.
 Catalogue with_tenure(const Catalogue& catalogue, KeyspaceId owner, Tenure before, Tenure after);
-// The sources change none of the moved keys behind `ends`. Sets Keyspace::entries_before.
+// Sets entries_before of the targets. The sources change no moved key after the indexes `ends`.
 void number_behind(Catalogue& catalogue, const Move& move, const std::vector<LogIndex>& ends);
-// The targets hold, and the sources retire at these entries.
+// Makes the targets the holders, and retires the sources at the log indexes `retired_at`.
 Catalogue handed_over(const Catalogue& catalogue, const Move& move,
                       const std::vector<LogIndex>& retired_at);
 Catalogue without_partitions(const Catalogue& catalogue, const std::vector<Move::Side>& gone);

@@ -39,7 +39,7 @@ struct Restorer {
     uint16_t collections = 0;
 
     Result<> take(const RestoreStep& step) {
-        // The first release stops at such a boundary in its log, even after the restore has ended.
+        // A first-release node stops at a restore entry in its log, even after the restore ends.
         if (context.level == kv::Level::Strings)
             return fail(Errc::Conflict,
                         "the earlier version cannot read a restore. Run asterias "
@@ -65,7 +65,7 @@ struct Restorer {
         return step.what == What::Load ? load(step.items) : Result<>();
     }
 
-    // They tell of writes that the restore takes back.
+    // Deletes the stored request results, because the restore undoes their writes.
     Result<> forget_results() {
         if (boundary.retired_at) return {};
         if (!boundary.tracked.empty())
@@ -78,7 +78,7 @@ struct Restorer {
     }
 
     void cancel() {
-        // Before the first Load, any keys are those of clients.
+        // Before the first Load step, all keys were written by clients and must stay.
         if (std::exchange(boundary.restoring, {}).position == 0) return;
         auto prefixes = kv::flushed_prefixes(place.keyspace, std::nullopt);
         prefixes.push_back(kv::request_key(place.keyspace, ""));

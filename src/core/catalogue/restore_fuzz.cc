@@ -22,13 +22,13 @@ namespace {
 
 constexpr catalogue::Place kPlace{GroupId(2), KeyspaceId(1)};
 constexpr int64_t kStartMs = 1000;
-constexpr size_t kReadsMax = 20'000;  // of one command
+constexpr size_t kReadsMax = 20'000;  // per command
 
 void require(bool condition) {
     if (!condition) std::abort();
 }
 
-// The fuzzer's input as a sequence of choices. Behind its end, each choice is the first one.
+// Reads the fuzzer's input as a sequence of choices. After the input ends, every choice is 0.
 class Choices {
 public:
     explicit Choices(std::span<const uint8_t> bytes) : left_(bytes) {}
@@ -76,7 +76,7 @@ struct Replica {
                 state.erase(state.lower_bound(key), state.lower_bound(until));
             else if (record.empty())
                 state.erase(key);
-            else  // in a buffer of its own, so that the sanitizer knows where it ends
+            else  // copied to its own buffer, so that the sanitizer detects overruns
                 state[key] = Bytes::copy(record.view());
         }
     }
@@ -91,7 +91,7 @@ struct Replica {
         require(write.record.empty() || decode_record(write.record));
     }
 
-    // Returns nothing if the command found that its collection contradicts itself.
+    // Returns nullopt if the command found its collection inconsistent.
     std::optional<Reply> run(Command command) {
         command.keyspace = kPlace.keyspace;
         const std::vector<Bytes> keys = keys_read(command);
@@ -123,7 +123,7 @@ struct Replica {
         }
     }
 
-    // False if the items are refused.
+    // Returns false if the restore refuses the items.
     bool load(const std::vector<Item>& items) {
         wire::Writer out;
         for (const Item& item : items)
@@ -136,8 +136,6 @@ struct Replica {
         return decided.boundary.has_value();
     }
 };
-
-// --- commands ------------------------------------------------------------------------------------
 
 // K stands for the loaded key, O for that or another key, N for a number, M for a member, S for a
 // score, and L for a bound of names. The numbers of keys are left out, as in a Command.
@@ -233,13 +231,11 @@ Command drawn_command(Type type, Choices& choices) {
     return call_like(choices.of(kCallsByType[static_cast<size_t>(type) - 1]), choices);
 }
 
-// --- valid collections ---------------------------------------------------------------------------
-
 struct Recipe {
     Type type;
     size_t elements;
     size_t padding = 0;       // bytes before the name of each element
-    std::string_view then{};  // a command that follows
+    std::string_view then{};  // a command to run after adding the elements
 };
 constexpr Recipe kRecipes[] = {
     {Type::String, 1},
@@ -275,7 +271,7 @@ Command adding(const Recipe& recipe, size_t number) {
     return command;
 }
 
-// The item of the key comes first.
+// Builds the collection and returns its backup items, beginning with the item of the key.
 std::vector<Item> items_of(const Recipe& recipe) {
     Replica replica;
     for (size_t number = 0; number < recipe.elements; ++number)
@@ -292,9 +288,7 @@ std::vector<Item> items_of(const Recipe& recipe) {
     return items;
 }
 
-// --- forging -------------------------------------------------------------------------------------
-
-// Changes the bytes at one place from `first` on.
+// Corrupts `bytes` at one offset, which is at least `first`.
 Bytes forged(const Bytes& bytes, size_t first, Choices& choices) {
     constexpr uint64_t kEdges[] = {0,          1,         100,        1 << 20,   1ULL << 32,
                                    1ULL << 47, INT64_MAX, 1ULL << 63, UINT64_MAX};

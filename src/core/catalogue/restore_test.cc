@@ -25,7 +25,7 @@ Bytes encoded(const kv::Item& item) {
 
 class RestoreTest : public testing::Test {
 protected:
-    // What the step writes beside the boundary, which is read back as after a restart.
+    // Runs the step and returns its writes, except the boundary, which is decoded as on a restart.
     std::vector<kv::Write> take(const RestoreStep& step) {
         context.revision = context.revision.next();
         auto writes = evaluate_restore(boundary, encode(step), kPlace, context).evaluation.writes;
@@ -124,7 +124,7 @@ TEST_F(RestoreTest, NoKeysMoveOutOfAHalfRestoredKeyspace) {
     EXPECT_FALSE(evaluate(boundary, fence, kPlace, context).boundary);
 }
 
-// The record of a spread collection, with these numbers behind its id.
+// Returns the record of a spread collection, with `numbers` after its id.
 kv::Record spread(kv::Type type, std::initializer_list<uint64_t> numbers) {
     wire::Writer out;
     out.raw(std::string(kv::kCollectionHeadBytes, '\1'));
@@ -139,7 +139,7 @@ kv::Item key_item(const kv::Record& record) {
 
 class ForgedTest : public RestoreTest {
 protected:
-    // False if the item is refused.
+    // Returns false if the restore refuses the item.
     bool load(const kv::Item& item) {
         const auto writes = take({What::Load, "a", boundary.restoring.position, encoded(item)});
         for (const kv::Write& write : writes)
@@ -220,7 +220,7 @@ TEST(Items, EverySpaceOfAGroupIsBackedUpOrFollowsFromTheOthers) {
     std::vector<kv::Space> known = kv::element_spaces();
     known.insert(known.end(), {Data, Requests, Scripts, Tracked, Garbage, KeySample, Deadlines});
     known.push_back(Prepared);  // a backup waits until there is no intent
-    known.push_back(History);   // its cursors mean nothing after a restore
+    known.push_back(History);   // feed cursors are invalid after a restore
     known.push_back(Fences);    // a restore refuses all earlier tokens
     for (const Bytes& prefix : kv::content_prefixes(kPlace.group, kPlace.keyspace))
         EXPECT_EQ(std::ranges::count(known, static_cast<kv::Space>(prefix[0])), 1) << prefix[0];

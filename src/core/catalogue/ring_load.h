@@ -6,7 +6,7 @@
 
 namespace asterias::catalogue {
 
-// In the place of RestoreStep::What. The items follow it.
+// This byte takes the place of RestoreStep::What, and is followed by the items.
 inline constexpr char kRingLoad = 7;
 
 inline bool is_ring_load(const kv::CommandView& command) {

@@ -23,7 +23,7 @@ void add_copy(Catalogue& catalogue, Ring& ring, Birth birth, Standing standing) 
     catalogue.next = KeyspaceId(catalogue.next.value + 1);
 }
 
-// The setting that the mode does not have, or nothing.
+// Describes a setting that the keyspace's mode does not support, or returns an empty string.
 std::string_view misfit(const Settings& settings) {
     const dial::Terms& terms = settings.terms;
     const dial::Choice& usual = terms.usual;

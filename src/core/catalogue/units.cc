@@ -11,11 +11,11 @@ constexpr uint32_t kBulkGroups = 8;
 
 Facet first_of_unit(Facet facet) { return kv::row_of(facet).unit; }
 
-// Small files lie in @files itself. The list of topics and the offsets of consumers do not count,
-// because shortening a retention must work when the limit is reached.
+// Small files are stored in @files itself. The list of topics and the consumer offsets do not
+// count, because shortening a retention must work when the limit is reached.
 bool holds_content(Facet facet) { return kv::has_flag(facet, kv::FacetRow::kHoldsContent); }
 
-// The first keyspace of its unit, if this keyspace shares the limit of that one.
+// Returns the first keyspace of the unit if `keyspace` shares its size limit, or else null.
 const Keyspace* limiting_unit(const Catalogue& catalogue, const Keyspace& keyspace) {
     if (!keyspace.name.starts_with('@') || !holds_content(keyspace.facet())) return nullptr;
     const Keyspace* first = catalogue.find(unit_of(keyspace.name));
@@ -48,7 +48,7 @@ Result<Catalogue> without_unit(const Catalogue& catalogue, std::string_view name
     const std::string unit(unit_of(name)), content(content_of_unit(name));
     const auto members = members_of_unit(catalogue, unit);
     if (content.empty() || members.empty()) return without(catalogue, name, force);
-    // Without --force, the empty keyspaces would go and the others would stay.
+    // Without --force, only the empty keyspaces of the unit would be dropped.
     if (name != unit || !force)
         return fail(Errc::Conflict, "keyspace " + std::string(name) +
                                         " is one of the keyspaces that hold the " + content +
@@ -67,7 +67,7 @@ Result<Catalogue> without_unit(const Catalogue& catalogue, std::string_view name
     return next;
 }
 
-// An upload could otherwise put its name into a new keyspace, and its chunks into one that goes.
+// Otherwise an upload could store its name in a new keyspace and its chunks in a dropped one.
 Result<void> check_unit_stays(const Catalogue& catalogue, std::string_view name) {
     if (content_of_unit(name).empty() ||
         std::ranges::none_of(members_of_unit(catalogue, unit_of(name)), is_going))

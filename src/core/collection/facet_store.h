@@ -1,7 +1,7 @@
 // core/collection/facet_store.h: the one collection of a facet's keyspace during one command
 // (core/store/facet.h). A facet derives its own store from it.
 // 1. Every key here is an element's own key, without the prefix of the collection.
-// 2. The first write makes the collection. A command that has written ends with store_head().
+// 2. The first write creates the collection. A command that has written ends with store_head().
 // 3. Writes count as work, so a command with many of them leaves the event loop.
 // Threading: it lives for one evaluation.
 #pragma once
@@ -19,7 +19,7 @@ public:
     explicit FacetStore(Run& run);
 
     Run& run() const { return run_; }
-    // The command is about to do as much work as reading so many bytes, and may leave the shard.
+    // Announces work equal to reading `bytes` bytes. The command may then run off the event loop.
     void expect(uint64_t bytes) { run_.elements.expect(bytes); }
 
     std::optional<Bytes> get(std::string_view key);
@@ -30,11 +30,11 @@ public:
     }
     std::vector<Pair> range(std::string_view from, std::string_view to, size_t limit,
                             Direction direction = Direction::Up);
-    // The first elements whose keys begin with `prefix`, and are not before `from`.
+    // Returns up to `limit` elements whose keys begin with `prefix` and are not less than `from`.
     std::vector<Pair> with_prefix(std::string_view prefix, size_t limit,
                                   std::string_view from = {});
-    // Up to `count` of the elements with the prefix, and whether more follow. The first function
-    // begins at the key `from`, and the second one behind the key `after`.
+    // These return up to `count` elements with the prefix, and whether more follow. page_from()
+    // begins at the key `from`, and page() after the key `after`.
     Page<Pair> page_from(std::string_view prefix, std::string_view from, size_t count);
     Page<Pair> page(std::string_view prefix, std::string after, size_t count) {
         return page_from(prefix, after += '\0', count);
@@ -43,19 +43,19 @@ public:
     void put(std::string_view key, Bytes value);
     void put_as(std::string_view key, const auto& value) { put(key, members::encode(value)); }
     void remove(std::string_view key);
-    // One write, however many keys there are. The engine then drops whole files.
+    // Deletes the range with a single write, which lets the engine drop whole files.
     void remove_range(std::string_view from, std::string_view to);
 
-    // The writes of this command so far, and the bytes of its puts.
+    // These count the command's writes so far, and the bytes of its puts.
     size_t writes() const { return writes_; }
     size_t written_bytes() const { return written_bytes_; }
 
 protected:
     bool exists() const { return !prefix_.empty(); }
-    // The head is the facet's part of the collection's own record. It is empty at first.
+    // The head is the facet's part of the collection's own record. A new head is empty.
     Bytes stored_head() const;
     void store_head(const Bytes& head);
-    // The stored elements count as absent from here on, and the first write drops them.
+    // Treats the stored elements as absent from here on. The next write deletes them.
     void abandon() { prefix_ = {}; }
 
 private:
@@ -67,13 +67,13 @@ private:
     size_t writes_ = 0, written_bytes_ = 0;
 };
 
-// Records that a command decodes once, changes in place, and writes back at its end.
+// Caches records that a command decodes once, changes in place, and writes back at its end.
 template <typename Record>
 class RecordCache {
 public:
     struct Entry {
-        std::optional<Record> value;  // to reset it removes the record
-        Bytes stored;                 // what the store has at the key, or empty
+        std::optional<Record> value;  // resetting this value deletes the record
+        Bytes stored;                 // the encoded record in the store, or empty
     };
 
     // Reads the record at its first use. The reference lasts as long as the cache.
@@ -84,7 +84,7 @@ public:
                 at->second = {members::decode<Record>(*stored).value(), *stored};
         return at->second.value;
     }
-    // The same as a pointer, which is null if there is no such record.
+    // Like load(), but returns a pointer, which is null if the record does not exist.
     Record* find(FacetStore& store, const std::string& key) {
         std::optional<Record>& value = load(store, key);
         return value ? &*value : nullptr;

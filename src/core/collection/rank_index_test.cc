@@ -1,5 +1,5 @@
-// Places, ranks and ranges of an order, against a sorted map, while it grows and shrinks through
-// all of its levels.
+// Compares the positions, ranks and ranges of a RankIndex with a sorted map, while the index grows
+// and shrinks through all of its levels.
 #include "core/collection/rank_index.h"
 
 #include <gtest/gtest.h>
@@ -10,7 +10,7 @@
 namespace asterias::kv {
 namespace {
 
-// One collection whose record is written after each change, as a command does it.
+// A collection whose record is stored after each change, as it is after a command.
 class Subject {
 public:
     template <typename Change>
@@ -70,7 +70,7 @@ void compare(RankIndex& order, const std::map<std::string, std::string>& model, 
     EXPECT_EQ(below.size(), std::min<size_t>(place, 3));
 }
 
-// Some neighbours from any place on, or from one of the ends.
+// Erases a run of adjacent elements, at a random position or at either end.
 void erase_neighbours(RankIndex& order, std::map<std::string, std::string>& model, Prng& prng) {
     const size_t count = std::min<size_t>(prng.below(700), model.size() - 1);
     size_t place = prng.chance(0.5) ? prng.below(model.size() - count + 1) : 0;
@@ -82,7 +82,7 @@ void erase_neighbours(RankIndex& order, std::map<std::string, std::string>& mode
     EXPECT_TRUE(order.surely_within(model.begin()->first, model.rbegin()->first + '\0'));
 }
 
-// Grows to `most` elements, shrinks to a few, and grows again. `draw` makes a key.
+// Grows the index to `most` elements and shrinks it to a few, twice. `draw` generates a key.
 template <typename Draw>
 void run(uint64_t seed, size_t most, Draw draw) {
     Prng prng(seed);
@@ -99,7 +99,7 @@ void run(uint64_t seed, size_t most, Draw draw) {
                             if (!model.emplace(key, value).second) continue;
                             order.insert(key, Bytes::copy(value));
                         } else if (model.size() > 1) {
-                            // At either end, as queues do, or anywhere.
+                            // Erases at either end, as a queue does, or at a random position.
                             auto at = prng.chance(0.5) ? model.begin() : std::prev(model.end());
                             if (prng.chance(0.3)) at = model.lower_bound(draw(prng));
                             if (at == model.end()) continue;
@@ -124,7 +124,7 @@ TEST(RankIndex, GrowsAtItsEnds) {
     run(7, 26'000, [&](Prng& prng) { return std::to_string(prng.chance(0.5) ? --left : ++right); });
 }
 
-// Small and changed one by one, so that ends are emptied and split while they are not settled.
+// Changes a small index one element at a time, so that unsettled ends are emptied and split.
 TEST(RankIndex, KnowsEveryPlaceWhileItsEndsMove) {
     Prng prng(3);
     Subject subject;

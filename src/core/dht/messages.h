@@ -15,13 +15,13 @@
 namespace asterias::dht {
 
 inline constexpr size_t kCopies = 20;        // Kademlia's k, which is also the size of a bucket
-inline constexpr size_t kProvidersMax = 64;  // that a member stores for one file
+inline constexpr size_t kProvidersMax = 64;  // providers that a member stores per file
 inline constexpr uint64_t kLifeDaysMax = 3650;
 inline constexpr uint64_t kLifeMsMax = kLifeDaysMax * 86'400'000;
 inline constexpr uint64_t kVersionMax = uint64_t{1} << 62;
 inline constexpr size_t kMessageBytesMax = 1280;
 
-// The order of the values of one key. The random `draw` decides between equal counts.
+// Orders the values of one key. The random `draw` breaks ties between equal counts.
 struct Version {
     uint64_t count = 0;  // or 0 for no value
     uint64_t draw = 0;
@@ -29,8 +29,8 @@ struct Version {
     auto fields(this auto& self) { return std::tie(self.count, self.draw); }
 };
 
-// Times are what remains, so clocks need not agree. An expired value is kept for as long as an
-// older one may live, which would otherwise come back.
+// Times are remaining durations, so clocks need not agree. An expired value is kept as long as an
+// older value may live, because the older value would otherwise reappear.
 struct Value {
     Version version{};
     uint64_t life_ms = 0, kept_ms = 0;
@@ -40,7 +40,7 @@ struct Value {
     }
 };
 
-// What a reply has besides contacts. Repair is Value, from a member that restores the copies.
+// Selects what a reply carries besides contacts. Repair is like Value, but for re-replication.
 enum class Wanted : uint8_t { Contacts, Version, Value, Repair, Providers };
 
 struct Find {
@@ -48,7 +48,7 @@ struct Find {
     uint64_t request = 0, position = 0;
     Wanted wanted = Wanted::Contacts;
     std::string key{};
-    Version known{};  // the bytes of a value come only if it is newer
+    Version known{};  // the reply has the value's bytes only if its version is newer
     auto fields(this auto& self) {
         return std::tie(self.request, self.position, self.wanted, self.key, self.known);
     }
@@ -86,11 +86,11 @@ struct Stored {
     auto fields(this auto& self) { return std::tie(self.request, self.had_room); }
 };
 
-// The index is the first byte of a datagram, so new kinds go to the end.
+// The variant's index is the first byte of a datagram, so add new kinds at the end.
 using Message = std::variant<Find, Found, Store, Provide, Stored>;
 
 Bytes encode(const Message& message);
-// Nothing if the bytes are malformed or exceed a bound.
+// Returns nullopt if the bytes are malformed or exceed a limit.
 std::optional<Message> decode(const Bytes& bytes);
 
 }  // namespace asterias::dht

@@ -24,14 +24,14 @@ public:
         Instant expires, dropped, repair_due;
     };
 
-    // Keeps the newer value. False if there is no room.
+    // Stores the value unless a newer one is stored. Returns false if there is no room.
     bool store(const std::string& key, const Value& value, Instant now);
     Value value_of(const std::string& key, Instant now) const;
     Held* find(const std::string& key);
     std::map<std::string, Held>& values() { return values_; }
     size_t value_count() const { return values_.size(); }
 
-    // False if there is no room.
+    // Returns false if there is no room for the provider.
     bool set_provider(uint64_t position, NodeId member, Holding holding, Instant now);
     std::vector<NodeId> providers_of(uint64_t position) const;
 

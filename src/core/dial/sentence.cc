@@ -14,7 +14,7 @@ std::string majority_of(uint32_t copies) {
     return to_string(copies / 2 + 1) + " of its " + to_string(copies) + " replicas";
 }
 
-// Empty if reads are linearizable.
+// Describes how stale reads may be. Returns an empty string if reads are linearizable.
 std::string stale_reads(const Choice& usual) {
     const uint32_t age_ms = usual.age_ms.value_or(usual.lag ? kUsualAgeMs : 0);
     return age_ms ? "; a replica that is cut off answers reads for up to " + text_of_ms(age_ms)

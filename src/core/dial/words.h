@@ -10,10 +10,10 @@
 
 namespace asterias::dial {
 
-// What the words of a choice say. They add to what was chosen before.
+// A parsed consistency choice, which adds to the earlier choices.
 struct Words {
     Choice choice{};
-    bool forgets = false;  // `default`: what was chosen before no longer counts
+    bool forgets = false;  // `default`: discards the earlier choices
     bool is_own = false;   // `own`: reads see the writes of their connection
     std::optional<Token> token{};
     std::string context{};
@@ -24,15 +24,15 @@ struct Words {
 // Commas or blanks separate the words, and letter case does not matter. Errors: InvalidArgument,
 // which names the word.
 Result<Words> parse_words(std::string_view text);
-// "default" if nothing is chosen. parse_words() reads it back.
+// Formats the choice for parse_words(). Returns "default" if no member is set.
 std::string text_of(const Choice& choice);
 
-// Letters and digits, with a checksum.
+// Encodes the token as letters and digits, with a checksum.
 std::string text_of(const Token& token);
 std::optional<Token> parse_token(std::string_view text);
 
 std::optional<Mode> parse_mode(std::string_view name);
-// In the largest unit that leaves a whole number, such as 1500ms or 2s.
+// Formats a time in the largest unit that gives a whole number, such as 1500ms or 2s.
 std::string text_of_ms(uint32_t millis);
 
 }  // namespace asterias::dial

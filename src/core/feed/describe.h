@@ -1,9 +1,9 @@
-// core/feed/describe.h: the events of one command, made of its writes and its notices.
+// core/feed/describe.h: the events of one command, derived from its writes and its notices.
 // 1. Each key whose record is written has exactly one event Put or Delete, unless all its notices
 //    have an empty name.
 // 2. A flush comes first, as it does among the writes.
-// 3. The events take kCommandEventsBytesMax at most. Values go first, then steps. If the keys
-//    alone take more, there is one Overflow.
+// 3. The events take kCommandEventsBytesMax at most. Values are dropped first, then steps. If
+//    the keys alone take more, there is one Overflow.
 // 4. The Put of the collection of a facet has a value, too: the records of its ordered space.
 #pragma once
 
@@ -13,13 +13,13 @@
 
 namespace asterias::feed {
 
-// Why a key was written, if no notice says so. `name` lives for ever.
+// The reason for a write that has no notice. `name` must have static storage.
 struct Cause {
     std::string_view name;
     char family = 0;
 };
 
-// Leaves the place and the author of the events empty.
+// Returns the events of a command, with their place and author left empty.
 Events describe(const std::vector<kv::Write>& writes, const std::vector<kv::Notice>& notices,
                 Cause otherwise);
 size_t bytes_of(const Events& events);

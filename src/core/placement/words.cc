@@ -1,4 +1,4 @@
-// Moves and placements in words, for the log, `asterias node` and `asterias why`.
+// Describes moves and placements in words, for the log, `asterias node` and `asterias why`.
 #include <algorithm>
 #include <map>
 

@@ -9,8 +9,8 @@
 
 namespace asterias::recovery {
 
-// The multiples of kIndexJump that recoveries have passed since a record got the version `stored`,
-// or 0. A recovery passes at least two of them at once, and writes pass one at a time.
+// Returns how many multiples of kIndexJump recoveries have skipped since revision `stored`, or 0. A
+// recovery skips at least two multiples at once, while writes pass only one at a time.
 inline int64_t jumps_between(kv::Revision stored, kv::Revision now) {
     const auto multiples = [](kv::Revision revision) {
         return static_cast<int64_t>((revision.value >> kv::kRevisionBits) / kIndexJump);
@@ -19,7 +19,7 @@ inline int64_t jumps_between(kv::Revision stored, kv::Revision now) {
     return passed >= 2 ? passed : 0;
 }
 
-// The time by which a restore raises numbers: from the year 2026 on, and at most about 60 years.
+// Returns the milliseconds since 2026, capped at about 60 years. A restore raises numbers by them.
 inline int64_t clock_ms_for_jumps(int64_t now_ms) {
     return std::clamp<int64_t>(now_ms - 1'767'225'600'000, 0, 2'000'000'000'000);
 }

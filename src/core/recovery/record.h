@@ -14,8 +14,8 @@ namespace asterias::recovery {
 
 inline constexpr Incarnation kFirstIncarnation{1};
 
-// The replica that continues a group as its only voter. It applies its whole log, and then goes on
-// behind `index`, which is far above every entry that the lost replicas can have.
+// The replica that continues a group as its only voter. It applies its whole log and then resumes
+// after `index`, which is far above every entry that the lost replicas can have.
 struct Seed {
     GroupId group;
     NodeId node;
@@ -28,35 +28,35 @@ struct Seed {
 
 struct Survivor {
     NodeId node;
-    uint64_t nonce = 0;  // of its directory
+    uint64_t nonce = 0;  // identifies the node's data directory
     bool operator==(const Survivor&) const = default;
 };
 
 struct Record {
     std::vector<Incarnation> incarnations;  // one for each recovery, the oldest first
     std::vector<Survivor> survivors;        // of the last recovery
-    std::vector<Seed> seeds;                // the last one of each group, ascending by group
+    std::vector<Seed> seeds;                // the latest seed of each group, sorted by group
     bool operator==(const Record&) const = default;
 
     Incarnation incarnation() const;
-    // Whether this cluster had that incarnation before its present one.
+    // Returns true if `earlier` is a previous incarnation of this cluster.
     bool has_left(Incarnation earlier) const;
     bool has_survivor(NodeId node) const;
     const Seed* seed_of(GroupId group) const;
 };
 
 Bytes encode(const Record& record);
-// Empty bytes are a cluster that was never recovered. Errors: Corrupt, Unsupported.
+// Empty bytes mean that the cluster was never recovered. Errors: Corrupt, Unsupported.
 Result<Record> decode_record(const Bytes& bytes);
-// An invalid section counts as an empty one. judge() keeps such a catalogue out of a node.
+// Treats an invalid section as empty. judge() keeps a node from adopting such a catalogue.
 Record record_of(const catalogue::Catalogue& catalogue);
 
 enum class Verdict : uint8_t {
     Adopt,    // the same incarnation, or a later one in which the node takes part
     LeftOut,  // the cluster was recovered without this directory
-    Ignore,   // an earlier incarnation, or one that another recovery made of an earlier one
+    Ignore,   // an earlier incarnation, or one that another recovery derived from an earlier one
 };
-// What the node `self`, which knows `own`, does with a catalogue of a higher generation.
+// Decides what node `self`, whose catalogue is `own`, does with the newer catalogue `offered`.
 Verdict judge(const catalogue::Catalogue& own, const catalogue::Catalogue& offered, Survivor self);
 
 }  // namespace asterias::recovery

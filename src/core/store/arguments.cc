@@ -21,7 +21,7 @@ bool parse_integer(std::string_view text, int64_t& out) {
 }
 
 bool parse_float(std::string_view text, long double& out) {
-    char buffer[5 * 1024];  // the largest has 4,933 digits
+    char buffer[5 * 1024];  // the largest long double has 4,933 digits
     if (text.empty() || text.size() >= sizeof buffer) return false;
     const char c = text[0];
     if (c == ' ' || (c >= '\t' && c <= '\r')) return false;
@@ -56,7 +56,7 @@ Reply wrong_arity(const Run& run) {
     return error_of("ERR wrong number of arguments for '" + name + "' command");
 }
 
-// Beyond some 292 million years Redis' number of milliseconds turns negative.
+// A timeout above about 292 million years counts as negative, because it overflows in Redis.
 std::optional<Reply> timeout_error(const Bytes& argument) {
     constexpr long double kEnd = 9223372036854775808.0L;
     long double seconds = 0;

@@ -9,7 +9,7 @@ namespace asterias::kv {
 
 namespace {
 
-// The flags of the rows that matter here.
+// The flags that the rows of commands.def use. Flags that this file ignores are 0.
 constexpr uint32_t kWrite = 1, kDenyOom = 2, kUnnamedKeys = 4, kWholeStrings = 1u << 20,
                    kRefusesQuietly = 1u << 21;
 [[maybe_unused]] constexpr uint32_t kReadOnly = 0, kFast = 0, kBlocking = 0, kMovableKeys = 0,
@@ -46,7 +46,7 @@ constexpr std::array<CallRow, kCallNumbersMax> kRows = [] {
     return rows;
 }();
 
-// A number that is given twice is a duplicate case here, which does not compile.
+// A call number that is used twice becomes a duplicate case here, and fails to compile.
 constexpr bool is_given(int64_t number) {
     switch (number) {
 #define CALL_ID(n, id) case n:

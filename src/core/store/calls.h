@@ -20,26 +20,26 @@ inline constexpr int64_t kCallNumbersMax = 1024;
 inline constexpr int64_t kPositionCall = 508;  // service/replica/modes/position.h
 enum class LeaseStep : int16_t { Renew = 509, Look = 510, Note = 511 };
 
-// How many keys and values a command has at least, by its arity.
+// The minimum numbers of keys and values of a command, derived from its arity.
 struct CallSize {
     size_t keys, values;
 };
 
 struct CallRow {
-    int64_t number;  // Command::number; 0: none
+    int64_t number;  // Command::number, or 0 for an unused row
     std::string_view name;
     bool write, grows;              // as in OpTraits
-    bool unnamed_keys;              // it reads keys that are not among its arguments
-    bool whole_strings;             // it needs the whole record of a string, not just the beginning
-    Level level;                    // that the cluster needs: replies stand in the log, too
-    CallSize least;                 // else the answer is an error
-    bool refuses_quietly = false;   // it needs no log entry if it changes nothing
-    bool errors_are_fatal = false;  // from this call on, an error takes its transaction back
+    bool unnamed_keys;              // the call reads keys that are not among its arguments
+    bool whole_strings;             // the call needs whole strings, not just their beginning
+    Level level;                    // the cluster level needed, also for the logged reply
+    CallSize least;                 // a call with fewer arguments gets an error
+    bool refuses_quietly = false;   // the call needs no log entry if it changes nothing
+    bool errors_are_fatal = false;  // from this call on, an error rolls the transaction back
 };
 
 // Returns null if this version does not know the number.
 const CallRow* find_call(int64_t number);
-// The number of FacetRow::timer_call, or 0 if the facet has none.
+// Returns the call number of FacetRow::timer_call, or 0 if the facet has none.
 int64_t timer_call_of(Facet facet);
 
 // Makes a call on the collection of the facet.
@@ -49,8 +49,8 @@ auto typed_call(Facet facet, auto call, const auto& argument, size_t bytes_expec
     return facet_call(facet, std::to_underlying(call), {members::encode(argument, bytes_expected)});
 }
 
-// The answer to a typed call, or nothing if the reply is a refusal or an error. An answer may have
-// a member after_decoding(), which this function calls.
+// Decodes the answer to a typed call. Returns nullopt if the reply is a refusal or an error. Calls
+// the answer's member after_decoding() if it has one.
 template <typename Answer>
 std::optional<Answer> answer_in(const Reply& reply) {
     if (reply.kind != Reply::Kind::Bulk) return std::nullopt;
@@ -60,8 +60,8 @@ std::optional<Answer> answer_in(const Reply& reply) {
     return answer;
 }
 
-// The own key of an element in the collection of a facet: the letter of its table, and then each
-// part. A text stands as it is, and a number has eight bytes, so that keys sort by it.
+// Builds the key of an element in a facet's collection: the letter of its table, then each part.
+// Strings are copied unchanged, and numbers take eight bytes, so that keys sort numerically.
 template <typename Table>
     requires std::is_enum_v<Table>
 std::string key_of(Table table, const auto&... parts) {
@@ -76,7 +76,7 @@ std::string key_of(Table table, const auto&... parts) {
     return key;
 }
 
-// A part of a list. The caller asks for the items behind the last one while the page has more.
+// One page of a list. While `has_more` is true, the caller asks for the items after the last one.
 template <typename Item>
 struct Page {
     std::vector<Item> items{};

@@ -7,7 +7,7 @@
 
 namespace asterias::kv {
 namespace {
-constexpr size_t kKeyspaceEnd = 5;  // in an engine key
+constexpr size_t kKeyspaceEnd = 5;  // the offset after the keyspace id in an engine key
 
 bool is_well_formed(const Item& item) {
     if (item.key.empty() || item.value.empty()) return false;
@@ -21,13 +21,13 @@ bool is_loadable(const Record& record) {
     if (record.type == Type::String && !record.in_pieces) return true;
     if (record.value.size() > kInlineRecordMost) return false;
     if (record.type == Type::Stream || record.type == Type::Internal)
-        return !spread_id(record).empty();  // it may have no elements
+        return !spread_id(record).empty();  // these types may have no elements
     if (spread_id(record).empty()) return !record.in_pieces;
     const uint64_t size = spread_size(record);
     return size > 0 && (!record.in_pieces || size <= kValueBytesMax);
 }
 
-// A door writes a stored reply as it is, and a router takes MOVED for a message to itself.
+// Doors send a stored reply unchecked, and a router would follow a stored MOVED as a redirect.
 bool is_loadable(const Reply& reply) {
     using enum Reply::Kind;
     const std::string_view text = reply.text.view();
@@ -88,7 +88,7 @@ Write in_keyspace(Write write, KeyspaceId keyspace) {
         out.append(key.view().substr(std::min(key.size(), kKeyspaceEnd)));
         return out.take();
     };
-    // The end of a prefix may lie in the next keyspace.
+    // The end of a prefix range may be in the next keyspace, so that end is recomputed.
     const bool is_prefix = !write.until.empty() && write.until == after_prefix(write.key);
     write.key = moved(write.key);
     if (!write.until.empty())

@@ -13,12 +13,12 @@ namespace asterias::kv {
 
 struct Item {
     Space space = Space::Data;
-    // Data: the database and the user key. Requests: the client. An element: its own part.
+    // The database and user key (Data), the client (Requests), or an element's own key.
     Bytes key;
     Bytes value;
     bool operator==(const Item&) const = default;
 
-    // Of Data.
+    // Both require: `space` is Space::Data.
     uint16_t database() const { return static_cast<uint16_t>(key[0] << 8 | key[1]); }
     std::string_view user_key() const { return key.view().substr(2); }
 };
@@ -27,28 +27,28 @@ void encode(wire::Writer& out, const Item& item);
 // The items are slices of `bytes`. Errors: Corrupt.
 Result<std::vector<Item>> decode_items(const Bytes& bytes);
 
-// False for an item that no command stores, and that could harm a node outside the evaluation of a
-// command. Whether the items of a collection agree is checked by the commands that read them.
+// Returns false for an item that no command writes and that could harm a node outside a command's
+// evaluation. The commands that read a collection check that its items are consistent.
 bool is_loadable(const Item& item);
 
-// The spaces in which collections have elements, in ascending order.
+// Returns the spaces in which collections store elements, in ascending order.
 const std::vector<Space>& element_spaces();
 // Changes the id in the record of a spread collection.
 void set_spread_id(Record& record, std::string_view id);
-// The same write of a key, an element or a result, or of a range of them, in another keyspace.
+// Translates a write of a key, an element, a result, or a range of them into another keyspace.
 Write in_keyspace(Write write, KeyspaceId keyspace);
-// The bytes of a list of writes. The reader turns failed on bad bytes.
+// These encode and decode a list of writes. Malformed bytes put the reader into its failed state.
 void write_writes(wire::Writer& out, const std::vector<Write>& writes);
 std::vector<Write> read_writes(wire::Reader& in);
-// The item of a record of the engine. Errors: those of decode_record().
+// Converts a record of the engine into an item. Errors: as decode_record().
 Result<Item> item_of(const Bytes& key, const Bytes& value);
 
 // Command::number of Op::Backup. number2 is the number of the view, which the client chooses.
 enum class ViewStep : uint8_t {
-    Open,   // [log index, estimated keys, label of an unfinished restore]
-    Read,   // value: a cursor, or empty. [next cursor or empty, items, microseconds, log index]
-    Keep,   // renews the lease
-    Close,  // always OK
+    Open,   // replies [log index, estimated keys, label of an unfinished restore]
+    Read,   // takes a cursor or ""; replies [next cursor or "", items, microseconds, log index]
+    Keep,   // renews the lease of the view
+    Close,  // always replies OK
 };
 inline constexpr std::string_view kNoView =
     "NOVIEW the leader has changed, or the view was not used for too long (backup-view-lease)";
@@ -59,11 +59,11 @@ inline constexpr std::string_view kNoKeyspace = "NOKEYSPACE this keyspace does n
 // need Level::Sections, and continue the numbers of ViewStep. The reply is kNoView if the hold does
 // not belong to this view.
 enum class CutStep : uint8_t {
-    // value: the lease in milliseconds, as a decimal text. No transaction over groups begins here.
-    // OK when none is left.
+    // Keeps new cross-group transactions from starting in this group, and replies OK when none is
+    // left. The value is the lease in milliseconds, as decimal text.
     Hold = 4,
-    Freeze = 5,   // no write is evaluated either. Opens the view, and answers as ViewStep::Open
-    Release = 6,  // ends the hold. OK if one leader has kept it until now
+    Freeze = 5,   // also stops writes, opens the view, and replies like ViewStep::Open
+    Release = 6,  // ends the hold, and replies OK if one leader kept it throughout
 };
 
 template <typename Step>

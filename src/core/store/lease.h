@@ -3,32 +3,32 @@
 // 1. A timer is a key of kLeaseDatabase, whose name is the id of the lease.
 // 2. A lease lasts at least for its time to live, counted from when its grant or its last renewal
 //    was sent.
-// 3. When its time is up, the leader runs FacetRow::timer_call until that has ended the timer.
+// 3. When its time is up, the leader runs FacetRow::timer_call until the call deletes the timer.
 #pragma once
 
 #include "core/store/calls.h"
 
 namespace asterias::kv {
 
-// Longer leases write down what is left of them, so that changes of leader do not keep them alive.
+// Longer leases persist their remaining time, so that leader changes do not keep them alive.
 inline constexpr int64_t kShortLeaseMs = 10'000;
 inline constexpr int64_t kLeaseMsMost = int64_t{100} * 365 * 24 * 3600 * 1000;
 
 struct LeaseTimer {
     int64_t ttl_ms = 0;
-    int64_t left_ms = 0;  // if not 0, a new leader gives it this instead of ttl_ms
-    uint64_t era = 0;     // if not 0, it ends when a later era begins (fence.h)
+    int64_t left_ms = 0;  // if not 0, a new leader uses this time instead of ttl_ms
+    uint64_t era = 0;     // if not 0, the lease ends when a later era begins (fence.h)
     bool operator==(const LeaseTimer&) const = default;
 };
 Bytes encode(const LeaseTimer& timer);
 // Errors: Corrupt.
 Result<LeaseTimer> decode_lease_timer(const Bytes& bytes);
 
-// Neither reads the timer. To begin a lease again starts its time anew.
+// Neither function reads the timer. Calling begin_lease() again restarts the lease's time.
 void begin_lease(Run& run, std::string_view id, int64_t ttl_ms, uint64_t era = 0);
 void end_lease(Run& run, std::string_view id);
 
-// The call that the leader runs when the lease with this ID has expired.
+// Returns the call that the leader runs when the lease with this ID has expired.
 Command timer_command(Facet facet, Bytes id);
 
 // The leader evaluates a LeaseStep itself. The reply is [milliseconds left, time to live], or nil

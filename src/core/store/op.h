@@ -10,7 +10,7 @@
 
 namespace asterias::kv {
 
-struct Command;  // command.h
+struct Command;
 
 enum class Op : uint8_t {
     Get = 1,
@@ -20,49 +20,49 @@ enum class Op : uint8_t {
     IncrBy = 5,  // number: the increment
     MGet = 6,
     MSet = 7,
-    Ttl = 8,       // milliseconds left, or kAbsolute: the deadline; -1 no expiry, -2 no key
-    ExpireAt = 9,  // number: absolute milliseconds, or relative with kRelative; sets the deadline
+    Ttl = 8,       // replies ms left, or the deadline with kAbsolute; -1 no expiry, -2 no key
+    ExpireAt = 9,  // sets the deadline to `number` ms, which is absolute unless kRelative
     Persist = 10,
     Type = 11,
     StrLen = 12,
     Append = 13,
     GetDel = 14,
-    GetEx = 15,        // as Get; kExpire: number becomes the deadline, kPersist: there is none
-    MSetNx = 16,       // all or, if one of the keys exists, none; 1 or 0
+    GetEx = 15,        // Get that sets the deadline (kExpire) or removes it (kPersist)
+    MSetNx = 16,       // sets all keys and replies 1, or replies 0 if any key exists
     IncrByFloat = 17,  // value: the increment as text
     SetRange = 18,     // number: offset, not negative
-    GetRange = 19,     // number, number2: first and last byte; negative: from the end
+    GetRange = 19,     // number, number2: first and last byte, from the end if negative
     Lcs = 20,     // two keys; kLength, kIndexes, kMatchLengths; number: the shortest match shown
-    Rename = 21,  // two keys; kNx: only if the second is absent, 1 or 0
-    Copy = 22,  // two keys, the second in database `number`; kReplace; kTake: the first goes; 1, 0
-    Object = 23,  // number: an Asked
+    Rename = 21,  // two keys; with kNx, only if the second is absent, and replies 1 or 0
+    Copy = 22,    // two keys, the second in database `number`; kReplace, kTake; replies 1 or 0
+    Object = 23,  // number: a value of the enum Asked
     // Returns for each key a number that changes whenever the key does, which WATCH compares. It is
     // negative while the key is absent, and may then change more often than the key.
     Version = 24,
-    // Only in a batch: goes on if Version still answers `number`, else the batch is Nil.
+    // Valid only in a batch. Unless Version still returns `number`, the batch replies Nil.
     IfVersion = 25,
     // Runs the commands of `batch` atomically and in order, and returns the replies of all but
     // IfVersion. An error does not stop the batch, but an exceeded limit fails all of it.
     // With a value it is a step of a transaction over groups (core/transaction/step.h).
     Batch = 26,
     // Commands without keys, on all keys of the keyspace in `database`; see core/store/span.h.
-    Flush = 27,  // deletes them; number: 1 in every database
+    Flush = 27,  // deletes the keys, in every database if `number` is 1
     Count = 28,
     Keys = 29,  // values: a glob pattern
-    // values: a glob pattern, the user key to begin at; number: how many records to look at;
+    // values: a glob pattern and the user key to begin at. number: how many records to examine.
     // number2: 0 for any type, 1 for an unknown type, or else the number of the type plus 1.
-    // [where to go on, or nil; [keys]]
+    // Replies [the key to resume at, or nil; [keys]].
     Scan = 30,
-    RandomKey = 31,  // [how many there are; one of them, or nil]
-    // value: an order of core/catalogue, which evaluates it. No door makes one.
+    RandomKey = 31,  // replies [the number of keys; a random key, or nil]
+    // Internal. The value is an order that core/catalogue evaluates. Clients cannot send one.
     Boundary = 32,
-    // A row of facet/all/commands.def, named by `number`; values: its arguments that are no keys,
-    // as the client sent them. The row's function parses them.
+    // Runs the row of facet/all/commands.def that `number` selects. The values are the arguments
+    // other than keys, as the client sent them. The row's function parses them.
     Call = 33,
-    // These two go to the group of `keyspace`, also while keys move.
+    // Backup and Restore go to the group of `keyspace`, even while keys move.
     Backup = 34,   // reads a frozen view; see ViewStep in items.h
     Restore = 35,  // value: a step of core/catalogue/restore.h, which evaluates it
-    // value: a step of core/transaction/step.h that writes, or one that reads. No door makes one.
+    // Internal steps of core/transaction/step.h. Step writes, and Peek only reads.
     Step = 36,
     Peek = 37,
 };
@@ -72,12 +72,12 @@ inline constexpr uint8_t kLastOp = 37;
 struct OpTraits {
     static constexpr uint8_t kMany = 255;
     uint8_t keys_least, keys_most;
-    uint8_t values;     // kMany: one per key
-    bool write;         // may change state by itself
-    bool grows;         // takes more space than it gives back
-    bool needs_values;  // if not, it reads records without their values; see part_read()
-    bool span;          // a read of all keys, not evaluated with the others, in no batch
-    bool strings;       // an error if a key holds anything else
+    uint8_t values;     // the number of values, or kMany for one per key
+    bool write;         // the operation may change state by itself
+    bool grows;         // the operation uses more space than it frees
+    bool needs_values;  // if false, records are read without their values; see part_read()
+    bool span;          // reads all keys, is evaluated separately, and cannot be in a batch
+    bool strings;       // the operation fails if a key holds a type other than string
 };
 const OpTraits& traits(Op op);
 
@@ -91,12 +91,12 @@ inline constexpr uint16_t kRelative = 32;   // `number` counts from the leader's
 inline constexpr uint16_t kGt = 64;         // ExpireAt: only if later than the present deadline
 inline constexpr uint16_t kLt = 128;        // ExpireAt: only if sooner
 inline constexpr uint16_t kAbsolute = 256;  // Ttl: the deadline itself
-inline constexpr uint16_t kPersist = 512;   // GetEx: no deadline any more
-inline constexpr uint16_t kReplace = 1024;  // Copy: also over a key that exists
-inline constexpr uint16_t kTake = 2048;     // Copy: the source goes away (MOVE)
-inline constexpr uint16_t kLength = 4096;   // Lcs: how long it is
-inline constexpr uint16_t kIndexes = 8192;  // Lcs: where the matches are
-inline constexpr uint16_t kMatchLengths = 16384;  // Lcs: with kIndexes, how long each is
+inline constexpr uint16_t kPersist = 512;   // GetEx: remove the deadline
+inline constexpr uint16_t kReplace = 1024;  // Copy: overwrite an existing key
+inline constexpr uint16_t kTake = 2048;     // Copy: delete the source (MOVE)
+inline constexpr uint16_t kLength = 4096;   // Lcs: reply only the length
+inline constexpr uint16_t kIndexes = 8192;  // Lcs: reply the positions of the matches
+inline constexpr uint16_t kMatchLengths = 16384;  // Lcs: with kIndexes, add their lengths
 }  // namespace flag
 
 // Command::number2 of Set, GetEx and ExpireAt: the command that an error about the deadline names.
@@ -106,10 +106,10 @@ inline constexpr uint8_t kLastVerb = static_cast<uint8_t>(Verb::PExpire);
 enum class Asked : uint8_t { Encoding, References, IdleSeconds, Frequency, Bytes };
 inline constexpr uint8_t kLastAsked = static_cast<uint8_t>(Asked::Bytes);
 
-// The identity that a user gives a request with ASTERIAS.REQUEST. A pair of client and sequence
-// takes effect once, through whichever connection or node it comes.
+// The identity that a user gives a request with ASTERIAS.REQUEST. Each pair of client and sequence
+// takes effect once, even if it is resent through another connection or node.
 struct ClientRequest {
-    Bytes client;  // empty: none
+    Bytes client;  // empty if the request has no identity
     uint64_t sequence = 0;
     bool operator==(const ClientRequest&) const = default;
 };
@@ -123,7 +123,7 @@ struct CommandView {
     const std::vector<Bytes>& values;
     const Command& whole;
 
-    bool is_write() const;  // as Command::is_write()
+    bool is_write() const;
 };
 
 }  // namespace asterias::kv

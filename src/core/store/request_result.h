@@ -11,10 +11,10 @@ namespace asterias::kv {
 struct RequestResult {
     uint64_t sequence;
     Reply reply;
-    int64_t deadline_ms = 0;  // from then on it may be deleted; 0: never
+    int64_t deadline_ms = 0;  // when the result may be deleted, or 0 for never
     // The prefix of the request's keys, or empty if they have none. Requires a deadline.
     std::optional<Bytes> prefix{};
-    std::optional<uint32_t> slot{};  // of its first key; requires a prefix
+    std::optional<uint32_t> slot{};  // the slot of the request's first key; requires a prefix
 };
 
 // A deadline needs Level::Collections, a prefix Level::Overtaking, and a slot Level::Sections.
@@ -22,7 +22,7 @@ Bytes encode(const RequestResult& result);
 Result<RequestResult> decode_request_result(const Bytes& bytes);
 
 inline constexpr size_t kResultHeadBytes = 9;
-// Needs only the first kResultHeadBytes.
+// Reads the deadline from the first kResultHeadBytes of an encoded result.
 int64_t deadline_of_result(const Bytes& head);
 
 }  // namespace asterias::kv

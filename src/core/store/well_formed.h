@@ -1,5 +1,5 @@
-// core/store/well_formed.h: what takes the place of an evaluation that has gone wrong. An entry
-// that other nodes cannot decode would stop the group on every replica, and again at each start.
+// core/store/well_formed.h: replaces a faulty evaluation with an error reply. A log entry that
+// other nodes cannot decode would stop the group on every replica, and again at each start.
 #pragma once
 
 #include "core/store/evaluation.h"
@@ -11,12 +11,12 @@ namespace asterias::kv {
 // value, and an array around each pair of them adds half as many items again.
 inline constexpr size_t kReplyItemsMax = kReplyBytesMax / reply_bytes(0) * 3 / 2 + 16;
 
-// The evaluation itself if all nodes of a cluster at `level` can decode it; else an error without
-// writes.
+// Returns `evaluation` if all nodes of a cluster at `level` can decode it. Otherwise returns an
+// error without writes.
 Evaluation well_formed(Evaluation evaluation, Level level);
 
-// The reply if an evaluation has thrown an exception or failed a CHECK. That shows a bug, and is no
-// evidence of damaged data. `what` is the text of the exception.
+// Returns the reply for an evaluation that threw an exception or failed a CHECK. Such a failure
+// shows a bug, and does not imply damaged data. `what` is the text of the exception.
 Reply internal_error(std::string_view what);
 inline constexpr std::string_view kInternalError =
     "ERR nothing was done: the command met an internal error, which is a bug of asterias. Please "

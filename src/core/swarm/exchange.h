@@ -1,4 +1,4 @@
-// core/swarm/exchange.h: one file at one member, which passes pieces on while it still downloads.
+// core/swarm/exchange.h: one member's transfer of one file. It uploads pieces while it downloads.
 //
 // A member with a free slot offers it to a neighbour that lacks a piece, and the neighbour asks for
 // the rarest one. So no request waits in a queue while its choice grows stale.
@@ -7,7 +7,7 @@
 //   1. A piece is written or sent only if it matches the manifest.
 //   2. A neighbour that sends a wrong piece is dropped, and never linked again.
 //   3. An origin is asked only for pieces that no other neighbour has, unless it is twice as fast
-//      as all others together. A trial finds that out every two seconds.
+//      as all others together. A trial measures that every two seconds.
 //   4. A neighbour that stops answering holds up neither a slot nor a piece for long.
 // Threading: none; one owner. Reference: Cohen, Incentives Build Robustness in BitTorrent, 2003.
 #pragma once
@@ -33,7 +33,7 @@ namespace asterias::swarm {
 inline constexpr size_t kSlotsPerNeighbour = 4;
 inline constexpr uint32_t kTicksPerSecond = 10;
 
-// Bytes in a tick, or 0 for no limit.
+// Rate limits in bytes per tick, or 0 for no limit.
 struct Rates {
     uint64_t upload = 0, download = 0;
 };
@@ -45,9 +45,9 @@ struct Work {
         NodeId to;
         uint32_t index;
     };
-    std::vector<Read> reads;                          // each is answered by on_read()
-    std::vector<Piece> writes;                        // each is answered by on_stored()
-    std::vector<std::pair<NodeId, Parting>> dropped;  // their links are to be closed
+    std::vector<Read> reads;                          // the driver answers each with on_read()
+    std::vector<Piece> writes;                        // the driver answers each with on_stored()
+    std::vector<std::pair<NodeId, Parting>> dropped;  // the driver must close these links
     peer::Members introduced;                         // further members that exchange this file
 };
 
@@ -62,7 +62,7 @@ public:
     Exchange(NodeId self, Manifest manifest, Hash hash, bool is_origin, Prng prng);
 
     void set_rates(Rates rates) { rates_ = rates; }
-    // False if the member is linked or banned, or if there is no room.
+    // Returns false if the member is already linked or is banned, or if no link is free.
     bool may_link(NodeId member) const;
     // Requires: may_link(member).
     void link(NodeId member);
@@ -71,9 +71,9 @@ public:
     void tick();
 
     bool matches(const Piece& piece) const;
-    // False if the piece on the disk no longer matches.
+    // Returns false if the piece that was read from disk does not match the manifest.
     [[nodiscard]] bool on_read(NodeId to, Piece piece);
-    // Also for the pieces that an earlier download has left.
+    // Reports a piece as stored. Also call it for the pieces left by an earlier download.
     void on_stored(uint32_t index);
     [[nodiscard]] Work take_work() { return std::exchange(work_, {}); }
 
@@ -81,21 +81,21 @@ public:
     bool holds(uint32_t index) const { return holds_.has(index); }
     uint32_t missing() const { return manifest_.pieces() - held_; }
     const Totals& totals() const { return totals_; }
-    // True if a neighbour has a missing piece.
+    // Returns true if a neighbour has a piece that this member lacks.
     bool has_source() const;
-    // The pieces of which a neighbour has reported a copy, at any time.
+    // Returns the number of pieces that any neighbour has ever reported holding.
     uint32_t passed_on() const;
 
 private:
     struct Neighbour {
         PieceSet holds;
-        uint32_t held = 0, lacks = 0;  // lacks: of the pieces held here
+        uint32_t held = 0, lacks = 0;  // `lacks` counts our pieces that the neighbour lacks
         bool has_greeted = false, is_origin = false;
-        bool has_declined = false;  // since the last tick or new piece
-        bool has_offer = false;     // that it has not answered
+        bool has_declined = false;  // declined an offer since the last tick or new piece
+        bool has_offer = false;     // the neighbour has not answered our offer yet
         std::set<uint32_t> uploads{}, requests{};
-        uint32_t slot_ticks = 0, silent_ticks = 0;  // since it has freed a slot, or sent anything
-        uint32_t done_ticks = 0;                    // since both are complete
+        uint32_t slot_ticks = 0, silent_ticks = 0;  // since a slot was freed, since any message
+        uint32_t done_ticks = 0;                    // since both sides have had the whole file
 
         size_t slots() const { return has_offer + uploads.size(); }
     };
@@ -126,7 +126,7 @@ private:
     std::set<NodeId> banned_;
     Rates rates_;
     int64_t upload_credit_ = 0, download_credit_ = 0;
-    int origin_lead_ = 0;  // while it is positive, an origin is asked for any piece
+    int origin_lead_ = 0;  // while this is positive, an origin may be asked for any piece
     uint32_t ticks_ = 0, stalled_ticks_ = 0, patience_ticks_ = 2 * kTicksPerSecond;
     Totals totals_;
     Work work_;

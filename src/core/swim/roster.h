@@ -1,11 +1,11 @@
-// core/swim/roster.h: what one member believes about all members, and what it still has to
+// core/swim/roster.h: one member's view of all members, and the updates that it still has to
 // spread.
 //
 // Invariants:
 //   1. A higher incarnation wins. Within an incarnation, left wins over dead, suspect and alive.
 //   2. The queue holds only the newest state of a member, so it is bounded by their number.
-//   3. Members that are gone count in no digest, and are not taken up if they are unknown. So each
-//      member may forget them at a time of its own.
+//   3. Dead and left members count in no digest, and are not added if they are unknown. So each
+//      member may forget them independently.
 // Threading: none; one owner.
 #pragma once
 
@@ -30,8 +30,8 @@ struct Update {
     NodeId member;
     Incarnation incarnation;
     State state = State::Alive;
-    NodeId accuser;  // of a suspect
-    Bytes card;      // what the member says about itself in this incarnation
+    NodeId accuser;  // the member that raised the suspicion, if the state is Suspect
+    Bytes card;      // the member's own metadata for this incarnation
 
     bool is_gone() const { return state >= State::Dead; }
     size_t bytes_max() const { return 33 + card.size(); }
@@ -50,21 +50,21 @@ public:
     NodeId at(size_t index) const;
     bool knows(NodeId member) const;
     Update of(NodeId member) const;
-    // True if it was news.
+    // Returns true if the update was new to this roster.
     bool apply(const Update& update);
-    // Queues what was applied, or a suspicion again under the name of another accuser.
+    // Queues an applied update for gossip, or a known suspicion with another accuser.
     void spread(const Update& update);
-    // Requires: they are gone, ascending, and no founders.
+    // Requires: `members` is sorted, and has only dead or left members that are not founders.
     void forget(const peer::Members& members);
 
-    // The updates that were sent least often. Each is returned O(log size()) times.
+    // Returns the updates that were sent least often. Each update is returned O(log size()) times.
     std::vector<Update> gossip(size_t bytes_max);
     bool quiet() const { return queue_.empty(); }
 
-    // Equal on members that believe the same: about all members, and about each bucket of them.
+    // Members with the same view have equal digests. digests() has one for each bucket of members.
     uint64_t digest() const;
     std::vector<uint64_t> digests() const { return {digests_.begin(), digests_.end()}; }
-    // One message of the members behind `after` in the buckets that differ; empty at the end.
+    // Returns one message of updates for members above `after` in differing buckets, or none.
     std::vector<Update> differences(const std::vector<uint64_t>& digests, NodeId after) const;
 
 private:
@@ -76,7 +76,7 @@ private:
     std::shared_ptr<const peer::Members> founders_;
     peer::Members joined_;
     std::map<NodeId, Entry> entries_;
-    std::set<std::pair<uint32_t, NodeId>> queue_;  // by Entry::sent
+    std::set<std::pair<uint32_t, NodeId>> queue_;  // ordered by Entry::sent
     std::array<uint64_t, 32> digests_{};
 };
 

@@ -27,7 +27,7 @@ protected:
                                   kGroup};
         return logged(step, command_of(step), evaluate(ledger, step, kKeyspace, context));
     }
-    // With a part that deletes the key.
+    // Logs the step together with a batch that deletes `key`.
     kv::Evaluation take_part(const Step& step) {
         return logged(step, command_of(step, {{.op = kv::Op::Del, .keys = {key}}}),
                       {kv::Reply::list(), {deletion}});

@@ -16,7 +16,7 @@
 
 namespace asterias::txn {
 
-// A shard of a node coordinates. Its ids rise, also over its restarts. Each try has a new one.
+// Names one attempt of a transaction. A coordinator shard's ids increase, even across restarts.
 struct Id {
     NodeId node;
     ShardId shard;
@@ -30,43 +30,43 @@ std::string to_string(const Id& id);
 
 struct Step {
     enum class What : uint8_t {
-        // With a batch. The reply is that of the batch, and only an array means prepared.
+        // Carries a batch, and returns its reply. The group is prepared only if that is an array.
         Prepare = 1,
-        // `data`: effects that the coordinator has evaluated become those of the prepared part.
+        // Stores the effects in `data`, which the coordinator evaluated, as the prepared part's.
         Stage = 2,
-        // With a batch, the anchor evaluates its own part in the same command, and only an array
-        // means committed. Without one, OK does. A named request that has a result already is not
-        // committed, and answered with the bytes of that result.
+        // With a batch, the anchor also evaluates its own part, and an array reply means committed.
+        // Without a batch, OK means committed. A named request that already has a result is not
+        // committed, and the reply is the bytes of that result.
         Commit = 3,
         Resolve = 4,
-        // To the anchor: 1 if it is committed. Else 0, and it never will be.
+        // Asks the anchor for the outcome: 1 if committed, or 0 if the transaction never will be.
         Settle = 5,
-        Forget = 6,  // `forgotten`
-        // The following only read.
-        Keep = 7,   // the coordinator is alive
+        Forget = 6,  // deletes the decisions listed in `forgotten`
+        // The steps below only read.
+        Keep = 7,   // a heartbeat of the coordinator
         Fetch = 8,  // `data`: see fetch.h
         List = 9,   // see Unfinished in ledger.h
     };
     What what = What::Prepare;
     Id id{};
-    GroupId anchor{};                     // Prepare
+    GroupId anchor{};                     // used by Prepare
     std::vector<GroupId> participants{};  // Commit: the groups that have writes to install
-    bool waits = true;                    // else a lock in its way is answered with kLocked
-    bool commits = false;                 // Resolve
+    bool waits = true;                    // if false, a conflicting lock gives the reply kLocked
+    bool commits = false;                 // Resolve: true to commit, false to abort
     bool grows = false;                   // Stage: as kv::Command::grows()
     Bytes data{};                         // Commit: the result of a named request, or empty
-    std::vector<Bytes> first_key{};       // Commit: that of a named request, if it has one
+    std::vector<Bytes> first_key{};       // Commit: the first key of a named request, if any
     std::vector<Id> forgotten{};
     bool operator==(const Step&) const = default;
 };
 
-// `batch` is the part of a Prepare or Commit, or empty. The keyspace is left for the caller.
+// `batch` is the group's part of a Prepare or Commit, or empty. The caller sets the keyspace.
 kv::Command command_of(const Step& step, std::vector<kv::Command> batch);
 kv::Command command_of(const Step& step);
 // Requires: command.is_step(). Errors: Corrupt.
 Result<Step> step_of(const kv::Command& command);
 
-// Between a group and a coordinator. No client sees them.
+// Errors that a group returns to a coordinator. Clients never see them.
 inline constexpr std::string_view kLocked = "LOCKED another transaction has these keys";
 inline constexpr std::string_view kAborted = "ABORTED the coordinator was taken for dead";
 inline constexpr std::string_view kNoStep =

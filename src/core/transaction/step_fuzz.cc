@@ -1,5 +1,5 @@
-// What coordinators and leaders of transactions read of each other, and what a group has stored.
-// A step that is decoded is also evaluated, and the ledger has to accept the writes that it makes.
+// Fuzzes the messages between transaction coordinators and leaders, and a group's stored records.
+// Each step that decodes is also evaluated, and the ledger must accept its writes.
 #include <cstdlib>
 
 #include "core/store/command.h"
@@ -42,7 +42,7 @@ void take_step(const Bytes& data, Ledger& ledger) {
     }
 }
 
-// Steps one after the other, so that they meet the intents and decisions of earlier ones.
+// Runs several steps on one ledger, so that later steps meet earlier intents and decisions.
 void take_steps(const Bytes& data) {
     Ledger ledger(kGroup);
     for (wire::Reader in(data); !in.at_end();)

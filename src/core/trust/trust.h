@@ -2,8 +2,8 @@
 //
 //   Open ─▶ Mixed ─▶ Closed          `init --secure` begins at Closed
 //
-// 1. A node is who holds the key that is pinned for its number. A signature of the authority admits
-//    no node, because a removed node keeps the key of the authority.
+// 1. A node is identified by the key that is pinned for its number. A signature of the CA admits
+//    no node, because a removed node keeps the key of the CA.
 // 2. A key counts only while its node is in the address book.
 // 3. From Mixed on, a key is pinned only for a token, and in the change that gives the node its
 //    place. That change deletes the token.
@@ -21,21 +21,21 @@
 namespace asterias::trust {
 
 enum class Stage : uint8_t {
-    Open = 0,    // there is no section
-    Mixed = 1,   // nodes dial with TLS, and all ports still take plain connections
-    Closed = 2,  // only TLS, and only members
+    Open = 0,    // the catalogue has no Trust section
+    Mixed = 1,   // nodes connect with TLS, but all ports still accept plain connections
+    Closed = 2,  // only TLS connections are accepted, and only members as peers
 };
 std::string_view word_of(Stage stage);
 
 struct Token {
-    std::string id;  // the public half; the holder of the token signs with the other one
+    std::string id;  // the public key; the token's holder signs with the private key
     WallTime expires;
     bool operator==(const Token&) const = default;
 };
 
 struct Trust {
     Stage stage = Stage::Open;
-    std::string authority{};  // PEM: its certificate, and those up to the root
+    std::string authority{};  // the CA's certificate and its chain up to the root, in PEM
     std::map<NodeId, std::string> keys{};
     std::vector<Token> tokens{};
     bool operator==(const Trust&) const = default;
@@ -44,28 +44,28 @@ struct Trust {
     bool is_member(std::string_view key) const;
 };
 
-// What a machine shows when it asks to join. All of it is empty without a token.
+// The credentials of a machine that asks to join. All fields are empty if it has no token.
 struct Applicant {
-    std::string key;        // of the machine
+    std::string key;        // the machine's key
     std::string token;      // Token::id
-    std::string signature;  // of `key`, by the token
+    std::string signature;  // the signature of `key`, made with the token
 };
 
-// Empty for Stage::Open.
+// Returns empty bytes for Stage::Open.
 Bytes encode(const Trust& trust);
 // Errors: Corrupt.
 Result<Trust> decode_trust(const Bytes& bytes);
 
-// A section that cannot be read admits no node.
+// Decodes the section. If the section is corrupt, the result admits no node.
 Trust trust_in(const Bytes& section);
-// The same, without the keys of nodes that are gone.
+// Like trust_in(), but omits the keys of nodes that have left the cluster.
 Trust trust_of(const catalogue::Catalogue& catalogue);
 // Errors: as catalogue::with_section().
 Result<catalogue::Catalogue> with_trust(const catalogue::Catalogue& catalogue, const Trust& trust);
 
-// Also deletes the tokens that have expired. Errors: Conflict (Stage::Open, or kTokensMax).
+// Adds the token and deletes expired tokens. Errors: Conflict (Stage::Open, or kTokensMax).
 Result<Trust> with_token(Trust trust, Token token, WallTime now);
-// Deletes the token. Errors: Conflict (it is not open, or has expired).
+// Deletes the token. Errors: Conflict (the token is unknown, used or expired).
 Result<Trust> spend(Trust trust, std::string_view token, WallTime now);
 // Pins the key of the applicant for `node`, unless it is pinned already or the cluster is open.
 // Requires: the signature was checked. Errors: as spend().

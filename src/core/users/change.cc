@@ -14,7 +14,7 @@ namespace {
 
 using Kind = Edit::Kind;
 
-constexpr size_t kBytesOfRule = 16;  // besides its text
+constexpr size_t kBytesOfRule = 16;  // the overhead of a rule, in addition to its text
 
 std::string in_quotes(std::string_view name) {
     return "'" + without_controls(name.substr(0, kUserNameBytesMax)) + "'";
@@ -24,7 +24,7 @@ bool is_about_role(const Edit& edit) {
     return edit.kind == Kind::SetRole || edit.kind == Kind::RemoveRole;
 }
 
-// A stored user, one of the settings file, or `default`.
+// Finds a stored user, a user from the settings file, or `default`.
 std::optional<User> existing_user(const Table& table, const std::string& name,
                                   const UserMap& configured) {
     if (const auto found = table.users.find(name); found != table.users.end()) return found->second;
@@ -47,8 +47,8 @@ Result<void> edit_tokens(User& user, const Edit& edit, int64_t second) {
     return {};
 }
 
-// A rule such as -keys edits only the user's own selector, so its author would be mistaken about a
-// command that a role gives. Many lists of rules begin with -@all, and then name the roles.
+// A rule such as -keys edits only the user's own selector, so it cannot remove a command that a
+// role grants. -@all is allowed if the rules also name roles, because many lists begin that way.
 Result<void> check_removals(const Table& table, const User& user, const Edit& edit,
                             const Vocabulary& vocabulary) {
     if (user.roles.empty() || edit.kind == Kind::ReplaceUser) return {};
@@ -95,7 +95,7 @@ Result<void> edit_user(Table& table, const Edit& edit, const Surroundings& aroun
     return {};
 }
 
-// Without the stored user, the one of the settings file would be back, with its password.
+// Refuses a user from the settings file, whose entry and password there would apply again.
 Result<void> remove_user(Table& table, const std::string& name, const UserMap& configured) {
     if (name == kDefault) return fail(Errc::Conflict, "The 'default' user cannot be removed");
     if (configured.contains(name))
@@ -123,7 +123,7 @@ void remove_others(Table& table, const Change& change, const UserMap& configured
     std::set<std::pair<bool, std::string>> named;
     for (const Edit& edit : change.edits)
         named.emplace(is_about_role(edit), edit.name);
-    // Without their entries, `default` would be open again, and users of the settings file back.
+    // Keeps `default` and configured users, which would revert to open access or the settings file.
     named.emplace(false, kDefault);
     for (const auto& [name, user] : configured)
         named.emplace(false, name);
@@ -152,7 +152,7 @@ Result<void> check_references(const Table& table) {
 
 struct RoleSize {
     size_t bytes = 0;
-    size_t stars = 0;  // the patterns that a scope replaces
+    size_t stars = 0;  // the number of `*` patterns, which a scope replaces
 };
 
 RoleSize size_of(const Selectors& selectors) {
@@ -168,7 +168,7 @@ RoleSize size_of(const Selectors& selectors) {
     return size;
 }
 
-// Every node spells out each role for each user and scope, and a script carries the result.
+// Limits the expanded rights: nodes expand each role per user and scope, and scripts carry them.
 Result<void> check_size_of_rights(const Table& table) {
     std::map<std::string_view, RoleSize> roles;
     size_t all = 0;
@@ -192,7 +192,7 @@ Result<void> check_size_of_rights(const Table& table) {
     return {};
 }
 
-// Each byte of a name may be compared with all that follows the first star of a pattern.
+// Limits matching cost: each byte of a name may be compared with all bytes after the first star.
 Result<void> check_cost_of_patterns(const Table& table) {
     for (const auto& [name, user] : table.users) {
         std::map<Space, size_t> bytes;
@@ -210,8 +210,8 @@ Result<void> check_cost_of_patterns(const Table& table) {
     return {};
 }
 
-// A token that expires does not count, because the cluster would be locked then. An access
-// key does not, because only the S3 port takes it.
+// An expiring token does not count as a login, because its expiry would lock the cluster. An access
+// key does not count either, because only the S3 port accepts it.
 bool has_administrator(const Table& table, const Surroundings& around) {
     return std::ranges::any_of(all_users(table, around.configured), [&](const auto& one) {
         const User& user = one.second;

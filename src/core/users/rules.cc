@@ -11,7 +11,7 @@
 namespace asterias::users {
 namespace {
 
-// The reason why a rule is wrong, or empty.
+// The reason why a rule is invalid, or empty if the rule is valid.
 using Wrong = std::string_view;
 
 constexpr Wrong kSyntax = "Syntax error";
@@ -19,7 +19,7 @@ constexpr Wrong kUnknownCommand = "Unknown command or category name in ACL";
 constexpr std::string_view kBlanks{" \t\r\n\v\f\0", 7};
 constexpr uint64_t kLimitMost = 1'000'000'000;
 
-// By Space. Keys and channels have the forms of Redis.
+// The rule prefixes, indexed by Space. Keys and channels use the syntax of Redis.
 constexpr std::array<std::string_view, std::to_underlying(kLastSpace) + 1> kSpaceWords = {
     "", "&", "queue:", "lock:", "topic:", "object:", "service:", "job:"};
 
@@ -31,8 +31,6 @@ void append_word(std::string& text, std::string_view word) {
     if (!text.empty() && !word.empty()) text += ' ';
     text += word;
 }
-
-// ------------------------------------------------------------------------------- selectors
 
 Wrong add_pattern(Selector& selector, Pattern added) {
     if (added.glob.find_first_of(kBlanks) != std::string::npos) return kSyntax;
@@ -56,7 +54,7 @@ Wrong add_pattern(Selector& selector, Pattern added) {
     return {};
 }
 
-// ~glob, %R~glob, %W~glob or %RW~glob.
+// Adds a rule of the form ~glob, %R~glob, %W~glob or %RW~glob.
 Wrong add_name_rule(Selector& selector, Space space, std::string_view rule) {
     const size_t tilde = rule.find('~');
     if (tilde == std::string_view::npos) return kSyntax;
@@ -67,7 +65,7 @@ Wrong add_name_rule(Selector& selector, Space space, std::string_view rule) {
     return add_pattern(selector, {space, access, std::string(rule.substr(tilde + 1))});
 }
 
-// For a name that the vocabulary does not have, such as select|0.
+// Checks a rule whose name is not in the vocabulary, such as +select|0.
 Wrong check_first_argument(std::string_view rule, const Vocabulary& vocabulary) {
     const size_t bar = rule.rfind('|');
     if (rule[0] != '+' || rule.starts_with("+@") || bar == std::string_view::npos)
@@ -132,14 +130,12 @@ Wrong apply_rule(Selectors& selectors, std::string_view rule, const Vocabulary& 
         return apply_to_selector(selectors.front(), rule, vocabulary);
     Selector& added = selectors.emplace_back();
     for (const std::string& inner : split_rules(rule.substr(1, rule.size() - 2))) {
-        if (inner.ends_with(')')) return kSyntax;  // in an ACL file, it would end the selector
+        if (inner.ends_with(')')) return kSyntax;  // would end the selector in an ACL file
         if (const Wrong wrong = apply_to_selector(added, inner, vocabulary); !wrong.empty())
             return wrong;
     }
     return {};
 }
-
-// ------------------------------------------------------------------------------- users
 
 Wrong change_password(User& user, char sign, std::string_view hash) {
     const bool is_sha256 =
@@ -183,7 +179,7 @@ Wrong set_limit(uint64_t& limit, std::string_view digits) {
     return "The limit must be a number up to 1000000000, or 0 for none";
 }
 
-// Returns false if the word is none of those that stand alone.
+// Applies a one-word rule such as `on` or `nopass`. Returns false if `word` is not one.
 bool apply_flag(User& user, const std::string& word) {
     if (word == "on" || word == "off") {
         user.enabled = word == "on";
@@ -199,7 +195,7 @@ bool apply_flag(User& user, const std::string& word) {
     } else if (word == "resettokens") {
         user.tokens.clear();
     } else {
-        // RESTORE checks every payload.
+        // These Redis flags have no effect, because RESTORE checks every payload.
         return word.empty() || word == "sanitize-payload" || word == "skip-sanitize-payload";
     }
     return true;
@@ -317,7 +313,7 @@ Result<Selectors> with_rules(Selectors role, std::span<const std::string> rules,
     return apply_all(std::move(role), rules, vocabulary);
 }
 
-// A password may also stand in a selector by mistake.
+// Redacts a password in the rule, even if it was put inside a selector by mistake.
 std::string without_secret(std::string_view rule) {
     constexpr size_t kShownBytes = 256;
     for (size_t at = 0; (at = rule.find_first_of("><#!", at)) != rule.npos; ++at)

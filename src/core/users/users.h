@@ -1,6 +1,6 @@
 // core/users/users.h: the users and roles that a cluster stores, as data
 // (docs/internals/adr/0033-users-and-rights.md; bytes in docs/internals/formats/users.md).
-// No password and no token is in here, only hashes of them. The secret of an access key is, since
+// Passwords and tokens are stored only as hashes. The secret of an access key is stored, because
 // the signatures of S3 cannot be checked without it. Threading: values.
 #pragma once
 
@@ -17,10 +17,10 @@ namespace asterias::users {
 // The user of a client that has not logged in, and of AUTH with only a password.
 inline constexpr std::string_view kDefault = "default";
 
-// Bits. A command that only asks whether a name exists needs kAny: any pattern that matches.
+// A bit mask. A command that only tests existence needs kAny, which any matching pattern grants.
 enum Access : uint8_t { kAny = 0, kRead = 1, kWrite = 2, kReadWrite = 3 };
 
-// What a pattern names. The values are part of the format, so a new facet adds its own at the end.
+// The kind of name that a pattern matches. The values are stored, so add new ones at the end.
 enum class Space : uint8_t { Key, Channel, Queue, Lock, Topic, Object, Service, Job };
 inline constexpr Space kLastSpace = Space::Job;
 
@@ -33,7 +33,7 @@ struct Pattern {
 
 // A command is allowed if one selector allows both the command and all names in it.
 struct Selector {
-    // Such as "+@read", "-keys" and "+select|0", applied in this order to no commands. They are
+    // Rules such as "+@read", "-keys" and "+select|0", applied in order to an empty set. They are
     // kept as text, so that a category also covers the commands of a later version.
     std::vector<std::string> commands{};
     std::vector<Pattern> patterns{};
@@ -41,32 +41,32 @@ struct Selector {
 };
 using Selectors = std::vector<Selector>;
 
-// A role as one user has it.
+// The assignment of a role to a user.
 struct Binding {
     std::string role;
     std::vector<std::string> scopes{};  // if not empty, these replace each pattern * of the role
     bool operator==(const Binding&) const = default;
 };
 
-// The id of an access key for S3 begins so. That of another token has only hexadecimal digits.
+// The prefix of the id of an S3 access key. The ids of other tokens are purely hexadecimal.
 inline constexpr std::string_view kAccessKeyStart = "AST";
 
 struct Token {
     std::string id;
-    std::string digest;   // SHA-256 of the whole token, in hexadecimal digits, or the key's secret
+    std::string digest;   // the token's SHA-256 in hexadecimal, or an access key's secret
     int64_t created = 0;  // seconds since 1970
-    int64_t expires = 0;  // the same, or 0 for never
+    int64_t expires = 0;  // seconds since 1970, or 0 for never
     bool is_access_key() const { return id.starts_with(kAccessKeyStart); }
     bool is_valid_at(int64_t second) const { return expires == 0 || second < expires; }
     bool operator==(const Token&) const = default;
 };
 
 struct User {
-    uint64_t serial = 0;  // differs from that of an earlier user of the same name; 0 if not stored
+    uint64_t serial = 0;  // distinguishes users that reuse a name; 0 if the user is not stored
     bool enabled = false;
-    bool no_password = false;              // every password is right
-    std::vector<std::string> passwords{};  // "scrypt$...", or the digits of a SHA-256 from Redis
-    std::vector<std::string> subjects{};   // of client certificates; see subject_word()
+    bool no_password = false;              // any password is accepted
+    std::vector<std::string> passwords{};  // "scrypt$...", or a hex SHA-256 as in Redis
+    std::vector<std::string> subjects{};   // client certificate subjects; see subject_word()
     std::vector<Token> tokens{};
     std::vector<Binding> roles{};
     Selectors selectors{Selector()};  // never empty; rules outside of parentheses edit the first
@@ -81,18 +81,18 @@ enum class Guests : uint8_t { Everything, Data, Nothing };
 
 struct Table {
     UserMap users{};
-    std::map<std::string, Selectors, std::less<>> roles{};  // besides the built-in ones
+    std::map<std::string, Selectors, std::less<>> roles{};  // excludes the built-in roles
     Guests guests = Guests::Everything;
     uint64_t last_serial = 0;
     bool operator==(const Table&) const = default;
 };
 
-// An empty table is no bytes at all.
+// Encodes an empty table as zero bytes.
 Bytes encode(const Table& table);
 // Errors: Corrupt, Unsupported.
 Result<Table> decode_table(const Bytes& bytes);
 
-// The rights of a user, as they travel with a script.
+// Encodes the rights of a user, which are sent along with a script.
 Bytes encode(const Selectors& selectors);
 Result<Selectors> decode_selectors(const Bytes& bytes);
 

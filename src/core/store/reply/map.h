@@ -21,7 +21,7 @@ private:
     Reply map_ = Reply::list(Reply::Kind::Map);
 };
 
-// The names are literals.
+// Requires: the names are string literals.
 inline Reply map_of(std::initializer_list<std::pair<std::string_view, Reply>> fields) {
     Fields map;
     for (const auto& [name, value] : fields)

@@ -23,17 +23,17 @@ struct Reply {
         Array = 5,
         Error = 6,
         Status = 7,
-        // Shapes of RESP3. Clients of RESP2 receive a text, or an array.
-        Double = 8,  // as text
-        Map = 9,     // a key and its value in turn
+        // RESP3 types. RESP2 clients receive a string or an array instead.
+        Double = 8,  // stored in `text`
+        Map = 9,     // `items` alternates keys and values
         Set = 10,
-        NilArray = 12,  // the nil of a reply that is an array otherwise
-        Pairs = 11,     // two items that belong together in turn: an array of arrays in RESP3
-        // Only scripts make these.
-        Boolean = 13,    // as an integer
-        BigNumber = 14,  // as text
+        NilArray = 12,  // the nil reply of a command that otherwise returns an array
+        Pairs = 11,     // `items` holds consecutive pairs, sent as an array of arrays in RESP3
+        // Only scripts return Boolean, BigNumber and Verbatim.
+        Boolean = 13,    // stored in `integer`
+        BigNumber = 14,  // stored in `text`
         Verbatim = 15,   // the text begins with kVerbatimFormatBytes that name its format
-        Named = 20,  // a name and its value in turn: a map in RESP3, an array of arrays in RESP2
+        Named = 20,      // alternating names and values: a map in RESP3, nested arrays in RESP2
     };
     Kind kind = Kind::Nil;
     int64_t integer = 0;
@@ -42,8 +42,8 @@ struct Reply {
     std::vector<Reply> items;
 
     bool operator==(const Reply&) const = default;
-    // The size that the limits on replies count: the text, and 16 bytes for each item. It is never
-    // less than the encoded size.
+    // Returns the size that counts against the reply limits: the text plus 16 bytes per item. This
+    // size is never less than the encoded size.
     size_t content_bytes() const;
     static Reply ok() { return {Kind::Ok, 0, {}, {}}; }
     static Reply nil() { return {}; }
@@ -58,7 +58,7 @@ struct Reply {
         (all.items.push_back(std::move(given)), ...);
         return all;
     }
-    // The shortest text that reads back as the same number.
+    // Returns a Double with the shortest text that parses back to `value`.
     static Reply real(double value);
     static Reply status(std::string_view literal) {
         return {Kind::Status, 0, Bytes::literal(literal), {}};
@@ -71,7 +71,7 @@ struct Reply {
 
 // Replies travel in frames and in log entries (docs/internals/formats/rpc.md).
 void encode(wire::Writer& out, const Reply& reply);
-// The reader turns failed on bad bytes.
+// Malformed bytes put the reader into its failed state.
 Reply decode_reply(wire::Reader& in);
 
 }  // namespace asterias::kv
