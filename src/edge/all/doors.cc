@@ -37,7 +37,7 @@ struct WorkerRow {
     std::function<std::unique_ptr<Worker>()> make;
 };
 
-// The result completes the door's own options with the common ones, and creates the door.
+// Returns a function that creates the door from its own options and the common options.
 template <typename Own>
 auto door_maker(std::unique_ptr<Door> (*make)(Gateway&, Own), Gateway& gateway, const Own& own) {
     return [make, &gateway, &own](DoorOptions common) {

@@ -15,7 +15,7 @@ namespace asterias::edge {
 class Gateway;
 class Worker;
 
-// What the program that hosts the doors provides.
+// The functions and settings that the hosting program provides to the doors.
 struct DoorHost {
     // Returns the address of the door with this name. Its port is the setting NAME-port.
     std::function<port::Address(std::string_view name)> address;
@@ -32,7 +32,7 @@ struct DoorHost {
 class Doors {
 public:
     struct Failure {
-        std::string_view name;  // the name of the door
+        std::string_view name;
         Error error;
     };
 
@@ -48,9 +48,9 @@ public:
     }
     // Opens the ports, and then starts the workers.
     std::expected<void, Failure> listen();
-    // The problems that the workers report. Only the first shard has workers.
+    // Returns the problems that the workers report. Only the first shard has workers.
     std::vector<admin::Finding> findings() const;
-    // How much of their limits the gateway and the doors use.
+    // Returns the current use of the limits of the gateway and the doors.
     limits::Uses uses() const;
     // Returns the address of each door that has a port. Requires: listen() has succeeded.
     std::map<std::string_view, port::Address> addresses() const;

@@ -5,7 +5,7 @@
 namespace asterias::edge_amqp {
 namespace {
 
-// The method that a step came from, which channel.close names.
+// Returns the AMQP method that caused the step, for the error in channel.close.
 Method method_of(const Step& step) {
     const bool is_to_exchange = step.has(queue::flag::kToExchange);
     const std::pair<Verb, Method> methods[] = {
@@ -63,8 +63,6 @@ void Channel::review_rights() {
         fail(fine.error(), Method::BasicConsume);
 }
 
-// --- the client's frames -------------------------------------------------------------------------
-
 void Channel::take(const amqp::Frame& frame) {
     amqp::Reader in(frame.payload);
     const bool is_method = frame.type == amqp::FrameType::Method;
@@ -77,7 +75,7 @@ void Channel::take(const amqp::Frame& frame) {
     if (!taken) fail(taken.error(), method);
 }
 
-// If both sides close at once, each answers the other.
+// If both sides send channel.close at once, each side answers with close-ok.
 void Channel::take_while_closed(Method method) {
     if (state_ != State::Failed) return;
     if (method == Method::ChannelClose) line_.send(number_, amqp::method(Method::ChannelCloseOk));
@@ -144,7 +142,7 @@ Checked<> Channel::take_method(Method method, amqp::Reader& in) {
 
 Checked<> Channel::declare(Method method, amqp::Reader& in) {
     auto [step, command, answer] = TRY(read_declaration(line_, method, in, last_queue_));
-    // A server asks so whether its caller still waits.
+    // A passive declare of a reply queue needs no rights. RPC servers use it to check on a caller.
     const bool is_free =
         step.verb == Verb::Nothing ||
         (step.has(queue::flag::kPassive) && queue::Name::of(step.name).is_for_replies());
@@ -164,8 +162,6 @@ Checked<> Channel::select_confirms(amqp::Reader& in) {
     if (!is_no_wait) reply(amqp::method(Method::ConfirmSelectOk));
     return {};
 }
-
-// --- transactions --------------------------------------------------------------------------------
 
 Checked<> Channel::take_of_transaction(Method method) {
     if (method == Method::TxSelect) {
@@ -208,8 +204,6 @@ Checked<> Channel::order_in_transaction(Session::Item item) {
     transaction_.push_back(std::move(item));
     return line_.count_unfinished(std::exchange(transaction_bytes_, bytes), bytes);
 }
-
-// --- the session ---------------------------------------------------------------------------------
 
 void Channel::send(const amqp::Writer& method) {
     if (state_ == State::Open || state_ == State::Closing) line_.send(number_, method);

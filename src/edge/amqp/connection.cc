@@ -8,7 +8,7 @@ namespace asterias::edge_amqp {
 namespace {
 
 constexpr size_t kQueuedBytesMax = 2 * 1024 * 1024;
-// Deliveries stop long before. This is for the replies to a client that only sends.
+// Limits the unread replies of a client that only sends. Deliveries stop at a much lower limit.
 constexpr size_t kUnreadBytesMax = 32 * 1024 * 1024;
 constexpr size_t kHandshakeFrameBytes = 16 * 1024;
 constexpr Duration kProbeInterval = milliseconds(400);
@@ -53,8 +53,6 @@ Connection::~Connection() {
     parts_.metrics.connections.add(-1);
 }
 
-// --- frames --------------------------------------------------------------------------------------
-
 port::Consumed Connection::on_data(const Bytes& available) {
     last_heard_ = parts_.gateway.now();
     size_t at = 0;
@@ -68,7 +66,7 @@ port::Consumed Connection::on_data(const Bytes& available) {
         const auto frame = amqp::read_frame(
             available, at, state_ < State::Tuned ? kHandshakeFrameBytes : terms_.frame_bytes_max);
         if (!frame) {
-            // The next frame cannot be found, so no close-ok can.
+            // After a framing error, the client's close-ok cannot be parsed, so close at once.
             fail(frame.error(), Method{});
             end();
             break;
@@ -83,7 +81,7 @@ port::Consumed Connection::on_data(const Bytes& available) {
     return {available.size(), 0};
 }
 
-// A client of another protocol or version is told the one that this port speaks.
+// A client of another protocol or version receives this port's protocol header, and is closed.
 void Connection::take_header(std::string_view bytes) {
     if (bytes == amqp::kProtocolHeader) {
         state_ = State::Starting;
@@ -152,8 +150,6 @@ Checked<> Connection::take_method(Method method, amqp::Reader& in) {
     return {};
 }
 
-// --- the beginning -------------------------------------------------------------------------------
-
 void Connection::on_login(Checked<edge::User> user) {
     if (state_ != State::LoggingIn) return;
     if (user && !parts_.logins.take_seat(seat_, *user, peer_))
@@ -161,7 +157,7 @@ void Connection::on_login(Checked<edge::User> user) {
     if (!user) return fail(user.error(), Method{});
     seat_is_taken_ = true;
     terms_.user = std::move(*user);
-    // A token logs in under the name `default`, too.
+    // A client may log in with a token under the name `default`, so show the real user.
     if (terms_.login.empty() || !terms_.user.is_guest) terms_.login = terms_.user.shown_name();
     state_ = State::Tuning;
     send(0, tune_method());
@@ -178,8 +174,6 @@ void Connection::open() {
                        mind_pause();
                    }});
 }
-
-// --- users ---------------------------------------------------------------------------------------
 
 Checked<> Connection::permit(resp::CommandId command, const Step& step) {
     const edge::User& user = terms_.user;
@@ -214,8 +208,6 @@ void Connection::review_user() {
         channel->review_rights();
 }
 
-// --- output and back-pressure --------------------------------------------------------------------
-
 void Connection::send(uint16_t channel, const amqp::Writer& method) {
     if (state_ == State::Ended || (state_ == State::Failed && channel != 0)) return;
     amqp::write_method(socket_->out(), channel, method);
@@ -229,7 +221,7 @@ void Connection::send_content(uint16_t channel, const queue::Content& content) {
     count_unread();
 }
 
-// The socket writes at the end of the turn, and reports nothing below its high mark.
+// Polls the socket, which writes at the end of the loop turn and is silent below its high mark.
 void Connection::count_unread() {
     const size_t unread = socket_->unsent();
     if (unread < unread_bytes_ || unread_bytes_ <= kSmallBytes) last_read_ = parts_.gateway.now();
@@ -241,7 +233,7 @@ void Connection::count_unread() {
 
 bool Connection::may_send(uint16_t channel, size_t bytes) {
     const size_t unread = socket_->unsent();
-    // A channel that has waited is asked again by on_room(), and fetches nothing before.
+    // A channel that is waiting for room sends nothing until on_room() wakes it.
     if (unread <= port::kHighOutputMark && !waiting_for_room_.contains(channel) &&
         (parts_.unread_bytes <= kBuffersBytesMax || unread + bytes <= kSmallBytes))
         return true;
@@ -278,7 +270,7 @@ void Connection::count_queued(size_t before, size_t now) {
     if (now < before) mind_pause();
 }
 
-// The acknowledgements of a connection without waiting steps are read, however full the door is.
+// A connection with no queued steps is read even if the door is full, to receive its acks.
 bool Connection::must_pause() const {
     if (state_ > State::Open) return false;
     const bool is_door_full = parts_.holder.queued_bytes > kBuffersBytesMax;
@@ -321,7 +313,7 @@ void Connection::tick() {
             ? now - waited_from_ > kHandshakeTime
             : is_stuck || (heartbeat.count() > 0 && now - last_heard_ > 2 * heartbeat))
         return end();
-    // A paused socket reports that its client has gone only when something is sent to it.
+    // A paused socket detects a disconnected client only on a write, so heartbeats probe it.
     const Duration silence_max = is_paused_ && blocked_channels_ > 0 ? kProbeInterval
                                  : heartbeat.count() > 0 ? heartbeat / 2 - milliseconds(100)
                                                          : Duration::max();
@@ -329,8 +321,6 @@ void Connection::tick() {
     amqp::write_heartbeat(socket_->out());
     last_sent_ = now;
 }
-
-// --- the end -------------------------------------------------------------------------------------
 
 void Connection::remove(uint16_t number) {
     const auto found = channels_.find(number);

@@ -33,7 +33,7 @@ Parts::Parts(edge::Gateway& owner)
 
 namespace {
 
-// The header of AMQP 1.0 over TLS. A client of 0-9-1 reports that the protocols differ.
+// The header of AMQP 1.0 over TLS, which makes a 0-9-1 client report a protocol mismatch.
 constexpr std::string_view kNeedsTls{"AMQP\x02\x01\0\0", 8};
 
 class AmqpDoor final : public edge::Door {
@@ -63,7 +63,7 @@ public:
             connection.review_user();
     }
 
-    // The sessions run their last steps, and give their messages back.
+    // Waits until the sessions have run their last steps and requeued their messages.
     port::Task<> close() override {
         listener_.reset();
         for (Connection& connection : connections_.all())

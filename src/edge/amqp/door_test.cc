@@ -1,4 +1,4 @@
-// What a client of AMQP receives after each class of error of the store, and the door's time-outs.
+// Tests the AMQP door's timeouts, and what a client receives after each class of store error.
 #include "edge/amqp/door.h"
 
 #include <gtest/gtest.h>
@@ -52,7 +52,7 @@ struct AmqpDoorTest : edge::DoorBench {
         EXPECT_TRUE(std::ranges::count(received(), Method::ConfirmSelectOk));
     }
 
-    // The store answers the first attempts with `first_errors`, and then stores the message.
+    // Publishes a message. The store fails the first attempts with `first_errors`, then succeeds.
     Methods publish(std::vector<std::string_view> first_errors) {
         errors = std::move(first_errors);
         attempts.clear();
@@ -64,7 +64,7 @@ struct AmqpDoorTest : edge::DoorBench {
         return received();
     }
 
-    // The methods since the last call.
+    // Returns the methods that the client has received since the last call.
     Methods received() {
         Methods methods;
         for (Bytes rest = Bytes::copy(std::exchange(client->received, {})); !rest.empty();) {

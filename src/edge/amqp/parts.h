@@ -1,4 +1,4 @@
-// edge/amqp/parts.h: what the connections of one AMQP door share, and their limits.
+// edge/amqp/parts.h: the state and limits that the connections of one AMQP door share.
 #pragma once
 
 #include "edge/amqp/holder.h"
@@ -26,7 +26,7 @@ struct Parts {
     const edge::Logins logins;
     edge::WrongPasswordLog wrong_passwords;
     Holder holder{gateway};
-    // With Holder::queued_bytes, these are the memory of the door.
+    // These two and Holder::queued_bytes add up to the door's buffer memory.
     size_t unfinished_bytes = 0, unread_bytes = 0;
 };
 

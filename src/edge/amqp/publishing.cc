@@ -14,7 +14,7 @@ Checked<uint64_t> expiration_of(std::string_view text) {
                                                "': it takes whole milliseconds, up to 3650 days");
 }
 
-// The headers CC and BCC have further routing keys. Returns true if BCC had to be removed.
+// Reads extra routing keys from the headers CC and BCC. Returns true if BCC was removed.
 Checked<bool> read_further_keys(amqp::Properties& properties, Step& step) {
     const std::optional<Bytes>& table = properties[Property::Headers];
     if (!table || !table->view().contains("CC")) return false;
@@ -78,7 +78,7 @@ Checked<> Publishing::take_header(const Bytes& payload, const Bytes& reply_queue
     const uint16_t of_class = in.u16();
     in.u16();  // reserved
     body_bytes_ = in.u64();
-    // A slice would keep the whole read buffer while the message waits.
+    // Copies the bytes, because a slice would pin the whole read buffer while the message waits.
     step_->content.properties = Bytes::copy(in.rest().view());
     auto properties = amqp::Properties::read(step_->content.properties);
     if (!in.ok() || of_class != amqp::kBasicClass || !properties)
@@ -134,7 +134,7 @@ Checked<> Publishing::finish() {
 
 void Publishing::on_result(const Step& step, const Outcome& outcome, uint64_t confirm) {
     if (outcome.code == queue::kUnroutable && step.has(queue::flag::kMandatory)) {
-        // Some clients give a return to the oldest message that is not confirmed.
+        // Confirms go first, because some clients match a return to the oldest unconfirmed message.
         send_confirms();
         amqp::Writer out = amqp::method(Method::BasicReturn);
         out.u16(std::to_underlying(Code::NoRoute)).short_text("NO_ROUTE");

@@ -10,15 +10,15 @@
 namespace asterias::edge_amqp {
 namespace {
 
-// Of one command. A larger one would hold up the other users of the leader's thread.
+// The limits of one command. A larger command would delay other work on the leader's thread.
 constexpr size_t kStepsMax = 256, kCommandBytes = 512 * 1024;
-constexpr size_t kSmallMessages = 8, kSmallCommandBytes = 8 * 1024;  // these share a command
+constexpr size_t kSmallMessages = 8, kSmallCommandBytes = 8 * 1024;  // limits for sharing a command
 constexpr Duration kLongestPauseOfRetry = milliseconds(160), kRoomPause = milliseconds(2);
 
 bool settles(Verb verb) { return verb >= Verb::Ack && verb <= Verb::Return; }
 bool publishes(const Session::Item& item) { return item.step.verb == Verb::Publish; }
 
-// The sentence of an error of the kind Amqp begins with its reply code.
+// Parses an error of the kind Amqp, whose text begins with the AMQP reply code.
 amqp::Fault fault_in(std::string_view error) {
     uint16_t code = 0;
     const char* end = std::from_chars(errors::sentence(error).data(), error.end(), code).ptr;
@@ -90,8 +90,6 @@ void Session::end(const amqp::Fault* fault) {
     if (Listener* listener = std::exchange(listener_, nullptr)) listener->on_ended(fault);
 }
 
-// --- sending -------------------------------------------------------------------------------------
-
 void Session::flush_later() {
     if (command_ || std::exchange(will_flush_, true)) return;
     holder_.gateway.shard.post([self = anchor_.weak()] {
@@ -99,7 +97,7 @@ void Session::flush_later() {
     });
 }
 
-// While the store is full, the steps before the first message go alone.
+// While the store is full, the steps before the first publish go in a command of their own.
 size_t Session::steps_for_next_command() const {
     if (!items_.empty() && items_.front().joined) return items_.front().joined;
     size_t steps = 0;
@@ -107,7 +105,7 @@ size_t Session::steps_for_next_command() const {
         const Item& item = items_[steps];
         if (steps > 0 && (item.joined || (is_blocked_ && publishes(item)))) break;
         ++steps;
-        // The message of a Get follows the results, and has to come before later replies.
+        // A Get ends the command: its message follows the results, but must precede later replies.
         if ((is_blocked_ && publishes(item)) || item.step.verb == Verb::Get) break;
         bytes += item.step.bytes() + (settles(item.step.verb) ? 1024 * item.step.count : 0);
     }
@@ -165,15 +163,13 @@ void Session::form_command(size_t steps) {
                !orders.is_atomic && messages <= kSmallMessages && bytes <= kSmallCommandBytes};
 }
 
-// The reply tells of all claims that were made before it.
+// Clears was_rung_, because the reply reports all claims that were made before it.
 void Session::send() {
     was_rung_ = false;
     holder_.courier.send(*command_, [self = anchor_.weak()](const kv::Reply& reply) {
         if (self.get() && !self.get()->has_ended_) self.get()->on_reply(reply);
     });
 }
-
-// --- replies -------------------------------------------------------------------------------------
 
 void Session::on_reply(const kv::Reply& reply) {
     if (reply.kind == kv::Reply::Kind::Error) return on_error(reply.text.view());
@@ -200,7 +196,7 @@ void Session::take_results(const queue::Report& report) {
         const Outcome& outcome =
             next != report.outcomes.end() && next->step == step ? *next++ : plain;
         if (outcome.is_fatal()) return fail({outcome.code, outcome.text.str()});
-        // A callback may add items, which leaves this one in its place.
+        // A callback may append items, which does not invalidate the reference `item`.
         if (Item& item = items_.front(); item.then && listener_) item.then(item.step, outcome);
         pop_item();
         --sent_steps_;
@@ -253,7 +249,7 @@ void Session::on_error(std::string_view error) {
         return end(is_closing_ ? nullptr : &lost);
     }
     bool is_full = false;
-    std::optional<amqp::Fault> fault;  // without one, the methods are sent again
+    std::optional<amqp::Fault> fault;  // if unset, the methods are retried
     switch (errors::classify(error, {errors::DiskFull})) {
         case errors::TryAgain:
         case errors::ClusterDown:
@@ -282,7 +278,7 @@ void Session::on_error(std::string_view error) {
     }
     if (is_full) set_blocked(error);
     const Duration pause = is_full ? backoff_.next() : backoff_.next_within(kLongestPauseOfRetry);
-    // A client that has gone was not told that these messages are safe, and its claims must return.
+    // Gives up if the client has left: it got no confirms, and its claims must be requeued.
     if (is_full && !listener_ &&
         (is_in_doubt_ || publishes(items_.front()) || items_.front().joined))
         fail({});

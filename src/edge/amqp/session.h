@@ -1,11 +1,11 @@
-// edge/amqp/session.h: the steps of one channel or connection on their way to the store
+// edge/amqp/session.h: sends the steps of one channel or connection to the store
 // (facet/queue/orders.h).
-// 1. One command is under way at a time, and takes all steps that have come meanwhile. So steps
-//    take effect in order, and once, whatever is retried.
-// 2. A command is sent again until it is answered or the holder is lost. If it may have run, it is
-//    sent unchanged.
-// 3. After a step has failed, the steps behind it are dropped and the session closes.
-// Threading: one shard. It calls its listener only from callbacks of the shard.
+// 1. One command is in flight at a time, and the next one carries the steps queued meanwhile. So
+//    steps take effect in order and exactly once, despite retries.
+// 2. A command is retried until it is answered or the gateway's lease is lost. If the command may
+//    have run, it is resent unchanged.
+// 3. After a step has failed, the later steps are dropped and the session closes.
+// Threading: one shard. The session calls its listener only from callbacks of the shard.
 #pragma once
 
 #include <deque>
@@ -22,18 +22,18 @@ class Session {
 public:
     class Listener {
     public:
-        // False if it takes none now. It calls flush_later() when it does again.
+        // A listener that returns false must call flush_later() when it accepts claims again.
         virtual bool wants_claims() { return false; }
         virtual bool on_claim(const Claim& /*claim*/) { return false; }
-        // The first claim for which the listener will still send a step, or UINT64_MAX.
+        // Returns the first claim for which the listener will still send a step, or UINT64_MAX.
         virtual uint64_t oldest_claim() const { return UINT64_MAX; }
-        // Behind the results of a command.
+        // Called after the results of a command have been delivered.
         virtual void on_progress() {}
-        // The store has no room for messages, or has it again: then `why` is empty.
+        // Called when the store is full, and again with an empty `why` when it has room.
         virtual void on_blocked(std::string_view /*why*/) {}
-        // The step has failed, and the listener has to abandon() the session.
+        // Called when `step` has failed. The listener must then abandon() the session.
         virtual void on_fault(const amqp::Fault& fault, const Step& step) = 0;
-        // The session is gone. Without a fault, close() has ended it.
+        // Called when the session has ended. `fault` is null if close() ended it.
         virtual void on_ended(const amqp::Fault* fault) = 0;
 
     protected:
@@ -43,7 +43,7 @@ public:
     struct Item {
         Step step;
         Then then{};        // called unless the step fails, or the session is abandoned first
-        size_t joined = 0;  // so many items, from this one on, take effect together or not at all
+        size_t joined = 0;  // the number of items, starting with this one, that run atomically
     };
 
     Session(Holder& holder, Bytes id, Bytes connection, Listener& listener);
@@ -54,13 +54,13 @@ public:
     void add(Item item);
     // Calls `action` when the earlier steps have run, which may be at once.
     void after_steps(std::move_only_function<void()> action);
-    // Behind the steps so far. Claims that were not acknowledged go back to their queues.
+    // Closes the session after the queued steps. Unacknowledged claims return to their queues.
     void close();
-    // The same, and the listener hears nothing more.
+    // Like close(), but the listener receives no further calls.
     void abandon();
     void flush_later();
 
-    // For the holder.
+    // Only the Holder calls the next three functions.
     bool has_consumed() const { return has_consumed_; }
     void on_bell(const std::optional<Bytes>& news);
     void end(const amqp::Fault* fault);
@@ -84,13 +84,13 @@ private:
     Listener* listener_;
     std::deque<Item> items_;
     size_t queued_bytes_ = 0;
-    // The command that is under way, or is to be sent again. It has the first `sent_steps_` items.
+    // The command that is in flight or awaits a retry. It carries the first `sent_steps_` items.
     std::optional<Parcel> command_;
     size_t sent_steps_ = 0;
     bool is_in_doubt_ = false;
-    bool takes_news_ = true;  // no claim has to wait for a result of that command
+    bool takes_news_ = true;  // true if no claim has to wait for the result of `command_`
     uint64_t sequence_ = 0;
-    bool is_open_ = false;  // the store has it
+    bool is_open_ = false;  // the session exists in the store
     uint64_t received_ = 1, reported_ = 1, sent_received_ = 1;
     uint64_t next_claim_ = 1;  // as far as this gateway knows
     bool was_rung_ = false, has_consumed_ = false;

@@ -35,7 +35,7 @@ void compare_keyspaces(const Sample& before, const Sample& now, std::vector<Chan
             continue;
         }
         const Copy &was = old->second.copy, &is = keyspace.copy;
-        if (was.nodes.empty() || is.nodes.empty()) continue;  // no copy reported
+        if (was.nodes.empty() || is.nodes.empty()) continue;  // no replica reported
         if (is.leader && (is.leader != was.leader || is.term != was.term))
             out.push_back({"good", named(is.leader) + " leads " + name + " in term " +
                                        std::to_string(is.term)});

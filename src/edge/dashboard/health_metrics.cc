@@ -4,7 +4,7 @@
 
 namespace asterias::dashboard {
 namespace {
-constexpr size_t kMarks = 1200;  // one a second, beyond the last bucket of the histogram
+constexpr size_t kMarks = 1200;  // one per second, to cover more than the last histogram bucket
 }
 
 HealthMetrics::Keyspace::Keyspace(Registry& registry, const std::string& labels)

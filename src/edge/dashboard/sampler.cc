@@ -12,11 +12,11 @@ namespace {
 
 constexpr Duration kInterval = seconds(1);
 constexpr Duration kFirstInterval = milliseconds(200);  // a rate needs two reports
-// Without a viewer, a node with more than a hundred copies samples less often: each copy costs a
-// sample some tens of microseconds.
+// Without a viewer, a node with more than a hundred replicas samples less often, because each
+// replica adds tens of microseconds to a sample.
 constexpr Duration kIntervalEach = milliseconds(10);
 constexpr Duration kAnswerTime = milliseconds(500);
-constexpr Duration kLinger = seconds(120);  // a short absence leaves no hole in the charts
+constexpr Duration kLinger = seconds(120);  // bridges a viewer's short absence
 constexpr size_t kPoints = 120;
 
 void keep(std::deque<std::string>& list, std::string item, size_t most) {
@@ -96,7 +96,7 @@ port::Task<> Sampler::sample_loop() {
     }
 }
 
-// The caller keeps `into` until this has completed.
+// `into` must outlive the task.
 port::Task<> Sampler::gather(port::Address peer, Reports* into) {
     rpc::CallBody call{std::string(node::kSample), Bytes::copy(watched() ? kWatched : "")};
     const auto answer = co_await rpc::call_once(shard_, peer, std::move(call), kAnswerTime);

@@ -32,7 +32,7 @@ public:
 
     void on_datagrams(std::span<port::Datagram> all) override { answer(all, false); }
 
-    // The result holds until the next call, and is empty if there is no response.
+    // Returns the response, or an empty view if there is none. It is valid until the next call.
     std::string_view answer_over_tcp(std::string_view query) {
         room_.resize(dns::kMessageBytesMax);
         port::Datagram one{query, room_};
@@ -51,7 +51,7 @@ private:
         return std::nullopt;
     }
 
-    // Shards share the lock and the counters, so a batch takes each only once.
+    // Shards share the lock and the counters, so each is accessed only once per batch.
     void answer(std::span<port::Datagram> all, bool is_over_tcp) {
         std::array<uint64_t, kRcodes.size()> counts{};
         const auto use = [&](const names::Copy& copy) {
@@ -83,7 +83,7 @@ private:
     Counter &truncated_, &dropped_;
 };
 
-// Each message follows its length. A client that does not read its responses is not read from.
+// Serves length-prefixed DNS messages. Stops reading from a client that leaves responses unread.
 class TcpSession final : private port::ConnectionHandler {
 public:
     TcpSession(port::Shard& shard, Responder& responder, std::unique_ptr<port::Connection> socket)
@@ -123,7 +123,7 @@ private:
         if (at > 0) idle_.start(seconds(kIdleSecondsMax), [this] { drop(); });
         return {at, 0};
     }
-    // The session stays until its responses have left, so that the limit of connections counts it.
+    // Keeps the session until its responses are sent, so that the connection limit counts it.
     void on_end_of_stream() override {
         if (socket_->unsent() == 0) return drop();
         socket_->pause_reading(true);
@@ -155,7 +155,7 @@ public:
     port::Address address() const override { return tcp_->address(); }
     size_t connections() const override { return sessions_.size(); }
     limits::Uses uses() const override { return {{"dns-connections-max", connections()}}; }
-    // The oldest connection gives way, since a resolver needs its own only for a moment.
+    // Closes the oldest connection, because a resolver needs a connection only briefly.
     void shed() override {
         if (sessions_.size() > std::min(kConnectionsMax, options_.descriptors()))
             sessions_.pop_front();

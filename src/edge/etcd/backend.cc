@@ -12,10 +12,10 @@ namespace {
 
 constexpr Duration kRoomLook = milliseconds(2), kAnnounceAgain = seconds(1);
 constexpr size_t kSecretDigits = 64;
-// Encoding a large reply holds up the shard. So a pause follows each, which grows with its size.
+// Encoding a large reply blocks the shard, so each is followed by a pause proportional to its size.
 constexpr size_t kLargeReplyBytes = 256 * 1024, kBytesPerPauseMicrosecond = 1000;
 
-// Clients decide by code and text whether they send a request again.
+// etcd clients use both the code and the text of a status to decide whether to retry.
 Status status_of(std::string_view error) {
     const auto own = [error](Code code) {
         return Status{code, "asterias: " + std::string(errors::sentence(error))};
@@ -36,7 +36,7 @@ Status status_of(std::string_view error) {
         case errors::LeaderChanged:
             return etcd::kLeaderChanged.status();
         case errors::TryAgain:
-        case errors::Loading:  // ends with the restore of the keyspace
+        case errors::Loading:  // lasts until the keyspace is restored
             return own(Code::Unavailable);
         default:
             return own(Code::FailedPrecondition);
@@ -94,7 +94,7 @@ void Backend::send_waiting() {
     }
 }
 
-// The calls of gRPC have no order, so each command is a stream of its own.
+// gRPC calls are unordered, so each command gets its own stream.
 void Backend::send(Waiting waiting) {
     gateway_.reply_budget.asked();
     const bool is_of_store = waiting.command.facet == kv::Facet::Etcd;
@@ -127,7 +127,7 @@ void Backend::hand_out(Arrived arrived) {
     arrived.done(std::move(arrived.reply));
 }
 
-// The pause begins in the next turn, whose clock is behind the work.
+// Starts the pause in the next loop turn, when the shard's clock includes the encoding time.
 void Backend::hand_out_large() {
     if (large_.empty()) return;
     Arrived first = std::move(large_.front());
@@ -172,7 +172,7 @@ void Backend::take_directory(Answered<etcd::Stepped> stepped, bool may_announce,
     const edge::Guard* guard = gateway_.options.guard;
     const etcd::Announcement own{gateway_.about.node, port_,
                                  Bytes::copy(guard ? guard->random_digits(kSecretDigits) : "")};
-    // It is small, and clients have to log in before they can make room on a full disk.
+    // Marked Frees so that it runs on a full disk: it is small, and clients log in to free space.
     step(etcd::Step::Announce, etcd::Effect::Frees, etcd::encode(own),
          [this, then = std::move(done)](Answered<etcd::Stepped> announced) mutable {
              take_directory(std::move(announced), false, std::move(then));
