@@ -1,4 +1,4 @@
-// Evaluates the orders of one call.
+// Evaluates the request batch (the orders) of one call on a replica.
 #include "facet/ap/orders.h"
 
 #include <algorithm>
@@ -39,7 +39,7 @@ Reply siblings_of(Key& key, const Rules& rules) {
     Cell head = key.open(key.id()).cell;
     Reply values = Reply::list();
     const Bytes context = context_of(key.id(), head.versions.seen);
-    // Increments show on the first.
+    // Only the first value in the reply includes the increments of the counter.
     for (; exists && head.has_value(); head.removed = head.added) {
         values.items.push_back(Reply::bulk(Bytes::copy(head.value(Kind::String))));
         if (!head.versions.siblings.empty()) head.versions.siblings.erase(latest_of(head.versions));
@@ -47,7 +47,7 @@ Reply siblings_of(Key& key, const Rules& rules) {
     return {Reply::Kind::Array, 0, {}, {Reply::bulk(context), std::move(values)}};
 }
 
-// The digest of the first element that has a value and is not among `removed`, or 0.
+// Returns the digest of the first element that has a value and is not in `removed`, or 0.
 uint64_t witness_of(Copy& copy, const Key& key, const std::vector<Bytes>& removed) {
     uint64_t witness = 0;
     size_t seen = 0, bytes = 0;
@@ -63,7 +63,7 @@ uint64_t witness_of(Copy& copy, const Key& key, const std::vector<Bytes>& remove
     return witness;
 }
 
-// Returns the digest and the outline.
+// Returns the digest of the cells that the commands touch, and the outline of the key.
 Report digests_for(Copy& copy, Key& key, const std::vector<kv::Command>& commands) {
     Report report{.is_large = key.record().has_buckets};
     const uint64_t head = digest_of(key.id(), key.record().head.state);
@@ -110,7 +110,7 @@ Report read(Copy& copy, const Order& order) {
     return report;
 }
 
-// Gives each item to `change` with its open cell. Returns how many states have changed.
+// Calls `change` with each item and its opened cell. Reports how many cells have changed.
 template <typename Change>
 Report change_cells(Copy& copy, const Order& order, Change change) {
     Report report;
@@ -119,7 +119,7 @@ Report change_cells(Copy& copy, const Order& order, Change change) {
         const auto first = next;
         while (next != order.items.end() && key_of(next->id) == key.id())
             ++next;
-        // Backwards, so that a head is dropped after its elements.
+        // The loop runs backwards, so that the head of a key is dropped after its elements.
         for (auto item = next; item-- != first;) {
             Key::Open open = key.open(item->id);
             change(key, open, *item);
@@ -148,7 +148,7 @@ void drop(const Key& key, Key::Open& open, const Item& item) {
         open.cell = {};
 }
 
-constexpr size_t kTimeBytes = 8;  // before the id of a key that is due
+constexpr size_t kTimeBytes = 8;  // the size of the deadline that precedes the id of a due key
 
 Bytes due_at(int64_t at_ms) {
     BytesBuilder id(kTimeBytes);
@@ -192,8 +192,8 @@ Report agree(Copy& copy, const Order& order) {
     Report report;
     for (const Item& item : order.items) {
         const Key key(copy, key_of(item.id));
-        // An element that only some owners have would outlive a deadline that another one removes.
-        // An earlier version sends no state.
+        // The digests of all cells must match, or an element that only some replicas have would
+        // survive when another replica removes the deadline. Older nodes send no such digest.
         if (has_expired_alike(key, item) && (item.state.empty() || item.state == digest_bytes(key)))
             report.items.push_back(item);
     }
@@ -249,7 +249,7 @@ Report seal(Copy& copy) {
 
 Report evaluate(Copy& copy, const Order& order) {
     if (copy.head.is_sealed && order.verb >= Verb::Write) return {.stop = Stop::Sealed};
-    // The sender of these has bounded them, and would have to send them again.
+    // These orders run even without budget: the sender limits their size and would resend them.
     const bool is_whole = order.verb == Verb::Digest || order.verb == Verb::Branches ||
                           order.verb == Verb::Segments || order.verb == Verb::Buckets ||
                           order.verb == Verb::Agree ||
@@ -344,7 +344,7 @@ Reply ring_orders(Run& run) {
     return reports;
 }
 
-// A copy answers this command itself, so here the keyspace has another mode.
+// In an `ap` keyspace the replica answers this command itself. Other modes reach this handler.
 Reply siblings(Run&) { return Reply::error(ap::kNoSiblings); }
 
 }  // namespace asterias::kv

@@ -1,4 +1,4 @@
-// facet/ap/rules.h: which commands a keyspace of the mode `ap` takes, and what each concerns.
+// facet/ap/rules.h: which commands a keyspace in `ap` mode accepts, and which cells each touches.
 #pragma once
 
 #include <optional>
@@ -10,22 +10,22 @@
 
 namespace asterias::ap {
 
-// The error for a command that needs coordination or exceeds a limit. Not for those on all keys.
+// Returns an error if a command on named keys needs coordination or exceeds a limit.
 std::optional<std::string> refusal_of(const kv::Command& command);
 
-// The command itself, or the one that a request over HTTP has joined with the version of its key.
+// Unwraps a command that an HTTP request has batched with a read of its key's version.
 const kv::Command& main_of(const kv::Command& command);
-// In lower case. Empty for a read without a row.
+// Returns the name in lower case, or an empty name for a read without a row in the command table.
 std::string_view name_of(const kv::Command& command);
-// Its effect is to take something away, so it depends on what its copy has seen.
+// True if the command removes data, so that its effect depends on what the replica has seen.
 bool removes(const kv::Command& command);
-// The type of key that a write is for, or Kind::None if it is for all types.
+// Returns the type of key that a write applies to, or Kind::None if it applies to all types.
 Kind kind_written_by(const kv::Command& command);
-// The ids below which the cells lie that the command reads or changes. Requires: it has one key.
+// Returns the id prefixes of the cells that the command touches. Requires: the command has one key.
 std::vector<Bytes> parts_of(const kv::Command& command);
 
 struct ScoreOptions {
-    size_t words = 0;  // that they take
+    size_t words = 0;  // how many arguments the options take
     bool is_conditional = false, greater = false, less = false, changed = false, adds = false;
 };
 ScoreOptions score_options(const kv::Command& zadd);

@@ -13,7 +13,7 @@ namespace asterias::ap {
 namespace {
 
 using kv::Reply;
-// Nothing: the order stops before the end of this command, and its report says why.
+// Empty if the order stops before the command is finished. The report then has the reason.
 using Result = std::optional<Reply>;
 
 constexpr std::string_view kBadContext =
@@ -61,7 +61,7 @@ public:
         if (rules_.writes_max && copy_.head.unsynced >= rules_.writes_max) {
             report_.unsynced =
                 unsynced_cells(copy_, Mask::of([](size_t) { return true; }), {}).items;
-            copy_.spend(2 * kPageCells, 0);  // the other orders of this call would list the same
+            copy_.spend(2 * kPageCells, 0);  // keeps later orders from listing the same cells
             return stop(Stop::Unsynced);
         }
         if (!rules_.has_read && judges_whole_key(command) && !MUTANT(ap_part_judges_key))
@@ -72,8 +72,8 @@ public:
         if (!key_.expire()) return stop(Stop::More);
         const bool was_empty = key_.kind() == Kind::None;
         if (was_empty && key_.has_deadline() && from_.empty()) {
-            // Concurrent removals have left the deadline, or it came ahead of the elements. A
-            // minority cannot tell which, and the second is more common.
+            // Either concurrent removals have left only the deadline, or it arrived before the
+            // elements. A minority cannot tell which, and assumes the more common second case.
             if (!is_minority_ || kind_written_by(command) == Kind::String)
                 set_deadline(0);
             else if (removes(command))
@@ -91,14 +91,14 @@ private:
         if (kind != Kind::None && wanted != Kind::None && kind != wanted) return true;
         if (command.op == kv::Op::Set) {
             if (command.flags & kv::flag::kKeepTtl) return true;
-            // It replaces the string and its deadline, whether that has passed or not.
+            // SET replaces the string and its deadline, whether or not the deadline has passed.
             if (kind == Kind::String && !rules_.keeps_siblings) return false;
         }
         return key_.has_deadline() &&
                (key_.is_expired() || kind == Kind::None || may_leave_nothing(command));
     }
 
-    // Requires: the key has a value, of the type that the command is for.
+    // True if the command may empty the key. Requires: the key has a value of the command's type.
     bool may_leave_nothing(const kv::Command& command) {
         if (command.op == kv::Op::Del) return !rules_.context.empty();
         if (command.op != kv::Op::Call || !removes(command)) return false;
@@ -123,7 +123,7 @@ private:
         return {{}, open.own.epoch};
     }
 
-    // Later than the versions that stay beside it, so that it is shown.
+    // Returns a time later than that of all remaining siblings, so that reads show the new value.
     HybridTime label(const Cell& cell) const {
         return std::max(copy_.context().commit_time, cell.versions.latest().next());
     }
@@ -378,7 +378,7 @@ private:
     const Rules& rules_;
     const bool is_minority_;
     Report& report_;
-    Bytes from_;  // for the first command
+    Bytes from_;  // the cursor at which the first command resumes
 };
 
 }  // namespace
@@ -389,7 +389,7 @@ Report write(Copy& copy, const Order& order, const std::vector<kv::Command>& com
     Key key(copy, key_id(first.database, first.keys[0].view()));
     Writer writer(copy, key, order, report);
     for (const kv::Command& command : commands) {
-        // The list of unsynchronised cells is read from the records, so these must be finished.
+        // Stop at the bound: unsynchronised cells can be listed only after key.finish().
         const bool is_bound =
             order.rules.writes_max && copy.head.unsynced >= order.rules.writes_max;
         if (!report.replies.empty() && (is_bound || !copy.has_budget())) {

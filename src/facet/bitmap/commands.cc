@@ -13,7 +13,7 @@ constexpr std::string_view kBitopTooLong =
     "ERR the sources of BITOP exceed 1073741824 bytes together (bitop-bytes-max); combine them in "
     "several steps";
 
-// A range as the client gave it. Negative positions count from the end.
+// A range as the client sent it. Negative positions count from the end.
 struct AskedRange {
     int64_t first = 0, last = -1;
     bool in_bits = false;
@@ -43,7 +43,7 @@ struct BitRange {
     bool empty() const { return from == end; }
 };
 
-// Up to eight bytes as a number with the first bit on top. Zeros complete a shorter text.
+// Reads up to eight bytes as a big-endian number. A shorter text is padded with zeros.
 uint64_t word_of(std::string_view text) {
     uint64_t word = 0;
     if (text.size() >= sizeof word)
@@ -145,7 +145,7 @@ Reply setbit(Run& run) {
     return Reply::number(static_cast<int64_t>(old));
 }
 
-// Like Redis, it looks at its arguments only if the key exists.
+// Like Redis, BITCOUNT checks its arguments only if the key exists.
 Reply bitcount(Run& run) {
     if (run.has_other_type(Type::String)) return Reply::error(kWrongType);
     const Bitmap bitmap(run, 0);
@@ -185,7 +185,7 @@ Reply bitpos(Run& run) {
     if (has_end && !parse_integer(words[2].view(), asked.last)) return Reply::error(kNotInteger);
     const BitRange range(asked, bitmap.bytes());
     if (range.empty()) return Reply::number(-1);
-    // If the client names no end, the zeros behind the string count.
+    // If the client gives no end, the string counts as padded with zero bits.
     int64_t found = bit || has_end ? -1 : static_cast<int64_t>(range.end);
     for_each_word(bitmap, range, bit != 0, [&found](uint64_t at, uint64_t word) {
         if (word) found = static_cast<int64_t>(at) + std::countl_zero(word);

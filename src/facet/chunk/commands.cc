@@ -51,7 +51,7 @@ Reply get_chunk(Store& store, const Place& place) {
     return stored ? Reply::bulk(std::move(*stored)) : Reply::nil();
 }
 
-// The horizon keeps out the blobs below it, so they need no mark of their own any more.
+// Blobs below the horizon are refused anyway, so their Dropped marks can be deleted.
 void raise_horizon(Store& store, uint64_t horizon) {
     if (horizon <= store.head.horizon) return;
     constexpr size_t kMarksOfStep = 4 * kDroppedMax;
@@ -59,13 +59,13 @@ void raise_horizon(Store& store, uint64_t horizon) {
                                    key_of(Table::Dropped, horizon), kMarksOfStep);
     for (const kv::Pair& mark : marks)
         store.remove(mark.key.view());
-    // If marks are left, the next Drop goes on behind the last one that was removed.
+    // If marks remain, the next Drop resumes after the last removed one.
     store.head.horizon = marks.size() < kMarksOfStep
                              ? horizon
                              : members::decode<Place>(marks.back().value).value().blob + 1;
 }
 
-// The engine frees the room of a range sooner, but reads more slowly while it has many of them.
+// A range deletion frees disk space sooner, but many of them slow down the engine's reads.
 void remove_chunks(Store& store, std::span<const kv::Pair> sizes) {
     constexpr size_t kChunksOfRangeLeast = 2;
     const auto chunk_of = [](const kv::Pair& size) {
@@ -120,7 +120,7 @@ std::optional<Present> present_in(const kv::Item& item) {
 
 namespace asterias::kv {
 
-// These groups begin no leases. The call exists because each facet names one for its timers.
+// Chunk groups start no leases. This call exists only because every facet needs a timer call.
 Reply chunk_timer(Run& run) {
     end_lease(run, run.c.values[0].view());
     return Reply::ok();

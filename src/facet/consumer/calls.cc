@@ -6,7 +6,7 @@
 namespace asterias::consumer {
 namespace {
 
-// In the order of Refusal.
+// The error texts, in the order of the enum Refusal.
 constexpr std::string_view kRefusalTexts[] = {
     "ERR this call on consumer groups is malformed",
     "ERR the name of a consumer group has 1 to 255 bytes (consumer-name-bytes-max), and no zero "

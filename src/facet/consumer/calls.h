@@ -1,7 +1,6 @@
 // facet/consumer/calls.h: the calls of the keyspace @consumers, with their results.
 // 1. command_of() makes the command of a request, and result_of() reads its reply.
-// 2. A refusal is an error reply that has changed nothing, so it takes a transaction over groups
-//    back.
+// 2. A refusal is an error reply and changes nothing. It aborts a cross-group transaction.
 // 3. A write has a short result. Long results come from reads.
 // Threading: values.
 #pragma once
@@ -50,7 +49,7 @@ enum class Refusal : uint8_t {
     InvalidState,
     TransactionTooLarge,
 };
-// The error begins with a word in capitals, as Redis' errors do.
+// Returns the error reply for a refusal. As in Redis, it begins with a word in capitals.
 kv::Reply reply_of(Refusal refusal);
 Refusal refusal_in(const kv::Reply& reply);
 
@@ -60,7 +59,7 @@ struct Done {
     WIRE_FIELDS(is_changed)
 };
 
-// Reads nothing. It shows that the keyspace exists and has a leader.
+// A call that reads nothing. Its success shows that the keyspace exists and has a leader.
 struct Locate {
     static constexpr Call kCall = Call::Locate;
     using Result = Done;
@@ -68,17 +67,15 @@ struct Locate {
     WIRE_FIELDS()
 };
 
-// ---- Groups ----
-
 enum class Phase : uint8_t { Empty, Joining, Assigning, Stable };
 inline constexpr std::string_view kPhaseNames[] = {"Empty", "PreparingRebalance",
                                                    "CompletingRebalance", "Stable"};
 
-// The sender of a request. A client outside the group has no ID, and the generation -1.
+// The sender of a request. A client outside the group has no member ID and the generation -1.
 struct Sender {
     std::string group;
     std::string member{};
-    std::string instance{};  // of a static member
+    std::string instance{};  // the instance ID of a static member
     int32_t generation = -1;
 
     WIRE_FIELDS(group, member, instance, generation)
@@ -111,8 +108,8 @@ struct MemberView {
 
 struct Admission {
     std::string member;
-    bool must_repeat = false;  // it is no member until it joins again with this ID
-    // A static leader that returns to a stable group must not assign, so it is told of this leader.
+    bool must_repeat = false;  // the client becomes a member only by joining again with this ID
+    // A static leader that rejoins a stable group must not assign, so it is shown this leader ID.
     std::string shown_leader{};
 
     WIRE_FIELDS(member, must_repeat, shown_leader)
@@ -124,7 +121,7 @@ struct Join {
     std::string client{}, host{};
     int32_t session_ms = 0, rebalance_ms = 0;
     std::string protocol_type{};
-    std::vector<Protocol> protocols{};  // the preferred one first
+    std::vector<Protocol> protocols{};  // in order of preference
     bool can_repeat = false;            // the client understands Admission::must_repeat
 
     WIRE_FIELDS(sender, client, host, session_ms, rebalance_ms, protocol_type, protocols,
@@ -132,14 +129,14 @@ struct Join {
 };
 
 struct Generation {
-    bool must_wait = false;  // for the bell of the group
+    bool must_wait = false;  // the caller must wait for the group's notification
     int32_t number = 0;
     std::string protocol{}, leader{};
-    std::vector<MemberView> members{};  // only for the leader
+    std::vector<MemberView> members{};  // only the group leader receives the members
 
     WIRE_FIELDS(must_wait, number, protocol, leader, members)
 };
-// Refused with Rebalancing if another round has begun, which the member has to join too.
+// Reads the result of a Join. Refused with Rebalancing if the member must join a newer round.
 using AwaitJoin = FromSender<Call::AwaitJoin, Generation>;
 
 struct Share {
@@ -148,7 +145,7 @@ struct Share {
 
     WIRE_FIELDS(member, assignment)
 };
-// Changes nothing unless the sender is the leader, and the group waits for its shares.
+// Stores the assignments. Ignored unless the sender is the leader and the group waits for them.
 struct Assign {
     static constexpr Call kCall = Call::Assign;
     using Result = Done;
@@ -159,7 +156,7 @@ struct Assign {
 };
 
 struct Assignment {
-    bool must_wait = false;  // for the bell of the group
+    bool must_wait = false;  // the caller must wait for the group's notification
     bool is_leader = false;
     int32_t session_ms = 0;
     Bytes bytes{};
@@ -168,10 +165,10 @@ struct Assignment {
 };
 using AwaitAssignment = FromSender<Call::AwaitAssignment, Assignment>;
 
-// A read. The session lasts by renewal_of().
+// A heartbeat is only a read. The command of renewal_of() keeps the session alive.
 using Heartbeat = FromSender<Call::Heartbeat, Done>;
 
-// The instance alone names a static member too.
+// Removes a member. A static member can also be named by its instance ID alone.
 using Leave = FromSender<Call::Leave, Done>;
 
 struct GroupView {
@@ -180,7 +177,7 @@ struct GroupView {
     int32_t generation = 0;
     std::string protocol_type{}, protocol{};
     uint64_t member_count = 0;
-    std::vector<MemberView> members{};  // only from Describe
+    std::vector<MemberView> members{};  // only Describe fills in the members
 
     WIRE_FIELDS(name, phase, generation, protocol_type, protocol, member_count, members)
 };
@@ -194,9 +191,9 @@ struct Describe {
 };
 
 struct Groups {
-    std::vector<GroupView> groups;  // by name, at most kPageItems
+    std::vector<GroupView> groups;  // sorted by name, at most kPageItems
     bool has_more = false;
-    std::string last{};  // List::after for the rest
+    std::string last{};  // the List::after for the next page
 
     WIRE_FIELDS(groups, has_more, last)
 };
@@ -204,8 +201,8 @@ struct List {
     static constexpr Call kCall = Call::List;
     using Result = Groups;
     std::string after{};
-    std::string topic{};  // if set, only groups with offsets of it, so a page may be empty
-    std::string name{};   // if set, only this group
+    std::string topic{};  // if set, lists only groups with offsets in it; a page may be empty
+    std::string name{};   // if set, lists only this group
 
     WIRE_FIELDS(after, topic, name)
 };
@@ -218,8 +215,6 @@ struct Delete {
 
     WIRE_FIELDS(group)
 };
-
-// ---- Offsets ----
 
 struct Partition {
     std::string topic;
@@ -234,12 +229,12 @@ struct Partition {
 
 struct Offset {
     Partition partition;
-    int64_t offset = -1;  // of the next record to read, or -1 if none is committed
+    int64_t offset = -1;  // the next record to read, or -1 if no offset is committed
     Bytes metadata{};
-    // These two are only read.
+    // The next two fields are set only in results.
     int64_t committed_ms = 0;
-    bool is_pending = false;  // an open transaction has another offset for it
-    // If a Commit has this, it is refused with OffsetChanged unless this is the present offset.
+    bool is_pending = false;  // an open transaction has another offset for the partition
+    // If set, a Commit is refused with OffsetChanged unless the stored offset equals this value.
     std::optional<int64_t> expected{};
 
     WIRE_FIELDS(partition, offset, metadata, committed_ms, is_pending, expected)
@@ -258,12 +253,12 @@ struct Commit {
 
 struct Offsets {
     std::vector<Offset> offsets;
-    Bytes next{};  // ReadOffsets::from for the rest, or empty
+    Bytes next{};  // the ReadOffsets::from for the next page, or empty at the end
 
     WIRE_FIELDS(offsets, next)
 };
-// Returns one offset for each of `partitions` (at most kPageItems), in their order. Without them,
-// it returns a page of the stored offsets of `topic`, or of all topics.
+// Returns one offset for each of `partitions` (at most kPageItems), in their order. If that list is
+// empty, returns a page of the stored offsets of `topic`, or of all topics.
 struct ReadOffsets {
     static constexpr Call kCall = Call::ReadOffsets;
     using Result = Offsets;
@@ -274,8 +269,6 @@ struct ReadOffsets {
 
     WIRE_FIELDS(group, partitions, topic, from)
 };
-
-// ---- Producers and transactions ----
 
 struct Producer {
     int64_t id = -1;
@@ -297,11 +290,11 @@ struct Writer {
 
 struct Grant {
     Producer producer;
-    bool must_finish = false;  // the last transaction has to be finished, and the call repeated
+    bool must_finish = false;  // the caller must finish the last transaction and then retry
 
     WIRE_FIELDS(producer, must_finish)
 };
-// Without a transactional ID it returns a new producer. With one, it begins the next epoch.
+// Returns a new producer ID, or starts the next epoch if the request has a transactional ID.
 struct InitProducer {
     static constexpr Call kCall = Call::InitProducer;
     using Result = Grant;
@@ -312,7 +305,7 @@ struct InitProducer {
 };
 
 struct Numbered {
-    uint64_t number = 0;  // of the transaction; it rises for each transactional ID
+    uint64_t number = 0;  // the transaction's number, which rises within a transactional ID
 
     WIRE_FIELDS(number)
 };
@@ -326,7 +319,7 @@ struct Extend {
     WIRE_FIELDS(writer, partitions)
 };
 
-// The offsets are committed when the open transaction commits.
+// Adds offsets to the open transaction. They are committed when the transaction commits.
 struct CommitLater {
     static constexpr Call kCall = Call::CommitLater;
     using Result = Done;
@@ -336,7 +329,7 @@ struct CommitLater {
     WIRE_FIELDS(writer, commit)
 };
 
-// The result is_changed while markers have to be written.
+// Commits or aborts a transaction. The result has is_changed set until all markers are written.
 struct Decide {
     static constexpr Call kCall = Call::Decide;
     using Result = Done;
@@ -348,7 +341,7 @@ struct Decide {
 
 struct Decision {
     std::string transactional_id;
-    Producer producer{};  // for the markers
+    Producer producer{};  // the producer ID and epoch to write in the markers
     uint64_t number = 0;
     bool commits = false;
     std::vector<Partition> partitions{};
@@ -357,13 +350,13 @@ struct Decision {
 };
 struct Decisions {
     std::vector<Decision> decisions;
-    // The transaction of the one ID that is open or decided, if there is one.
+    // The open or decided transaction of the requested ID, if there is one.
     int64_t unfinished_producer = -1;
     uint64_t unfinished_number = 0;
 
     WIRE_FIELDS(decisions, unfinished_producer, unfinished_number)
 };
-// The transactions that are decided and not complete: that of one ID, or some of those behind it.
+// Reads decided but incomplete transactions: of this ID, or with `is_behind` of some later IDs.
 struct ReadDecided {
     static constexpr Call kCall = Call::ReadDecided;
     using Result = Decisions;
@@ -373,7 +366,7 @@ struct ReadDecided {
     WIRE_FIELDS(transactional_id, is_behind)
 };
 
-// Requires: all partitions of the transaction have their marker.
+// Completes a transaction. Requires: its marker is written to all its partitions.
 struct Complete {
     static constexpr Call kCall = Call::Complete;
     using Result = Done;
@@ -383,8 +376,6 @@ struct Complete {
 
     WIRE_FIELDS(transactional_id, producer_id, number)
 };
-
-// ---- Commands and bells ----
 
 template <typename Request>
 auto command_of(const Request& request) {
@@ -397,15 +388,15 @@ std::expected<typename Request::Result, Refusal> result_of(const kv::Reply& repl
     return std::unexpected(refusal_in(reply));
 }
 
-// Begins to delete the offsets that all groups have of a deleted topic. A timer does the rest.
+// Starts deleting the offsets of a deleted topic from all groups. A timer does the rest.
 kv::Command deletion_of_offsets(std::string_view topic, uint64_t topic_id);
 
-// Starts the session of a member anew. The reply is nil if the session has ended.
+// Restarts the session timeout of a member. The reply is nil if the session has ended.
 kv::Command renewal_of(const Sender& sender);
 
-// It rings when the phase of the group changes, and when a member that may be waiting is removed.
+// Names the notification sent when a group changes phase or loses a member that may be waiting.
 std::string bell_of(std::string_view group);
-// It rings again and again while a decided transaction is not complete.
+// This notification is repeated as long as a decided transaction is incomplete.
 inline constexpr std::string_view kDecidedBell = "d";
 
 }  // namespace asterias::consumer

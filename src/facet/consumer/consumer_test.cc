@@ -11,7 +11,7 @@ struct Consumers : testing::Test, Bench {
         sender.member = call(join).value().member;
         return sender;
     }
-    // The only member of the stable group "g".
+    // Makes the client the only member of the stable group "g".
     Sender settle(const Join& join) {
         Sender sender = enter(join);
         sender.generation = call(AwaitJoin{sender}).value().number;
@@ -27,7 +27,7 @@ struct Consumers : testing::Test, Bench {
     }
 };
 
-// Version 0, one topic of one letter, and user data.
+// Builds a version 0 subscription to one topic with a one-letter name, followed by user data.
 Protocol subscription(char topic, std::string_view rest) {
     return {"range", Bytes::copy(std::string("\0\0\0\0\0\1\0\1", 8).append(1, topic).append(rest))};
 }

@@ -1,4 +1,4 @@
-// facet/consumer/consumer_test_bench.h: a store of consumers whose leases end by hand.
+// facet/consumer/consumer_test_bench.h: a consumer store whose leases the test ends explicitly.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -26,7 +26,7 @@ struct Bench {
         return result ? std::nullopt : std::optional(result.error());
     }
 
-    // The time to live of a lease, or 0 if there is none.
+    // Returns the time to live of a lease, or 0 if there is no such lease.
     int64_t lease_ms(const std::string& id) const {
         const auto found = store.state.find(kv::data_key({}, kv::kLeaseDatabase, id));
         if (found == store.state.end()) return 0;
@@ -34,13 +34,13 @@ struct Bench {
             .value()
             .ttl_ms;
     }
-    // Returns false if there is no such lease.
+    // Ends a lease. Returns false if there is no such lease.
     bool expire(const std::string& id) {
         if (lease_ms(id) == 0) return false;
         EXPECT_EQ(shown(store.run(kv::timer_command(kv::Facet::Consumers, Bytes::copy(id)))), "OK");
         return true;
     }
-    // The first byte of the own key of each element, and L for each lease.
+    // Returns the table letter of each stored element, and an L for each lease.
     std::string tables() const {
         std::string all;
         for (const auto& [key, value] : store.state) {

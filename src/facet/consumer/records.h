@@ -8,24 +8,24 @@
 
 namespace asterias::consumer {
 
-// The first byte of an element's own key.
+// A key begins with its table's letter. Each comment gives the rest of the key, then the value.
 enum class Table : char {
     Share = 'a',         // by group and member: the assignment
-    Decided = 'd',       // by transactional ID: nothing
+    Decided = 'd',       // by transactional ID: no value
     Group = 'g',         // by name
     Instance = 'i',      // by group and instance: the ID of the member
     Member = 'm',        // by group and member
-    Newcomer = 'n',      // by group and member: nothing
+    Newcomer = 'n',      // by group and member: no value
     Offset = 'o',        // by group, topic and partition
     Transaction = 't',   // by transactional ID
-    DeletedTopic = 'x',  // by topic and its ID in digits: the group at which the deletion goes on
+    DeletedTopic = 'x',  // by topic and decimal topic ID: the group at which deletion resumes
 };
 
 inline bool is_name(std::string_view name) {
     return !name.empty() && name.size() <= kNameBytesMax && !name.contains('\0');
 }
 
-// A name ends with a zero byte. A partition has four bytes, big-endian.
+// In a key, a name ends with a zero byte, and a partition index has four big-endian bytes.
 inline void append_part(std::string& key, std::string_view name) { key.append(name) += '\0'; }
 inline void append_part(std::string& key, const Partition& partition) {
     append_part(key, partition.topic);
@@ -36,7 +36,7 @@ std::string key_of(Table table, const auto&... parts) {
     (append_part(key, parts), ...);
     return key;
 }
-// Removes the first name from the rest of a key.
+// Removes the first name from `rest`, the unread part of a key, and returns that name.
 inline std::string take_name(std::string_view& rest) {
     std::string name(rest.substr(0, rest.find('\0')));
     rest.remove_prefix(std::min(rest.size(), name.size() + 1));
@@ -46,7 +46,7 @@ inline std::string take_name(std::string_view& rest) {
 struct Head {
     int64_t last_producer = 0;
     uint64_t groups = 0, transactional_ids = 0;
-    int64_t retired_producer = 0;  // the IDs up to this one were given before a recovery
+    int64_t retired_producer = 0;  // producer IDs up to this one were issued before a recovery
 
     bool operator==(const Head&) const = default;
     WIRE_FIELDS(last_producer, groups, transactional_ids, retired_producer)
@@ -63,10 +63,10 @@ struct GroupRecord {
     Phase phase = Phase::Empty;
     int32_t generation = 0;
     std::string protocol_type, protocol, leader;
-    uint64_t members = 0, joined = 0;  // `joined` of them wait for the next generation
+    uint64_t members = 0, joined = 0;  // `joined` counts the members awaiting the next generation
     uint64_t member_bytes = 0, offsets = 0;
-    uint64_t pending = 0;      // offsets that open transactions have for it
-    int32_t rebalance_ms = 0;  // the longest of its members, as of the last generation
+    uint64_t pending = 0;      // counts the group's offsets in open transactions
+    int32_t rebalance_ms = 0;  // the members' longest rebalance timeout, as of the last generation
     std::vector<Support> supports;
 
     WIRE_FIELDS(phase, generation, protocol_type, protocol, leader, members, joined, member_bytes,
@@ -76,7 +76,7 @@ struct GroupRecord {
 struct Member {
     std::string id, instance, client, host;
     int32_t session_ms = 0, rebalance_ms = 0;
-    int32_t generation = 0;  // the last one that it has asked to join
+    int32_t generation = 0;  // the last generation that the member has asked to join
     std::vector<Protocol> protocols;
 
     WIRE_FIELDS(id, instance, client, host, session_ms, rebalance_ms, generation, protocols)
@@ -99,19 +99,19 @@ struct Position {
 
 struct OffsetRecord {
     std::optional<Position> committed;
-    uint64_t pending = 0;  // open transactions that have an offset for it
+    uint64_t pending = 0;  // counts the open transactions with an offset for this partition
 
     WIRE_FIELDS(committed, pending)
 };
 
 struct PendingOffset {
-    Bytes key;  // of the OffsetRecord
+    Bytes key;  // the key of the OffsetRecord
     Position position;
 
     WIRE_FIELDS(key, position)
 };
 
-// How the transaction with the present number stands.
+// The state of the current transaction of a transactional ID.
 enum class Stage : uint8_t { None, Open, Committed, Aborted };
 
 struct TransactionRecord {
@@ -122,8 +122,8 @@ struct TransactionRecord {
     Stage stage = Stage::None;
     std::optional<Producer> marking;     // set from the decision until all markers are written
     std::vector<Partition> partitions;   // ascending
-    std::vector<PendingOffset> offsets;  // by key
-    std::vector<uint64_t> connections;   // the present one last
+    std::vector<PendingOffset> offsets;  // sorted by key
+    std::vector<uint64_t> connections;   // the current connection is last
 
     WIRE_FIELDS(producer, previous, timeout_ms, number, stage, marking, partitions, offsets,
                 connections)

@@ -13,7 +13,7 @@ inline std::unexpected<Refusal> refuse(Refusal refusal) { return std::unexpected
 class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& run);
-    // Behind the last change. A command that has changed nothing writes nothing.
+    // Writes the changes. Call it last. A command that has changed nothing writes nothing.
     void finish();
 
     // Refuses a call that names a group with an invalid name.
@@ -26,7 +26,7 @@ public:
     }
 
     int64_t now_ms() const { return run().context.now_ms; }
-    // Requires: `count` elements have such a key.
+    // Removes all elements whose keys have this prefix. Requires: there are `count` of them.
     void remove_all(std::string_view prefix, uint64_t count);
 
     Head head;

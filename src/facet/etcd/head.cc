@@ -8,7 +8,7 @@
 namespace asterias::etcd {
 namespace {
 
-// A wrong clock must not use up the revisions, so a jump takes at most this part of what is left.
+// A wrong clock must not use up the revisions, so one jump takes at most a quarter of the rest.
 constexpr int64_t kJumpShare = 4;
 
 void jump(Head& head, int64_t revisions) {

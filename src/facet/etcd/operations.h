@@ -1,7 +1,7 @@
-// facet/etcd/operations.h: the requests of etcd's service KV, on the store. The answers are those
-// of etcd 3.4, also in the order of their checks.
+// facet/etcd/operations.h: runs the requests of etcd's KV service on the store. The responses and
+// the order of the checks match etcd 3.4.
 // Requires: check() has accepted the request. After an error the caller does not commit the store.
-// Threading: it lives for one evaluation.
+// Threading: an object lives for one evaluation.
 #pragma once
 
 #include "facet/etcd/limits.def"
@@ -20,12 +20,12 @@ public:
     Answered<DeleteRangeResponse> run(const DeleteRangeRequest& request);
     Answered<TxnResponse> run(const TxnRequest& request);
     Answered<Empty> run(const CompactionRequest& request);
-    // The first keys of a range in ascending order, as many as make a short reply, and at least
-    // one. The response has `more`, but no count.
+    // Returns the first keys of a range in ascending order: as many as fit a short reply, and at
+    // least one. The response sets `more`, but has no count.
     Answered<RangeResponse> page(const RangeRequest& request);
 
 private:
-    // The branch that a transaction takes, and those of the transactions in that branch.
+    // The branch that a transaction takes, and the branches that its nested transactions take.
     struct Path {
         bool succeeded = false;
         std::vector<Path> nested{};

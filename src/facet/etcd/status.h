@@ -1,4 +1,4 @@
-// facet/etcd/status.h: what `asterias etcd status` reads of the store, and of the doors of a node.
+// facet/etcd/status.h: the figures that `asterias etcd status` reads from the store and the nodes.
 // Threading: any.
 #pragma once
 
@@ -15,13 +15,13 @@ struct EtcdStatus {
         JSON_FIELDS(node, connections, watches)
     };
     uint64_t revision = 0;   // 0 if no client has used the etcd port
-    uint64_t compacted = 0;  // or 0 for never
+    uint64_t compacted = 0;  // the revision of the last compaction, or 0 for none
     bool is_sweeping = false;
     uint64_t keys = 0, leases = 0;
-    uint64_t present_bytes = 0, history_bytes = 0;  // of keys and values
-    // The quota of the keyspace, or 0, and what it counts, which includes the indexes.
+    uint64_t present_bytes = 0, history_bytes = 0;  // the sizes of keys and values
+    // The quota of the keyspace (0 for none), and the bytes counted against it, including indexes.
     uint64_t bytes_max = 0, counted_bytes = 0;
-    std::vector<Node> nodes{};  // that have answered
+    std::vector<Node> nodes{};  // the nodes that have answered
     JSON_FIELDS(revision, compacted, is_sweeping, keys, leases, present_bytes, history_bytes,
                 bytes_max, counted_bytes, nodes)
 };
@@ -31,7 +31,7 @@ struct EtcdStatus {
 namespace asterias::etcd {
 
 kv::Command status_command();
-// Without the quota and the nodes. Errors: Unavailable, with the error of the reply.
+// Decodes the status, except for quota and nodes. Errors: Unavailable, with the reply's error.
 Result<admin::EtcdStatus> status_in(const kv::Reply& reply);
 
 Gauge& connections_gauge(Registry& registry);

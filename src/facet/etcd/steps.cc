@@ -9,7 +9,7 @@ namespace asterias::etcd {
 
 ETCD_TABLE(LeaseOrder, ETCD_FIELD(1, id), ETCD_FIELD(2, ttl), ETCD_FIELD(3, wants_keys),
            ETCD_FIELD(4, user), ETCD_FIELD(5, is_only_own), ETCD_FIELD(6, is_continued));
-// An earlier gateway passes this on as a LeaseRevokeResponse, which has no field of that number.
+// An older gateway forwards this as a LeaseRevokeResponse, in which field 100 is unused.
 ETCD_TABLE(Revoked, ETCD_FIELD(100, has_more));
 ETCD_TABLE(Announcement, ETCD_FIELD(1, node), ETCD_FIELD(2, port), ETCD_FIELD(3, secret));
 ETCD_TABLE(Size, ETCD_FIELD(1, bytes), ETCD_FIELD(2, present_bytes), ETCD_FIELD(3, keys),
@@ -29,7 +29,7 @@ enum class Call : int16_t {
 #include "facet/all/commands.def"
 };
 
-// An error is this, a letter for its code, a space and its text.
+// An error reply consists of this prefix, a letter for the code, a space and the text.
 constexpr std::string_view kErrorStart = "ETCD ";
 constexpr char kFirstCode = 'A';
 

@@ -1,5 +1,5 @@
-// facet/etcd/steps.h: what a gateway asks of etcd's store, and how it reads the reply. A step is a
-// number and a message. Its reply is the revision of the store and a message without a header.
+// facet/etcd/steps.h: the requests (steps) that a gateway sends to etcd's store. A step is a number
+// and a message. Its reply is the revision of the store and a message without a header.
 // Threading: values and pure functions.
 #pragma once
 
@@ -10,27 +10,27 @@
 
 namespace asterias::etcd {
 
-// The numbers travel between nodes.
+// These numbers are part of the wire format between nodes.
 enum class Step : uint8_t {
     Range = 1,
     Put = 2,
     DeleteRange = 3,
     Txn = 4,
     Compact = 5,
-    Grant = 6,      // LeaseOrder; LeaseResponse
-    Revoke = 7,     // LeaseOrder; Revoked
-    LeaseInfo = 8,  // LeaseOrder; LeaseTimeToLiveResponse without the time that is left
-    Leases = 9,     // LeaseOrder without an id
-    Revision = 10,  // nothing else
-    Size = 11,      // Size
-    Changes = 12,   // ChangesRequest; Changes
-    // These two are on the directory (directory.h), and have no revision.
-    Directory = 13,  // Directory
-    Announce = 14,   // Announcement; Directory
-    Page = 15,       // RangeRequest; RangeResponse, as Operations::page() describes it
+    Grant = 6,      // takes a LeaseOrder, returns a LeaseResponse
+    Revoke = 7,     // takes a LeaseOrder, returns Revoked
+    LeaseInfo = 8,  // takes a LeaseOrder, returns a LeaseTimeToLiveResponse without the TTL
+    Leases = 9,     // takes a LeaseOrder without an id
+    Revision = 10,  // returns only the revision
+    Size = 11,      // returns a Size
+    Changes = 12,   // takes a ChangesRequest, returns Changes
+    // The next two steps work on the directory (directory.h), and return no revision.
+    Directory = 13,  // returns a Directory
+    Announce = 14,   // takes an Announcement, returns a Directory
+    Page = 15,       // takes a RangeRequest, returns the RangeResponse of Operations::page()
 };
 
-// What a step may do. A full disk or quota refuses only what grows.
+// The effect of a step on storage. A full disk or quota refuses only steps with Grows.
 enum class Effect : uint8_t { Reads, Frees, Grows };
 
 inline constexpr KnownError kResponseTooLong{
@@ -40,7 +40,7 @@ inline constexpr KnownError kResponseTooLong{
 
 // With `only_user`, a Put or Txn may name only the leases of that user.
 kv::Command command_of(Step step, Effect effect, Bytes message = {}, Bytes only_user = {});
-// The id of a lease, as core/store/lease.h takes it.
+// Returns the id of a lease in the form that core/store/lease.h takes.
 Bytes timer_name(int64_t lease);
 
 struct Stepped {
@@ -56,8 +56,8 @@ struct LeaseOrder {
     int64_t id = 0, ttl = 0;
     bool wants_keys = false;
     Bytes user{};
-    bool is_only_own = false;   // the leases of other users are closed to this one
-    bool is_continued = false;  // a revocation that only goes on with one that has begun
+    bool is_only_own = false;   // the user may not access the leases of other users
+    bool is_continued = false;  // only continues a revocation that has already begun
 };
 
 struct Revoked {
@@ -68,15 +68,15 @@ struct Revoked {
 struct Announcement {
     static const Table kTable;
     uint64_t node = 0, port = 0;
-    Bytes secret{};  // the directory keeps the first one
+    Bytes secret{};  // the directory keeps the first secret that it receives
 };
 
 struct Size {
     static const Table kTable;
-    int64_t bytes = 0;          // of the keys and values that are kept
-    int64_t present_bytes = 0;  // without earlier versions
+    int64_t bytes = 0;          // the size of all kept keys and values
+    int64_t present_bytes = 0;  // the size without earlier versions
     int64_t keys = 0, leases = 0;
-    int64_t compacted = 0;     // or 0 for never
+    int64_t compacted = 0;     // the revision of the last compaction, or 0 for none
     bool is_sweeping = false;  // a compaction has yet to free some of the bytes
 };
 
@@ -86,7 +86,7 @@ struct Directory {
     Bytes secret{};                     // signs the tokens of logins
 };
 
-// Each change of a key has a position: its revision, and its number within that.
+// Each change of a key has a position, made of its revision and its number within the revision.
 using Position = int64_t;
 inline constexpr int kChangeBits = 20;
 inline constexpr int64_t kRevisionMost = (int64_t{1} << (62 - kChangeBits));
@@ -98,7 +98,7 @@ struct ChangesRequest {
     Position from = 0;
     std::vector<KeyRange> ranges{};  // ascending and disjoint
     bool wants_previous = false;
-    // It follows the store, and so may read what was compacted a moment ago.
+    // True if the reader is keeping up with the store. It may then read just-compacted changes.
     bool is_live = false;
 };
 
@@ -111,9 +111,9 @@ struct Change {
 struct Changes {
     static const Table kTable;
     std::vector<Change> changes{};
-    Position until = 0;        // all changes before it are there
+    Position until = 0;        // the response covers all changes before this position
     int64_t compacted = 0;     // if not 0, nothing was read, because `from` is before this revision
-    bool is_too_long = false;  // nothing was read, because the first revision fits into no response
+    bool is_too_long = false;  // nothing was read, because the first revision exceeds a response
 };
 
 }  // namespace asterias::etcd

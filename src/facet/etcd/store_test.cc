@@ -41,7 +41,7 @@ protected:
     bool has_timer(const Bytes& name) const {
         return state_.state.contains(kv::data_key(KeyspaceId(), kv::kLeaseDatabase, name.view()));
     }
-    // As the leader does when the time is up.
+    // Fires a timer, as the leader does when the timer expires.
     void ring(const Bytes& name) { state_.run(kv::timer_command(kv::Facet::Etcd, name)); }
     void sweep() {
         while (has_timer(Bytes::literal(kSweepTimer)))
@@ -69,7 +69,7 @@ std::string shown(const Model& keys, const std::string& only = "") {
 
 TEST_F(EtcdStore, EveryKeptRevisionReadsAsItWasAlsoInTheMiddleOfASweep) {
     Prng random(7);
-    std::vector<Model> history(2);  // by revision
+    std::vector<Model> history(2);  // indexed by revision
     int64_t compacted = 1;
     const auto name = [&] { return std::string(1 + random.next() % 2, "abcd"[random.next() % 4]); };
     for (int i = 0; i < 700; ++i) {
@@ -178,7 +178,7 @@ TEST_F(EtcdStore, EachRecoveryJumpsOnceAndCancelsEvenAWatchThatIsUpToDate) {
     const int64_t before = revision();
     recover();
     EXPECT_EQ(changes_from(position_of(before + 1), true).compacted, before + kRevisionJump);
-    recover();  // it may have lost what was written after the first
+    recover();  // a second recovery may lose the writes made after the first
     EXPECT_EQ(keys_at(0), "k=2 ");
     EXPECT_EQ(revision(), before + 2 * kRevisionJump);
     put("k", "3");

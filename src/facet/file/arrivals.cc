@@ -20,7 +20,7 @@ Bytes message_of(const Bucket& bucket, const Entry& entry, int64_t now_ms) {
     return Bytes::copy(message.text());
 }
 
-// Jobs write their drafts into such folders, and rename them when they have succeeded.
+// Jobs write unfinished output into such folders, and rename it when they have succeeded.
 bool is_in_draft_folder(std::string_view key) {
     const std::string_view folders = key.substr(0, key.rfind('/') + 1);
     for (const auto part : std::views::split(folders, '/'))

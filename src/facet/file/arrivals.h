@@ -5,14 +5,14 @@
 
 namespace asterias::file {
 
-// Adds one message for each queue that a rule of the bucket names for the key. The marker of a
-// folder and the draft of a job get none.
+// Adds one message for each queue that the bucket's rules name for the key. Folder markers and the
+// unfinished output of jobs cause no message.
 void announce(Store& store, const Bucket& bucket, const Entry& entry);
-// The reply is an error if the outbox has moved on.
+// Removes messages from an outbox. The reply is an error if they are no longer at its front.
 kv::Reply take_arrivals(Store& store, const TakeArrivals& call);
-// The first outboxes whose queues come after `after`.
+// Returns up to `count` outboxes whose queue names sort after `after`.
 std::vector<Outbox> outboxes(Store& store, const std::string& after, size_t count);
-// Requires: the outbox has that number.
+// Requires: the outbox holds the arrival with this number.
 Arrival arrival_in(Store& store, const Outbox& outbox, uint64_t number);
 
 }  // namespace asterias::file

@@ -9,12 +9,12 @@ Outcome<Count> open_blob(Store& store, const OpenBlob& call);
 Outcome<Nothing> abandon_blob(Store& store, const AbandonBlob& call);
 Outcome<Nothing> forget_garbage(Store& store, const ForgetGarbage& call);
 
-// The record of a blob that a commit has sealed, and that is not garbage yet.
+// Returns the record of a blob that a commit has sealed and that is not yet garbage.
 std::optional<Held> held(Store& store, uint64_t blob);
-// Gives an open blob its first holder. An empty extent needs none. Refusals: Expired, Invalid.
+// Gives an open blob its first reference, unless the extent is empty. Refusals: Expired, Invalid.
 Outcome<Nothing> seal(Store& store, const Extent& extent);
 void hold(Store& store, const Extent& extent);
-// The blob becomes garbage with the loss of its last holder.
+// Drops one reference to a blob. The blob becomes garbage when its last reference is dropped.
 void release(Store& store, const Extent& extent);
 
 std::vector<Garbage> oldest_garbage(Store& store, size_t count);

@@ -5,7 +5,7 @@
 namespace asterias::file {
 namespace {
 
-// The beginning of the key up to its first delimiter behind the prefix, or nothing.
+// Returns the key up to and including the first delimiter after the prefix, or nullopt.
 std::optional<std::string> folded(const List& call, std::string_view key) {
     if (call.delimiter.empty() || !key.starts_with(call.prefix)) return std::nullopt;
     const size_t at = key.find(call.delimiter, call.prefix.size());
@@ -13,7 +13,7 @@ std::optional<std::string> folded(const List& call, std::string_view key) {
     return std::string(key.substr(0, at + call.delimiter.size()));
 }
 
-// The key of the first element that the listing has behind the one of `key`.
+// Returns the storage key at which the listing continues after the item that contains `key`.
 std::string behind(const List& call, const std::string& key) {
     const auto prefix = folded(call, key);
     if (!prefix) return key_of(Path{call.bucket, key}) + '\0';
@@ -65,8 +65,8 @@ Outcome<Buckets> list_buckets(Store& store, const ListBuckets& call) {
         [](const kv::Pair& pair) { return pair.value; });
 }
 
-// A folded prefix costs one search, however many keys it has. The steps begin small behind it, so
-// that few records are read in vain.
+// A common prefix costs one search, however many keys it has. After each common prefix the batch
+// size starts small again, so that few records are read in vain.
 Outcome<Listing> list_objects(Store& store, const List& call) {
     constexpr size_t kFirstStep = 2;
     TRY(store.bucket(call.bucket));

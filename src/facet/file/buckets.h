@@ -5,10 +5,10 @@
 
 namespace asterias::file {
 
-// A page of large records ends early, when it has about so many bytes.
+// A page of large records ends early once it has about this many bytes.
 inline constexpr size_t kPageBytes = 1024 * 1024;
 
-// The page that clients see of the elements. `record_of` returns the encoded Stored of an element.
+// Builds a page for clients from stored elements. `record_of` returns an element's encoded Stored.
 template <typename Stored>
 auto shown_page(const kv::Page<kv::Pair>& found, auto record_of) {
     kv::Page<decltype(Stored::shown)> page;

@@ -77,7 +77,7 @@ Refusal refusal_in_error(std::string_view text) {
             return Refusal::Full;
         case errors::TryAgain:
         case errors::ClusterDown:
-        case errors::Loading:  // ends with the restore of the keyspace
+        case errors::Loading:  // lasts only until the keyspace is restored
             return Refusal::Unavailable;
         default:
             return Refusal::Invalid;

@@ -1,9 +1,9 @@
-// facet/file/calls.h: all that gateways ask of the keyspace @files, as data
-// (docs/internals/adr/0050-files.md). Doors send these calls with edge::Files::ask().
+// facet/file/calls.h: the calls that gateways make on the keyspace @files
+// (docs/internals/adr/0050-files.md). Protocols send these calls with edge::Files::ask().
 // 1. A call is a struct that names its number and its Answer. Each call is atomic.
 // 2. A refused call changes no object, bucket or multipart upload.
-// 3. Keys are bytes, and sort as bytes. There are no directories: a door that needs an empty one
-//    stores an empty object whose key ends with a slash.
+// 3. Keys are bytes, and sort as bytes. There are no directories: a protocol that needs an empty
+//    one stores an empty object whose key ends with a slash.
 // Threading: pure functions.
 #pragma once
 
@@ -14,9 +14,9 @@
 
 namespace asterias::file {
 
-inline constexpr size_t kListedMax = 1000;               // items in a page, and keys in a Remove
-inline constexpr size_t kTagBytesMax = 256;              // of an ETag, a checksum or an owner
-inline constexpr size_t kUnchunkedBytesMax = 16 * 1024;  // a larger object has chunks
+inline constexpr size_t kListedMax = 1000;   // the most items in a page, and keys in a Remove
+inline constexpr size_t kTagBytesMax = 256;  // the longest ETag, checksum or owner
+inline constexpr size_t kUnchunkedBytesMax = 16 * 1024;  // larger objects are stored in chunks
 
 enum class Call : int16_t {
 #define ROWS_OF "facet/file/commands.def"
@@ -27,7 +27,7 @@ enum class Call : int16_t {
 enum class Refusal : uint8_t {
     Invalid = 1,  // an argument that no caller should send
     BadBucketName,
-    BadKey,  // it is empty or too long
+    BadKey,  // the key is empty or too long
     HeadersTooLarge,
     NoBucket,
     BucketExists,
@@ -37,15 +37,15 @@ enum class Refusal : uint8_t {
     Exists,   // Condition::is_absent does not hold, or the target of a Rename exists
     Changed,  // the object has another ETag or version than the Condition
     NoMultipart,
-    BadPart,  // its number is out of range, it was not uploaded, or it has another ETag
+    BadPart,  // the part's number is out of range, it was not uploaded, or its ETag differs
     PartsOutOfOrder,
     PartTooSmall,
     TooManyRenamed,
     IntoItself,  // one prefix of a Rename begins with the other
     TooManyRules,
     Expired,  // the lease of the upload has ended, so its chunks are deleted
-    // Gateways add the following ones.
-    Unavailable,  // certainly nothing was done; the client may try again
+    // Only gateways produce the following refusals.
+    Unavailable,  // nothing was done, and the client may retry
     Unknown,      // the write may or may not take effect
     Full,         // a quota or a disk is full, and nothing was done
     Damaged,      // a chunk is missing or fails its checksum
@@ -54,11 +54,11 @@ enum class Refusal : uint8_t {
 struct Failure {
     Refusal why = Refusal::Invalid;
     std::string text{};  // a whole error reply, such as "NOTFOUND there is no such bucket; ..."
-    // The text without its first word, for doors that have their own codes.
+    // Returns the text without its leading error word, for protocols that have their own codes.
     std::string_view sentence() const { return std::string_view(text).substr(text.find(' ') + 1); }
 };
 template <typename T>
-using Outcome = std::expected<T, Failure>;  // TRY and CO_TRY work on it
+using Outcome = std::expected<T, Failure>;  // works with TRY and CO_TRY
 Failure failure_of(Refusal why);
 
 // A name has lower-case letters, digits, '.', '-' and '_', and begins with a letter or a digit.
@@ -72,8 +72,6 @@ struct Count {
     bool has_more = false;
     WIRE_FIELDS(count, has_more)
 };
-
-// Buckets.
 
 // Each object that appears under the prefix puts one message into the queue, which is a full name
 // as in QUEUE.PUT. The message is JSON: {"bucket", "key", "bytes", "etag", "version", "time_ms"}.
@@ -100,8 +98,8 @@ struct OnBucket {
     WIRE_FIELDS(bucket)
 };
 using MakeBucket = OnBucket<Call::MakeBucket, Nothing>;
-// Replaces the rule of this prefix, or removes it if the queue is empty. The count is that of the
-// earlier rules with the prefix. The caller has checked the name of the queue, and the right to it.
+// Replaces the rule for this prefix, or removes it if the queue name is empty. The answer counts
+// the earlier rules for the prefix. The caller has checked the queue's name and the user's rights.
 struct SetArrivals {
     static constexpr Call kCall = Call::SetArrivals;
     using Answer = Count;
@@ -109,7 +107,7 @@ struct SetArrivals {
     ArrivalRule rule{};
     WIRE_FIELDS(bucket, rule)
 };
-// Refused while the bucket has objects. Its multipart uploads are aborted.
+// Removes a bucket and aborts its multipart uploads. Refused while the bucket has objects.
 using RemoveBucket = OnBucket<Call::RemoveBucket, Nothing>;
 using FindBucket = OnBucket<Call::FindBucket, Bucket>;
 struct ListBuckets {
@@ -120,14 +118,12 @@ struct ListBuckets {
     WIRE_FIELDS(after, count)
 };
 
-// Objects.
-
 struct Path {
     std::string bucket{}, key{};
     bool operator==(const Path&) const = default;
     WIRE_FIELDS(bucket, key)
 };
-// The store does not read headers. Doors use HTTP's names in lower case, such as "content-type".
+// The store does not interpret headers. Protocols use lower-case HTTP names such as "content-type".
 struct Header {
     std::string name{}, value{};
     bool operator==(const Header&) const = default;
@@ -135,21 +131,21 @@ struct Header {
 };
 struct Entry {
     std::string key{};
-    uint64_t version = 0;  // no other object has it, and a rename keeps it; below 2^63
+    uint64_t version = 0;  // unique to the object, kept by a rename, and below 2^63
     uint64_t bytes = 0;
     int64_t modified_ms = 0;
     std::string etag{};  // without quotes
     bool operator==(const Entry&) const = default;
     WIRE_FIELDS(key, version, bytes, modified_ms, etag)
 };
-// A whole blob, whose chunks are in facet/chunk. An empty extent has the blob 0.
+// A whole blob, whose chunks facet/chunk stores. An empty extent has the blob ID 0.
 struct Extent {
     uint64_t blob = 0, bytes = 0;
     WIRE_FIELDS(blob, bytes)
 };
 struct Manifest {
     std::vector<Header> headers{};
-    Bytes content{};                // of an object without extents
+    Bytes content{};                // the content of an object that has no extents
     std::vector<Extent> extents{};  // one for each part of a multipart upload
     WIRE_FIELDS(headers, content, extents)
 };
@@ -158,12 +154,12 @@ struct Object {
     Manifest manifest{};
     WIRE_FIELDS(entry, manifest)
 };
-// All that is set must hold for the object that the call replaces, removes or copies.
+// Each field that is set must hold for the object that the call replaces, removes or copies.
 struct Condition {
-    bool is_absent = false;   // else Exists
-    bool is_present = false;  // else NoObject, as for the next two
-    std::string etag{};       // else Changed
-    uint64_t version = 0;     // else Changed
+    bool is_absent = false;   // refused with Exists if the object exists
+    bool is_present = false;  // refused with NoObject if it is missing, as are the next two
+    std::string etag{};       // refused with Changed if the ETag differs
+    uint64_t version = 0;     // refused with Changed if the version differs
     WIRE_FIELDS(is_absent, is_present, etag, version)
 };
 
@@ -181,23 +177,23 @@ struct Listing {
     std::string last{};  // the last key or prefix, which is `after` for the next page
     WIRE_FIELDS(entries, prefixes, has_more, last)
 };
-// As S3 lists: keys that have the delimiter behind the prefix are folded into one item. A folded
-// prefix is left out if `after` begins with it.
+// Lists objects as S3 does: keys with the delimiter after the prefix are rolled up into one common
+// prefix. A common prefix is omitted if `after` begins with it.
 struct List {
     static constexpr Call kCall = Call::List;
     using Answer = Listing;
     std::string bucket{}, prefix{}, delimiter{}, after{};
-    uint64_t count = kListedMax;  // of entries and prefixes together; more is taken as kListedMax
+    uint64_t count = kListedMax;  // counts entries and prefixes together; capped at kListedMax
     WIRE_FIELDS(bucket, prefix, delimiter, after, count)
 };
 
-// Makes an object appear. edge::Upload fills in `content` or `extent`. A door may send a Commit
-// itself for content up to kUnchunkedBytesMax. A refusal discards the blob.
+// Creates or replaces an object. edge::Upload fills in `content` or `extent`. A protocol may send a
+// Commit itself for content up to kUnchunkedBytesMax. A refusal discards the blob.
 struct Commit {
     static constexpr Call kCall = Call::Commit;
     using Answer = Entry;
     Path path{};
-    std::string etag{};  // if it is empty, the store makes one that does not look like an MD5
+    std::string etag{};  // if empty, the store generates an ETag that does not look like an MD5
     std::vector<Header> headers{};
     Condition condition{};
     Bytes content{};
@@ -209,13 +205,13 @@ struct Copy {
     static constexpr Call kCall = Call::Copy;
     using Answer = Entry;
     Path from{}, to{};
-    std::optional<std::vector<Header>> headers{};  // in place of those of the source
+    std::optional<std::vector<Header>> headers{};  // if set, these replace the source's headers
     Condition of_source{}, of_target{};
     WIRE_FIELDS(from, to, headers, of_source, of_target)
 };
-// Moves one object, or all objects whose keys begin with `from.key`. The count is theirs, and
-// without any the refusal is NoObject. Unless it `replaces` objects of the same keys, it is refused
-// with Exists if the target exists, or if any key begins with the target prefix.
+// Moves one object, or all objects whose keys begin with `from.key`, and returns their count.
+// Refused with NoObject if there are none. Unless `replaces` is set, it is refused with Exists if
+// the target exists, or if any key begins with the target prefix.
 struct Rename {
     static constexpr Call kCall = Call::Rename;
     using Answer = Count;
@@ -223,7 +219,7 @@ struct Rename {
     bool is_prefix = false, replaces = false;
     WIRE_FIELDS(from, to, is_prefix, replaces)
 };
-// The count is that of the objects that existed. The condition has to hold for each key.
+// Removes objects, and returns how many of them existed. The condition must hold for each key.
 struct Remove {
     static constexpr Call kCall = Call::Remove;
     using Answer = Count;
@@ -232,7 +228,7 @@ struct Remove {
     Condition condition{};
     WIRE_FIELDS(bucket, keys, condition)
 };
-// Removes the first kListedMax objects with the prefix. The caller repeats it while it has more.
+// Removes the first kListedMax objects with the prefix. The caller repeats it while `has_more`.
 struct RemovePrefix {
     static constexpr Call kCall = Call::RemovePrefix;
     using Answer = Count;
@@ -240,11 +236,11 @@ struct RemovePrefix {
     WIRE_FIELDS(bucket, prefix)
 };
 
-// Multipart uploads. One that gets no part for kMultipartDays is aborted.
+// A multipart upload. It is aborted if it receives no part for kMultipartDays.
 
 struct Multipart {
     std::string key{};
-    uint64_t id = 0;  // below 2^63; later uploads have higher ones
+    uint64_t id = 0;  // below 2^63; later uploads have higher IDs
     int64_t began_ms = 0;
     std::string owner{};
     std::vector<Header> headers{};
@@ -253,13 +249,13 @@ struct Multipart {
 struct Part {
     uint32_t number = 0;  // 1 to kPartsMax
     std::string etag{};
-    std::string checksum{};  // any text of the door
+    std::string checksum{};  // any text that the protocol chooses
     int64_t modified_ms = 0;
     Extent extent{};
     WIRE_FIELDS(number, etag, checksum, modified_ms, extent)
 };
 
-// The count of the answer is the ID.
+// Starts a multipart upload. The answer's `count` is the ID of the upload.
 struct BeginMultipart {
     static constexpr Call kCall = Call::BeginMultipart;
     using Answer = Count;
@@ -268,8 +264,8 @@ struct BeginMultipart {
     std::string owner{};
     WIRE_FIELDS(path, headers, owner)
 };
-// Adds or replaces a part. edge::Upload fills in its extent, and the store its time, and its ETag
-// if that is empty. A refusal discards the blob.
+// Adds or replaces a part. edge::Upload fills in the extent. The store fills in the time, and the
+// ETag if it is empty. A refusal discards the blob.
 struct CommitPart {
     static constexpr Call kCall = Call::CommitPart;
     using Answer = Part;
@@ -278,22 +274,22 @@ struct CommitPart {
     Part part{};
     WIRE_FIELDS(path, id, part)
 };
-// The version of the object is the ID of the upload. So a repetition succeeds as long as the
-// object is there. Parts that are not named are discarded.
+// Joins the named parts into an object, and discards the other parts. The object's version is the
+// ID of the upload, so a retry succeeds as long as the object exists.
 struct CompleteMultipart {
     static constexpr Call kCall = Call::CompleteMultipart;
     using Answer = Entry;
     struct Named {
         uint32_t number = 0;
-        std::string etag{};  // empty matches any
+        std::string etag{};  // an empty ETag matches any part
         WIRE_FIELDS(number, etag)
     };
     Path path{};
     uint64_t id = 0;
     std::vector<Named> parts{};     // at least one, with rising numbers
-    uint64_t part_bytes_least = 0;  // of all parts but the last
+    uint64_t part_bytes_least = 0;  // the minimum size of every part but the last
     std::string etag{};             // as in Commit
-    std::vector<Header> headers{};  // they add to those of BeginMultipart, or replace them by name
+    std::vector<Header> headers{};  // added to BeginMultipart's, replacing equal names
     Condition condition{};
     WIRE_FIELDS(path, id, parts, part_bytes_least, etag, headers, condition)
 };
@@ -319,12 +315,12 @@ struct ListParts {
     uint64_t count = kListedMax;  // up to kPartsMax
     WIRE_FIELDS(path, id, after, count)
 };
-using Multiparts = kv::Page<Multipart>;  // by key, and then by ID
+using Multiparts = kv::Page<Multipart>;  // sorted by key, and then by ID
 struct ListMultiparts {
     static constexpr Call kCall = Call::ListMultiparts;
     using Answer = Multiparts;
     std::string bucket{}, prefix{}, after_key{};
-    uint64_t after_id = 0;  // with 0, all uploads of `after_key` are left out
+    uint64_t after_id = 0;  // if 0, all uploads of `after_key` are skipped
     uint64_t count = kListedMax;
     WIRE_FIELDS(bucket, prefix, after_key, after_id, count)
 };
@@ -344,7 +340,7 @@ struct Surveyed {
     Totals totals{};
     // The times at which the oldest garbage and the oldest arrival began to wait, or 0.
     int64_t now_ms = 0, garbage_since_ms = 0, arrival_since_ms = 0;
-    std::string arrival_queue{};  // of that arrival
+    std::string arrival_queue{};  // the queue of the oldest arrival
     WIRE_FIELDS(totals, now_ms, garbage_since_ms, arrival_since_ms, arrival_queue)
 };
 struct Survey {
@@ -357,7 +353,7 @@ template <typename Question>
 auto command_of(const Question& question) {
     return kv::typed_call(kv::Facet::Files, Question::kCall, question);
 }
-// A reply is an answer in a Bulk, a Refusal in an Integer, or an error of the cluster.
+// Decodes a failed reply, which is either an Integer with a Refusal or an error of the cluster.
 Failure failure_in(const kv::Reply& reply);
 template <typename Answer>
 Outcome<Answer> read(const kv::Reply& reply) {

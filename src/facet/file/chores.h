@@ -1,7 +1,7 @@
 // facet/file/chores.h: the calls on @files that only uploads and the collector make.
-// 1. A blob is open, held by objects and parts, or garbage. It passes these states in this order,
-//    and may skip the second.
-// 2. An open blob has a lease. So has a deleted object, which holds its blobs until that ends.
+// 1. A blob is open, held by objects and parts, or garbage. It passes through these states in this
+//    order, and may skip the second.
+// 2. An open blob has a lease. A deleted object also has one, and keeps its blobs until it ends.
 // Threading: pure functions.
 #pragma once
 
@@ -9,47 +9,47 @@
 
 namespace asterias::file {
 
-// It rings when the list of garbage or an outbox gets its first item.
+// This notification is sent when the garbage list or an outbox gets its first item.
 inline constexpr std::string_view kChoresBell = "chores";
 inline constexpr size_t kGarbagePage = 256;
 inline constexpr size_t kArrivalsPage = 128;
 
-// The count of the answer is the ID of a new blob, whose lease lasts for kBlobLeaseMs.
+// Opens a new blob with a lease of kBlobLeaseMs. The answer's `count` is the ID of the blob.
 struct OpenBlob {
     static constexpr Call kCall = Call::OpenBlob;
     using Answer = Count;
     WIRE_FIELDS()
 };
-// It does nothing unless the blob is open.
+// Turns an open blob into garbage. Does nothing if the blob is not open.
 struct AbandonBlob {
     static constexpr Call kCall = Call::AbandonBlob;
     using Answer = Nothing;
     uint64_t blob = 0;
     WIRE_FIELDS(blob)
 };
-// These two are reads. Their reply is nil if there is no such lease.
+// These two renewals are reads. The reply is nil if there is no such lease.
 kv::Command renew_blob(uint64_t blob);
 kv::Command renew_grace(uint64_t version);
 
 struct Garbage {
-    uint64_t number = 0;  // its place in the list
-    Extent extent{};      // the bytes are 0 if they are unknown
+    uint64_t number = 0;  // the position in the garbage list
+    Extent extent{};      // `bytes` is 0 if the size is unknown
     int64_t since_ms = 0;
     WIRE_FIELDS(number, extent, since_ms)
 };
-// The arrivals that wait for one queue have the numbers from `first` up to before `end`.
+// The arrivals that wait for one queue. Their numbers are in the range [first, end).
 struct Outbox {
     std::string queue{};
-    uint64_t id = 0;  // a later outbox of the queue has another
+    uint64_t id = 0;  // a later outbox of the same queue has a different ID
     uint64_t first = 0, end = 0;
     WIRE_FIELDS(queue, id, first, end)
 };
 struct Chores {
     Totals totals{};
-    std::vector<Garbage> garbage{};  // the oldest
-    uint64_t horizon = 0;            // no blob below it is open, or will ever be
-    Outbox outbox{};                 // without a queue if there is none
-    std::vector<Bytes> messages{};   // its first ones
+    std::vector<Garbage> garbage{};  // the oldest entries of the garbage list
+    uint64_t horizon = 0;            // all blobs with lower IDs are closed for good
+    Outbox outbox{};                 // its queue name is empty if there is no outbox
+    std::vector<Bytes> messages{};   // the first messages of the outbox
     WIRE_FIELDS(totals, garbage, horizon, outbox, messages)
 };
 struct ReadChores {
@@ -58,15 +58,15 @@ struct ReadChores {
     std::string after_queue{};
     WIRE_FIELDS(after_queue)
 };
-// Requires: no group has a chunk of these blobs. It may be repeated.
+// Removes entries from the garbage list. Idempotent. Requires: their chunks are all deleted.
 struct ForgetGarbage {
     static constexpr Call kCall = Call::ForgetGarbage;
     using Answer = Nothing;
     std::vector<uint64_t> numbers{};
     WIRE_FIELDS(numbers)
 };
-// Removes the first messages of an outbox. If they are not its first ones any more, the reply is an
-// error, which takes back the transaction that puts them into the queue.
+// Removes the first messages of an outbox. If they were already removed, the reply is an error,
+// which aborts the transaction that puts them into the queue.
 struct TakeArrivals {
     static constexpr Call kCall = Call::TakeArrivals;
     using Answer = Nothing;

@@ -1,4 +1,4 @@
-// facet/file/file_test_bench.h: @files and the groups of chunks, with timers that a test ends.
+// facet/file/file_test_bench.h: @files and the chunk groups, with timers that the test fires.
 #pragma once
 
 #include "core/store/lease.h"
@@ -16,14 +16,14 @@ struct Bench {
     Outcome<typename Question::Answer> ask(const Question& question) {
         return read<typename Question::Answer>(run(command_of(question)));
     }
-    // Nothing if the call succeeds.
+    // Returns the refusal, or nullopt if the call succeeds.
     std::optional<Refusal> refusal(const auto& question) {
         const auto answer = ask(question);
         return answer ? std::nullopt : std::optional(answer.error().why);
     }
     Totals totals() { return ask(Survey()).value().totals; }
 
-    // An open blob of one chunk.
+    // Writes the content as an open blob with one chunk.
     Extent write(std::string_view content) {
         const chunk::Place place{ask(OpenBlob()).value().count};
         BytesBuilder bytes;

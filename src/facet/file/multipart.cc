@@ -10,7 +10,7 @@ namespace {
 
 constexpr int64_t kMultipartMs = kMultipartDays * 24 * 3600 * 1000;
 
-// A zero byte gets a one behind it, so that two zero bytes can end the key and keep its order.
+// Each zero byte is escaped as 0x00 0x01, so two zero bytes can end the key and preserve its order.
 std::string upload_prefix(uint64_t bucket_id, std::string_view key) {
     std::string text = key_of(Table::UploadName, bucket_id);
     for (const char byte : key) {
@@ -42,7 +42,7 @@ std::vector<Part> parts_of(Store& store, uint64_t id, uint64_t first, size_t cou
     return parts;
 }
 
-// The parts that are still stored lose their blobs.
+// Deletes an upload, and releases the blobs of the parts that are still stored.
 void end_upload(Store& store, const StoredUpload& upload) {
     const uint64_t id = upload.shown.id;
     for (const Part& part : parts_of(store, id, 0, kPartsMax)) {
@@ -86,7 +86,7 @@ Outcome<std::vector<Extent>> extents_of(Store& store, const CompleteMultipart& c
     return extents;
 }
 
-// A repetition succeeds only if a completion with its ETag and number of parts has made the object.
+// True if the object has this call's ETag and number of parts. Only then does a retry succeed.
 bool has_made(Store& store, const CompleteMultipart& call, const Entry& entry) {
     const Manifest manifest = store.get_as<Manifest>(key_of(Table::Manifest, call.id)).value();
     return entry.etag == etag_or_own(call.etag, call.id) &&
@@ -107,7 +107,7 @@ Outcome<Count> begin_multipart(Store& store, const BeginMultipart& call) {
     return Count{id};
 }
 
-// A repetition and a refusal are as in Commit.
+// As in commit_object(), a retry returns the first result, and a refusal discards the blob.
 Outcome<Part> add_part(Store& store, const CommitPart& call) {
     Part part = call.part;
     const auto earlier = held(store, part.extent.blob);
@@ -176,7 +176,7 @@ void abort_upload(Store& store, uint64_t id) {
 }
 
 void abort_all(Store& store, uint64_t bucket_id) {
-    constexpr size_t kWritesOfStep = 1000;  // each upload takes at least one
+    constexpr size_t kWritesOfStep = 1000;  // each upload takes at least one write
     const std::string all = key_of(Table::UploadName, bucket_id);
     for (const kv::Pair& pair : store.with_prefix(all, kWritesOfStep + 1)) {
         if (store.writes() >= kWritesOfStep) return kv::begin_lease(store.run(), all, 1);

@@ -13,7 +13,7 @@ Outcome<Nothing> abort_multipart(Store& store, const AbortMultipart& call);
 Outcome<Parts> list_parts(Store& store, const ListParts& call);
 Outcome<Multiparts> list_multiparts(Store& store, const ListMultiparts& call);
 
-// It does nothing if there is no such upload.
+// Does nothing if there is no such upload.
 void abort_upload(Store& store, uint64_t id);
 // Aborts some uploads of a removed bucket, and sets a timer if more are left.
 void abort_all(Store& store, uint64_t bucket_id);

@@ -34,7 +34,7 @@ void remove_name(Store& store, Bucket& bucket, const std::string& key, const Nam
     store.head.totals.bytes -= name.entry.bytes;
 }
 
-// A reader has the whole of a small object. One with chunks keeps them until its lease ends.
+// Deletes an object. One with chunks keeps them for a grace period, since readers may need them.
 void retire(Store& store, Bucket& bucket, const std::string& key, const Name& name) {
     remove_name(store, bucket, key, name);
     const std::string manifest = key_of(Table::Manifest, name.entry.version);
@@ -95,7 +95,7 @@ Outcome<std::vector<Found>> sources_of(Store& store, const Rename& call) {
 
 Outcome<StoredBucket*> check_target(Store& store, const Path& path,
                                     const std::vector<Header>& headers, std::string_view etag) {
-    constexpr size_t kBytesOfHeader = 4;  // so that empty ones count
+    constexpr size_t kBytesOfHeader = 4;  // added per header, so that empty headers count too
     StoredBucket* bucket = TRY(store.bucket(path.bucket));
     if (!is_key(path.key)) return refuse(Refusal::BadKey);
     if (etag.size() > kTagBytesMax) return refuse(Refusal::Invalid);
@@ -120,7 +120,7 @@ Outcome<std::optional<Name>> find_if(Store& store, const Path& path, const Condi
     return name;
 }
 
-// Clients of S3 take an ETag with a dash for that of a multipart upload, and so for no MD5.
+// S3 clients treat an ETag with a dash as a multipart ETag, and so do not check it as an MD5.
 std::string etag_or_own(std::string_view given, uint64_t id) {
     if (!given.empty()) return std::string(given);
     return to_hex(big_endian(id, 16)) + "-1";
@@ -150,7 +150,7 @@ Outcome<Object> stat_object(Store& store, const Stat& call) {
     return Object{entry_of(*name, call.path.key), manifest_of(store, *name)};
 }
 
-// A refusal discards the blob, so an earlier try that is still under way cannot succeed behind it.
+// A refusal discards the blob, so that an earlier attempt still in flight cannot succeed later.
 Outcome<Entry> commit_object(Store& store, const Commit& call) {
     const Extent& extent = call.extent;
     if (const auto earlier = held(store, extent.blob)) {

@@ -1,5 +1,5 @@
-// facet/file/objects.h: objects appear, move and go. Each call makes all its checks before its
-// first write.
+// facet/file/objects.h: creates, copies, renames and removes objects. Each call makes all its
+// checks before its first write.
 #pragma once
 
 #include "facet/file/store.h"
@@ -16,13 +16,13 @@ Outcome<Count> remove_prefix(Store& store, const RemovePrefix& call);
 // Checks the key, the headers and the ETag of a new object, and finds its bucket.
 Outcome<StoredBucket*> check_target(Store& store, const Path& path,
                                     const std::vector<Header>& headers, std::string_view etag);
-// The object at the path, if the condition holds for it.
+// Returns the object at the path, if any, or a refusal if the condition does not hold.
 Outcome<std::optional<Name>> find_if(Store& store, const Path& path, const Condition& condition);
-// `given`, or else an ETag that is made of the ID.
+// Returns `given`, or an ETag derived from the ID if `given` is empty.
 std::string etag_or_own(std::string_view given, uint64_t id);
-// Puts the object in the place of `old`. Requires: the manifest holds its blobs.
+// Stores the object, replacing `old`. Requires: the manifest already holds references to its blobs.
 Entry publish(Store& store, Bucket& bucket, const std::optional<Name>& old, const Object& object);
-// The readers of a deleted object have had their time.
+// Ends the grace period for the readers of a deleted object, and releases its blobs.
 void end_grace(Store& store, uint64_t version);
 
 }  // namespace asterias::file

@@ -1,5 +1,4 @@
-// facet/file/records.h: the elements of the collection of @files
-// (docs/internals/formats/files.md).
+// facet/file/records.h: the records of the keyspace @files (docs/internals/formats/files.md).
 #pragma once
 
 #include "base/big_endian.h"
@@ -8,32 +7,32 @@
 namespace asterias::file {
 
 enum class Table : char {
-    Arrival = 'a',     // ID of the outbox, number
-    Bucket = 'b',      // name
-    Garbage = 'g',     // number
-    Held = 'h',        // blob
-    UploadName = 'i',  // ID of the bucket, key, ID of the upload
-    Manifest = 'm',    // version
-    Name = 'n',        // bucket, '/', key
-    Open = 'o',        // blob
-    Part = 'p',        // ID of the upload, number
-    Outbox = 'q',      // queue
-    Upload = 'u',      // ID
+    Arrival = 'a',     // by outbox ID and number
+    Bucket = 'b',      // by name
+    Garbage = 'g',     // by number
+    Held = 'h',        // by blob
+    UploadName = 'i',  // by bucket ID, key and upload ID
+    Manifest = 'm',    // by version
+    Name = 'n',        // by bucket, '/' and key
+    Open = 'o',        // by blob
+    Part = 'p',        // by upload ID and part number
+    Outbox = 'q',      // by queue
+    Upload = 'u',      // by upload ID
 };
 using kv::key_of;
 
-// The number with which a key ends.
+// Returns the number at the end of a key.
 inline uint64_t last_number(std::string_view key) { return from_big_endian(key); }
 inline std::string key_of(const Path& path) {
     return key_of(Table::Name, path.bucket, "/", path.key);
 }
-// The ID of a lease is the key of its subject: an open blob, the manifest of a deleted object, or a
-// multipart upload. That of a removed bucket is the beginning of the keys of its Table::UploadName.
+// A lease's ID is the key of its subject: an open blob, a deleted object's manifest or a multipart
+// upload. The lease of a removed bucket has the bucket's key prefix in Table::UploadName as its ID.
 
 struct Head {
     Totals totals{};
     uint64_t last_id = 0;
-    // No open blob and no garbage lies before these, so a search passes no deleted records.
+    // Searches for open blobs and for garbage start at these numbers, to skip deleted records.
     uint64_t open_from = 0, garbage_from = 0;
     WIRE_FIELDS(totals, last_id, open_from, garbage_from)
 };
@@ -47,7 +46,7 @@ struct StoredBucket {
 // A listing and a rename touch only this record of an object.
 struct Name {
     bool has_blobs = false;
-    Entry entry{};  // without its key
+    Entry entry{};  // its key is left empty
     WIRE_FIELDS(has_blobs, entry)
 };
 
@@ -57,7 +56,7 @@ struct Open {
 };
 
 struct Held {
-    uint64_t holders = 1;  // manifests and parts
+    uint64_t holders = 1;  // counts the manifests and parts that refer to the blob
     int64_t committed_ms = 0;
     WIRE_FIELDS(holders, committed_ms)
 };

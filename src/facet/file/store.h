@@ -7,7 +7,7 @@
 namespace asterias::file {
 
 inline std::unexpected<Failure> refuse(Refusal why) { return std::unexpected(Failure{why}); }
-// A refusal is not an error reply, because an error would take back that a blob was discarded.
+// A refusal is a number, because an error reply would roll back the discarding of a blob.
 inline kv::Reply reply_of(const Failure& failure) {
     return kv::Reply::number(std::to_underlying(failure.why));
 }
@@ -15,13 +15,13 @@ inline kv::Reply reply_of(const Failure& failure) {
 class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& run);
-    // Behind the last change. A command that has changed nothing writes nothing.
+    // Writes the changes. Call it last. A command that has changed nothing writes nothing.
     void finish();
 
     int64_t now_ms() const { return run().context.now_ms; }
-    // Above all earlier ones, also those from before a drop or a restore.
+    // Returns an ID above all earlier ones, including those from before a drop or a restore.
     uint64_t new_id();
-    // The bucket stays valid during the command, and finish() writes what has changed in it.
+    // The pointer stays valid during the command, and finish() writes any changes to the bucket.
     Outcome<StoredBucket*> bucket(const std::string& name);
     void ring_chores() { rings_ = true; }
 

@@ -10,7 +10,7 @@ namespace {
 using kv::Reply;
 using Verb = Request::Verb;
 
-// A change does a few timers on its way, so that a flood of starts cannot outrun the removals.
+// Each write also handles a few due timers, so that a flood of starts cannot outrun the removals.
 constexpr size_t kTimersOfCall = 256, kTimersOfStart = 4;
 
 constexpr std::string_view kNoRun =
@@ -25,7 +25,7 @@ Reply conflict(const Run& run, std::string_view why) {
                             .append(why));
 }
 
-// A serial follows the time of its commit, so none is given again after a drop or a restore.
+// Serial numbers follow the commit time, so none is reused after a drop or a restore.
 Reply start_run(Store& store, Request request) {
     if (request.verb != Verb::Start) return Reply::error(kv::kSyntaxError);
     if (const Run* old = request.id.empty() ? nullptr : store.run(request.name, request.id)) {

@@ -54,7 +54,7 @@ void read_label(Form& form, std::string_view name, std::string& to) {
     if (!is_label(to)) form.refuse(name, "takes only letters, digits, - and _");
 }
 
-// Returns the mistake in a command of a transaction, or an empty text.
+// Returns the error in a command of a transaction, or an empty string if the command is valid.
 std::string trouble_with(const std::vector<json::Value>& words) {
     resp::Request request;
     for (const json::Value& word : words)
@@ -74,7 +74,7 @@ std::string trouble_with(const std::vector<json::Value>& words) {
     return "";
 }
 
-// Reads one action of the last step of the definition.
+// Reads the action or the compensation of the step that was last added to the definition.
 class ActionReader {
 public:
     ActionReader(Definition& definition, Form& form, std::optional<json::Mistake>& first,
@@ -109,7 +109,7 @@ private:
         form_.refuse("call", compensates_
                                  ? "or transaction, queue or exchange is missing"
                                  : "or transaction, queue, exchange, sleep or signal is missing");
-        return "call";  // whose members are then known, so that a mistyped name is reported
+        return "call";  // reading on as a call lets a mistyped member name be reported
     }
 
     void read_attempts() {
@@ -230,7 +230,7 @@ private:
                                 ("has ${" + shown_briefly(piece.text) + "}, but ").append(why));
     }
 
-    // Returns what is wrong with the placeholder, or nothing.
+    // Records the use of a placeholder. Returns an error text, or an empty one if it is valid.
     std::string_view note_use(std::string_view path) {
         if (path == "run.id" || path == "run.name") return "";
         const std::string_view root = http::cut(path, ".");
@@ -330,7 +330,7 @@ bool is_name(std::string_view text) {
            without_controls(text) == text;
 }
 
-// The depth leaves room for the document of the run around the value.
+// The depth limit leaves room for the levels of the run's document that enclose the value.
 Result<json::Value> read_data(const Bytes& text) {
     if (text.size() > kDataBytesMax)
         return fail(Errc::InvalidArgument, "has more than 1048576 bytes (flow-data-bytes-max)");

@@ -1,4 +1,4 @@
-// facet/flow/flow_test_bench.h: a store of flows with its leader's timer, and a worker by hand.
+// facet/flow/flow_test_bench.h: a flow store whose timer and worker the test drives.
 #pragma once
 
 #include "facet/all/kv_test_store.h"

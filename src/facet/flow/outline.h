@@ -1,5 +1,5 @@
-// facet/flow/outline.h: what the store knows of a definition: the order of its steps, and how each
-// is tried. What a step sends is known only to the workers (definition.h). Threading: values.
+// facet/flow/outline.h: the store's view of a definition: the order of its steps, and their retry
+// settings. Only workers know the requests that steps send (definition.h). Threading: values.
 #pragma once
 
 #include <cstdint>
@@ -24,12 +24,12 @@ inline constexpr std::string_view kKindNames[] = {"call", "transaction", "messag
 // What a step or its compensation does.
 struct Action {
     Kind kind = Kind::Call;
-    std::string target{};  // the service, or the signal
-    int64_t time_ms = 0;   // of a sleep; else the timeout, or 0 for none
+    std::string target{};  // the name of the service or of the signal
+    int64_t time_ms = 0;   // the length of a sleep; otherwise the timeout, or 0 for none
     uint64_t attempts = 0;
     int64_t backoff_ms = 0, backoff_max_ms = 0;
-    int64_t patience_ms = 0;  // how long it waits while it cannot be sent
-    StepSet results = 0;      // that its placeholders name
+    int64_t patience_ms = 0;  // how long the action may wait while it cannot be sent
+    StepSet results = 0;      // the steps whose results the placeholders refer to
     bool uses_input = false;
 
     WIRE_FIELDS(kind, target, time_ms, attempts, backoff_ms, backoff_max_ms, patience_ms, results,
@@ -38,7 +38,7 @@ struct Action {
 
 struct StepOutline {
     std::string name;
-    StepSet before = 0;  // all steps that are done before it begins; they stand above it
+    StepSet before = 0;  // the steps that must finish first; all are listed before this one
     Action action{};
     std::optional<Action> compensation{};
 

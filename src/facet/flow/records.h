@@ -1,5 +1,5 @@
 // facet/flow/records.h: the records of the collection in the keyspace @flows, and their keys
-// (docs/internals/formats/flows.md). Times are by the clock of the store, unless they say "wall".
+// (docs/internals/formats/flows.md). Times use the store's clock, unless their names have "wall".
 // Threading: values.
 #pragma once
 
@@ -9,24 +9,24 @@
 
 namespace asterias::flow {
 
-// The first byte of an element's own key.
+// A key begins with its table's letter. Each comment gives the rest of the key, then the value.
 enum class Table : char {
-    ByName = 'b',      // by name and serial: nothing
-    Definition = 'd',  // by digest: its text
-    Entry = 'e',       // by lane and number: the claim that a ready step had before it
+    ByName = 'b',      // by name and serial: no value
+    Definition = 'd',  // by digest: the text of the definition
+    Entry = 'e',       // by lane and number: the previous claim of a ready step
     Id = 'i',          // by name and ID: the serial
     Lane = 'l',        // by name
     Input = 'n',       // by serial
     Outline = 'o',     // by digest
-    Turn = 'q',        // by number: the name of a lane that has tasks to give
+    Turn = 'q',        // by number: the name of a lane that has tasks to hand out
     Run = 'r',         // by serial
-    ByState = 's',     // by state and serial: nothing
-    Timer = 't',       // by time and subject: nothing
-    Uses = 'u',        // by digest: how many runs have the definition
+    ByState = 's',     // by state and serial: no value
+    Timer = 't',       // by time and subject: no value
+    Uses = 'u',        // by digest: how many runs use the definition
     Result = 'v',      // by serial and step
 };
 
-// A number has eight bytes, big-endian. A name has no zero byte, so one ends it.
+// In a key, a number has eight big-endian bytes, and a name ends with a zero byte.
 inline void append_part(std::string& key, uint64_t number) { key += big_endian(number); }
 inline void append_part(std::string& key, std::string_view name) { key.append(name) += '\0'; }
 std::string key_of(Table table, const auto&... parts) {
@@ -45,15 +45,15 @@ struct Number {
 };
 
 struct Head {
-    int64_t now_ms = 0, wall_ms = 0;  // the clock, and the wall time at which it was set
+    int64_t now_ms = 0, wall_ms = 0;  // the store's clock, and the wall time when it was set
     uint64_t last_serial = 0;
     uint64_t first_turn = 0, next_turn = 0;
     uint64_t timers = 0;
-    // No timer is before timed_from_ms, and none has to be looked for before look_ms.
+    // No timer is earlier than timed_from_ms. The next search for due timers is at look_ms.
     int64_t timed_from_ms = 0, look_ms = 0, look_ahead_ms = 0;
-    int64_t armed_ms = 0;          // when the leader calls, or 0
-    std::vector<uint64_t> runs{};  // by state
-    int64_t claims_kept_ms = 0;    // no claim ends before it, because the store has stood still
+    int64_t armed_ms = 0;          // when the leader's timer fires, or 0 if it is not set
+    std::vector<uint64_t> runs{};  // the number of runs in each state
+    int64_t claims_kept_ms = 0;    // after a stall of the store, no claim expires before this time
 
     WIRE_FIELDS(now_ms, wall_ms, last_serial, first_turn, next_turn, timers, timed_from_ms, look_ms,
                 look_ahead_ms, armed_ms, runs, claims_kept_ms)
@@ -61,27 +61,27 @@ struct Head {
 
 enum class Phase : uint8_t {
     Pending,  // earlier steps are not done
-    Ready,    // it stands in its lane
-    Claimed,  // by a worker
-    Resting,  // until its next attempt
-    Waiting,  // for its time, or for its signal
+    Ready,    // the step is queued in its lane
+    Claimed,  // a worker has taken the step
+    Resting,  // the step backs off until its next attempt
+    Waiting,  // the step sleeps, or waits for its signal
     Done,
     Failed,
     Cancelled,  // the run has failed while this step was under way
-    Stuck,      // only of a compensation, as is the next one
+    Stuck,      // only a compensation can be Stuck or Skipped
     Skipped,
 };
 
-// Once its compensation has begun, all of this is about the compensation, but for `ended_as`.
+// The state of a step. Once its compensation begins, all fields but `ended_as` describe that.
 struct Step {
     Phase phase = Phase::Pending;
     bool compensates = false;
     Phase ended_as = Phase::Pending;
     bool may_have_run = false, has_result = false;
-    uint64_t ticket = 0;  // it rises with each change of the phase
+    uint64_t ticket = 0;  // rises with each change of the phase
     uint64_t failures = 0, busy_tries = 0;
-    int64_t since_ms = 0;  // when its patience began
-    int64_t due_ms = 0;    // of its timer, or 0
+    int64_t since_ms = 0;  // when the timeout Action::patience_ms started
+    int64_t due_ms = 0;    // when the step's timer fires, or 0
     std::string error{};
 
     bool is_under_way() const { return phase >= Phase::Ready && phase <= Phase::Waiting; }
@@ -90,7 +90,7 @@ struct Step {
 };
 
 struct Event {
-    // Those from AttemptFailed on may repeat without a bound, so only the latest ones are kept.
+    // Events from AttemptFailed on can repeat without limit, so only the latest ones are kept.
     enum class What : uint8_t {
         Began,
         Done,
@@ -117,12 +117,12 @@ struct Run {
     std::string name{}, id{};
     State state = State::Running;
     Owner owner{};
-    std::string call{};  // the method and path of a queued call; else empty
+    std::string call{};  // the method and path if the run is a queued call, or else empty
     uint64_t digest = 0, fingerprint = 0, nonce = 0;
     int64_t started_wall_ms = 0, ended_wall_ms = 0;
-    int64_t due_ms = 0;  // of its removal, or 0
+    int64_t due_ms = 0;  // when the run is removed, or 0
     uint64_t result_bytes = 0;
-    std::string error{};  // why it is compensated; empty until then
+    std::string error{};  // why the run is being compensated, or empty
     std::vector<Step> steps{};
     std::vector<Event> history{};
 
@@ -131,14 +131,14 @@ struct Run {
                 ended_wall_ms, due_ms, result_bytes, error, steps, history)
 };
 
-// The ready steps that go to one service with one patience, or the transactions of one flow.
+// A queue of ready steps: calls to one service with equal patience_ms, or one flow's transactions.
 struct Lane {
     static constexpr uint64_t kMiddle = uint64_t{1} << 32;  // entries are added at both ends
     uint64_t first = kMiddle, next = kMiddle;
     uint64_t claimed = 0;
     bool has_turn = false;
-    int64_t due_ms = 0;  // it gives no task until then
-    // While its service is away.
+    int64_t due_ms = 0;  // the lane hands out no task until this time
+    // These fields are set while the lane's service is unreachable.
     int64_t pause_ms = 0, away_since_ms = 0;
     std::string error{};
 

@@ -1,9 +1,9 @@
 // facet/flow/saga.h: the state machine of one run.
 // 1. A step begins when all steps before it are done.
-// 2. After a step has failed, none begins or is tried again. Each step that is done, or may have
-//    run, is compensated once no step behind it is under way or has to be compensated.
-// 3. A compensation that gives up is stuck. It holds up those of the steps before it.
-// Each public change also does all that follows from it.
+// 2. After a step has failed, no step begins or is retried. Each step that is done, or may have
+//    run, is compensated once no later step is under way or has to be compensated.
+// 3. A compensation that gives up is stuck. It blocks the compensations of earlier steps.
+// Each public method also makes all transitions that follow from its change.
 // Reference: Garcia-Molina and Salem, "Sagas", 1987.
 #pragma once
 
@@ -12,21 +12,21 @@
 
 namespace asterias::flow {
 
-// Lives within one command.
+// A Saga is valid only during one command.
 class Saga {
 public:
     Saga(Store& store, Run& run) : store_(store), run_(run), outline_(store.outline_of(run)) {}
-    // Nothing if the run or the step does not exist.
+    // Returns the saga of a claim, or nullopt if its run or its step does not exist.
     static std::optional<Saga> of(Store& store, const Claim& claim);
 
     const Run& run() const { return run_; }
     const Outline& outline() const { return outline_; }
-    // That of the step, or of its compensation once that has begun.
+    // Returns the action of the step, or its compensation once that has begun.
     const Action& action_of(size_t step) const;
     LaneRef lane_of(size_t step) const { return LaneRef::of(store_, run_, action_of(step)); }
     // Whether the step has had this phase ever since the claim was made.
     bool is_in(Phase phase, const Claim& claim) const;
-    // Whether the step has waited as long as its patience allows.
+    // Whether the step has waited for its full timeout (Action::patience_ms).
     bool is_late(size_t step) const;
 
     void start();
@@ -34,19 +34,19 @@ public:
     Claim claim(size_t step);
     void renew(const Claim& claim);
     void report(Report report);
-    // Requires: the step is ready and late, and its service is away.
+    // Requires: the step is ready, is_late() holds, and its service is unreachable.
     void lose_patience(size_t step);
-    // kStepsMax stands for the run itself, which may not be used afterwards.
+    // Handles a step's timer. kStepsMax means the run's own timer, which invalidates the run.
     void on_timer(size_t step);
 
-    // Requires: the step is a signal that has not come, and has not ended.
+    // Requires: the step is a signal step that has neither received its signal nor ended.
     void signal(size_t step, Bytes data);
     // Requires: the run is running.
     void cancel(const std::string& user);
-    // These two require a step that is stuck.
+    // retry() and skip() require that the step is stuck.
     void retry(size_t step, const std::string& user);
     void skip(size_t step, const std::string& user);
-    // Requires: the run has ended. It may not be used afterwards.
+    // Deletes the run, which must not be used afterwards. Requires: the run has ended.
     void remove();
 
 private:

@@ -11,7 +11,7 @@ namespace asterias::flow {
 namespace {
 
 constexpr uint64_t kWorkOfParsedByte = 16;
-// A search for timers passes over those that were deleted, so a busy store does not look far.
+// A search for timers has to skip deleted ones, so a busy store looks only a short time ahead.
 constexpr int64_t kLookAheadMsLeast = 1000, kLookAheadMsMost = 8000;
 constexpr size_t kTimerSubjectAt = 9;
 
@@ -54,7 +54,7 @@ void Store::finish() {
     if (writes() > 0 || content != head_before_) store_head(content);
 }
 
-// The timer also runs while tasks wait, because no bell rings for those that were restored.
+// The timer also runs while tasks wait, because restored tasks cause no notification.
 void Store::arm_timer() {
     int64_t wanted_ms = head.timers > 0 ? head.look_ms : INT64_MAX;
     if (has_turns()) wanted_ms = std::min(wanted_ms, now() + kLookAheadMsLeast);
@@ -120,8 +120,8 @@ Lane& Store::lane(const std::string& name) {
     return found ? *found : found.emplace();
 }
 
-// Users can make the hashes of two texts equal, so the text is compared. The next digest to try is
-// one that they cannot foresee.
+// A user can craft two texts with equal hashes, so the texts are compared. After a collision, the
+// next digest is random, which users cannot predict.
 Result<uint64_t> Store::use_definition(const Bytes& text) {
     uint64_t digest = stable_hash(text.view());
     auto stored = get(key_of(Table::Definition, digest));

@@ -1,7 +1,7 @@
 // facet/flow/store.h: the collection of the keyspace @flows during one command.
 // 1. Runs and lanes are read once, changed in place, and written by finish().
 // 2. The clock follows the wall clock of each leader forwards, and never goes back.
-// 3. One lease of the leader calls the store when its first timer is due.
+// 3. The leader keeps one lease, which expires and calls the store when the first timer is due.
 #pragma once
 
 #include <map>
@@ -17,7 +17,7 @@ inline constexpr std::string_view kTimerLease = "timer";
 class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& evaluation);
-    // Behind the last change. A command that has changed nothing writes nothing.
+    // Writes the changes. Call it last. A command that has changed nothing writes nothing.
     void finish();
 
     kv::Run& evaluation() const { return FacetStore::run(); }
@@ -26,24 +26,24 @@ public:
     bool has_turns() const { return head.first_turn < head.next_turn; }
     uint64_t& runs_in(State state) { return head.runs[std::to_underlying(state)]; }
 
-    // Null if there is none. All of these last as long as the store.
+    // Returns null if there is no such run. Runs stay valid for the lifetime of the Store.
     Run* run(uint64_t serial);
     Run* run(std::string_view name, std::string_view id);
     Run& add(Run run, const Bytes& input);
-    // Requires: it has no timer. The run may not be used afterwards.
+    // Deletes the run, which must not be used afterwards. Requires: the run has no timer.
     void remove(const Run& run);
     using FacetStore::remove;
     void set_state(Run& run, State state);
     const Outline& outline_of(const Run& run);
-    // A lane that does not exist is empty.
+    // Returns an empty lane if none of this name exists.
     Lane& lane(const std::string& name);
 
     // Counts one more run of the definition, and returns its digest. Errors: InvalidArgument.
     Result<uint64_t> use_definition(const Bytes& text);
 
-    // Moves the timer of a subject, whose record keeps its time in `due_ms`. 0 is no timer.
+    // Moves a subject's timer to `at_ms` (0 clears it), and updates `due_ms` in its record.
     void set_timer(int64_t& due_ms, int64_t at_ms, std::string_view subject);
-    // The subjects of some timers that are due, the earliest first.
+    // Returns the subjects of up to `limit` due timers, the earliest first.
     std::vector<std::string> due_subjects(size_t limit);
 
     Head head;

@@ -91,7 +91,7 @@ Words words_of_call(const Action& action, const QueuedCall& call) {
     if (call.body) words.insert(words.end(), {Bytes::literal("BODY"), *call.body});
     for (size_t i = 0; i + 1 < call.headers.size(); i += 2)
         words.insert(words.end(), {Bytes::literal("HEADER"), call.headers[i], call.headers[i + 1]});
-    // Only the run repeats a call, so it learns of every attempt that may have had an effect.
+    // ONCE leaves all retries to the run, so it sees every attempt that may have had an effect.
     words.insert(words.end(),
                  {Bytes::literal("TIMEOUT"), Bytes::copy(std::to_string(action.time_ms)),
                   Bytes::literal("ONCE")});
@@ -106,7 +106,7 @@ Outcome outcome_of_error(std::string_view error) {
     return is_busy ? Outcome::Busy : Outcome::Unknown;
 }
 
-// The response to a queued call is kept as it has come.
+// The response to a queued call is stored unchanged.
 StepResult result_in(const kv::Reply& response, bool is_queued_call) {
     StepResult result{.status = static_cast<uint64_t>(response.items[0].integer),
                       .body = response.items[2].text};
@@ -123,7 +123,7 @@ StepResult result_in(const kv::Reply& response, bool is_queued_call) {
     return result;
 }
 
-// A server that fails with 5xx may have done a part of its work. One that is still busy with an
+// After a 5xx, the server may have done part of the work. A server that is still busy with an
 // earlier attempt answers 409.
 Outcome outcome_of_status(int64_t status, bool may_be_repeated) {
     if (status >= 200 && status < 300) return Outcome::Done;
@@ -171,8 +171,8 @@ Result<std::vector<Words>> commands_of(const Definition& definition, const Task&
     return commands;
 }
 
-// A value is replaced by a short one that is refused in the same places, so the cost does not
-// grow with the number of its uses.
+// Each input value is replaced by a short stand-in that fails the same checks, so that a long value
+// with many uses is cheap to check.
 Result<> check_input(const Definition& definition, const json::Value& input) {
     const json::Value harmless{json::Value::Kind::String, Bytes::literal("x"), {}};
     std::map<const json::Value*, json::Value> shortened;

@@ -1,8 +1,8 @@
-// facet/flow/work.h: what a worker and the store say to each other.
+// facet/flow/work.h: the messages between a worker and the flow store.
 // 1. A worker holds a task under a claim, which ends after kClaimMs unless the worker renews it.
 // 2. An exchange may be sent again. The store ignores a report whose claim has ended, except that
-//    it believes the success of a call.
-// 3. A transaction commits together with commit_of() its claim, which fails if the claim has
+//    it accepts the report of a successful call.
+// 3. A transaction commits together with the command of commit_of(), which fails if the claim has
 //    ended. So a transaction takes effect once, and never after its failure was reported.
 // Threading: values.
 #pragma once
@@ -14,7 +14,7 @@ namespace asterias::flow {
 
 inline constexpr int64_t kClaimMs = 4000;
 inline constexpr size_t kErrorBytesMost = 240;
-// It rings when tasks begin to wait for a worker, and when the number of stuck runs changes.
+// This notification is sent when tasks start to wait for a worker, or the stuck run count changes.
 inline constexpr std::string_view kWorkBell = "w";
 
 enum class Call : int16_t {
@@ -23,7 +23,7 @@ enum class Call : int16_t {
 #include "facet/all/commands.def"
 };
 
-// The user who has started a run. The serial tells it from a later user of the same name.
+// The user who started a run. The serial distinguishes this user from a later one of that name.
 struct Owner {
     std::string name;
     uint64_t serial = 0;
@@ -35,7 +35,7 @@ struct Owner {
 // The input of a run that is a queued call.
 struct QueuedCall {
     Bytes method, path;
-    std::vector<Bytes> headers{};  // a name and its value in turn
+    std::vector<Bytes> headers{};  // alternating names and values
     std::optional<Bytes> body{};
 
     WIRE_FIELDS(method, path, headers, body)
@@ -46,7 +46,7 @@ struct StepResult {
     enum class Form : uint8_t { Bytes, Json, TooLarge };
     Form form = Form::Bytes;
     uint64_t status = 0;
-    std::vector<Bytes> headers{};  // only of a queued call
+    std::vector<Bytes> headers{};  // stored only for a queued call
     Bytes body{};
 
     WIRE_FIELDS(form, status, headers, body)
@@ -62,13 +62,13 @@ struct Claim {
 
 struct Task {
     Claim claim;
-    uint64_t definition = 0;  // its place in Tasks::definitions
+    uint64_t definition = 0;  // an index into Tasks::definitions
     std::string name{}, id{};
     uint64_t nonce = 0;
     Owner owner{};
     bool is_queued_call = false;
-    bool may_have_run = false;  // by an earlier attempt
-    // Only those that the placeholders of the action name. The results are by step.
+    bool may_have_run = false;  // an earlier attempt may have had its effect
+    // The input and the results (indexed by step) are set only if placeholders refer to them.
     Bytes input{};
     std::vector<std::optional<StepResult>> results{};
 
@@ -78,11 +78,11 @@ struct Task {
 
 enum class Outcome : uint8_t {
     Done,
-    Refused,  // it had no effect, and another attempt would have none either
-    Failed,   // it had no effect
+    Refused,  // the attempt had no effect, and a retry would have none either
+    Failed,   // the attempt had no effect
     Unknown,  // the call may have had its effect
-    Busy,     // it could not be sent, which costs no attempt
-    Away,     // the same, and no other call of this service can be sent either
+    Busy,     // the request could not be sent, which does not count as an attempt
+    Away,     // like Busy, and no other call to this service can be sent either
 };
 inline constexpr std::string_view kOutcomeNames[] = {"done",    "refused", "failed",
                                                      "unknown", "busy",    "away"};
@@ -99,8 +99,8 @@ struct Report {
 struct Exchange {
     std::vector<Report> reports{};
     std::vector<Claim> renewals{};
-    uint64_t room = 0;      // for so many tasks
-    bool is_first = false;  // with this leader, whose timer has begun anew
+    uint64_t room = 0;      // how many tasks the worker can take
+    bool is_first = false;  // the first exchange with this leader, whose timer has restarted
 
     WIRE_FIELDS(reports, renewals, room, is_first)
 };

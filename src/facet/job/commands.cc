@@ -27,7 +27,7 @@ std::string shown_command(const std::vector<std::string>& words) {
     return text;
 }
 
-// The copies prefer the nodes of an earlier program of this name, which have its directories.
+// Each copy prefers the node that ran an earlier job of this name, which has its directory.
 Program program_of(Store& store, const Request& request, const Program* earlier) {
     const Spec& spec = request.spec;
     Program program{
@@ -110,7 +110,7 @@ kv::Reply read_programs(Store& store, const Request& request) {
     return kv::Reply::bulk(Bytes::copy(describe(store, *program)));
 }
 
-// Offers alone store nothing, since a restore needs its new keyspace to be empty.
+// An exchange stores nothing before the first job, since a restore needs an empty keyspace.
 kv::Reply serve_node(Store& store, const Exchange& exchange) {
     if (!store.exists()) return kv::Reply::bulk(members::encode(Orders()));
     const auto orders = exchange_work(store, exchange);

@@ -1,4 +1,4 @@
-// facet/job/dispatch.h: the store's side of work.h.
+// facet/job/dispatch.h: how the store handles the exchanges with nodes that work.h defines.
 #pragma once
 
 #include "facet/job/limits.def"
@@ -6,9 +6,9 @@
 
 namespace asterias::job {
 
-// Nothing if a later exchange of the session has come first.
+// Returns nullopt if a later exchange of the same session has already arrived.
 std::optional<Orders> exchange_work(Store& store, const Exchange& exchange);
-// The time of this lease is up.
+// Ends the session whose lease has expired.
 void end_session(Store& store, std::string_view lease);
 
 }  // namespace asterias::job

@@ -1,4 +1,4 @@
-// facet/job/job_test_bench.h: a store of programs, with the leases of its leader.
+// facet/job/job_test_bench.h: a job store whose leases the test ends explicitly.
 #pragma once
 
 #include "core/store/lease.h"
@@ -18,7 +18,7 @@ struct Bench {
     json::Value show(const std::string& name) {
         return json::parse_or_null(run(resp::CommandId::JobShow, {name}).text.view());
     }
-    // It is the next one of its session.
+    // Sends the exchange with the next sequence number of its session.
     Orders exchange(Exchange& sent) {
         ++sent.sequence;
         return members::decode<Orders>(store.run(command_of(sent)).text).value();

@@ -1,38 +1,38 @@
-// facet/job/records.h: what the keyspace @jobs stores (docs/internals/formats/jobs.md). Times are
-// those of the wall clock of the leader, in milliseconds. Threading: values.
+// facet/job/records.h: the records of the keyspace @jobs (docs/internals/formats/jobs.md). Times
+// are the leader's wall clock in milliseconds. Threading: values.
 #pragma once
 
 #include "facet/job/requests.h"
 
 namespace asterias::job {
 
-// The first byte of a key.
+// A key begins with its table's letter. Each comment gives the rest of the key, then the value.
 enum class Table : char {
-    Due = 'd',      // time, name: the next thing that a program waits for
-    Ended = 'e',    // number: the name of a program, in the order of their ends
-    Host = 'h',     // session
-    Log = 'l',      // serial, number: a Piece
-    Program = 'p',  // name
-    Spec = 's',     // serial: it is removed when the program has ended
-    Waiting = 'w',  // serial: a Hold without a ticket, for a program that wants room
+    Due = 'd',      // by time and name: marks when a job is next due
+    Ended = 'e',    // by number: the name of a job, in the order in which jobs ended
+    Host = 'h',     // by session
+    Log = 'l',      // by serial and number: a Piece of output
+    Program = 'p',  // by name
+    Spec = 's',     // by serial; removed when the job has ended
+    Waiting = 'w',  // by serial: a Hold without a ticket, for a job that waits for capacity
 };
 using kv::key_of;
 
 struct Head {
-    uint64_t last_number = 0;  // serials and tickets
+    uint64_t last_number = 0;  // the counter for serials and tickets
     int64_t made_ms = 0;
     std::vector<uint64_t> members{};
     uint64_t unfinished = 0, ended = 0, waiting = 0, dues = 0;
-    uint64_t ended_from = 0;  // no key of Table::Ended is below it
-    int64_t due_from_ms = 0;  // likewise
-    int64_t armed_ms = 0;     // when the leader's timer calls, or 0
+    uint64_t ended_from = 0;  // no key of Table::Ended has a lower number
+    int64_t due_from_ms = 0;  // no key of Table::Due has an earlier time
+    int64_t armed_ms = 0;     // when the leader's timer fires, or 0 if it is not set
     uint64_t missed_ticks = 0;
 
     WIRE_FIELDS(last_number, made_ms, members, unfinished, ended, waiting, dues, ended_from,
                 due_from_ms, armed_ms, missed_ticks)
 };
 
-// The room that a copy takes.
+// The capacity that one copy of a job reserves on a node.
 struct Hold {
     std::string name;
     uint64_t memory_bytes = 0, ticket = 0;
@@ -40,12 +40,12 @@ struct Hold {
     WIRE_FIELDS(name, memory_bytes, ticket)
 };
 
-// A session of a node. The last one of each node stays, and tells what the node could run.
+// A session of a node. The last session of each node is kept, to show what the node could run.
 struct Host {
     uint64_t session = 0, node = 0, sequence = 0;
     Offer offer{};
     bool has_lease = false;
-    bool is_silent = false;  // it has left a copy unclaimed, is leaving, or has a successor
+    bool is_silent = false;  // the session left a copy unclaimed, is leaving, or was replaced
     std::vector<Hold> holds{};
 
     uint64_t used_bytes() const {
@@ -58,19 +58,19 @@ struct Host {
 };
 
 struct Copy {
-    uint64_t number = 0;  // from 1; that of its node or its tick, if there is one copy for each
+    uint64_t number = 0;  // counts from 1, or is the node or tick number if each has one copy
     Phase phase = Phase::Waiting;
     Stop stop = Stop::No;
     uint64_t ticket = 0, session = 0;
-    uint64_t node = 0;  // of its last start
+    uint64_t node = 0;  // the node of the last start
     std::string host{};
     std::vector<uint64_t> ports{};
-    int64_t since_ms = 0;  // its start, or else when it began to wait or ended
-    int64_t due_ms = 0;    // the end of its pause, or of the time to claim it
+    int64_t since_ms = 0;  // when the copy started, began to wait or ended
+    int64_t due_ms = 0;    // when its restart pause ends, or the deadline for claiming it
     int64_t tick_ms = 0;
     uint64_t output_bytes = 0;
-    uint64_t restarts = 0, quick_ends = 0;  // the second counts those in a row
-    std::optional<uint64_t> exit_code{};    // of its last end, as is the reason
+    uint64_t restarts = 0, quick_ends = 0;  // `quick_ends` counts consecutive early exits
+    std::optional<uint64_t> exit_code{};    // this and `reason` describe the last exit
     std::string reason{};
 
     bool is_placed() const { return phase != Phase::Waiting && phase != Phase::Ended; }
@@ -78,7 +78,7 @@ struct Copy {
                 output_bytes, restarts, quick_ends, exit_code, reason)
 };
 
-// Ticks in a row that did not start for one reason.
+// Consecutive cron ticks that did not start for the same reason.
 struct Miss {
     int64_t first_ms = 0, last_ms = 0;
     uint64_t count = 0;
@@ -90,14 +90,14 @@ struct Miss {
 struct Cron {
     std::string when;
     Schedule schedule{};
-    int64_t next_ms = 0;  // it only rises, so no tick comes twice
+    int64_t next_ms = 0;  // the next tick; it only rises, so no tick runs twice
     uint64_t ticks = 0, missed = 0;
-    std::vector<Miss> misses{};  // the latest
+    std::vector<Miss> misses{};  // only the latest misses are kept
 
     WIRE_FIELDS(when, schedule, next_ms, ticks, missed, misses)
 };
 
-// The numbers of its pieces begin at the serial, so that an old cursor fits a new program.
+// A job's output. Piece numbers start at the job's serial, so an old cursor works on a newer job.
 struct Log {
     uint64_t first = 0, next = 0, bytes = 0;
     bool is_followed = false;
@@ -111,16 +111,16 @@ struct Program {
     std::string name;
     uint64_t serial = 0;
     std::string token{}, user{};
-    std::string command{};  // its beginning, for people
+    std::string command{};  // the beginning of the command line, for display
     Demand demand{};
     std::optional<Cron> cron{};
     std::vector<Copy> copies{};
     Log log{};
     int64_t created_ms = 0, ended_ms = 0;
-    uint64_t end_number = 0;  // its key in Table::Ended, or 0 until it has ended
-    int64_t due_ms = 0;       // its key in Table::Due, or 0
+    uint64_t end_number = 0;  // the key in Table::Ended, or 0 until the job has ended
+    int64_t due_ms = 0;       // the key in Table::Due, or 0
     bool is_in_waiting = false, was_placed = false, is_killed = false;
-    std::string refusal{};  // why no node could ever run it
+    std::string refusal{};  // why no node could ever run the job
 
     bool has_ended() const { return end_number != 0; }
     WIRE_FIELDS(name, serial, token, user, command, demand, cron, copies, log, created_ms, ended_ms,

@@ -1,5 +1,5 @@
-// facet/job/spec.h: the description of a program, which JOB.RUN and JOB.CRON take as JSON. Its
-// members are listed in docs/guide/programs.md. Threading: pure functions.
+// facet/job/spec.h: the description of a job, which JOB.RUN and JOB.CRON take as JSON. Its members
+// are listed in docs/guide/programs.md. Threading: pure functions.
 #pragma once
 
 #include "base/result.h"
@@ -17,7 +17,7 @@ struct Variable {
     WIRE_FIELDS(name, value)
 };
 
-// A file that the program finds in its working directory.
+// A file that the job finds in its working directory.
 struct Input {
     std::string name;  // without a slash
     Bytes content;
@@ -25,16 +25,16 @@ struct Input {
     WIRE_FIELDS(name, content)
 };
 
-// The part of a description that decides where and how often a program runs.
+// The part of a job's description that decides where and how often the job runs.
 struct Demand {
     uint64_t copies = 1;
-    bool on_every_node = false;  // one copy on each node that runs programs, instead of `copies`
+    bool on_every_node = false;  // runs one copy on each node that runs jobs, instead of `copies`
     bool is_apart = false;       // no two copies share a node
     bool restarts = false;
-    uint64_t node = 0;  // the only node that may run it, or 0 for any
+    uint64_t node = 0;  // the only node that may run the job, or 0 for any
     uint64_t memory_bytes = 256 * kMebibyte;
-    std::vector<std::string> paths{};  // of the machine, which it may read
-    // Instead of a command, each node deletes the directories of this name, even if it is drained.
+    std::vector<std::string> paths{};  // paths on the host that the job may read
+    // If set, no command runs. Each node, even a drained one, deletes this job's directories.
     bool erases = false;
 
     WIRE_FIELDS(copies, on_every_node, is_apart, restarts, node, memory_bytes, paths, erases)
@@ -48,14 +48,14 @@ struct Spec {
     std::vector<Input> inputs{};
     uint64_t processes = 512;  // threads count, too
     bool has_network = false;
-    bool has_directory = false;  // /data, which lasts on its node
-    // Free ports, as PORT, PORT_2 and so on. They imply the network. Once the program listens on
-    // the first, the copy is an instance of the service that has the name of the program.
+    bool has_directory = false;  // the job gets /data, which persists on its node
+    // The number of free ports to pass as PORT, PORT_2 and so on. Ports imply network access. Once
+    // a copy listens on the first port, it is an instance of the service named after the job.
     uint64_t ports = 0;
-    uint64_t grace_ms = 10'000;             // between SIGTERM and SIGKILL
-    bool is_followed = false;               // its output waits for a reader that sends JOB.SEEN
+    uint64_t grace_ms = 10'000;             // the time between SIGTERM and SIGKILL
+    bool is_followed = false;               // the output waits for a reader that sends JOB.SEEN
     std::string token{};                    // a second JOB.RUN with the same token starts nothing
-    uint64_t disk_bytes = kDiskBytesUsual;  // of /data
+    uint64_t disk_bytes = kDiskBytesUsual;  // the size limit of /data
 
     WIRE_FIELDS(command, demand, environment, secrets, inputs, processes, has_network,
                 has_directory, ports, grace_ms, is_followed, token, disk_bytes)

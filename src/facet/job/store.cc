@@ -6,7 +6,7 @@
 namespace asterias::job {
 namespace {
 
-// The timer counts monotonic time, so it looks at the wall clock at least this often.
+// The timer counts monotonic time, so it rechecks the wall clock at least this often.
 constexpr int64_t kTimerMsMost = 60'000;
 constexpr size_t kHostsMost = 4096, kDueNameAt = 9;
 

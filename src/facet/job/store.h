@@ -1,6 +1,6 @@
 // facet/job/store.h: the collection of the keyspace @jobs during one command.
-// 1. Programs and hosts are read once, changed in place, and written by finish().
-// 2. One lease of the leader calls the store when the first program is due.
+// 1. Jobs and hosts are read once, changed in place, and written by finish().
+// 2. The leader keeps one lease, which expires and calls the store when the first job is due.
 #pragma once
 
 #include <map>
@@ -16,25 +16,25 @@ inline constexpr std::string_view kTimerLease = "timer";
 class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& evaluation);
-    // Behind the last change.
+    // Writes the changes. Call it last.
     void finish();
 
-    // A program was started in this keyspace at some time.
+    // exists() is true once any job has been started in this keyspace.
     using FacetStore::exists;
     int64_t now() const { return run().context.now_ms; }
-    // It follows the time of the commit, so none is given again after a drop or a restore.
+    // Returns a number that follows the commit time, so none is reused after a drop or a restore.
     uint64_t new_number();
 
-    // Null if there is none. A program lasts until it is forgotten, or else as long as the store.
+    // Returns null if there is no such job. The pointer is valid until forget() or the Store's end.
     Program* program(const std::string& name);
-    // Requires: program() has found none of this name.
+    // Requires: program() has found no job of this name.
     Program& add(Program program);
-    // Requires: it has ended.
+    // Requires: the job has ended.
     void forget(Program& program);
-    // By session.
+    // Returns the hosts, keyed by session.
     std::map<uint64_t, Host>& hosts();
 
-    void set_due(Program& program, int64_t at_ms);  // 0 is never
+    void set_due(Program& program, int64_t at_ms);  // an `at_ms` of 0 means never
     std::vector<std::string> due_programs(size_t limit);
     void set_waiting(Program& program, bool is_waiting);
     void ring(std::string bell) { bells_.insert(std::move(bell)); }

@@ -45,7 +45,7 @@ std::string reason_of(Store& store, const Program& program) {
     return {};
 }
 
-// The first that is not 0. There is none if that copy did not run to an end.
+// Returns the first exit code that is not 0, or nullopt if that copy did not run to its end.
 std::optional<uint64_t> exit_code_of(const Program& program) {
     if (!program.has_ended() || program.copies.empty() || program.cron) return std::nullopt;
     for (const Copy& copy : program.copies)
@@ -63,7 +63,7 @@ std::string trouble_of_cron(const Program& program, const Cron& cron) {
     return {};
 }
 
-// The rest of a sentence about the program, if an operator should look at it.
+// Returns a problem for an operator, worded to follow the job's name, or an empty string.
 std::string trouble_of(Store& store, const Program& program) {
     if (program.has_ended() || program.is_killed) return {};
     if (program.cron) return trouble_of_cron(program, *program.cron);

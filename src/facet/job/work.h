@@ -1,4 +1,4 @@
-// facet/job/work.h: what a node and the store of programs say to each other.
+// facet/job/work.h: the messages between a node and the job store.
 // 1. Each start of a node is a session, which has one exchange under way at a time. An exchange
 //    reports every copy that the node holds, and its reply lists every copy that it should hold.
 //    So a lost exchange or reply needs no repair.
@@ -21,12 +21,12 @@ enum class Call : int16_t {
 inline constexpr size_t kPieceBytesMost = 64 * size_t{1024};
 inline constexpr size_t kReasonBytesMost = 400;
 
-// The room of a node.
+// The capacity that a node offers to jobs.
 struct Offer {
     bool runs_programs = false;
     bool is_drained = false;
     uint64_t memory_bytes = 0, copies = 0;
-    std::vector<std::string> paths{};  // below which programs may read
+    std::vector<std::string> paths{};  // the directories that jobs may read
     std::string host{};
     int64_t lease_ms = 0;
 
@@ -35,9 +35,9 @@ struct Offer {
 };
 
 enum class Phase : uint8_t {
-    Waiting,   // for room, or for the pause before its next start
-    Assigned,  // to a session that does not know it yet
-    Claimed,   // the session may have started it
+    Waiting,   // waits for capacity, or for the pause before a restart to end
+    Assigned,  // assigned to a session that has not learned of it yet
+    Claimed,   // the session may have started the copy
     Running,
     Listening,
     Ended,
@@ -48,16 +48,16 @@ enum class Stop : uint8_t { No, Gracefully, AtOnce };
 struct Piece {
     bool is_error = false;
     Bytes bytes{};
-    uint64_t copy = 0;  // only in the log
+    uint64_t copy = 0;  // set only in the stored log
 
     WIRE_FIELDS(is_error, bytes, copy)
 };
 
 struct Report {
     uint64_t ticket = 0;
-    Phase phase = Phase::Claimed;  // Ended only together with the last output
+    Phase phase = Phase::Claimed;  // Ended is reported only together with the last output
     std::vector<uint64_t> ports{};
-    uint64_t offset = 0;  // the bytes of output before these
+    uint64_t offset = 0;  // how many bytes of output precede `output`
     std::vector<Piece> output{};
     std::optional<uint64_t> exit_code{};
     std::string reason{};
@@ -67,11 +67,11 @@ struct Report {
 
 struct Exchange {
     uint64_t node = 0, session = 0;
-    uint64_t sequence = 0;  // rises, so that one that comes late is ignored
+    uint64_t sequence = 0;  // rises with each exchange, so that a late one is ignored
     Offer offer{};
     std::vector<uint64_t> members{};  // the nodes of the cluster
     std::vector<Report> reports{};
-    bool is_leaving = false;  // it takes no more copies, and its lease ends with its last one
+    bool is_leaving = false;  // the node takes no more copies; its lease ends with the last one
 
     WIRE_FIELDS(node, session, sequence, offer, members, reports, is_leaving)
 };
@@ -79,12 +79,12 @@ struct Exchange {
 struct Order {
     uint64_t ticket = 0;
     Stop stop = Stop::No;
-    uint64_t output_bytes = 0;  // that the store has taken
-    // The rest is only set for a copy that the exchange has not reported.
+    uint64_t output_bytes = 0;  // how much of the output the store has accepted
+    // The remaining fields are set only for a copy that the exchange has not reported.
     std::string name{};
     uint64_t copy = 0;
-    int64_t tick_ms = 0;  // of a cron entry
-    Bytes spec{};         // the members of a Spec
+    int64_t tick_ms = 0;  // the scheduled time, for a cron entry
+    Bytes spec{};         // an encoded Spec
 
     WIRE_FIELDS(ticket, stop, output_bytes, name, copy, tick_ms, spec)
 };
@@ -93,12 +93,12 @@ struct Order {
 struct Orders {
     std::vector<Order> orders{};
     bool has_more = false;
-    uint64_t missed_ticks = 0;  // of all cron entries that there ever were
+    uint64_t missed_ticks = 0;  // the total over all cron entries, including deleted ones
 
     WIRE_FIELDS(orders, has_more, missed_ticks)
 };
 
-// It rings when the node has new orders.
+// Names the notification that is sent when the node has new orders.
 inline std::string bell_of_node(uint64_t node) { return "n" + std::to_string(node); }
 
 kv::Command command_of(const Exchange& exchange);

@@ -1,6 +1,6 @@
 // DUMP of any value, and RESTORE of a collection.
 //
-// parse.cc checks the options and the payload of RESTORE, and turns that of a string into a SET.
+// parse.cc checks the options and the payload of RESTORE, and turns a string payload into a SET.
 // For a collection it sends the payload without compression, and the deadline as text. The flags
 // kNx, kExpire and kRelative, and the reply, are as for Op::Set.
 #include "facet/keys/limits.def"
@@ -45,10 +45,10 @@ Reply restore(Run& run) {
         return Reply::error(kNotInteger);
     const bool exists = run.live(0) != nullptr;
     if (exists && run.c.flags & flag::kNx) return Reply::nil();
-    // The type sees an empty collection with the new deadline, whatever the key holds.
+    // fill() sees an empty collection with the new deadline, whatever the key holds now.
     const std::vector<const Record*> records = {&empty};
     Run filling(run.c, run.keyspace(), run.keys, records, run.context, run.allowance, run.elements);
-    constexpr uint64_t kByteWork = 64;  // a few bytes can be an element
+    constexpr uint64_t kByteWork = 64;  // a few bytes can encode an element
     run.elements.expect(run.c.values[0].size() * kByteWork);
     if (!run.is_past(empty) && !operations_of(*type).fill(filling, *dump))
         return Reply::error(kBadData);

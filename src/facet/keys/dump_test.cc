@@ -1,4 +1,4 @@
-// DUMP and RESTORE against the state. tests/cli/test_import_export.py exchanges payloads with a
+// Tests DUMP and RESTORE on the store. tests/cli/test_import_export.py exchanges payloads with a
 // real Redis.
 #include "wire/rdb/dump.h"
 
@@ -9,7 +9,7 @@ namespace {
 
 class DumpAndRestore : public CallBench {
 protected:
-    // Without flags it replaces the key.
+    // Sends RESTORE without flags, which replaces an existing key.
     Reply restore(const std::string& key, const Bytes& payload) {
         return call({"RESTORE", key, payload.str(), "0"});
     }

@@ -1,4 +1,4 @@
-// ASTERIAS.EXPECT, with which a transaction takes effect wholly or not at all, and only once.
+// ASTERIAS.EXPECT, a condition that makes a transaction take effect completely or not at all, once.
 #include "core/store/calls.h"
 #include "core/store/command.h"
 #include "facet/keys/operations.h"

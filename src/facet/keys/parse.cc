@@ -14,14 +14,14 @@ using resp::CommandId;
 
 constexpr std::string_view kSameObject = "ERR source and destination objects are the same";
 
-// Milliseconds from now; with what a clock may show, more is no deadline any more. The store names
-// SET where it cannot, and does not know of RESTORE.
+// The longest TTL of RESTORE in milliseconds. A longer one could overflow when the clock is added,
+// and the store's error for that would name SET instead of RESTORE.
 constexpr int64_t kLongestRestore = std::numeric_limits<int64_t>::max() / 2;
 
 constexpr std::string_view kBadPayload = "ERR Bad data format";
 
-// The string of a payload, or the payload of a collection without compression, so that its size is
-// what it will cost. The text of an error is the reply.
+// Returns the value of a string payload, or the uncompressed payload of a collection, whose size
+// then shows its real cost. The text of an error is the reply to the client.
 Result<Bytes> inflated(const rdb::Dump& dump, size_t bytes_max) {
     if (dump.type > rdb::Type::Stream)
         return fail(Errc::Unsupported, "ERR arrays and values of modules cannot be restored");
@@ -130,7 +130,6 @@ Translation parse_ttl(const CommandWords& asked) {
     return made;
 }
 
-// A SET of the string that was dumped, or a call as dump.cc describes it.
 Translation parse_xmerge(const CommandWords& asked) {
     const auto dump = rdb::Dump::open(asked.words[2].view());
     if (!dump || dump->type != rdb::Type::Stream) return Refused{std::string(kBadPayload)};
@@ -142,6 +141,7 @@ Translation parse_xmerge(const CommandWords& asked) {
     return made;
 }
 
+// Translates RESTORE into a SET for a string, or into the call that dump.cc describes.
 Translation parse_restore(const CommandWords& asked) {
     auto parsed = resp::parse_restore_options(asked.words);
     if (auto refused = refusal(parsed)) return *refused;

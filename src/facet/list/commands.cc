@@ -4,12 +4,12 @@
 namespace asterias::kv {
 namespace {
 
-// Neighbouring elements, by their places.
+// A run of consecutive list elements, given by index.
 struct Stretch {
     uint64_t first = 0, count = 0;
 };
 
-// Negative places count from the end. The result includes `start` and `stop`.
+// Converts an inclusive range of indexes into a Stretch. Negative indexes count from the end.
 Stretch stretch_of(int64_t start, int64_t stop, uint64_t list_size) {
     const auto size = static_cast<int64_t>(list_size);
     if (start < 0) start = std::max<int64_t>(start + size, 0);
@@ -19,7 +19,7 @@ Stretch stretch_of(int64_t start, int64_t stop, uint64_t list_size) {
     return {static_cast<uint64_t>(start), static_cast<uint64_t>(stop - start) + 1};
 }
 
-// A negative index counts from the end. Returns nothing if the list has no such place.
+// A negative index counts from the end. Returns nullopt if the index is out of range.
 std::optional<uint64_t> place_of(int64_t index, uint64_t size) {
     const uint64_t place = static_cast<uint64_t>(index) + (index < 0 ? size : 0);
     return place < size ? std::optional(place) : std::nullopt;
@@ -47,7 +47,7 @@ Reply push(Run& run, Side side, bool only_to_existing) {
     return Reply::number(static_cast<int64_t>(list.size()));
 }
 
-// LPOP, RPOP: [count].
+// Implements LPOP and RPOP, whose only argument is an optional count.
 Reply pop(Run& run, Side side) {
     const auto& arguments = run.c.values;
     if (arguments.size() > 1) return wrong_arity(run);
@@ -65,11 +65,11 @@ Reply pop(Run& run, Side side) {
 }
 
 struct FirstPopped {
-    size_t key = 0;  // which one it is
+    size_t key = 0;  // the index of the key among the keys of the command
     std::vector<Bytes> values{};
 };
 
-// Pops from the first list that has elements. Returns an error, or the nil reply if all are empty.
+// Pops from the first non-empty list into `out`. Returns a reply only on error or if all are empty.
 std::optional<Reply> pop_first(Run& run, Side side, uint64_t count, FirstPopped& out) {
     for (out.key = 0; out.key < run.c.keys.size(); ++out.key) {
         List list(run, out.key);
@@ -84,7 +84,7 @@ std::optional<Reply> pop_first(Run& run, Side side, uint64_t count, FirstPopped&
     return Reply::nil_array();
 }
 
-// BLPOP, BRPOP: timeout.
+// Implements BLPOP and BRPOP, whose only argument besides the keys is the timeout.
 Reply pop_one(Run& run, Side side) {
     if (auto error = timeout_error(run.c.values[0])) return std::move(*error);
     FirstPopped popped;
@@ -92,7 +92,7 @@ Reply pop_one(Run& run, Side side) {
     return list_of({run.c.keys[popped.key], std::move(popped.values[0])});
 }
 
-// LEFT|RIGHT [COUNT count].
+// `words` has the form LEFT|RIGHT [COUNT count].
 Reply pop_some(Run& run, std::span<const Bytes> words, const Bytes* timeout) {
     const auto side = words.empty() ? std::nullopt : parse_side(words[0]);
     if (!side) return Reply::error(kSyntaxError);
@@ -127,7 +127,7 @@ Reply move(Run& run, Side from, Side to) {
     return Reply::bulk(std::move((*popped)[0]));
 }
 
-// LEFT|RIGHT LEFT|RIGHT [timeout].
+// The arguments have the form LEFT|RIGHT LEFT|RIGHT [timeout].
 Reply move_by_words(Run& run) {
     const auto& arguments = run.c.values;
     const auto from = parse_side(arguments[0]), to = parse_side(arguments[1]);
@@ -138,10 +138,10 @@ Reply move_by_words(Run& run) {
 }
 
 struct Search {
-    int64_t rank = 1;        // of the first match that counts; negative: from the right end
-    int64_t count = 1;       // 0: all
-    int64_t compared = 0;    // at most; 0: all
-    bool has_count = false;  // the reply is an array
+    int64_t rank = 1;        // the first match to return; a negative rank searches from the right
+    int64_t count = 1;       // the most matches to return, or 0 for all
+    int64_t compared = 0;    // the most elements to compare, or 0 for all
+    bool has_count = false;  // COUNT was given, so the reply is an array
 };
 
 std::optional<Reply> parse_search(std::span<const Bytes> options, Search& search) {
@@ -216,7 +216,7 @@ Reply lindex(Run& run) {
 
 namespace {
 
-// The first and the last place of LRANGE and LTRIM. False if one of them is no integer.
+// Parses the start and stop indexes of LRANGE and LTRIM. Returns false unless both are integers.
 bool parse_places(const Run& run, int64_t& start, int64_t& stop) {
     return parse_integer(run.c.values[0].view(), start) &&
            parse_integer(run.c.values[1].view(), stop);

@@ -24,13 +24,13 @@ protected:
     bool holds(const std::string& name, const std::string& lease) {
         return kv::is_token(say(Call::Token, {name, lease}));
     }
-    // The key of the collection and its root are all that stays.
+    // An empty store keeps only two records: the key of the collection and its root.
     bool is_empty() const { return store.state.size() == 2; }
 
     kv::Store store;
 };
 
-// The holders of a lock are the longest beginning of its claims that may hold it together.
+// A model of a lock. Its holders are the longest prefix of its claims that may hold it together.
 struct Model {
     struct Claim {
         std::string lease;
@@ -55,7 +55,7 @@ struct Model {
 TEST_F(Locks, RandomCommandsAgreeWithAModelAndLeaveNothingBehind) {
     Prng prng(7);
     std::map<std::string, Model> models{{"a", {}}, {"ab", {}}, {"s", {.claims = {}, .permits = 2}}};
-    std::map<std::string, std::pair<std::string, std::string>> last;  // token, and its sole holder
+    std::map<std::string, std::pair<std::string, std::string>> last;  // token and sole holder
     Words leases;
     std::generate_n(std::back_inserter(leases), 6, [this] { return grant(); });
     for (int step = 0; step < 1500; ++step) {
@@ -143,7 +143,7 @@ TEST_F(Locks, ANewEraForgetsEverythingAndHasHigherTokens) {
     EXPECT_EQ(error(Call::Acquire, {"n", old}), "NOLEASE");
     const std::string lease = grant(), later = say(Call::Acquire, {"n", lease});
     EXPECT_TRUE(kv::is_token(later) && later > token);
-    --store.era;  // a leader that has not heard of it
+    --store.era;  // simulates a leader that does not know the new era
     EXPECT_EQ(say(Call::Token, {"n", lease}), later);
 }
 

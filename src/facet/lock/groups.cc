@@ -1,7 +1,7 @@
 // Process groups. A group is one sequence of views and messages.
-// 1. A member receives all of it from the view that it joined with, for as long as it is a member.
-// 2. Only a member sends, so a message stands behind a view that has its sender.
-// 3. An event is deleted when all members have acknowledged it. A group without members is gone.
+// 1. A member receives the whole sequence from the view in which it joined, until it leaves.
+// 2. Only a member sends, so a message follows a view that contains its sender.
+// 3. An event is deleted when all members have acknowledged it. A group without members is deleted.
 #include <algorithm>
 
 #include "base/check.h"
@@ -12,12 +12,12 @@ namespace {
 
 using kv::Reply;
 
-constexpr size_t kReadBytesMost = 1024 * 1024;  // and one event more
+constexpr size_t kReadBytesMost = 1024 * 1024;  // a read may exceed this by one event
 constexpr std::string_view kNoMember =
     "NOMEMBER this lease is not in the group; it may have ended. Join the group again";
 
 struct Member {
-    uint64_t number = 0;  // the position of the view that it joined with
+    uint64_t number = 0;  // the position of the view in which the member joined
     uint64_t acknowledged = 0;
 };
 
@@ -36,7 +36,7 @@ public:
         CHECK(in.ok(), "a group can be decoded");
     }
 
-    // Null if the lease is no member.
+    // Returns null if the lease is not a member of the group.
     Member* member_of(const Bytes& lease) {
         const auto number = store_.owned(lease, Kind::Group, name_);
         const auto found = std::ranges::find(members_, number.value_or(0), &Member::number);
@@ -155,11 +155,11 @@ private:
 
     Store& store_;
     const Bytes name_;
-    uint64_t first_ = 1, last_ = 0;  // the events that are kept
+    uint64_t first_ = 1, last_ = 0;  // the positions of the first and last stored events
     std::vector<Member> members_;
 };
 
-// The reply of `evaluate(group, member, request)`, if the lease is a member.
+// Returns `evaluate(group, member, request)`, or an error if the lease is not a member.
 template <typename Evaluate>
 Reply as_member(kv::Run& run, Evaluate evaluate) {
     return with_store(run, [&evaluate](Store& store, const Request& request) {

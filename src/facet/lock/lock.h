@@ -1,8 +1,8 @@
 // facet/lock/lock.h: one lock, semaphore, barrier or election, with its queue.
-// 1. A claim is held or waits. Claims are granted in the order of their numbers, and none passes
+// 1. A claim is held or waits. Claims are granted in the order of their numbers, and none overtakes
 //    an earlier one.
-// 2. A lock gets a new token whenever it goes from no holder to one. Those who hold it together
-//    have the same token. A barrier gets one for each set of leases that passes it.
+// 2. A lock gets a new token whenever it goes from no holder to one. Simultaneous holders have the
+//    same token. A barrier gets one for each set of leases that passes it.
 // 3. A lock without claims is not stored.
 #pragma once
 
@@ -14,21 +14,21 @@ struct Claim {
     uint64_t number = 0;
     Bytes lease{}, value{};
     Mode mode = Mode::Exclusive;
-    int64_t since_ms = 0;  // that it holds, or waits
-    uint64_t token = 0;    // its number in this era, or 0 while the claim waits
+    int64_t since_ms = 0;  // when the claim began to hold the lock, or to wait
+    uint64_t token = 0;    // the number of the fencing token in this era, or 0 while waiting
 
     WIRE_FIELDS(number, lease, value, mode, since_ms, token)
 };
 
 class Lock {
 public:
-    // `store` outlives it.
+    // Requires: `store` outlives the Lock.
     Lock(Store& store, Bytes name);
 
     struct Head {
-        Mode mode = Mode::Exclusive;  // of the holders
+        Mode mode = Mode::Exclusive;  // the mode in which the lock is held
         uint64_t limit = 0, holders = 0, waiters = 0, token = 0;
-        // No holder or waiter has a lower number, so no read passes over what was deleted.
+        // No holder or waiter has a lower number. Reads start here to skip deleted records.
         uint64_t first_holder = 0, first_waiter = 0;
 
         WIRE_FIELDS(mode, limit, holders, waiters, token, first_holder, first_waiter)
@@ -39,11 +39,11 @@ public:
     std::vector<Claim> holders(size_t most);
     std::vector<Claim> waiters(size_t most);
 
-    // Whether such a claim may stand beside the present ones.
+    // Whether a claim with this mode and limit is compatible with the existing claims.
     bool suits(Mode mode, uint64_t limit) const;
-    // Whether it would be granted at once.
+    // Whether a claim with this mode and limit would be granted at once.
     bool is_free_for(Mode mode, uint64_t limit) const;
-    // Requires: suits(); the lease has room, and no claim here.
+    // Requires: suits() holds, and the lease has room for a claim and none on this lock.
     Claim add(const Request& request);
     void set_value(Claim claim, const Bytes& value);
     void remove(const Claim& claim);

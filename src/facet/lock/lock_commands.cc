@@ -28,7 +28,7 @@ Reply no_claim(Store& store, const Bytes& lease) {
                                            : kNoLease);
 }
 
-// A repetition changes only the value, so a client keeps its place over a lost connection.
+// A retry changes only the value, so a client keeps its place in the queue after a reconnect.
 Reply acquire(Store& store, const Request& request) {
     Lock lock(store, request.name);
     if (!lock.suits(request.mode, request.limit))
@@ -69,7 +69,7 @@ Reply withdraw(Store& store, const Request& request) {
 Reply evict(Store& store, const Request& request) {
     const std::vector<Claim> holders = Lock(store, request.name).holders(kEvictedMost);
     for (const Claim& holder : holders) {
-        // First this lock, however much else the lease owns.
+        // Release this lock first, because revoking a lease that owns much takes several commands.
         release_lock(store, request.name, holder.lease);
         revoke_lease(store, holder.lease);
     }
@@ -87,7 +87,7 @@ Reply leader(Store& store, const Request& request) {
     return map_of({{"token", std::move(token)}, {"value", Reply::bulk(holder.value)}});
 }
 
-// The ID of a lease is a secret of its owner.
+// Describes claims without their lease IDs, because a lease ID is its owner's secret.
 Reply described(Store& store, const std::vector<Claim>& claims) {
     Reply all = Reply::list();
     for (const Claim& claim : claims) {

@@ -1,6 +1,6 @@
 // facet/lock/store.h: the collection of the keyspace @locks during one command, and its leases
-// (docs/internals/formats/locks.md). What an earlier era has left counts as absent, and the first
-// write drops it.
+// (docs/internals/formats/locks.md). Data from an earlier era counts as absent, and the first write
+// deletes it.
 #pragma once
 
 #include "core/collection/facet_store.h"
@@ -9,7 +9,7 @@
 
 namespace asterias::lock {
 
-// The first byte of an element's own key.
+// The first byte of a record's key, which tells the kind of the record.
 enum class Kind : char {
     Event = 'e',
     Group = 'g',
@@ -17,18 +17,18 @@ enum class Kind : char {
     Lease = 'l',
     Member = 'm',
     Lock = 'n',
-    Owned = 'o',  // by a lease: its claim of a lock, or its membership of a group
+    Owned = 'o',  // a lease's claim on a lock, or its membership of a group
     Waiter = 'w',
 };
 std::string key_of(Kind kind, const Bytes& name);
-// Those of one name lie together, in the order of their numbers.
+// The keys of one name are adjacent, and sort by their numbers.
 std::string key_of(Kind kind, const Bytes& name, uint64_t number);
-// `what` is Lock or Group.
+// Requires: `what` is Kind::Lock or Kind::Group.
 std::string owned_key(const Bytes& lease, Kind what, const Bytes& name);
 
 struct Lease {
     uint64_t owned = 0;
-    bool is_ending = false;  // what it owns is being given up, a part with each command
+    bool is_ending = false;  // the lease is releasing its claims and memberships in steps
     Bytes label{};
 
     WIRE_FIELDS(owned, is_ending, label)
@@ -37,11 +37,11 @@ struct Lease {
 class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& run);
-    // Behind the last change.
+    // Writes the changes. Call it last.
     void finish();
 
     uint64_t era() const { return era_; }
-    // Above all earlier numbers of this era.
+    // Returns a number above all earlier numbers of this era.
     uint64_t next_number();
     size_t changes() const { return writes() + numbers_; }
 
@@ -50,7 +50,7 @@ public:
     std::optional<Lease> lease(const Bytes& id) { return get_as<Lease>(key_of(Kind::Lease, id)); }
     void put_lease(const Bytes& id, const Lease& lease) { put_as(key_of(Kind::Lease, id), lease); }
     void count_leases(int change) { leases_ += change; }
-    // The error, if the lease cannot own one more thing.
+    // Returns an error reply if the lease cannot own another claim or membership.
     std::optional<kv::Reply> check_room(const Bytes& lease);
     void own(const Bytes& lease, Kind what, const Bytes& name, uint64_t number);
     void disown(const Bytes& lease, Kind what, const Bytes& name);
@@ -58,11 +58,11 @@ public:
 
 private:
     uint64_t leases_ = 0, era_ = 0, last_number_ = 0;
-    size_t numbers_ = 0;  // that this command has taken
+    size_t numbers_ = 0;  // how many numbers this command has taken
     bool has_earlier_era_ = false;
 };
 
-// The reply of `evaluate(store, request)`, or the error in the words of the command.
+// Parses the command and returns `evaluate(store, request)`, or the error from parsing.
 template <typename Evaluate>
 kv::Reply with_store(kv::Run& run, Evaluate evaluate) {
     const auto request = read_request(run.c);
@@ -76,10 +76,10 @@ kv::Reply with_store(kv::Run& run, Evaluate evaluate) {
 kv::Reply number_of(uint64_t number);
 using kv::map_of;
 
-// What the end of a lease does. Both require that it owns the thing.
+// These two run when a lease ends. Requires: the lease owns the claim or the membership.
 void release_lock(Store& store, const Bytes& name, const Bytes& lease);
 void leave_group(Store& store, const Bytes& name, const Bytes& lease);
-// False if there is no such lease.
+// Returns false if there is no such lease.
 bool revoke_lease(Store& store, const Bytes& id);
 
 }  // namespace asterias::lock

@@ -6,7 +6,7 @@
 // 2. All work is reported to the Host in small steps, also inside patterns, sorts and the compiler.
 // 3. An exception of the Host ends the script. No pcall catches it, and the method that was called
 //    throws it again. The limits below throw kv::Aborted in the same way.
-// 4. What was compiled is kept by its digest, until the interpreter holds too much memory.
+// 4. Compiled code is cached by its digest, until the interpreter holds too much memory.
 // Threading: one thread at a time.
 #pragma once
 
@@ -27,7 +27,7 @@ inline constexpr std::string_view kOutOfMemory =
     "ERR nothing was done: the script needs more than 134217728 bytes of memory "
     "(script-memory-max); let it work on less data at a time";
 
-inline constexpr std::string_view kRedisVersion = "7.0.15";  // whose interface scripts have
+inline constexpr std::string_view kRedisVersion = "7.0.15";  // the version that scripts see
 inline constexpr std::string_view kNoFunction = "ERR Function not found";
 
 class Host {
@@ -45,14 +45,14 @@ protected:
     ~Host() = default;
 };
 
-// What a script or function declares about itself, as bits in this order.
+// The flags that a script or function can declare. Flag i is stored as bit i.
 inline constexpr std::string_view kFlagNames[] = {"no-writes", "allow-oom", "allow-stale",
                                                   "no-cluster", "allow-cross-slot-keys"};
 inline constexpr uint8_t kNoWrites = 1;
-// 0 if there is no such flag.
+// Returns the bit of a flag, or 0 if there is no such flag.
 uint8_t flag_named(std::string_view name);
 
-// Of a library or a function.
+// Whether `name` is a valid name for a library or a function.
 bool is_valid_name(std::string_view name);
 inline constexpr std::string_view kInvalidName =
     "Library names can only contain letters, numbers, or underscores(_) and must be at least one "
@@ -66,11 +66,11 @@ struct Function {
 
 struct Source {
     std::string_view digest;
-    std::string_view text;  // may be left out if has() is true; a line with "#!" is skipped
+    std::string_view text;  // may be omitted if has() is true; a "#!" line is skipped
 };
 
 struct Invocation {
-    std::string_view function;  // of the library in the source; empty if the source is a script
+    std::string_view function;  // the library function to call, or empty for a script
     std::span<const Bytes> keys, arguments;
 };
 
@@ -92,7 +92,7 @@ private:
     template <typename Action>
     std::optional<kv::Reply> enter(Host& host, Action action);
 
-    std::unique_ptr<Machine> machine_;  // made when it is needed
+    std::unique_ptr<Machine> machine_;  // created on first use
 };
 
 }  // namespace asterias::lua

@@ -1,4 +1,4 @@
-// The library `redis`: as scripts see it, and as a library sees it while it is loaded.
+// The Lua table `redis`, both for running scripts and for function libraries that are being loaded.
 #include <algorithm>
 #include <charconv>
 #include <cmath>
@@ -15,7 +15,7 @@ constexpr size_t kLogLineBytesMost = 1024;
 constexpr size_t kDescriptionBytesMost = 1024;
 enum LogLevel : uint8_t { kLogDebug, kLogVerbose, kLogNotice, kLogWarning };
 
-// With 17 digits, so that it reads back as the same number.
+// Formats a number with 17 digits, so that it parses back to the same value.
 Bytes word_of_number(double number) {
     char text[32];
     const bool is_whole = std::abs(number) < 1e17 && number == std::trunc(number);
@@ -25,7 +25,7 @@ Bytes word_of_number(double number) {
     return Bytes::copy({text, written.ptr});
 }
 
-// The arguments of the call become the words of a command. Returns the error, or nothing.
+// Converts the Lua arguments into the words of a command. Returns an error text, or an empty one.
 std::string_view take_words(lua_State* lua, resp::Request& words) {
     const int count = lua_gettop(lua);
     if (count == 0) return "ERR Please specify at least one argument for this redis lib call";
@@ -75,7 +75,7 @@ bool has_one_string(lua_State* lua) {
     return false;
 }
 
-// The first of several words is the code of the error.
+// If the text has several words, the first one is the error code. Otherwise the code is ERR.
 int make_error(lua_State* lua) {
     if (!has_one_string(lua)) return 1;
     std::string_view text = text_at(lua, 1);
@@ -134,13 +134,11 @@ int return_true(lua_State* lua) {
     return 1;
 }
 
-// --- redis.register_function ---------------------------------------------------------------------
-
 [[noreturn]] void refuse_registration(lua_State* lua, std::string_view what, std::string_view why) {
     fail_as_reply(lua, "ERR " + std::string(what) + " redis.register_function" + std::string(why));
 }
 
-// Of the table on top of the stack.
+// Reads the flags from the table on top of the stack.
 uint8_t read_flags(lua_State* lua) {
     uint8_t flags = 0;
     for (int position = 1;; ++position) {
@@ -154,7 +152,7 @@ uint8_t read_flags(lua_State* lua) {
     }
 }
 
-// Of the key and the value on top of the stack.
+// Reads one named argument, whose key and value are on top of the stack.
 void read_named_argument(lua_State* lua, Function& function) {
     if (lua_type(lua, -2) != LUA_TSTRING) refuse_registration(lua, "unknown argument given to", "");
     const std::string_view name = text_at(lua, -2);

@@ -1,4 +1,4 @@
-// Replies become values of Lua, and values become replies, by the rules of Redis 7.0.
+// Converts replies to Lua values and Lua values to replies, by the rules of Redis 7.0.
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
@@ -56,12 +56,12 @@ kv::Reply one_line(Kind kind, std::string_view text) {
     return {kind, 0, Bytes::copy(line), {}};
 }
 
-// No metamethod is called, so no code of the script runs.
+// Converts Lua values to replies. It calls no metamethods, so no code of the script runs.
 class ReplyMaker {
 public:
     explicit ReplyMaker(lua_State* lua) : lua_(lua) {}
 
-    // Of the value on top of the stack, which stays there.
+    // Converts the value on top of the stack, and leaves it there.
     kv::Reply make(int depth) {
         luaL_checkstack(lua_, 6, "reply");
         const int top = lua_gettop(lua_);
@@ -84,7 +84,7 @@ private:
                                                                : kv::Reply::nil();
     }
 
-    // Leaves the field on the stack if it has that type.
+    // Returns true, and leaves the field on the stack, if the field has the given type.
     bool has_field(int table, const char* name, int type) const {
         if (push_field(lua_, table, name) == type) return true;
         lua_pop(lua_, 1);
@@ -175,7 +175,7 @@ void push_reply(lua_State* lua, const kv::Reply& reply) {
         case Kind::Set:
             if (!is_resp3) return push_items(lua, reply.items);
             return push_keyed(lua, reply.items, reply.kind == Kind::Map);
-        default:  // no command that a script may call has one of the other shapes
+        default:  // no command that a script may call returns the remaining kinds
             return push_text(lua, reply.text.view());
     }
 }
@@ -183,7 +183,7 @@ void push_reply(lua_State* lua, const kv::Reply& reply) {
 kv::Reply reply_of(lua_State* lua) { return ReplyMaker(lua).make(0); }
 
 kv::Reply error_reply(std::string_view text) {
-    // Routers and clients send a command again after these errors, but the script may have written.
+    // Routers and clients retry after these errors, which is unsafe as the script may have written.
     if (!errors::is(text, errors::Moved) && !errors::is_repeated_by_clients(text))
         return one_line(Kind::Error, text);
     return one_line(Kind::Error, "ERR " + std::string(text));

@@ -1,9 +1,9 @@
-// facet/mqtt/calls.h: what doors and operators say to the store of MQTT, and its replies.
-// 1. A door is a holder with a lease. Each of its connections is a link, which owns a session
-//    until another link connects with the same client id.
-// 2. A holder has one Orders under way. It may repeat them, and then receives the same Report.
-//    The reply is nil if the store has ended the holder.
-// 3. The bell of a holder names the links that should fetch. Without news, all should.
+// facet/mqtt/calls.h: the calls that gateways and operators make on the MQTT store.
+// 1. A gateway has a lease, and is called a holder. Each of its connections is a link, which owns a
+//    session until another link connects with the same client id.
+// 2. A holder has one request batch (Orders) in flight. A retry receives the same Report. The reply
+//    is nil if the store has ended the holder's lease.
+// 3. A holder's notification names the links that should fetch. If it is empty, all should fetch.
 #pragma once
 
 #include "base/time.h"
@@ -13,10 +13,10 @@
 
 namespace asterias::mqtt {
 
-// The holder of all feeds. The link of a feed is its session.
+// The holder ID that all feeds use. The link number of a feed equals its session number.
 inline constexpr uint64_t kFeeder = 1;
 
-// FrugalOrders pass a full disk or quota, and refuse new messages.
+// FrugalOrders run even if the disk or the quota is full, but they refuse new messages.
 enum class Call : int16_t {
 #define ROWS_OF "facet/mqtt/commands.def"
 #define CALL_ID(number, id) id = (number),
@@ -32,7 +32,7 @@ enum class Lease : char { Holder = 'h', Expiry = 'e', Will = 'w', Sweep = 's', R
 inline std::string lease_of(Lease kind, uint64_t number) {
     return std::to_underlying(kind) + std::to_string(number);
 }
-// A prefix, because long news take several bells.
+// Returns the prefix of a holder's notifications. A long list of links takes several of them.
 inline std::string bell_of(uint64_t holder) { return std::to_string(holder) + "."; }
 
 struct News {
@@ -41,7 +41,7 @@ struct News {
     WIRE_FIELDS(links)
 };
 
-// The reply is Pages with the feeds.
+// Takes the lease of a gateway. The reply is a Pages that contains the feeds.
 struct Hold {
     uint64_t holder = 0, node = 0;
 
@@ -49,15 +49,15 @@ struct Hold {
 };
 
 enum class Verb : uint8_t {
-    Connect,      // name: the client id; message: the will; number: its delay
-    Disconnect,   // is_clean: the will is discarded
-    Publish,      // number: the packet id
-    Release,      // PUBREL has come for the packet id `number`
-    Subscribe,    // name: the filter, as for the next two
-    Unsubscribe,  //
+    Connect,      // `name` is the client id, `message` the will, and `number` the will's delay
+    Disconnect,   // `is_clean` discards the will
+    Publish,      // `number` is the packet id
+    Release,      // PUBREL has arrived for the packet id `number`
+    Subscribe,    // `name` is the topic filter, also for Unsubscribe and Replay
+    Unsubscribe,  // removes the subscription to the filter
     Replay,       // puts further retained messages into the inbox
-    Receive,      // PUBREC has come for the entry `number`
-    Settle,       // removes `count` entries from `number` on
+    Receive,      // PUBREC has arrived for the inbox entry `number`
+    Settle,       // removes `count` inbox entries, starting at `number`
 };
 
 struct Step {
@@ -68,7 +68,7 @@ struct Step {
     Options options{};
     uint32_t expiry_s = 0;
     bool is_clean = false;
-    bool may_take_any = false;  // also the session of another user
+    bool may_take_any = false;  // the client may take over the session of another user
 
     size_t bytes() const { return sizeof(Step) + name.size() + (message ? message->bytes() : 0); }
     WIRE_FIELDS(verb, link, session, number, count, name, user, message, options, expiry_s,
@@ -93,21 +93,21 @@ struct Subscribed {
 struct Outcome {
     Reason reason = Reason::Success;
     std::string why{};
-    uint64_t session = 0, first = 0, next = 0;  // with the bounds of its inbox
+    uint64_t session = 0, first = 0, next = 0;  // `first` and `next` bound the session's inbox
     bool is_resumed = false, is_replaying = false;
     std::vector<Subscribed> subscriptions{};
 
     WIRE_FIELDS(reason, why, session, first, next, is_resumed, is_replaying, subscriptions)
 };
 
-// For the first steps, and at least one. The others have not run.
+// The outcomes of the first steps of a batch, at least one. The remaining steps have not run.
 struct Report {
     std::vector<Outcome> outcomes{};
 
     WIRE_FIELDS(outcomes)
 };
 
-// The entries of an inbox with `count` numbers, from `from` or its first one on.
+// Asks for `count` entry numbers of an inbox, starting at `from` or at the first entry if later.
 struct Want {
     uint64_t link = 0, session = 0, from = 0, count = 0;
 
@@ -122,12 +122,12 @@ struct Fetch {
 };
 
 struct Delivery {
-    // Repeated: an earlier link may have sent it. Void: it only has to be settled.
+    // Repeated means that an earlier link may have sent it. A Void entry only has to be settled.
     enum class State : uint8_t { New, Repeated, Received, Void };
     uint64_t number = 0;
     State state = State::New;
     Manner manner{};
-    Message message{};  // with the time that it has left
+    Message message{};  // its expiry is reduced to the remaining time
 
     WIRE_FIELDS(number, state, manner, message)
 };
@@ -158,15 +158,15 @@ struct Feeds {
 };
 
 struct Pages {
-    std::vector<Page> pages{};     // for the first wants, and at least one
-    std::optional<Feeds> feeds{};  // if they have another version
+    std::vector<Page> pages{};     // one page for each of the first wants, at least one
+    std::optional<Feeds> feeds{};  // set if their version differs from Fetch::feeds_version
 
     WIRE_FIELDS(pages, feeds)
 };
 
-// The reply is 1 if something has changed, 0, or an error.
+// A change to a session or a feed. The reply is 1 if anything has changed, 0 if not, or an error.
 struct Change {
-    // Confirm removes `count` entries of a feed, and fails unless `from` is the first one.
+    // Confirm removes `count` entries of a feed, and fails unless `from` is its first entry.
     enum class Kind : uint8_t { DeleteSession, AddFeed, DeleteFeed, Confirm, NoteTrouble };
     Kind kind{};
     std::string client{};
@@ -181,7 +181,7 @@ inline constexpr std::string_view kFedAlready = "TRYAGAIN another node has moved
 struct Survey {
     enum class Kind : uint8_t { Totals, Sessions, OneSession, RetainedTopics };
     Kind kind{};
-    std::string prefix{}, after{};  // for one session, the prefix is its client id
+    std::string prefix{}, after{};  // for OneSession, `prefix` is the client id
 
     WIRE_FIELDS(kind, prefix, after)
 };

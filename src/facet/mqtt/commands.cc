@@ -18,7 +18,7 @@ bool owns(Store& store, uint64_t holder, const auto& asked) {
     return inbox && inbox->holder == holder && inbox->link == asked.link;
 }
 
-// The packet id of QoS 2 is stored with the message, so that a repetition finds it at any node.
+// A QoS 2 packet id is stored together with the message, so a resend through any node is detected.
 Outcome take_message(Store& store, const Step& step) {
     const Message& message = step.message.value();
     const std::string receipt = key_of(Table::Receipt, step.session, step.number);
@@ -34,7 +34,7 @@ Outcome take_message(Store& store, const Step& step) {
     return {};
 }
 
-// A repeated PUBREL succeeds, too. MQTT.js would report its message as failed otherwise.
+// A repeated PUBREL also succeeds, because MQTT.js would otherwise report its message as failed.
 Outcome release_packet_id(Store& store, const Step& step) {
     const std::string receipt = key_of(Table::Receipt, step.session, step.number);
     if (!store.get(receipt)) return {};
@@ -45,7 +45,7 @@ Outcome release_packet_id(Store& store, const Step& step) {
 
 Outcome run_step(Store& store, const Hold& by, const Step& step) {
     if (step.verb == Verb::Connect) return connect(store, by, step);
-    // A client does not repeat QoS 0, and may be back before its last message has arrived here.
+    // QoS 0 is accepted from a replaced link: the client may have reconnected, and never resends.
     const bool is_sent_once = step.verb == Verb::Publish && step.message.value().qos == 0;
     if (!is_sent_once && !owns(store, by.holder, step)) return {Reason::TakenOver};
     switch (step.verb) {

@@ -9,7 +9,7 @@
 namespace asterias::mqtt {
 namespace {
 
-// One door, whose orders all arrive twice.
+// Simulates one gateway, and sends each of its request batches twice.
 struct Bench {
     Bench() { store.run(command_of(Call::Hold, Hold{holder, 1})); }
 
@@ -26,7 +26,7 @@ struct Bench {
         const Fetch asked{holder, 0, {{0, session, 0, 20}}};
         return members::decode<Pages>(store.run(command_of(Call::Fetch, asked)).text)->pages.at(0);
     }
-    // Ends each lease, until there is none. Returns the most writes of one command.
+    // Ends leases until none is left. Returns the largest number of writes that one command made.
     size_t end_leases() {
         const Bytes prefix = kv::database_prefix({}, kv::kLeaseDatabase);
         for (size_t most = 0;; most = std::max(most, store.last_writes)) {
@@ -41,7 +41,7 @@ struct Bench {
     uint64_t holder = 7, sequence = 0;
 };
 
-// Without that of its holder, and the lease.
+// The count excludes the record of the holder and the holder's lease.
 size_t records_of_empty_store() { return Bench().store.state.size() - 2; }
 
 Message message_of(const std::string& topic, const std::string& payload, uint8_t qos = 1,
@@ -49,7 +49,7 @@ Message message_of(const std::string& topic, const std::string& payload, uint8_t
     return {Bytes::copy(topic), Bytes::copy(payload), {}, qos, retain};
 }
 
-// A broker of lists, which compares every filter with every topic.
+// A simple model of a broker, which keeps lists and compares every filter with every topic.
 struct Model {
     struct Client {
         uint64_t session = 0;

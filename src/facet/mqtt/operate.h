@@ -1,4 +1,4 @@
-// facet/mqtt/operate.h: the store's side of Change and Survey.
+// facet/mqtt/operate.h: how the store evaluates the calls Change and Survey.
 #pragma once
 
 #include "facet/mqtt/limits.def"

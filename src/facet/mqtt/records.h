@@ -1,5 +1,5 @@
-// facet/mqtt/records.h: what the keyspace @mqtt stores (docs/internals/formats/mqtt.md). Routing
-// and delivery read each record by its whole key, so they never walk over deleted ones.
+// facet/mqtt/records.h: the records of the keyspace @mqtt (docs/internals/formats/mqtt.md). Routing
+// and delivery read each record by its whole key, so they never scan deleted records.
 #pragma once
 
 #include "facet/mqtt/calls.h"
@@ -7,22 +7,22 @@
 
 namespace asterias::mqtt {
 
-// With the rest of the key, and the value if it is not the struct of the same name.
+// Each comment gives the rest of the key, then the value unless it is the struct of the same name.
 enum class Table : char {
-    Holder = 'h',        // holder
-    Online = 'o',        // holder, session: Number, the session
-    Client = 'c',        // client id: Number, the session
-    Session = 's',       // session
-    Inbox = 'i',         // session
-    Entry = 'e',         // session, number
-    Receipt = 'p',       // session, packet id of QoS 2 that awaits its PUBREL: Number
-    Subscription = 'f',  // session, filter
-    Branch = 'n',        // parent, level
-    Member = 'm',        // branch, slot
-    Slot = 'l',          // branch, session: Number
-    Kept = 'r',          // topic
-    Body = 'b',          // body: Message
-    Uses = 'u',          // body: Number
+    Holder = 'h',        // by holder
+    Online = 'o',        // by holder and session: the session, as a Number
+    Client = 'c',        // by client id: the session, as a Number
+    Session = 's',       // by session
+    Inbox = 'i',         // by session
+    Entry = 'e',         // by session and entry number
+    Receipt = 'p',       // by session and QoS 2 packet id that awaits its PUBREL: a Number
+    Subscription = 'f',  // by session and filter
+    Branch = 'n',        // by parent branch and topic level
+    Member = 'm',        // by branch and slot
+    Slot = 'l',          // by branch and session: the slot, as a Number
+    Kept = 'r',          // by topic
+    Body = 'b',          // by body number: a Message
+    Uses = 'u',          // by body number: the reference count, as a Number
     Feeds = 'd',
 };
 using kv::key_of;
@@ -46,7 +46,7 @@ struct Number {
 struct Holder {
     uint64_t node = 0, sequence = 0;
     Bytes report{};
-    std::optional<uint64_t> released_to{};  // set when it has ended: a cursor in Table::Online
+    std::optional<uint64_t> released_to{};  // once the lease ends, a cursor in Table::Online
 
     WIRE_FIELDS(node, sequence, report, released_to)
 };
@@ -54,18 +54,18 @@ struct Holder {
 struct Session {
     std::string client{}, user{};
     uint64_t node = 0;
-    int64_t since_ms = 0;  // when the client came or went
+    int64_t since_ms = 0;  // when the client connected or disconnected
     uint32_t expiry_s = 0, will_delay_s = 0;
     std::optional<Message> will{};
 
     WIRE_FIELDS(client, user, node, since_ms, expiry_s, will_delay_s, will)
 };
 
-// The part of a session that changes often. It outlives the session until that is swept away.
+// The often changing part of a session. After the session ends, it stays until the sweep is done.
 struct Inbox {
-    uint64_t holder = 0, link = 0;  // 0 while the client is away
+    uint64_t holder = 0, link = 0;  // both are 0 while the client is disconnected
     uint64_t first = 0, next = 0;
-    uint64_t repeated_below = 0;  // earlier links may have sent these entries
+    uint64_t repeated_below = 0;  // earlier links may have sent the entries below this number
     uint64_t entries = 0, bytes = 0, dropped = 0;
     uint64_t receipts = 0, subscriptions = 0, filter_bytes = 0;
     bool has_ended = false;
@@ -79,7 +79,7 @@ inline bool is_full(const Inbox& inbox) {
     return inbox.entries >= kWaitingMax || inbox.bytes >= kWaitingBytesMax;
 }
 
-// A message, or the number of a body that lies apart, once for all its uses.
+// Holds either the message itself, or the number of a body that is stored once for all its uses.
 struct Content {
     std::optional<Message> message{};
     uint64_t body = 0, bytes = 0;
@@ -91,7 +91,7 @@ struct Content {
 struct Entry {
     Content content{};
     Manner manner{};
-    std::string group{};  // the key of the branch of a shared subscription
+    std::string group{};  // for a shared subscription, the key of its Branch
     bool is_received = false;
 
     WIRE_FIELDS(content, manner, group, is_received)
@@ -109,24 +109,24 @@ struct Kept {
 
 struct Subscription {
     Options options{};
-    uint64_t number = 0;                       // retained messages with higher ones came live
-    std::optional<std::string> replay_from{};  // a key of Table::Kept
+    uint64_t number = 0;  // retained messages with higher numbers were delivered live
+    std::optional<std::string> replay_from{};  // the key in Table::Kept at which a replay resumes
 
     WIRE_FIELDS(options, number, replay_from)
 };
 
-// A level of the tree of filters, or a group that shares the filter of its parent.
+// One level in the tree of filters, or a shared subscription group on the filter of its parent.
 struct Branch {
     uint64_t id = 0;
-    uint64_t uses = 0;     // subscriptions here and below
-    uint64_t members = 0;  // their slots have no gaps
-    uint64_t turn = 0;     // of a group
+    uint64_t uses = 0;     // counts the subscriptions at and below this branch
+    uint64_t members = 0;  // the number of members, whose slots have no gaps
+    uint64_t turn = 0;     // the round-robin position of a group
     bool has_plus = false, has_hash = false;
 
     WIRE_FIELDS(id, uses, members, turn, has_plus, has_hash)
 };
 
-// A session, or a group with the id and the key of its branch.
+// A subscriber of a branch: a session, or a shared group with the id and key of its own branch.
 struct Member {
     uint64_t id = 0;
     Options options{};

@@ -3,9 +3,9 @@
 namespace asterias::mqtt {
 namespace {
 
-// In records that are read or written: about a millisecond.
+// A command may read or write kBudget records, which takes about a millisecond.
 constexpr size_t kBudget = 1024, kBytesOfRecord = 512;
-constexpr size_t kLinksOfBell = 512;  // an event carries less than 4 KiB
+constexpr size_t kLinksOfBell = 512;  // keeps a notification below 4 KiB
 
 }  // namespace
 

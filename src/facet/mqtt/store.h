@@ -15,7 +15,7 @@ namespace asterias::mqtt {
 class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& evaluation);
-    // Behind the last change.
+    // Writes the changes. Call it last.
     void finish();
 
     int64_t now() const { return run().context.now_ms; }
@@ -32,9 +32,9 @@ public:
     }
     Feeds feeds() { return find<Feeds>(key_of(Table::Feeds)).value_or(Feeds()); }
 
-    // The reference lasts as long as the store.
+    // The reference stays valid for the lifetime of the Store.
     std::optional<Inbox>& inbox(uint64_t session);
-    // Tells the link of the inbox, if it has one, to fetch.
+    // Notifies the connection that owns the inbox, if any, that it should fetch.
     void ring(const Inbox& inbox);
 
     Head head;

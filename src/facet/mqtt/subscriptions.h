@@ -7,9 +7,9 @@
 
 namespace asterias::mqtt {
 
-// These three require that the inbox exists.
+// The next three functions require that the session's inbox exists.
 Checked<> subscribe(Store& store, uint64_t session, std::string_view filter, Options options);
-// False if there was no such subscription.
+// Returns false if there was no such subscription.
 bool unsubscribe(Store& store, uint64_t session, std::string_view filter);
 std::vector<Subscribed> subscriptions_of(Store& store, uint64_t session,
                                          size_t limit = kSubscriptionsMax,
@@ -17,10 +17,10 @@ std::vector<Subscribed> subscriptions_of(Store& store, uint64_t session,
 
 struct Matches {
     std::vector<Member> members{};
-    bool is_whole = true;  // false if the search has ended at kFanOutMax
+    bool is_whole = true;  // false if the search stopped at kFanOutMax
 };
 Matches matches_of(Store& store, std::string_view topic);
-// The member whose turn it is. Those that are away come second, and full ones last.
+// Picks the group's next member in turn. Connected members come first, and full inboxes last.
 std::optional<Member> choose_in(Store& store, const std::string& group);
 
 }  // namespace asterias::mqtt

@@ -1,4 +1,4 @@
-// facet/mqtt/survey.h: the reply of `asterias mqtt`. It has no payloads.
+// facet/mqtt/survey.h: the reply to `asterias mqtt`. It contains no message payloads.
 #pragma once
 
 #include "wire/admin/fields.h"
@@ -13,10 +13,10 @@ struct MqttSurvey {
     };
     struct Session {
         std::string client, user;
-        uint64_t node = 0;  // 0 while the client is away
+        uint64_t node = 0;  // 0 while the client is disconnected
         uint64_t age_s = 0, subscriptions = 0, waiting = 0, waiting_bytes = 0, dropped = 0;
-        std::optional<uint64_t> expiry_s{};  // nothing for never
-        std::optional<std::string> will{};   // its topic
+        std::optional<uint64_t> expiry_s{};  // empty if the session never expires
+        std::optional<std::string> will{};   // the topic of the will
         JSON_FIELDS(client, user, node, age_s, subscriptions, waiting, waiting_bytes, dropped,
                     expiry_s, will)
     };
@@ -42,7 +42,7 @@ struct MqttSurvey {
     std::vector<Retained> retained;
     std::vector<Feed> feeds;
     bool more = false;
-    std::optional<std::string> overflowing;  // a client that has just lost a message to its limit
+    std::optional<std::string> overflowing;  // a client whose full inbox recently lost a message
     JSON_FIELDS(totals, sessions, subscriptions, retained, feeds, more, overflowing)
 };
 

@@ -144,7 +144,7 @@ Result<Networks> Networks::parse(std::string_view text, bool is_on_loopback) {
 }
 
 bool Networks::allows(const Ip& address) const {
-    // The last two are metadata services of clouds that are not link-local.
+    // The last two entries are cloud metadata services outside the link-local ranges.
     static const Network kGuarded[] = {
         *Network::parse("127.0.0.0/8"),   *Network::parse("169.254.0.0/16"),
         *Network::parse("::1"),           *Network::parse("fe80::/10"),

@@ -1,6 +1,6 @@
-// facet/names/address.h: numeric addresses, and the settings that list networks.
-// An IPv4 address has one value however it was written, so a list cannot be passed by another
-// spelling. Reference: RFC 4291, RFC 5952. Threading: values.
+// facet/names/address.h: numeric addresses, and the settings that list networks. An IPv4 address
+// has one value however it was written, so another spelling cannot bypass a list. Reference: RFC
+// 4291, RFC 5952. Threading: values.
 #pragma once
 
 #include <array>
@@ -23,9 +23,9 @@ struct Ip {
     auto operator<=>(const Ip&) const = default;
     bool is_v4() const;
     bool is_loopback() const;
-    // False for addresses that name no single machine, such as 0.0.0.0 and those of multicast.
+    // False for addresses that name no single machine, such as 0.0.0.0 and multicast addresses.
     bool is_unicast() const;
-    // 4 or 16 bytes, in the order of the network.
+    // Returns the 4 or 16 bytes of the address in network byte order.
     std::string_view raw() const {
         return std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size())
             .substr(is_v4() ? 12 : 0);
@@ -35,18 +35,18 @@ struct Ip {
 
 struct Network {
     Ip first;
-    size_t bits;  // of all 128
+    size_t bits;  // the prefix length out of 128 bits, also for IPv4
 
-    // Takes an address, or one with the length of its prefix.
+    // Parses an address with an optional prefix length.
     static std::optional<Network> parse(std::string_view text);
     bool has(const Ip& address) const;
 };
 
-// The setting check-networks.
+// The parsed value of the setting check-networks.
 class Networks {
 public:
-    // Takes "none", "auto", or networks and addresses with commas between them. "auto" is loopback
-    // if the node itself listens there, and else none. Errors: InvalidArgument.
+    // Parses "none", "auto", or a comma-separated list of networks and addresses. "auto" means
+    // loopback if the node itself listens on loopback, and otherwise none. Errors: InvalidArgument.
     static Result<Networks> parse(std::string_view text, bool is_on_loopback);
 
     // Loopback and link-local addresses lead to the checking machine or to its cloud provider. So
@@ -57,13 +57,13 @@ private:
     std::vector<Network> ranges_;
 };
 
-// The setting address-owners.
+// The parsed value of the setting address-owners.
 class Owners {
 public:
-    // Takes "none", or entries NETWORK=NAME with commas between them. Errors: InvalidArgument.
+    // Parses "none", or a comma-separated list of NETWORK=NAME. Errors: InvalidArgument.
     static Result<Owners> parse(std::string_view text);
 
-    // The names of the narrowest network that has the address. Empty if no network has it.
+    // Returns the owner names of the narrowest network that contains the address, if any does.
     std::vector<std::string_view> of(const Ip& address) const;
 
 private:

@@ -1,6 +1,6 @@
 // facet/names/directory.h: all instances and links in memory, with the indexes that searches and
-// DNS need. A change and a look-up cost the logarithm of the size.
-// Threading: pure. Pointers and views that it returns hold until its next change.
+// DNS need. Changes and look-ups take logarithmic time.
+// Threading: pure. Pointers and views that it returns are valid until the next change.
 #pragma once
 
 #include <deque>
@@ -13,7 +13,7 @@
 
 namespace asterias::names {
 
-// The topic of a change of rules. No name or ID has it.
+// The notification topic for changes of rules. It cannot collide with a service name or an ID.
 inline constexpr std::string_view kRulesTopic = "@rules";
 
 struct ById {
@@ -24,11 +24,11 @@ struct ById {
 };
 using Instances = std::set<const Instance*, ById>;
 
-// A name that has instances or is a link. A copy that is catching up may have both for a moment.
+// A name that has instances or is a link. A replica that is catching up may briefly have both.
 struct Service {
     Instances all;
-    std::vector<const Instance*> healthy;  // in no order
-    std::vector<Ip> v4, v6;                // the distinct addresses of those
+    std::vector<const Instance*> healthy;  // unordered
+    std::vector<Ip> v4, v6;                // the distinct addresses of the healthy instances
     std::string link;
 
 private:
@@ -37,7 +37,7 @@ private:
         size_t instances = 0, place = 0;
     };
     std::map<Ip, Use> uses_;
-    uint64_t round_ = 0;  // of the link
+    uint64_t round_ = 0;  // the last round in which the link was applied
 };
 
 class Directory {
@@ -45,21 +45,21 @@ public:
     using Services = std::map<std::string, Service, std::less<>>;
     using Values = std::map<std::string, Instances, std::less<>>;
     struct HeldRule {
-        std::shared_ptr<const std::string> text;  // the same pointer as long as the text stays
+        std::shared_ptr<const std::string> text;  // the pointer changes only when the text does
         uint64_t round = 0;
     };
     using Rules = std::map<std::string, HeldRule, std::less<>>;
-    // One of the two may be null.
+    // `before` is null for a new instance, and `after` is null for a removed one.
     struct Change {
         InstancePtr before, after;
         const Instance& either() const { return after ? *after : *before; }
     };
 
-    // Returns false if the directory was so already.
+    // Returns false if the entry changes nothing.
     bool apply(Entry entry);
-    // To read everything again in place: begin a round, apply all entries, and then the leftovers.
+    // To reload in place, call begin_round(), apply all entries, and then apply leftovers().
     void begin_round() { ++round_; }
-    // The removals of all that was not applied in this round.
+    // Returns a removal entry for everything that was not applied in this round.
     std::vector<Entry> leftovers() const;
 
     const Instances& instances() const { return all_; }
@@ -74,7 +74,7 @@ public:
     // Follows the links of `path`. Returns false if they form a loop.
     bool resolve(Path& path) const;
     bool has_names_below(std::string_view name) const;
-    // The instances that have this attribute, by its value. Null if there is none.
+    // Returns the instances that have this attribute, grouped by its value, or null if none has it.
     const Values* values_of(std::string_view attribute) const;
     // Visits the healthy instances at an address, until `visit` returns false.
     template <typename Visit>
@@ -83,7 +83,7 @@ public:
              at != by_address_.end() && at->first == address && visit(at->second); ++at) {
         }
     }
-    // The names of the services that have an instance at this place, whatever its health.
+    // Returns the services that have an instance, healthy or not, at this address and port.
     std::vector<std::string_view> services_at(const Ip& address, uint16_t port) const;
 
     // The changes of instances are numbered from 0, and the latest ones are kept.
@@ -94,7 +94,7 @@ public:
 private:
     struct Held {
         InstancePtr instance;
-        size_t place = 0;  // in Service::healthy
+        size_t place = 0;  // the index in Service::healthy
         uint64_t round = 0;
     };
     bool replace(std::string_view id, InstancePtr next);
@@ -109,8 +109,8 @@ private:
     Services services_;
     Rules rules_;
     std::map<std::string, Values, std::less<>> attributes_;
-    std::set<std::pair<Ip, std::string_view>> by_address_;              // with the ID
-    std::map<std::tuple<Ip, uint16_t, std::string>, size_t> by_place_;  // instances of a service
+    std::set<std::pair<Ip, std::string_view>> by_address_;              // address and instance ID
+    std::map<std::tuple<Ip, uint16_t, std::string>, size_t> by_place_;  // counts the instances
     std::deque<Change> changes_;
     uint64_t next_change_ = 0, round_ = 0, rules_version_ = 0;
 };

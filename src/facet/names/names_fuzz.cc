@@ -1,4 +1,4 @@
-// Lines of a letter for the call, and its words. Each line is also read as an entry and as a page.
+// Each input line is a letter for the call, then its words. It is also decoded as entry and page.
 #include "base/check.h"
 #include "facet/names/names_test_bench.h"
 

@@ -48,7 +48,7 @@ protected:
 
 struct Modelled {
     std::string service;
-    int zone, mem;  // mem 0: it has none
+    int zone, mem;  // mem is 0 if the instance lacks that attribute
     bool is_checked, is_healthy;
 };
 struct Question {
@@ -71,7 +71,7 @@ std::vector<Question> questions() {
     };
 }
 
-// Takes one page. Returns true if that was the last one.
+// Applies one page of a watch. Returns true if it was the last page.
 bool advance(const Bench& bench, Question& question) {
     const kv::Reply page =
         bench.search(Call::Watch, "CURSOR " + question.cursor + " COUNT 3 " + question.words);
@@ -116,7 +116,7 @@ TEST_F(Names, RandomCommandsAgreeWithAModelInSearchesAndWatches) {
             EXPECT_EQ(say(Call::Register, line), fits ? "0" : exists ? "EXISTS" : "1");
             if (fits || !exists) model[id] = one;
         }
-        // For a while the copy misses more removals than the store keeps.
+        // In some phases the replica falls behind by more removals than the store keeps.
         if (step % 1200 > 600 || !prng.chance(0.3)) continue;
         catch_up();
         Question& question = asked[prng.below(asked.size())];

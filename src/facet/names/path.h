@@ -11,7 +11,7 @@
 
 namespace asterias::names {
 
-// A leading underscore is left to the names of RFC 2782.
+// A label may not begin with an underscore, which RFC 2782 reserves for SRV names.
 inline bool is_label(std::string_view text) {
     return !text.empty() && text.size() <= kLabelBytesMax && text[0] != '_' && text[0] != '-' &&
            std::ranges::all_of(text, [](char c) {
@@ -54,8 +54,8 @@ struct Meaning {
 
 enum class Hop : uint8_t { None, Link, TooLong };
 
-// A service stands for itself. In any other name, the longest beginning that is a link is replaced
-// by its target. `look(name)` returns the Meaning of a name, whose link lasts until the next call.
+// Replaces the longest prefix of the path that is a link by its target, unless the path names a
+// service. `look(name)` returns the Meaning of a name, whose link is valid until the next call.
 template <typename Look>
 Hop follow_link(Path& path, const Look& look) {
     const std::string_view name = path.view();

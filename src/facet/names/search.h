@@ -3,8 +3,8 @@
 // 2. One reply looks at kLookedMax entries at most, divided by the number of conditions. So a page
 //    may be short or empty though more follow, as with SCAN.
 // 3. A client that applies the replies of a watch in order has the result of FIND whenever `more`
-//    is 0. A cursor that this directory cannot continue is answered with `reset`, and from the
-//    start.
+//    is 0. A cursor that this directory cannot continue is answered with `reset`, and the watch
+//    restarts from the beginning.
 // Threading: pure.
 #pragma once
 
@@ -16,13 +16,13 @@
 
 namespace asterias::names {
 
-// The references outlive it.
+// The inputs of one search. `directory` and `search` must outlive this struct.
 struct Searching {
     const Directory& directory;
     const Search& search;
-    std::function<bool(std::string_view name)> may_read{};  // empty: all names
-    bool is_stale = false;                                  // the replies say so
-    uint64_t epoch = 0;  // differs from that of every other directory that gives cursors
+    std::function<bool(std::string_view name)> may_read{};  // if empty, all names may be read
+    bool is_stale = false;                                  // the replies are marked as stale
+    uint64_t epoch = 0;  // tells this directory's cursors from those of any other directory
 };
 
 kv::Reply list_services(const Searching& asked);
@@ -31,15 +31,15 @@ kv::Reply find_instances(const Searching& asked);
 struct Watched {
     kv::Reply reply;
     bool is_news = true;
-    // Without news: only a change with this topic, or of a link, can bring some. Empty: any can.
+    // If `is_news` is false, only changes of links or with this topic (any, if empty) matter.
     std::string topic{};
-    uint64_t next_change = 0;  // of the directory
+    uint64_t next_change = 0;  // the number of the directory's next change
 };
-// The caller knows that the changes before `quiet_until` do not concern the watch.
+// The caller guarantees that the changes before `quiet_until` do not affect the watch.
 Watched watch_instances(const Searching& asked, uint64_t quiet_until = 0);
-// False if the next reply would have `reset`.
+// Returns false if the next reply of the watch would have `reset`.
 bool can_continue(const Searching& asked, uint64_t quiet_until = 0);
-// Adds the topics that a change has.
+// Adds the notification topics of a change to `topics`.
 void add_topics(const Directory::Change& change, std::set<std::string>& topics);
 
 }  // namespace asterias::names

@@ -20,7 +20,7 @@ uint64_t memory_of(const Instance& one) {
     return bytes;
 }
 
-// Each shard holds what it has made of the text, too.
+// The estimate includes the parsed form of the rule, which each shard holds.
 uint64_t memory_of_rule(std::string_view text) {
     return text.empty() ? 0 : 4 * (kEntryMemory + text.size());
 }
@@ -35,7 +35,7 @@ std::optional<Instance> instance_in(const Bytes& stored) {
 
 }  // namespace
 
-// The head repeats the time of its write. A restore gives the record a new time, and so is noticed.
+// The head stores its own commit time. A restore gives the record a new time, which reveals it.
 Store::Store(kv::Run& run) : FacetStore(run) {
     if (!exists()) return;
     wire::Reader head(stored_head());
@@ -203,7 +203,7 @@ void Store::set_rule(const Rule& rule, std::string_view old) {
     put(key_of(Kind::Change, revision_), encode(rule));
 }
 
-// A removal adds one to those that are kept, and lowers their bound by one.
+// A removal adds one kept removal and lowers their limit by one, so up to two old ones are deleted.
 void Store::add_removal(Bytes entry) {
     put(key_of(Kind::Change, ++revision_), std::move(entry));
     set_number(key_of(Kind::Removal, ++removals_), revision_);

@@ -5,8 +5,8 @@
 //                | name ("<" | "<=" | ">" | ">=") number
 //                | name ("in" | "notin") "(" value { "," value } ")"
 //
-// A value with blanks or signs stands in double quotes. As in the label selectors of Kubernetes,
-// != and notin also hold for an instance without the attribute. Threading: values.
+// A value with spaces or operators needs double quotes. As in the label selectors of Kubernetes, !=
+// and notin also hold for an instance without the attribute. Threading: values.
 #pragma once
 
 #include "facet/names/entry.h"

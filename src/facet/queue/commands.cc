@@ -1,4 +1,4 @@
-// The commands on queues of the Redis port.
+// The queue commands of the Redis port.
 #include "facet/queue/chores.h"
 #include "facet/queue/leases.h"
 #include "facet/queue/replies.h"
@@ -27,7 +27,7 @@ Reply with_request(kv::Run& run, Evaluate evaluate) {
 
 Reply reply_with(uint64_t number) { return Reply::number(static_cast<int64_t>(number)); }
 
-// For a function that returns whether it has changed something, or how much.
+// Runs `change`, and replies with its result: whether it changed anything, or how much.
 template <typename Change>
 Reply with_change(kv::Run& run, Change change) {
     return with_request(run, [&change](Store& store, const Request& request) -> Checked<Reply> {
@@ -70,7 +70,7 @@ Checked<Reply> take_messages(Store& store, const Request& request) {
     return all.items.empty() ? Reply::nil_array() : all;
 }
 
-// QUEUE.ACK and QUEUE.NACK.
+// Implements QUEUE.ACK and QUEUE.NACK.
 Checked<Reply> end_leases(Store& store, const Request& request) {
     const Queue queue = TRY(find_queue(store, request.step.name, {}));
     for (const Bytes& receipt : request.receipts) {
@@ -120,7 +120,7 @@ void change_settings(Settings& settings, const Request& request) {
     settings.max_age_ms = request.max_age_ms.value_or(settings.max_age_ms);
     settings.dedup_ms = request.dedup_ms.value_or(settings.dedup_ms);
     settings.overflow = request.overflow.value_or(settings.overflow);
-    // A message that runs out of these attempts would be deleted otherwise.
+    // Without a dead-letter queue, a message that runs out of attempts would be deleted.
     if (request.attempts.value_or(kNone) != kNone && settings.dead_letters == DeadLetters::Nowhere)
         settings.dead_letters = DeadLetters::Beside;
     if (request.dead_queue.empty()) return;
@@ -134,7 +134,7 @@ Checked<Reply> create(Store& store, const Request& request) {
     const Queue queue = TRY(request.is_declaration || Name::of(request.step.name).is_reserved()
                                 ? declare_queue(store, request.step, {})
                                 : need_queue(store, request.step.name));
-    TRY(find_queue(store, request.step.name, {}));  // it may be exclusive
+    TRY(find_queue(store, request.step.name, {}));  // fails if the queue is exclusive
     Definition& definition = *store.find<Definition>(key_of(Kind::Definition, queue.id));
     if (definition.origin == Origin::Implicit) definition.origin = Origin::Created;
     change_settings(definition.settings, request);

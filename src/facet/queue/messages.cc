@@ -10,7 +10,7 @@
 namespace asterias::queue {
 namespace {
 
-// Between the tries of a dead letter that has no route.
+// The limits of the pause between attempts to route a dead letter that has no route.
 constexpr uint64_t kRoutePauseMsMin = 1000, kRoutePauseMsMax = 60'000;
 
 struct Arrival {
@@ -18,7 +18,7 @@ struct Arrival {
     bool has_any_priority = false;
 };
 
-// A queue that drops messages drops only ready ones, so the delayed ones do not count there.
+// A drop-head queue drops only ready messages, so delayed ones do not count towards its limits.
 bool exceeds(const Queue& queue, uint64_t more_messages, uint64_t more_bytes) {
     const State& state = queue.state;
     const bool drops = queue.settings().overflow == Overflow::DropHead;
@@ -78,7 +78,7 @@ void note_death(Store& store, Message& message, const Name& queue, Reason reason
     deaths.insert(deaths.begin(), std::move(death));
 }
 
-// True if the message would go round without any client rejecting it.
+// True if the dead letter would circle between queues without any client rejecting it.
 bool is_cycle(const Message& message, const Queue& target) {
     const Name name = Name::of(target.definition.name);
     for (const Death& death : message.deaths) {
@@ -93,7 +93,7 @@ bool has_place(DeadLetters where, Reason reason) {
     return where != DeadLetters::Nowhere && (where != DeadLetters::Beside || has_failed);
 }
 
-// Also gives the message the exchange and the key with which it goes there.
+// Returns the target queues of a dead letter, and sets its new exchange and routing key.
 std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Message& message,
                                          Reason reason, DeadLetters where) {
     const Settings& settings = from.settings();
@@ -124,14 +124,14 @@ std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Messag
     return queues;
 }
 
-// A queue does not keep what it has no room for.
+// True if an unroutable dead letter stays for a retry. One that overflowed the queue never stays.
 bool awaits_route(const Queue& from, Reason reason) {
     return reason != Reason::Overflowed && has_place(from.settings().dead_letters, reason) &&
            keeps_dead_letters(from.definition.arguments);
 }
 
-// The pause doubles. It also grows with their number, so a queue makes about 1,000 tries a second
-// at most.
+// The pause doubles with each attempt. It also grows with the number of unrouted dead letters, so a
+// queue makes at most about 1,000 attempts a second.
 uint64_t next_route_pause_ms(const Queue& from, uint64_t last_pause_ms) {
     return std::max(std::clamp(2 * last_pause_ms, kRoutePauseMsMin, kRoutePauseMsMax),
                     from.state.unrouted);
@@ -167,7 +167,7 @@ Message message_of(Store& store, const Step& step, size_t copies) {
     return message;
 }
 
-// The dead letters beyond the budget are left to their timers.
+// Dead-letters a refused message in each queue. Once the budget is spent, timers do the rest.
 void bury_refused(Store& store, const std::vector<Queue>& queues, Message message) {
     for (const Queue& queue : queues) {
         message.queue = queue.id;
@@ -186,7 +186,7 @@ uint64_t backoff_of(const Settings& settings, uint64_t deliveries) {
     return std::min(delay_ms, std::max(settings.backoff_max_ms, settings.backoff_ms));
 }
 
-// Nothing if the queue is gone, and then the message goes, too.
+// Returns the message's queue. If the queue was deleted, frees the content and returns nullopt.
 std::optional<Queue> end_delivery(Store& store, const Message& message) {
     const auto queue = store.queue(message.queue);
     queue ? void(--queue->state.unacked) : release_content(store, message);
@@ -268,7 +268,7 @@ std::optional<Message> hand_out(Store& store, const Queue& queue, Front& front,
     return std::nullopt;
 }
 
-// Those beyond the budget go back, where their timers find them.
+// Dead-letters expired messages. Those beyond the budget are put back, and left to their timers.
 void bury_expired(Store& store, const Queue& queue, std::vector<Message> expired) {
     for (size_t i = 0; i < expired.size(); ++i)
         i == 0 || store.has_budget() ? bury(store, queue, std::move(expired[i]), Reason::Expired)
@@ -343,7 +343,7 @@ Checked<uint64_t> retry(Store& store, const Queue& queue, uint64_t count) {
                                                        " is no dead letter of another queue");
         const Queue origin =
             TRY(need_queue(store, name.beside(message.deaths.front().queue.view())));
-        // A queue that drops its oldest messages would send these here.
+        // A full drop-head queue would send its oldest messages back to this dead-letter queue.
         if (exceeds(origin, 1, message.body_bytes)) return fault(kQueueFull, refusal_of(origin));
         return origin;
     };

@@ -1,4 +1,4 @@
-// Random commands, judged by models that are too simple to be wrong in the same way.
+// These tests run random commands, and compare the results with much simpler models.
 #include <list>
 
 #include <gtest/gtest.h>
@@ -30,7 +30,7 @@ struct Entry {
     std::string receipt{};
 };
 
-// One queue with a back-off of 0, in a list.
+// Models one queue with a back-off of 0 as a plain list.
 struct ListQueue {
     std::list<Entry> entries;
     uint64_t positions = 0;
@@ -207,7 +207,7 @@ Step random_step(Dice& dice, TestChannel& channel, uint64_t consumer) {
     return {dice.below(4) ? Verb::Nothing : Verb::Close};
 }
 
-// Each counter of the store is a CHECK against its records, too.
+// The store also verifies each of its counters against its records with a CHECK.
 TEST(QueueModel, ChannelsThatDoAnythingLeaveNoRecordBehind) {
     int64_t delivered = 0;
     for (uint32_t seed = 0; seed < 30; ++seed) {

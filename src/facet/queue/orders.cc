@@ -1,4 +1,4 @@
-// The calls of gateways for their clients of AMQP, and the leader's timer.
+// The calls that gateways make for their AMQP clients, and the call of the leader's timer.
 #include "base/mutant.h"
 #include "core/store/command.h"
 #include "core/store/lease.h"
@@ -10,23 +10,23 @@
 namespace asterias::queue {
 namespace {
 
-// Orders that are not atomic end early when they have written so much.
+// A request batch that is not atomic ends early once it has written this much.
 constexpr size_t kRecordsEnough = 4096, kBytesEnough = 4 * 1024 * 1024;
 constexpr size_t kAtomicBytesEnough = 40 * 1024 * 1024;
-constexpr size_t kFetchedBytes = 1024 * 1024;  // for all sessions of a command
+constexpr size_t kFetchedBytes = 1024 * 1024;  // shared by all sessions of a command
 
 bool is_large(const Store& store, const Orders& orders) {
     return store.writes() > (orders.is_atomic ? kAtomicRecordsMax : kRecordsEnough) ||
            store.written_bytes() > (orders.is_atomic ? kAtomicBytesEnough : kBytesEnough);
 }
 
-// The text of the result of Get and Consume.
+// Returns the queue's acknowledgement timeout as text, for the outcome of Get and Consume.
 Bytes ack_timeout_text(const Queue& queue) {
     const auto ms = ack_timeout_ms_of(queue.definition.arguments).value_or(std::nullopt);
     return ms ? Bytes::copy(std::to_string(*ms)) : Bytes();
 }
 
-// If only expired messages were in the way, the queue is not empty, and the step runs again.
+// If the step found only expired messages but the queue is not empty, the step runs again.
 Outcome get_one(Store& store, const Orders& orders, Session& session, const Queue& queue) {
     const uint64_t claim = claim_one(store, orders.session, queue);
     if (claim)
@@ -106,7 +106,7 @@ Checked<Outcome> run_step(Store& store, const Orders& orders, Session& session, 
         case Verb::Reject:
         case Verb::Requeue:
         case Verb::Return:
-            // The gateway sends an unfinished step again, which passes over the settled claims.
+            // The gateway resends an unfinished step, which then skips the claims already settled.
             session.steps_run -=
                 !settle(store, orders.session, step, [&] { return is_large(store, orders); });
             break;
@@ -126,7 +126,7 @@ Checked<Outcome> run_step(Store& store, const Orders& orders, Session& session, 
     return Outcome();
 }
 
-// The fault of atomic orders.
+// Runs the steps of a request batch. Only an atomic batch returns an error.
 Checked<> run_steps(Store& store, const Orders& orders, Session& session) {
     session.sequence = orders.sequence;
     session.received = std::clamp(orders.received, session.received, session.next_claim);
@@ -155,7 +155,7 @@ Checked<> run_steps(Store& store, const Orders& orders, Session& session) {
     return {};
 }
 
-// Null if the session has ended, or its holder has.
+// Returns null if the session or the lease of its gateway has ended.
 Session* open_session(Store& store, const Orders& orders) {
     if (orders.session.size() != kSessionIdBytes) return nullptr;
     const auto holder =
@@ -167,7 +167,7 @@ Session* open_session(Store& store, const Orders& orders) {
     return session && !session->is_closing ? session : nullptr;
 }
 
-// The orders of one command, and what has become of each.
+// Runs the request batches of one command, and collects the result of each.
 class Round {
 public:
     explicit Round(kv::Run& run) : store_(run) {}
@@ -202,10 +202,10 @@ private:
     struct Entry {
         Orders orders;
         Report report{};
-        std::string_view refusal{};  // a literal
+        std::string_view refusal{};  // points to a string literal
     };
 
-    // Orders that cannot be read name no session.
+    // A batch that cannot be decoded becomes an empty one, which names no session.
     Entry& add(const Bytes& encoded) {
         return entries_.emplace_back(decode<Orders>(encoded).value_or(Orders()));
     }
@@ -224,7 +224,7 @@ private:
         return {};
     }
 
-    // A session that gets no claims here learns that it has some, and fetches them.
+    // A session whose claims are not in the reply sees from `next_claim` that it must fetch them.
     kv::Reply reply() {
         kv::Reply all = kv::Reply::list();
         size_t all_bytes = 0;
@@ -274,7 +274,7 @@ Reply queue_timer(Run& run) {
     return Reply::ok();
 }
 
-// A restore that comes between two tries must not give an old holder the new epoch.
+// A retry keeps the stored epoch, so a lease from before a restore does not get the new epoch.
 Reply queue_hold(Run& run) {
     const std::string_view id = run.c.values[0].view();
     if (id.size() != queue::kHolderIdBytes) return Reply::error(kSyntaxError);

@@ -1,13 +1,13 @@
-// facet/queue/orders.h: what a gateway and the store say to each other for a client of AMQP.
+// facet/queue/orders.h: the messages between a gateway and the queue store for AMQP clients.
 // 1. A gateway has one lease, its holder. Each of its connections and channels is a session of that
-//    holder. The end of a session gives back its messages, and deletes its exclusive queues.
-// 2. A session has one command with Orders under way. If the same sequence comes again, the store
-//    does nothing, and repeats its results.
-//    A command may have the Orders of several sessions, and answers each of them.
+//    holder. The end of a session requeues its messages, and deletes its exclusive queues.
+// 2. A session has one request batch (Orders) in flight. If the same sequence number arrives again,
+//    the store only repeats its results. A command may carry the batches of several sessions, and
+//    its reply answers each of them.
 // 3. The store hands a message to a consumer by making it a claim of the consumer's session, under
 //    the next number. A claim stays until a step settles it, so a gateway can fetch it again.
-// 4. The bell of a session rings when it has new claims that it has not asked for. Its news are a
-//    Report with all of these.
+// 4. A session is notified when it has new claims that it has not asked for. The notification
+//    carries a Report with all of these claims.
 #pragma once
 
 #include "base/time.h"
@@ -29,38 +29,38 @@ kv::Command command_of(Call call, std::vector<Bytes> words);
 
 inline constexpr Duration kHolderTime = seconds(6);
 inline constexpr size_t kHolderIdBytes = 8;
-inline constexpr size_t kSessionIdBytes = 16;  // it begins with the id of its holder
-// A session gets no more claims while so many lie beyond Orders::received.
+inline constexpr size_t kSessionIdBytes = 16;  // a session id begins with its holder's id
+// A session gets no more claims while it has this many beyond Orders::received.
 inline constexpr uint64_t kWindow = 512;
-inline constexpr uint64_t kSettledMax = 512;  // claims in one step
+inline constexpr uint64_t kSettledMax = 512;  // the most claims that one step settles
 inline constexpr uint64_t kNone = UINT64_MAX;
 
-// The bells of all sessions of a holder begin with the bell of the holder's id.
+// Names a session's notification. Given a holder's id, returns the prefix for all its sessions.
 inline std::string bell_of_session(std::string_view id) { return std::string("s").append(id); }
-// It rings when a queue gets ready messages after it had none, and with news when it has none left.
+// Names the notification sent when a queue becomes non-empty, or (with a payload) becomes empty.
 inline std::string bell_of_queue(std::string_view name) { return std::string("q").append(name); }
 
 enum class Verb : uint8_t {
     Nothing,
-    Open,             // name: a virtual host
-    DeclareQueue,     // name, arguments; the result has the numbers of messages and consumers
-    DeleteQueue,      // name; the result has the number of messages
-    Purge,            // likewise
-    DeclareExchange,  // name, arguments; other: the type
-    DeleteExchange,   // name
-    Bind,             // name: the exchange; other: the destination; key, arguments
-    Unbind,           // likewise
-    Publish,          // name: the exchange; key, keys, content, priority, ttl_ms, delay_ms, dedup
-    Get,              // name; the result has the number of the claim, and of the messages left
-    Consume,          // name, priority; number: the consumer's, above 0; count: its prefetch
-    Cancel,           // number
-    // These four settle `count` claims, from `number` on.
+    Open,             // `name` is a virtual host
+    DeclareQueue,     // uses name and arguments; returns the numbers of messages and consumers
+    DeleteQueue,      // uses name; returns the number of messages
+    Purge,            // uses name; returns the number of messages
+    DeclareExchange,  // uses name and arguments; `other` is the exchange type
+    DeleteExchange,   // uses name
+    Bind,     // binds the exchange `name` to the destination `other`, with key and arguments
+    Unbind,   // uses the same fields as Bind
+    Publish,  // to the exchange `name`; uses key, keys, content, priority, ttl_ms, delay_ms, dedup
+    Get,      // uses name; returns the claim's number and the number of messages left
+    Consume,  // uses name and priority; `number` (above 0) is the consumer, `count` its prefetch
+    Cancel,   // cancels the consumer `number`
+    // The next four verbs settle `count` claims, starting at `number`.
     Ack,
     Reject,
     Requeue,
-    Return,  // as Requeue, but the client has not seen them
-    Limit,   // count: the prefetch of the whole session
-    Flow,    // count: 0 pauses the session
+    Return,  // like Requeue, for messages that the client has not seen
+    Limit,   // sets the prefetch of the whole session to `count`
+    Flow,    // a `count` of 0 pauses the session
     Close,
 };
 
@@ -69,17 +69,17 @@ inline constexpr uint16_t kPassive = 1, kDurable = 2, kExclusive = 4, kAutoDelet
 inline constexpr uint16_t kInternal = 16, kIfUnused = 32, kIfEmpty = 64, kToExchange = 128;
 inline constexpr uint16_t kNoAck = 256, kMandatory = 512;
 inline constexpr uint16_t kNamedByServer = 1024;
-inline constexpr uint16_t kAnyPriority = 2048;  // whatever x-max-priority the queue has
-inline constexpr uint16_t kAwaitsReply = 4096;  // its reply-to names a queue of direct reply-to
-inline constexpr uint16_t kHasCopies = 8192;    // it has the header CC
+inline constexpr uint16_t kAnyPriority = 2048;  // ignores the queue's x-max-priority
+inline constexpr uint16_t kAwaitsReply = 4096;  // the reply-to property names a direct reply queue
+inline constexpr uint16_t kHasCopies = 8192;    // the message has a CC header
 }  // namespace flag
 
-// Its names are full names (names.h).
+// One operation in a request batch. Queues and exchanges are given by full names (names.h).
 struct Step {
     Verb verb = Verb::Nothing;
     uint16_t flags = 0;
     Bytes name{}, other{}, key{};
-    Bytes arguments{};  // a table
+    Bytes arguments{};  // an encoded AMQP table
     uint64_t number = 0, count = 0;
     int64_t priority = 0;
     uint64_t ttl_ms = kNone, delay_ms = 0;
@@ -104,10 +104,10 @@ struct Orders {
     Bytes session;
     Bytes connection{};  // the session that owns exclusive queues
     uint64_t sequence = 0;
-    bool may_open = false;   // no earlier orders of the session are known to have run
+    bool may_open = false;   // true until a batch of this session is known to have run
     bool is_atomic = false;  // if a step fails, the reply is an error, and nothing is done
-    uint64_t received = 1;   // the first claim that the gateway has not taken
-    uint64_t oldest = 1;     // no claim before this one is left
+    uint64_t received = 1;   // the first claim that the gateway has not received
+    uint64_t oldest = 1;     // all claims before this one are settled
     bool wants_claims = false;
     std::vector<Step> steps{};
 
@@ -115,11 +115,11 @@ struct Orders {
                 steps)
 };
 
-// These two codes of a Publish close no channel.
+// These two results of a Publish do not close the channel.
 inline constexpr Code kUnroutable = Code::NoRoute, kQueueFull = Code::ContentTooLarge;
 
-// A step that has succeeded with two zeros and no text has none. The text of a Get or a Consume
-// that has succeeded is the x-consumer-timeout of its queue in decimal digits, if there is one.
+// The result of a step. It is omitted for a success with two zeros and no text. For a successful
+// Get or Consume, the text is the queue's x-consumer-timeout in decimal digits, if it has one.
 struct Outcome {
     uint64_t step = 0;
     Code code = Code::Success;
@@ -135,19 +135,19 @@ struct Outcome {
 struct Claim {
     uint64_t number = 0;
     uint64_t consumer = 0;      // 0 for Verb::Get
-    bool is_counted = false;    // against the prefetch
-    bool is_cancelled = false;  // it is no message, but says that the consumer is gone
+    bool is_counted = false;    // the claim counts against the prefetch limit
+    bool is_cancelled = false;  // the claim has no message, and reports a cancelled consumer
     Message message{};
 
     WIRE_FIELDS(number, consumer, is_counted, is_cancelled, message)
 };
 
 struct Report {
-    // The steps behind these did not run, because a step has failed or the command was large.
+    // Later steps did not run, because a step failed or the command grew too large.
     uint64_t steps_run = 0;
     std::vector<Outcome> outcomes{};
     std::vector<Claim> claims{};  // with their contents, from Orders::received on
-    uint64_t next_claim = 1;      // the first that does not exist yet
+    uint64_t next_claim = 1;      // the number that the next new claim will get
 
     WIRE_FIELDS(steps_run, outcomes, claims, next_claim)
 };
@@ -155,8 +155,8 @@ struct Report {
 inline constexpr std::string_view kSessionLost = "NOLEASE this session of AMQP has ended";
 inline constexpr std::string_view kOrdersPutOff =
     "TRYAGAIN nothing was done: other sessions have filled the command";
-// Atomic orders are alone in their command. Its error is this word, the code in three digits, a
-// blank and the text.
+// An atomic batch is alone in its command. Its error reply consists of this prefix, a three-digit
+// code, a space and the text.
 inline constexpr std::string_view kFaultPrefix = "AMQP ";
 
 }  // namespace asterias::queue

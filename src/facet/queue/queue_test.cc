@@ -7,7 +7,7 @@ namespace {
 
 class Queues : public testing::Test, protected Bench {
 protected:
-    // The bodies of all ready messages. `receipts` gets theirs.
+    // Takes all ready messages and returns their bodies. Stores their receipts in `receipts`.
     std::string take_all(const std::string& queue) {
         std::string bodies;
         receipts.clear();

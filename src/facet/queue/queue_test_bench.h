@@ -34,7 +34,7 @@ struct Bench {
 struct TestChannel {
     Bench& bench;
     Orders orders;
-    std::vector<Claim> claims{};  // that it has received
+    std::vector<Claim> claims{};  // the claims that the channel has received
 
     TestChannel(Bench& owner, uint64_t number) : bench(owner) {
         bench.run(Call::Hold, Bench::kHolder);
@@ -46,7 +46,7 @@ struct TestChannel {
         ++orders.sequence;
         return again();
     }
-    // An error shows as a report without steps.
+    // Sends the current batch again. An error is returned as a report without steps.
     Report again() {
         const kv::Reply reply = bench.store.run(command_of(Call::Orders, {encode(orders)}));
         if (reply.items.empty() || reply.items[0].kind == kv::Reply::Kind::Error) return {};
@@ -59,7 +59,7 @@ struct TestChannel {
             }
         return report;
     }
-    // The bodies of the new claims.
+    // Fetches the new claims, and returns their bodies.
     std::string bodies() {
         send({});
         std::string all;

@@ -1,6 +1,6 @@
 // facet/queue/records.h: the records of the collection in the keyspace @queues, and their keys
 // (docs/internals/formats/queues.md). Queues, exchanges and messages have numbers from one counter,
-// and no number is given twice.
+// and no number is reused.
 #pragma once
 
 #include <array>
@@ -12,34 +12,34 @@
 
 namespace asterias::queue {
 
-// The first byte of an element's own key, and what follows it.
+// A key begins with its table's letter. Each comment gives the rest of the key, then the meaning.
 enum class Kind : char {
-    Listener = 'a',    // queue, rank, order: each consumer of a queue
-    Binding = 'b',     // exchange, words of the pattern, destination, fingerprint
-    Content = 'c',     // number
-    Definition = 'd',  // queue
-    Exchange = 'e',    // number
-    Claim = 'f',       // session, number
-    Sharers = 'g',     // number of a content: how many messages name it, if several do
-    Holder = 'h',      // id
-    Inbound = 'i',     // destination, key of the binding
-    Consumer = 'k',    // session, number
-    Leased = 'l',      // number
-    QueueName = 'n',   // full name
-    Owned = 'o',       // session, queue
-    Parked = 'p',      // session, whether it is counted, turn: consumers that wait for the session
-    State = 'q',       // queue
-    Shelf = 'r',       // queue, generation, rank, position: ready and delayed messages
-    Session = 's',     // id
-    Timer = 't',       // time, key of the record that is due then
-    Seen = 'u',        // queue, id of deduplication
-    Host = 'v',        // name
-    ExchangeName = 'x',  // full name
-    Idle = 'y',          // queue, rank, order: consumers that may take a message
-    Chore = 'z',         // what, subject
+    Listener = 'a',      // by queue, rank and order: each consumer of a queue
+    Binding = 'b',       // by exchange, words of the pattern, destination and fingerprint
+    Content = 'c',       // by number
+    Definition = 'd',    // by queue
+    Exchange = 'e',      // by number
+    Claim = 'f',         // by session and number
+    Sharers = 'g',       // by content number: how many messages share the content, if several do
+    Holder = 'h',        // by holder id
+    Inbound = 'i',       // by destination and key of the binding
+    Consumer = 'k',      // by session and number
+    Leased = 'l',        // by number
+    QueueName = 'n',     // by full name
+    Owned = 'o',         // by session and queue
+    Parked = 'p',        // by session, is_counted and turn: consumers that wait for their session
+    State = 'q',         // by queue
+    Shelf = 'r',         // by queue, generation, rank and position: ready and delayed messages
+    Session = 's',       // by session id
+    Timer = 't',         // by time and key of the record that is due at that time
+    Seen = 'u',          // by queue and deduplication id
+    Host = 'v',          // by name
+    ExchangeName = 'x',  // by full name
+    Idle = 'y',          // by queue, rank and order: consumers that may take a message
+    Chore = 'z',         // by kind of task and subject
 };
 
-// An unsigned part is big-endian with the width of its type.
+// Builds a key. An unsigned part is written big-endian, with the width of its type.
 template <typename... Parts>
 std::string key_of(Kind kind, const Parts&... parts) {
     constexpr size_t kUsualBytes = 40;
@@ -69,24 +69,24 @@ struct Number {
 };
 
 struct Head {
-    uint64_t definitions = 0;  // queues, exchanges, bindings and virtual hosts
+    uint64_t definitions = 0;  // counts queues, exchanges, bindings and virtual hosts
     uint64_t last_number = 0;
-    uint64_t label = 0;  // the commit time of the head; only a restore makes the two differ
-    uint64_t epoch = 0;  // rises with each restore, which ends all holders
+    uint64_t label = 0;  // a copy of the head record's commit time; a mismatch reveals a restore
+    uint64_t epoch = 0;  // rises with each restore, which ends all gateway leases
     int64_t now_ms = 0, wall_ms = 0;
     uint64_t timers = 0, chores = 0;
     int64_t timed_from_ms = 0;  // no timer is earlier
-    int64_t look_ms = 0;        // when the timers have to be looked at
-    int64_t armed_ms = 0;       // when the leader runs Call::Timer; 0: never
-    int64_t stood_ms = 0;       // the sum of the standstills in now_ms (base/awake.h)
+    int64_t look_ms = 0;        // when to search for due timers next
+    int64_t armed_ms = 0;       // when the leader runs Call::Timer, or 0 for never
+    int64_t stood_ms = 0;  // the part of now_ms during which the store was stalled (base/awake.h)
 
     WIRE_FIELDS(definitions, last_number, label, epoch, now_ms, wall_ms, timers, chores,
                 timed_from_ms, look_ms, armed_ms, stood_ms)
 };
 
 enum class Origin : uint8_t {
-    Implicit,  // a message has made it, and the first declaration replaces its definition
-    Created,   // by QUEUE.CREATE, whose settings the first declaration completes
+    Implicit,  // a message created the queue; the first declaration replaces its definition
+    Created,   // QUEUE.CREATE created the queue; the first declaration completes its settings
     Declared,
 };
 
@@ -95,21 +95,21 @@ struct Definition {
     Bytes name;
     Origin origin = Origin::Implicit;
     uint16_t flags = flag::kDurable;
-    Bytes owner{};  // the session of an exclusive queue
+    Bytes owner{};  // the session that owns an exclusive queue
     Bytes arguments{};
     Settings settings{};
 
     WIRE_FIELDS(name, origin, flags, owner, arguments, settings)
 };
 
-// The ready messages of one rank. The bounds keep a read away from the many that were deleted.
+// The ready messages of one rank. Reads stay between `first` and `last` to skip deleted records.
 struct Lane {
     uint16_t rank = 0;
     uint64_t count = 0, first = 0, last = 0;
     WIRE_FIELDS(rank, count, first, last)
 };
 inline constexpr uint16_t kDelayedRank = UINT16_MAX;
-// Messages of a higher priority come first, and within one priority those that have returned.
+// Higher priorities sort first. Within one priority, requeued messages sort first.
 inline uint16_t rank_of(const Message& message) {
     return static_cast<uint16_t>((UINT8_MAX - message.priority) * 2 + !message.has_returned);
 }
@@ -118,33 +118,33 @@ struct State {
     uint32_t generation = 0;    // rises with each purge
     std::vector<Lane> lanes{};  // ascending by rank; none is empty
     uint64_t ready = 0, delayed = 0, unacked = 0;
-    uint64_t bytes = 0, delayed_bytes = 0;  // of the bodies that wait, and of the delayed ones
+    uint64_t bytes = 0, delayed_bytes = 0;  // body sizes of all waiting, and of delayed, messages
     uint64_t consumers = 0, idle = 0;
-    uint64_t last_served = 0;  // the order of that consumer
+    uint64_t last_served = 0;  // the Consumer::order of the consumer that was served last
     Bytes active{};            // the key of the single active consumer
     bool is_consumed_alone = false;
-    int64_t unused_at_ms = 0;  // its timer, or 0
+    int64_t unused_at_ms = 0;  // when the timer for an unused queue fires, or 0
     uint64_t put = 0, delivered = 0, acked = 0, dead = 0, dropped = 0;
-    uint64_t unrouted = 0;  // the delayed messages that are dead letters; it may be too low
+    uint64_t unrouted = 0;  // counts the delayed messages that are dead letters; may be too low
 
     WIRE_FIELDS(generation, lanes, ready, delayed, unacked, bytes, delayed_bytes, consumers, idle,
                 last_served, active, is_consumed_alone, unused_at_ms, put, delivered, acked, dead,
                 dropped, unrouted)
 };
 
-// A message on a shelf. Only the record of a dead letter that could not leave yet has the members
-// behind the message. That one is delayed until its next try.
+// A stored message that is ready or delayed. The fields after `message` are stored only for a dead
+// letter that could not be routed yet, which is delayed until its next attempt.
 struct Shelved {
     Message message;
     std::optional<Reason> dead_for{};
-    uint64_t pause_ms = 0;  // before this try
+    uint64_t pause_ms = 0;  // the pause before the next attempt
     WIRE_FIELDS(message, dead_for, pause_ms)
 };
 
 struct Leased {
-    uint32_t secret = 0;  // a receipt from before a restore does not have it
+    uint32_t secret = 0;  // part of the receipt, so receipts from before a restore do not match
     Message message;
-    int64_t stood_ms = 0;  // of the head, when the timer was set
+    int64_t stood_ms = 0;  // the value of Head::stood_ms when the timer was set
     WIRE_FIELDS(secret, message, stood_ms)
 };
 
@@ -181,25 +181,25 @@ struct Session {
 
 struct Consumer {
     uint64_t queue = 0;
-    uint32_t rank = 0;  // falls with its priority
+    uint32_t rank = 0;  // a higher priority gives a lower rank
     uint64_t order = 0;
     uint64_t prefetch = 0, unacked = 0;
     bool is_counted = true;
     bool is_idle = false;
-    uint64_t parked = 0;  // its turn, or 0
+    uint64_t parked = 0;  // the consumer's turn in Kind::Parked, or 0 if it is not parked
 
     WIRE_FIELDS(queue, rank, order, prefetch, unacked, is_counted, is_idle, parked)
 };
 
-// Work that may be too much for one command. The urgent kinds come first.
+// A background task, for work that may be too much for one command. Urgent kinds come first.
 enum class Chore : uint8_t {
-    Dismiss,  // the consumers of a deleted queue
-    Close,    // a session
-    Release,  // the sessions of a holder
-    Wake,     // the parked consumers of a session
-    Serve,    // a queue: hand out its messages, and keep its limits
-    Unbind,   // the bindings of a deleted queue or exchange
-    Sweep,    // a generation of a queue
+    Dismiss,  // cancels the consumers of a deleted queue
+    Close,    // closes a session
+    Release,  // closes the sessions of an ended gateway lease
+    Wake,     // wakes the parked consumers of a session
+    Serve,    // hands out the messages of a queue, and enforces its limits
+    Unbind,   // removes the bindings of a deleted queue or exchange
+    Sweep,    // deletes the messages of an old generation of a queue
 };
 
 }  // namespace asterias::queue

@@ -1,6 +1,6 @@
-// facet/queue/routing.h: finds the queues of a message. The bindings of an exchange lie in the
-// order of the words of their patterns. So a direct exchange reads only those that match, and a
-// topic exchange walks them like a trie.
+// facet/queue/routing.h: finds the queues that receive a message. The bindings of an exchange are
+// sorted by the words of their patterns. So a direct exchange reads only the matching bindings, and
+// a topic exchange walks them like a trie.
 #pragma once
 
 #include <functional>
@@ -10,16 +10,16 @@
 
 namespace asterias::queue {
 
-// The words of a pattern, as they stand in the key of a binding.
+// Encodes the words of a pattern as they appear in the key of a binding.
 std::string path_of(std::string_view pattern);
 Checked<> check_binding(Routing routing, const Bytes& arguments);
 
 struct Letter {
-    const Bytes& exchange;  // a full name
+    const Bytes& exchange;  // the full name of the exchange
     const std::vector<Bytes>& keys;
     std::function<amqp::Table()> headers;  // called only for a headers exchange
 };
-// The ids of the queues, ascending. Each of them exists.
+// Returns the ids of the queues that receive the message, ascending. Each of these queues exists.
 Checked<std::vector<uint64_t>> route(Store& store, const Letter& letter);
 
 }  // namespace asterias::queue

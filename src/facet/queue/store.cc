@@ -8,7 +8,7 @@ namespace asterias::queue {
 namespace {
 
 constexpr size_t kBudget = 512;
-// An event carries no more. The gateways of further sessions fetch their claims.
+// Notifications carry claims up to these limits. Beyond them, gateways fetch the claims.
 constexpr size_t kNewsBytesMax = 3900, kSessionsWithNewsMax = 256;
 
 }  // namespace
@@ -20,7 +20,7 @@ Store::Store(kv::Run& run) : FacetStore(run), budget(kBudget) {
         head = decoded<Head>(stored_head());
         const bool is_restored = head.label != run.stored(0)->commit_time.value;
         head.epoch += is_restored;
-        // Consumers may know the IDs of messages that are lost, and take new ones for repetitions.
+        // Skip ahead: consumers may have seen IDs of lost messages, and treat reuse as duplicates.
         if (is_restored || recovery::jumps_between(run.stored(0)->version, run.context.revision))
             head.last_number = std::max(head.last_number, static_cast<uint64_t>(wall_ms) * 1000);
         const int64_t before_ms = head.now_ms;

@@ -3,7 +3,7 @@
 // 2. The store has a clock of its own. It follows the leader's wall clock forwards, and never goes
 //    back, so messages with the same delay keep their order.
 // 3. A command has a budget for the work that it causes beyond its own steps. The rest is stored as
-//    chores, and the leader's timer goes on with them (chores.h).
+//    background tasks, which the leader's timer runs (chores.h).
 #pragma once
 
 #include <map>
@@ -18,8 +18,8 @@
 namespace asterias::queue {
 
 inline constexpr std::string_view kTimerLease = "due";
-// Most timers are cleared long before they are due. A look beyond this time would pass over all of
-// these in the engine, so the leader looks again then.
+// Most timers are cleared long before they are due, and a search has to skip the deleted records.
+// So the leader searches only this far ahead, and then searches again.
 inline constexpr int64_t kLookAheadMs = 1000;
 
 template <typename T>
@@ -29,7 +29,7 @@ T decoded(const Bytes& bytes) {
     return std::move(*value);
 }
 
-// Valid until the queue is deleted.
+// A handle to a queue. It is valid until the queue is deleted.
 struct Queue {
     uint64_t id;
     const Definition& definition;
@@ -44,14 +44,14 @@ struct Queue {
 class Store : public kv::FacetStore {
 public:
     explicit Store(kv::Run& run);
-    // Behind the last change of a command that has succeeded.
+    // Writes the changes. Call it last, and only if the command has succeeded.
     void finish();
 
     int64_t now() const { return head.now_ms; }
     uint64_t next_number() { return ++head.last_number; }
     Checked<> check_room_for_definition() const;
 
-    // For Definition, State, Exchange, Session and Consumer. Null if there is none.
+    // Finds a Definition, State, Exchange, Session or Consumer. Returns null if there is none.
     template <typename T>
     T* find(const std::string& key) {
         return cache<T>().find(*this, key);
@@ -72,7 +72,7 @@ public:
     std::optional<Queue> queue(const Bytes& name);
     Session* session(std::string_view id) { return find<Session>(key_of(Kind::Session, id)); }
 
-    // The record with this key is due then.
+    // Sets a timer that fires at `at_ms` for the record with this key.
     void set_timer(int64_t at_ms, std::string_view key);
     void clear_timer(int64_t at_ms, std::string_view key);
 
@@ -82,16 +82,16 @@ public:
     void want(Chore chore, uint64_t subject) {
         want(chore, key_of(Kind::Chore, subject).substr(1));
     }
-    // The bell of the session rings for it, unless the session has sent this command.
+    // Notifies the session of a new claim, unless the session has sent the current command.
     void announce(std::string_view session, const Claim& claim);
 
     Head head;
-    size_t budget;  // in messages, consumers or bindings
+    size_t budget;  // how many more messages, consumers or bindings the command may process
     std::set<std::pair<Chore, std::string>> wanted;
-    std::set<Bytes> senders;  // the sessions of the command
+    std::set<Bytes> senders;  // the sessions that have sent this command
 
 private:
-    static constexpr size_t kBudgetBytes = 20 * 1024 * 1024;  // above the largest message
+    static constexpr size_t kBudgetBytes = 20 * 1024 * 1024;  // exceeds the largest message
 
     template <typename T>
     using Cache = kv::RecordCache<T>;
@@ -102,7 +102,7 @@ private:
     struct Opened {
         const std::optional<Definition>& definition;
         std::optional<State>& state;
-        bool had_ready;  // when the command began
+        bool had_ready;  // the queue had ready messages when the command began
     };
     struct News {
         Report report;

@@ -43,7 +43,7 @@ std::string phrase_of(const Denial& denial) {
     return "run the '" + object + "' command" + (for_keys ? ", which needs all keys" : "");
 }
 
-// The keys that BY and GET name follow from the elements, so they may be any keys.
+// BY and GET build key names from the elements, so they can read any key.
 Verdict check_sort(const Grant& grant, const CommandSpec& spec, const Request& request) {
     if (grant.covers(Space::Key, users::kRead)) return {};
     for (size_t i = 2; i + 1 < request.size(); ++i)
@@ -67,7 +67,7 @@ Verdict check_keys(const Grant& grant, const CommandSpec& spec, const Request& r
         return check_key(static_cast<size_t>(spec.first_key), true);
     const auto found = resp::key_positions(spec, request);
     const auto* keys = std::get_if<std::vector<size_t>>(&found);
-    // Every command but those of streams is translated with key_positions(), and then refused.
+    // If key_positions() fails, translation refuses the command later, except for stream commands.
     if (!keys) return spec.lists_streams() ? Denial{Reason::Syntax, spec.name} : Verdict();
     for (const size_t at : *keys)
         if (auto denial = check_key(at, at == keys->front())) return denial;
@@ -75,12 +75,12 @@ Verdict check_keys(const Grant& grant, const CommandSpec& spec, const Request& r
     return check_sort(grant, spec, request);
 }
 
-// As in Redis, a pattern must be one of the user's own, letter for letter.
+// As in Redis, a subscribed pattern must equal one of the user's channel patterns exactly.
 Verdict check_channels(const Grant& grant, const Request& request, size_t end, bool are_patterns) {
     for (size_t at = 1; at < end; ++at) {
         const std::string_view name = request[at].view();
         if (are_patterns ? !grant.has_pattern(Space::Channel, name)
-                         : name.size() <= limits::kGlobBytesMax &&  // a longer one is refused later
+                         : name.size() <= limits::kGlobBytesMax &&  // a longer name fails later
                                !grant.allows(Space::Channel, users::kAny, name))
             return Denial{Reason::Channel, name, at};
     }
@@ -98,7 +98,7 @@ Verdict check_feed(const Grant& grant, const Request& request) {
     return Denial{Reason::Key, text, 2};
 }
 
-// Each of its options has one argument.
+// Each option of LOCK.LIST has one argument.
 Verdict check_lock_list(const Grant& grant, const Request& request) {
     for (size_t at = 1; at + 1 < request.size(); at += 2)
         if (is(request[at], "prefix") &&
@@ -108,7 +108,7 @@ Verdict check_lock_list(const Grant& grant, const Request& request) {
                                                   : Denial{Reason::AllKeys, "lock.list"};
 }
 
-// Each of its options has one argument, and none may be given twice.
+// Each option of FLOW.LIST has one argument, and none may be given twice.
 Verdict check_flow_list(const Grant& grant, const Request& request) {
     for (size_t at = 1; at + 1 < request.size(); at += 2)
         if (is(request[at], "name"))
@@ -119,14 +119,14 @@ Verdict check_flow_list(const Grant& grant, const Request& request) {
                                                   : Denial{Reason::AllKeys, "flow.list"};
 }
 
-// Words that cannot be read are refused later.
+// A request that cannot be parsed passes here, and is refused later.
 Verdict check_job_list(const Grant& grant, const Request& request) {
     const auto read = job::read_request(CommandId::JobList, request.arguments().subspan(1));
     if (!read || grant.covers(Space::Key, users::kRead, read->name)) return {};
     return Denial{Reason::AllKeys, "job.list"};
 }
 
-// Words that cannot be read are refused later. A search leaves out what may_find() refuses.
+// An unparsable request is refused later. A search omits the names that may_find() refuses.
 Verdict check_service(const Grant& grant, const CommandSpec& spec, const Request& request) {
     const auto words = request.arguments().subspan(1);
     if (spec.id == CommandId::ServiceFind || spec.id == CommandId::ServiceWatch) {
@@ -140,7 +140,7 @@ Verdict check_service(const Grant& grant, const CommandSpec& spec, const Request
             1 + (std::ranges::find(words, search->text, &Bytes::view) - words.begin());
         return Denial{Reason::Key, request[at].view(), at};
     }
-    // A rule can name any service, queue or feed, and take a login away.
+    // Rules need rights to all keys: they can name any service, queue or feed, or remove a login.
     if (spec.flags & resp::kAdmin) {
         const bool changes = spec.flags & resp::kWrite;
         if (!grant.covers(Space::Key, changes ? users::kReadWrite : users::kRead))
@@ -154,7 +154,7 @@ Verdict check_service(const Grant& grant, const CommandSpec& spec, const Request
     return {};
 }
 
-// Any selector may give this right, since a role and the user's own rules are two.
+// Any selector may grant service.check, since a role and a user's own rules are separate selectors.
 Verdict check_registration(const users::Rights& rights, const Request& request) {
     if (rights.runs(kCheck)) return {};
     const auto one = names::read_registration(request.arguments().subspan(1));
@@ -162,7 +162,7 @@ Verdict check_registration(const users::Rights& rights, const Request& request) 
     return Denial{Reason::Command, "service.check"};
 }
 
-// The first name that the grant lacks, for a step that lets messages go to these places.
+// Returns the first name that the grant does not cover, for a step that sends messages to `uses`.
 std::optional<std::string> lacking_name(const Grant& grant, const queue::Step& step,
                                         const std::vector<queue::Use>& uses) {
     if (!uses.empty() && step.verb != queue::Verb::Publish &&
@@ -175,7 +175,7 @@ std::optional<std::string> lacking_name(const Grant& grant, const queue::Step& s
     return std::nullopt;
 }
 
-// Words that cannot be read are refused later.
+// A request that cannot be parsed passes here, and is refused later.
 Verdict check_queue(const Grant& grant, const CommandSpec& spec, const Request& request) {
     if (spec.first_key > 0 && spec.id != CommandId::ExchangePublish)
         if (auto denial = check_keys(grant, spec, request)) return denial;
@@ -192,8 +192,8 @@ Verdict check_queue(const Grant& grant, const CommandSpec& spec, const Request& 
     return Denial{Reason::Key, request[1].view(), 1};
 }
 
-// The name of a consumer group needs the right to read it. Words that cannot be read are refused
-// later. TOPIC.GROUPS leaves out the other groups, and the feed of a KEYSPACE has its own check.
+// A user needs the read right to the name of a consumer group. An unparsable request is refused
+// later. TOPIC.GROUPS omits unreadable groups, and the feed of a KEYSPACE has its own check.
 Verdict check_topic(const Grant& grant, const CommandSpec& spec, const Request& request) {
     if (spec.first_key > 0)
         if (auto denial = check_keys(grant, spec, request)) return denial;
@@ -208,8 +208,8 @@ Verdict check_topic(const Grant& grant, const CommandSpec& spec, const Request& 
     return Denial{Reason::Key, request[at].view(), at};
 }
 
-// A bucket needs the right to all its paths. Words that cannot be read are refused later, if the
-// user has the right to the first of them. FILE.BUCKETS leaves out the other buckets.
+// A command on a bucket needs the right to all its paths. An unparsable request passes if the user
+// has the right to its first argument, and is refused later. FILE.BUCKETS omits other buckets.
 Verdict check_file(const Grant& grant, const CommandSpec& spec, const Request& request) {
     if (spec.id == CommandId::FileBuckets) return {};
     if (spec.id == CommandId::FileStats)
@@ -263,7 +263,7 @@ Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Reque
         case CommandId::AsteriasApply:  // the staged commands are checked when they run
             if (grant.allows(Space::Key, users::kReadWrite, request[1].view())) return {};
             return Denial{Reason::Key, request[1].view(), 1};
-        case CommandId::AsteriasFence:  // it can shut the holder of the lock out
+        case CommandId::AsteriasFence:  // a fence can shut out the holder of the lock
             if (grant.allows(Space::Key, users::kWrite, request[1].view())) return {};
             return Denial{Reason::Key, request[1].view(), 1};
         case CommandId::Monitor:
@@ -280,8 +280,8 @@ Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Reque
     }
 }
 
-// The command inside ASTERIAS.REQUEST, FENCE or WITH, which run only those on keys. The first may
-// hold the second.
+// Checks the command that ASTERIAS.REQUEST, FENCE or WITH wraps. These wrappers run only commands
+// on keys, except that REQUEST may also wrap FENCE.
 Verdict check_inner(const users::Rights& rights, const CommandSpec& outer, const Request& request) {
     if (!outer.wraps_command() || request.size() <= outer.wrapped_at()) return {};
     Request inner;
