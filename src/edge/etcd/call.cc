@@ -14,7 +14,7 @@ constexpr std::string_view kJsonType = "application/json", kGrpcType = "applicat
 
 http::Pairs content_type(std::string_view type) { return {{"content-type", std::string(type)}}; }
 
-// The two forms of etcd's gateway.
+// These two functions write an error in the two JSON formats of etcd's gRPC gateway.
 std::string error_page(const Status& status) {
     return json::Object()
         .add("error", status.message)
@@ -39,7 +39,7 @@ Call::Call(Connection& connection, grpc::StreamId stream, const http::Head& head
     : connection_(connection),
       parts_(connection.parts()),
       stream_(stream),
-      // Only HTTP/1.1 has a target, and it cannot carry gRPC.
+      // Only an HTTP/1.1 request has a target, and HTTP/1.1 cannot carry gRPC.
       is_json_(!head.target.empty() ||
                !head.header("content-type").value_or("").starts_with(kGrpcType)),
       reader_(is_json_ ? grpc::Encoding::Json : grpc::Encoding::Protobuf,
@@ -60,7 +60,7 @@ Call::~Call() {
     connection_.hold(held_, 0);
 }
 
-// Any web page could send a POST to a port on loopback, and browsers add Origin to each.
+// Refuses requests with an Origin header, because any web page can POST to a loopback port.
 void Call::route(const http::Head& head) {
     auto found = find_method(head.method, head.path, is_json_);
     if (head.header("origin"))
@@ -94,8 +94,6 @@ Status Call::denial(std::string_view key) const {
     return etcd::kPermissionDenied.status();
 }
 
-// --- requests ------------------------------------------------------------------------------------
-
 void Call::hold() {
     if (!connection_.hold(std::exchange(held_, reader_.held_bytes()), reader_.held_bytes()))
         fail(etcd::kTooManyRequests.status());
@@ -118,7 +116,8 @@ void Call::on_room() {
     pump();
 }
 
-// It is not called for the head: HTTP/1.1 would have to close after a refusal before the body.
+// Not called when only the head has arrived: a refusal before the body would force HTTP/1.1 to
+// close the connection.
 void Call::pump() {
     if (is_finished_ || std::exchange(is_pumping_, true)) return;
     if (!method_) fail(refusal_);
@@ -154,7 +153,7 @@ bool Call::take_request() {
     return message && *message;
 }
 
-// Watches go on after the last request of their stream. Patroni ignores the cancellation of a
+// Watches continue after the last request of their stream. Patroni ignores the cancellation of a
 // watch, and reads its keys again only when the response ends.
 void Call::conclude_input() {
     if (reader_.held_bytes() > 0 || (started_ == 0 && !is_stream() && !is_json_))
@@ -193,9 +192,7 @@ void Call::wind_up() {
         fail(etcd::kStopped.status());
 }
 
-// --- responses -----------------------------------------------------------------------------------
-
-// The header is the first field of every response, and protobuf is a row of fields.
+// The header is the first field of every response, so the two encodings can be concatenated.
 void Call::send(int64_t revision, const Bytes& message) {
     write(etcd::encode(etcd::HeaderResponse{parts_.backend.header(revision)}).view(),
           message.view());
@@ -261,8 +258,8 @@ void Call::answer_page(int status, std::string_view type, std::string_view text)
     abandon();
 }
 
-// The Go client and jetcd give up all watches of a stream, unless its error is Unavailable. They
-// also do so after kNoLeader, which etcd sends only to a watch that has asked for it.
+// The Go client and jetcd drop all watches of a stream after any error but Unavailable. They also
+// drop them after kNoLeader, which etcd sends only to a watch that requires a leader.
 void Call::fail(const Status& status) {
     parts_.metrics.errors.add(!is_finished_);
     if (!is_finished_) parts_.gateway.recorder.count_refusal(status.message);

@@ -1,6 +1,6 @@
-// edge/etcd/call.h: one call of a method, over gRPC or as JSON. It finds the user, gives each
-// request to the method as protobuf, and sends the responses in the encoding of the client.
-// A stream takes no further requests while too many are unanswered, or its responses are unread.
+// edge/etcd/call.h: one call of a method, over gRPC or as JSON. A call identifies the user, gives
+// each request to the method as protobuf, and sends the responses in the encoding of the client. A
+// stream takes no further requests while too many are unanswered, or its responses are unread.
 // Threading: one shard.
 #pragma once
 
@@ -12,7 +12,7 @@
 
 namespace asterias::edge_etcd {
 
-// Up to here etcd reads a request, and then says that it is too large.
+// etcd reads a request of up to this size, even if it then refuses it as too large.
 inline constexpr size_t kMessageBytesMax = etcd::kRequestBytesMax + 512 * 1024;
 
 class Connection;
@@ -25,28 +25,28 @@ public:
     Call(const Call&) = delete;
     ~Call();
 
-    // For the connection.
+    // The connection calls these methods.
     void on_data(const Bytes& data);
     void on_end();
     void on_room();
-    // The client has given it up.
+    // Ends a call that the client has cancelled.
     void abandon();
-    // The connection is about to close: only a request that is under way is still answered.
+    // Prepares for closing the connection. Only a request in progress is still answered.
     void wind_up();
     void review_user();
     void tick(Instant now);
     bool has_watches() const { return watches_ != nullptr; }
 
-    // For methods.
+    // The handlers of etcd's methods use the following functions.
     Parts& parts() const { return parts_; }
     const port::PeerIdentity& peer() const;
     const edge::User& user() const { return user_; }
-    // The client wants an error if the cluster has no leader.
+    // Returns true if the client has asked for an error while the cluster has no leader.
     bool needs_leader() const { return needs_leader_; }
     bool is_json() const { return is_json_; }
     WatchStream& watches();
     LargeRange& large_range();
-    // Records the refusal in the audit log.
+    // Returns the error for a denied key, and records the denial in the audit log.
     Status denial(std::string_view key) const;
     bool is_full();
     bool may_send(size_t bytes) const;
@@ -54,19 +54,19 @@ public:
     // `message` is a response without its header.
     void send(int64_t revision, const Bytes& message);
     void send_bare(const Bytes& message);
-    // Once for each request, behind its responses.
+    // Marks a request as answered. Call it once per request, after the last response.
     void done();
     void answer(int64_t revision, const Bytes& message);
-    // Together, the pieces are one whole response in the encoding of the client.
+    // Sends one whole response, split into pieces and already in the client's encoding.
     void answer_in_pieces(std::deque<Bytes> pieces);
     void answer_page(int status, std::string_view type, std::string_view text);
-    // The last watch of the stream was cancelled because its revision is gone.
+    // Called when the stream's last watch was cancelled because its revision is compacted.
     void on_watches_lost() { pump(); }
-    // Ends the call, unless it has ended.
+    // Ends the call with an error. Does nothing if the call has already ended.
     void fail(const Status& status);
 
-    // A callback that calls `action(call, value)`, or fails the call with the error. It does
-    // nothing once the call has ended.
+    // Returns a callback that runs `action(call, value)`, or fails the call on an error. The
+    // callback does nothing once the call has ended.
     template <typename T, typename Action>
     Done<T> then(Action action) {
         return [self = anchor_.weak(), action = std::move(action)](Answered<T> result) mutable {
@@ -96,13 +96,13 @@ private:
     const grpc::StreamId stream_;
     const bool is_json_;
     const Method* method_ = nullptr;
-    Status refusal_;  // why there is no method
+    Status refusal_;  // the error to send if method_ is null
     std::string token_;
     edge::User user_;
     grpc::MessageReader reader_;
     size_t held_ = 0, unconsumed_ = 0;   // bytes of requests
-    size_t started_ = 0, running_ = 0;   // requests
-    std::optional<Instant> owed_since_;  // the client owes the rest of a request
+    size_t started_ = 0, running_ = 0;   // numbers of requests
+    std::optional<Instant> owed_since_;  // when the wait for the rest of a request began
     Login login_ = Login::None;
     bool needs_leader_ = false, has_input_ended_ = false, has_begun_ = false;
     bool is_pumping_ = false, is_finished_ = false;

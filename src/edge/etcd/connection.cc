@@ -5,7 +5,7 @@
 namespace asterias::edge_etcd {
 namespace {
 
-// A stream that has so much unread sends no more, nor does any stream of such a connection.
+// A stream stops sending while its own or its connection's unread output exceeds these sizes.
 constexpr size_t kStreamUnreadBytes = 1024 * 1024, kConnectionUnreadBytes = 8 * 1024 * 1024;
 constexpr Duration kRecountDelay = milliseconds(2);
 
@@ -47,7 +47,7 @@ port::Consumed Connection::on_data(const Bytes& available) {
     }
     const bool waits = taken < available.size() && transport_->is_busy();
     take_events();
-    // Only when further bytes wait, so that a watch learns when its client goes.
+    // Reading pauses only if more input is waiting, so that a watch notices a disconnect.
     if (waits) socket_->pause_reading(is_paused_ = true);
     flush_later();
     return {taken, 0};
@@ -82,8 +82,6 @@ bool Connection::hold(size_t before, size_t now) {
            parts_.request_bytes <= kBuffersBytesMax;
 }
 
-// --- users ---------------------------------------------------------------------------------------
-
 Answered<edge::User> Connection::seated(edge::User user) {
     if (!parts_.access.logins().take_seat(seat_, user, peer_)) return etcd::kTooManyRequests();
     was_admitted_ = true;
@@ -112,8 +110,6 @@ void Connection::review_users() {
         call.review_user();
 }
 
-// --- output --------------------------------------------------------------------------------------
-
 void Connection::count_unread() {
     const size_t unread = transport_->unsent() + socket_->unsent();
     if (unread < unread_bytes_ || unread_bytes_ <= kSmallBytes) last_read_ = parts_.gateway.now();
@@ -135,7 +131,7 @@ void Connection::on_finished(grpc::StreamId stream) {
     on_output();
 }
 
-// One large change may be due to thousands of connections that have nothing unread yet.
+// Watches also obey a total for the door: one large change can go to thousands of connections.
 bool Connection::is_full(grpc::StreamId stream) {
     const bool is_flooded =
         parts_.unread_bytes > 2 * kBuffersBytesMax && calls_.at(stream).has_watches();
@@ -157,7 +153,7 @@ void Connection::flush_later() {
     });
 }
 
-// It fills the socket to above its high mark, so that on_drained() follows.
+// Fills the socket beyond its high-water mark, so that the socket later calls on_drained().
 void Connection::flush() {
     will_flush_ = false;
     if (has_ended_) return;
@@ -169,7 +165,7 @@ void Connection::flush() {
         full_.erase(stream);
     }
     count_unread();
-    // The socket writes at the end of the turn, and reports nothing below its high mark.
+    // The socket writes later in this turn, and reports no progress below its high-water mark.
     if (socket_->unsent() > kSmallBytes && !recount_.running())
         recount_.start(kRecountDelay, [this] { on_recount(); });
     if (transport_->is_over() || (is_closing_ && calls_.empty() && transport_->unsent() == 0))
@@ -182,8 +178,6 @@ void Connection::flush() {
         if (const auto call = calls_.find(stream); call != calls_.end() && !is_full(stream))
             call->second.on_room();
 }
-
-// --- the end -------------------------------------------------------------------------------------
 
 void Connection::tick() {
     if (has_ended_) return;

@@ -23,9 +23,9 @@ Metrics::Metrics(Registry& registry)
 
 namespace {
 
-constexpr uint64_t kTicksOfProgress = 5;  // between the notices to an idle watch
+constexpr uint64_t kTicksOfProgress = 5;  // between progress notifications to an idle watch
 
-// HTTP/1.1 shows this text, and a client of gRPC reports that it is no HTTP/2.
+// The reply to a plaintext connection. HTTP/1.1 clients show it, and gRPC clients reject it.
 constexpr std::string_view kNeedsTls =
     "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 25\r\n\r\n"
     "this port takes only TLS\n";
@@ -64,7 +64,7 @@ public:
         listener_.reset();
         for (Connection& connection : connections_.all())
             connection.shut_down();
-        co_await port::sleep(parts_.gateway.shard, milliseconds(5));  // the connections send GOAWAY
+        co_await port::sleep(parts_.gateway.shard, milliseconds(5));  // time to send GOAWAY
         co_await edge::drain_while(parts_.gateway, [this] {
             return std::ranges::any_of(connections_.all(), &Connection::has_calls);
         });

@@ -1,4 +1,4 @@
-// What a client of etcd receives after each class of error of the store, and the door's time-outs.
+// Tests the door's timeouts, and the error that an etcd client receives for each store error.
 // The tests use the JSON routes, which share their calls and statuses with gRPC.
 #include "edge/etcd/door.h"
 
@@ -20,13 +20,13 @@ std::string post(const std::string& route, const std::string& body) {
 std::string put() { return post("kv/put", R"({"key":"aw=="})"); }
 
 struct EtcdDoorTest : edge::DoorBench {
-    // The store has revision 41 when the door announces itself.
+    // Opens the door. The store is at revision 41 when the door announces itself.
     void begin() {
         store.script = [this](const kv::Command&) { return reply; };
         open(make_door);
         world.run_for(milliseconds(50));
     }
-    // The store answers with `next` from now on.
+    // Sends `request` and returns the response. The store answers with `next` from here on.
     std::string response_after(kv::Reply next, const std::string& request) {
         reply = std::move(next);
         return response_to(request);
@@ -38,7 +38,7 @@ struct EtcdDoorTest : edge::DoorBench {
     kv::Reply reply = etcd::reply_of(etcd::Stepped{41});
 };
 
-// Clients decide by these texts whether they send a write again.
+// Clients use these error texts to decide whether to retry a write.
 TEST_F(EtcdDoorTest, AWriteThatWasNotDoneHasTheErrorOfEtcdForItsCause) {
     begin();
     EXPECT_TRUE(is_http(put_fails_with(execute::kClusterDown), 503, "etcdserver: no leader"));
@@ -91,7 +91,7 @@ TEST_F(EtcdDoorTest, ARevocationThatFailsHalfwayIsATimeOut) {
         is_http(response_to(post("lease/revoke", R"({"ID":7})")), 503, "request timed out"));
 }
 
-// The reply to a renewal has only the milliseconds that are left, and those that were granted.
+// The store's reply to a renewal has no revision, only the remaining and the granted milliseconds.
 TEST_F(EtcdDoorTest, TheHeaderOfAKeepAliveHasTheRevisionOfTheStore) {
     begin();
     kv::Reply renewed = kv::Reply::list();

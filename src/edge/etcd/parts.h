@@ -1,4 +1,4 @@
-// edge/etcd/parts.h: what the connections of one etcd door share. Threading: one shard.
+// edge/etcd/parts.h: the state that the connections of one etcd door share. Threading: one shard.
 #pragma once
 
 #include "edge/etcd/access.h"
@@ -8,7 +8,7 @@
 
 namespace asterias::edge_etcd {
 
-// A connection may hold so much in any case, so that large messages never keep out small ones.
+// A connection may always buffer this many bytes, so that large messages never block small ones.
 inline constexpr size_t kSmallBytes = 64 * 1024;
 inline constexpr Duration kRequestTimeout = milliseconds(kRequestTimeoutMs);
 

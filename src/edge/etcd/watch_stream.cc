@@ -5,7 +5,7 @@
 namespace asterias::edge_etcd {
 namespace {
 
-constexpr int64_t kNoWatch = -1;  // as the id of a response
+constexpr int64_t kNoWatch = -1;  // the watch ID of a response that belongs to no watch
 constexpr size_t kEventOverheadBytes = 128;
 constexpr std::string_view kDenied =
     "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
@@ -167,7 +167,7 @@ bool WatchStream::try_progress() {
     const auto is_behind = [&](const auto& entry) { return all_.reached(entry.second) < revision; };
     if (std::ranges::any_of(watches_, is_behind)) return false;
     progress_wanted_.reset();
-    // The Go client would resume a watch of a future revision from here, which is too early.
+    // Send nothing if a watch starts at a future revision: the Go client would resume it too early.
     const auto is_ahead = [&](const auto& entry) {
         return entry.second.first_revision > revision + 1;
     };

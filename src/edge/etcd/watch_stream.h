@@ -1,13 +1,13 @@
-// edge/etcd/watch_stream.h: the watches of one call of Watch: their requests and their responses.
-// A request for progress is answered once every watch of the stream has reached the revision that
-// the store had when the request came. Threading: one shard.
+// edge/etcd/watch_stream.h: the watches of one Watch call, with their requests and responses. A
+// progress request is answered once every watch of the stream has reached the revision that the
+// store had when the request arrived. Threading: one shard.
 #pragma once
 
 #include "edge/etcd/call.h"
 
 namespace asterias::edge_etcd {
 
-// No less than the event takes in a response of gRPC.
+// Returns an upper bound for the size of the event in a gRPC response.
 size_t bytes_of(const etcd::Event& event);
 
 class WatchStream {
@@ -16,20 +16,20 @@ public:
     WatchStream(const WatchStream&) = delete;
     ~WatchStream();
 
-    // For the call.
+    // Call uses these methods.
     void take(const etcd::WatchRequest& request);
     void on_room();
     void review_rights();
     bool has_lost_all() const { return has_lost_one_ && watches_.empty(); }
 
-    // For Watches. Only end_compacted() removes a watch.
-    // Returns false, and sends nothing, if the client has to read first.
+    // Watches calls the following methods. Of these, only end_compacted() removes a watch.
+    // Returns false, and sends nothing, if the client has too much unread output.
     bool send_events(const Watch& watch, std::span<const etcd::Change* const> changes,
                      int64_t revision);
     void send_progress(const Watch& watch, int64_t revision);
     void end_compacted(Watch& watch, int64_t compacted, std::string_view reason = {});
     void on_no_leader();
-    // Returns false if a watch is still behind.
+    // Answers a pending progress request. Returns false if a watch is still behind.
     bool try_progress();
 
 private:
@@ -43,9 +43,9 @@ private:
     Watches& all_;
     std::map<int64_t, Watch> watches_;
     std::vector<int64_t> blocked_;
-    bool has_lost_one_ = false;  // by end_compacted()
+    bool has_lost_one_ = false;  // end_compacted() has cancelled a watch
     int64_t next_id_ = 0;
-    int64_t told_ = 0;  // the highest revision of an event or a notice of progress
+    int64_t told_ = 0;  // the highest revision sent in an event or a progress notification
     std::optional<int64_t> progress_wanted_;
     edge::Anchor<WatchStream> anchor_{*this};
 };

@@ -1,12 +1,13 @@
-// edge/etcd/watches.h: brings the changes of the store to the watches of one shard. A watch is a
-// position in the store's log, so nothing is queued for a client that is slow.
+// edge/etcd/watches.h: delivers the changes of the store to the watches of one shard. A watch is a
+// position in the store's log, so nothing is queued for a slow client.
 // 1. A watch receives each change of its range once and in order, or it is cancelled as compacted.
 // 2. All watches that are up to date share one position, the tail. An event of the subscription
-//    channel moves it if the event carries just the next changes, and otherwise starts a read.
-//    While the channel is not open, the tail asks every 100 ms.
+//    channel advances the tail if it carries exactly the next changes, and otherwise starts a read.
+//    While the channel is not open, the log is polled every 100 ms.
 // 3. A watch that begins in the past, or whose client did not read, catches up by reads of its own,
 //    and then joins the tail.
-// 4. A turn sends a bounded number of bytes, and the other watches follow in later turns.
+// 4. One turn of the event loop sends a bounded number of bytes, and the other watches follow in
+//    later turns.
 // 5. After a response with events, the watch has all its changes up to the revision in the header.
 // Threading: one shard.
 #pragma once
@@ -23,24 +24,24 @@ class WatchStream;
 
 struct Watch {
     enum class State : uint8_t {
-        Behind,    // it waits for a read of its own, or has one under way
-        Blocked,   // its client has to read first
-        Joining,   // it waits for the next read of the tail
-        Boarding,  // that read is under way
-        Live,      // it has received all changes before the position of the tail
+        Behind,    // the watch is catching up with reads of its own
+        Blocked,   // the watch waits until its client has read more output
+        Joining,   // the watch waits for the next read at the tail
+        Boarding,  // the read at the tail that the watch joins is in progress
+        Live,      // the watch has received all changes before the tail
     };
 
     WatchStream* stream = nullptr;
-    int64_t id = 0;  // within its stream
+    int64_t id = 0;  // unique within the stream
     etcd::KeyRange range{};
     bool wants_puts = true, wants_deletions = true, wants_previous = false;
     bool wants_progress = false, takes_fragments = false;
-    etcd::Position next = 0;  // it wants no change before this one
+    etcd::Position next = 0;  // the position of the first change still to deliver
     int64_t first_revision = 0;
-    // Set by Watches.
+    // The class Watches sets the following members.
     uint64_t serial = 0;
     State state = State::Behind;
-    bool was_idle = true;  // since the last notice of progress
+    bool was_idle = true;  // no event since the last progress notification
 };
 
 class Watches final : private feed::Listener {
@@ -48,24 +49,24 @@ public:
     Watches(edge::Gateway& gateway, Backend& backend);
 
     size_t size() const { return all_.size(); }
-    // The watch stays where it is until remove(). `revision` is the present one.
+    // The watch must not move in memory until remove(). `revision` is the current revision.
     void add(Watch& watch, int64_t revision);
     void remove(Watch& watch);
-    // Requires: it is blocked.
+    // Requires: the watch is in the state Blocked.
     void resume(Watch& watch);
-    // The watch has received all of its changes up to this revision.
+    // Returns the revision up to which the watch has received all of its changes.
     int64_t reached(const Watch& watch) const;
-    // Calls WatchStream::try_progress() after each read, until that returns true.
+    // Calls the stream's try_progress() after each read, until try_progress() returns true.
     void await_progress(edge::Weak<WatchStream> stream);
     void tick(bool notifies_progress);
 
 private:
     using Batch = std::vector<const etcd::Change*>;
-    // Changes on their way to the watches of the tail.
+    // A batch of changes that is being delivered to the watches at the tail.
     struct Spreading {
         etcd::Changes changes;
         Batch by_key{};
-        std::vector<uint64_t> serials{};  // of the watches that have not had them, the next last
+        std::vector<uint64_t> serials{};  // the watches still to serve, in reverse order
     };
 
     void on_event(KeyspaceId, const feed::Event& event) override;
@@ -94,19 +95,19 @@ private:
 
     edge::Gateway& gateway_;
     Backend& backend_;
-    std::map<uint64_t, Watch*> all_;  // by serial, as the sets below
+    std::map<uint64_t, Watch*> all_;  // by serial; the containers below hold serials too
     uint64_t last_serial_ = 0;
     std::deque<uint64_t> behind_;
     std::vector<uint64_t> joining_, boarding_;
-    // Those that are boarding or live.
+    // The watches in the states Boarding and Live, on single keys and on ranges.
     std::set<std::pair<Bytes, uint64_t>> on_keys_;
     std::set<uint64_t> on_ranges_;
     size_t wanting_previous_ = 0;
 
     etcd::Position tail_ = 0;
-    bool is_reading_tail_ = false;  // or spreading what it has read
+    bool is_reading_tail_ = false;  // also true while the result is being delivered
     bool is_tail_due_ = false;
-    bool has_tail_ = false;  // tail_ counts, since some watch was live when the read began
+    bool has_tail_ = false;  // tail_ is valid, because a watch was live when the read began
     std::optional<Spreading> spreading_;
     size_t reads_behind_ = 0;
     std::vector<edge::Weak<WatchStream>> awaiting_progress_;
