@@ -22,7 +22,7 @@ public:
     uint64_t left() const { return left_; }
 
 private:
-    // The part of one chunk that is wanted.
+    // The part of one chunk that lies in the requested range.
     struct Piece {
         chunk::Place place;
         size_t chunk_bytes = 0, offset = 0, bytes = 0;
@@ -39,9 +39,9 @@ private:
     const std::vector<file::Extent> extents_;
     uint64_t left_ = 0, unasked_ = 0;
     size_t extent_ = 0;
-    uint64_t offset_ = 0;  // of the next byte to ask for, from the beginning of extents_[extent_]
+    uint64_t offset_ = 0;  // of the next byte to request, within extents_[extent_]
     std::deque<Piece> pieces_;
-    uint64_t delivered_ = 0;  // the number of pieces_.front()
+    uint64_t delivered_ = 0;  // the sequence number of pieces_.front()
     Done done_;
     Timer renewal_{files_.shard()};
     Anchor<Stream> anchor_{*this};
@@ -136,7 +136,7 @@ void Download::Stream::deliver() {
     std::exchange(done_, nullptr)(std::move(outcome));
 }
 
-// The lease exists only once the object is deleted or replaced.
+// Renews the grace lease, which keeps the chunks of a deleted or replaced object alive.
 void Download::Stream::renew() {
     renewal_.start(kGraceRenewal, [this] { renew(); });
     files_.send(file::renew_grace(version_), Files::Manner::Plain, [](const kv::Reply&) {});

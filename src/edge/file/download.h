@@ -5,9 +5,9 @@
 //     while (download.left() > 0) send(CO_TRY(co_await download.read()));
 //
 // 1. The caller has one read under way at a time. After a failure, all later ones fail.
-// 2. It returns the bytes of that version or fails, also if the object is replaced meanwhile.
-//    The chunks of a deleted object are kept while its download lasts.
-// 3. It reads a few chunks ahead, and checks the checksum and the length of each.
+// 2. A download returns the bytes of the given version or fails, even if the object is replaced
+//    meanwhile. The chunks of a deleted object are kept while its download lasts.
+// 3. A download reads a few chunks ahead, and checks the checksum and the length of each.
 // Threading: one shard.
 #pragma once
 
@@ -17,7 +17,7 @@ namespace asterias::edge {
 
 class Download {
 public:
-    // The part of a range that lies behind the end of the object is left out.
+    // A range that extends past the end of the object is cut at the end.
     struct Range {
         uint64_t offset = 0, bytes = UINT64_MAX;
     };
@@ -25,9 +25,9 @@ public:
     Download(const Download&) = delete;
     ~Download();
 
-    // The next piece, of at most 1 MiB. It is empty only at the end.
+    // Returns the next piece, of at most 1 MiB. An empty piece marks the end.
     Pending<Bytes> read();
-    // The bytes that read() has not returned yet.
+    // Returns the number of bytes that are still to be read.
     uint64_t left() const;
 
 private:

@@ -31,7 +31,7 @@ kv::Reply rows_of(const Items& items, Make make) {
     return rows;
 }
 
-// A user sees the buckets of which it may read all files.
+// A user sees a bucket only if the user may read all files in it.
 bool may_see(const User& user, const file::Bucket& bucket) {
     const users::Rights* rights = user.restrictions();
     return !rights || std::ranges::any_of(rights->grants(), [&](const users::Grant& grant) {
@@ -93,8 +93,8 @@ public:
     bool take(kv::Reply&, const execute::Listing*) override { return true; }
 
 private:
-    // A callback that gives a value to `next`, or ends the command with the failure. It does
-    // nothing if the client has gone.
+    // Returns a callback that passes a value to `next`, or ends the command on a failure. The
+    // callback does nothing if the client has disconnected.
     template <typename Next>
     auto then(Next next) {
         return [self = anchor_.weak(), go_on = std::move(next)](auto outcome) mutable {
@@ -103,12 +103,12 @@ private:
             outcome ? go_on(std::move(*outcome)) : steps->on_failure(outcome.error());
         };
     }
-    // Ends the command with the reply that `make` makes of the answer.
+    // Asks the store, converts the answer with `make`, and ends the command with the result.
     template <typename Question, typename Make>
     void ask(const Question& question, Make make) {
         files_.ask(question).then(then([this, make](const auto& answer) { finish(make(answer)); }));
     }
-    // These two may destroy this object.
+    // finish() and on_failure() may destroy this object.
     void finish(kv::Reply reply) { client_.on_outcome(tag, {std::move(reply)}); }
     void on_failure(const file::Failure& failure);
     void charge(size_t bytes) {
@@ -133,7 +133,7 @@ private:
     Gateway& gateway_;
     Files& files_;
     const file_commands::Request request_;
-    size_t charged_ = 0;  // to CommandBudget
+    size_t charged_ = 0;  // bytes charged to CommandBudget
     std::optional<Upload> upload_;
     std::optional<Download> download_;
     BytesBuilder content_;

@@ -10,11 +10,11 @@ namespace asterias::edge {
 namespace {
 
 constexpr size_t kChunksUnderWayMax = 16;
-// Other commands wait behind these on the connections, and a leader commits about one at a time.
+// Chunk writes delay other commands on the connections, and a leader commits about one at a time.
 constexpr size_t kChunkWritesMax = 4;
 constexpr Duration kPatience = seconds(20);
 constexpr Duration kFirstPause = milliseconds(10), kLongestPause = milliseconds(500);
-constexpr uint64_t kFirstFileStream = uint64_t{3} << 61;  // those of clients count from 1
+constexpr uint64_t kFirstFileStream = uint64_t{3} << 61;  // clients' stream IDs start at 1
 
 }  // namespace
 
@@ -75,7 +75,7 @@ void Files::send_waiting() {
     }
 }
 
-// Each command has a stream of its own, so that a slow one holds up no other.
+// Each command gets its own stream, so that a slow command delays no other.
 void Files::attempt(std::unique_ptr<Sending> sending) {
     Gateway& gateway = gateway_.self;
     const size_t bytes = execute::bytes_of(sending->command);
@@ -113,7 +113,7 @@ void Files::on_reply(std::unique_ptr<Sending> sending, kv::Reply reply) {
         });
         return send_waiting();
     }
-    // The try in doubt may have made an object that has been deleted and collected since.
+    // The attempt in doubt may have created an object that was since deleted and collected.
     if (sending->is_in_doubt && (is_error || is_refusal))
         reply = error_of(file::failure_of(Unknown).text);
     send_waiting();

@@ -1,13 +1,13 @@
-// edge/file/files.h: buckets and objects, as all doors of a gateway reach them.
-// upload.h and download.h move the bytes.
+// edge/file/files.h: gives all doors of a gateway access to buckets and objects. upload.h and
+// download.h move the bytes.
 //
 //     const file::Listing page = CO_TRY(co_await files.ask(file::List{.bucket = "logs"}));
 //     files.ask(file::Stat{path}).then([](file::Outcome<file::Object> found) { ... });
 //
 // 1. A call is sent again after a change of leader, unless it might then take effect twice.
 // 2. Nothing here checks rights. `bucket/key` has the rights of the key of that name.
-// 3. The first call makes the keyspace @files.
-// Threading: one shard. Uploads and downloads are destroyed before it.
+// 3. The first call creates the keyspace @files.
+// Threading: one shard. Uploads and downloads are destroyed before this object.
 #pragma once
 
 #include <deque>
@@ -24,7 +24,7 @@ public:
     Files(const Files&) = delete;
     ~Files();
 
-    // `question` is a call of facet/file/calls.h.
+    // Sends `question`, one of the calls in facet/file/calls.h, to the store.
     template <typename Question>
     Pending<typename Question::Answer> ask(const Question& question) {
         using Answer = Question::Answer;
@@ -36,21 +36,21 @@ public:
         });
     }
 
-    // The rest serves Upload, Download and the collector.
+    // Only Upload, Download and the collector use the members below.
 
     enum class Manner : uint8_t {
-        Plain,      // it is tried for command-timeout, and a write is not repeated after a doubt
-        Patient,    // it is tried for longer, and may be repeated
-        Bulk,       // as Patient, and it waits while many chunks are under way
-        BulkWrite,  // as Bulk, with a lower bound of its own
+        Plain,      // retried until command-timeout, but never after an unknown outcome
+        Patient,    // retried for longer, and also after an unknown outcome
+        Bulk,       // like Patient, but waits while many chunks are in flight
+        BulkWrite,  // like Bulk, but with a smaller limit of its own
     };
     using Replied = std::move_only_function<void(const kv::Reply&)>;
-    // After a try with an unknown outcome, a failure is reported as unknown too. A Bulk command is
-    // dropped without a reply if `is_wanted` returns false before it is sent.
+    // After an attempt with an unknown outcome, a failure is reported as unknown too. A Bulk
+    // command is dropped without a reply if `is_wanted` returns false before it is sent.
     void send(kv::Command command, Manner manner, Replied replied,
               std::move_only_function<bool()> is_wanted = nullptr);
     port::Shard& shard() const { return gateway_.shard; }
-    // True if a stream that holds so many chunks may take one more.
+    // Returns true if a stream that holds `chunks` chunks may take one more.
     bool has_room(size_t chunks) const;
 
     struct Figures {
@@ -59,7 +59,7 @@ public:
         Gauge &uploads, &downloads;
     };
     Figures figures;
-    size_t held_chunks = 0;  // by all streams of the shard
+    size_t held_chunks = 0;  // the total of all streams of this shard
 
 private:
     struct Sending;

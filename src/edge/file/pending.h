@@ -1,8 +1,8 @@
 // edge/file/pending.h: an operation on files that has not begun yet. A coroutine awaits
 // it, and other code calls then().
 // 1. The callback runs at most once, and never inside then().
-// 2. It does not run if the gateway, or the Upload or Download that made it, is destroyed first.
-// 3. A coroutine may be destroyed while it awaits one.
+// 2. The callback does not run if the gateway, Upload or Download is destroyed first.
+// 3. A coroutine may be destroyed while it awaits the operation.
 // Threading: one shard.
 #pragma once
 

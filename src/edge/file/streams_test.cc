@@ -1,4 +1,4 @@
-// Uploads and downloads against the real evaluation, with replies that the test loses or holds.
+// Tests uploads and downloads against the real file facet, with lost and delayed replies.
 #include <gtest/gtest.h>
 
 #include "edge/file/download.h"
@@ -27,7 +27,7 @@ struct FileGroups : execute::Strategy, file::Bench {
     std::function<void(const kv::Command&, kv::Reply&)> spoil;
     bool holds_chunks = false;
     std::vector<execute::Completion> held;
-    std::map<int64_t, int> asked;  // by call
+    std::map<int64_t, int> asked;  // the number of requests, by call number
 };
 
 struct FileStreams : testing::Test {
@@ -39,7 +39,7 @@ struct FileStreams : testing::Test {
     }
     void TearDown() override { EXPECT_EQ(files->held_chunks, 0u); }
 
-    // Nothing if it has not ended within the time.
+    // Runs the operation and returns its outcome, or nothing if it does not end within `time`.
     template <typename T>
     std::optional<file::Outcome<T>> wait(Pending<T> pending, Duration time = seconds(40)) {
         const auto outcome = std::make_shared<std::optional<file::Outcome<T>>>();

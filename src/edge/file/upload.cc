@@ -9,7 +9,7 @@ namespace {
 
 constexpr Duration kBlobRenewal = milliseconds(file::kBlobLeaseMs / 6);
 
-// Whatever became of a chunk, no object has appeared.
+// Before the commit no object exists, so an unknown outcome is reported as Unavailable.
 file::Failure failure_before_commit(const kv::Reply& reply) {
     if (reply.kind == kv::Reply::Kind::Nil) return file::failure_of(file::Refusal::Expired);
     file::Failure failure = file::failure_in(reply);
@@ -28,7 +28,7 @@ public:
     Stream(const Stream&) = delete;
     ~Stream();
 
-    // `done` runs when the piece is taken. With another goal than Room, it also waits until all
+    // `done` runs when the piece is buffered. Unless the goal is Room, it also waits until all
     // chunks are stored.
     void take(Bytes piece, Goal goal, Done done);
     template <typename Question>
@@ -83,7 +83,7 @@ void Upload::Stream::take(Bytes piece, Goal goal, Done done) {
     });
 }
 
-// A small upload gets a small buffer, and a large one its whole chunk at once.
+// A small upload gets a small buffer. A large upload allocates each whole chunk at once.
 void Upload::Stream::fill_buffer() {
     const size_t taken = std::min(piece_.size(), chunk::kChunkBytes - buffer_.size());
     if (taken == 0) return;
@@ -118,7 +118,7 @@ void Upload::Stream::advance() {
     failure_ ? done(std::unexpected(*failure_)) : done(file::Nothing());
 }
 
-// A blob whose answer is lost ends with its lease.
+// Opens a blob. If the reply is lost, the unused blob is deleted when its lease expires.
 void Upload::Stream::open() {
     if (std::exchange(is_opening_, true)) return;
     files_.send(file::command_of(file::OpenBlob()), Files::Manner::Patient,
@@ -141,7 +141,7 @@ void Upload::Stream::open() {
                 });
 }
 
-// Only the commit decides whether the lease has held. This spares the client the rest of its body.
+// Fails early on an expired lease, to save the client's time. The commit makes the binding check.
 void Upload::Stream::renew() {
     renewal_.start(kBlobRenewal, [this] { renew(); });
     files_.send(file::renew_blob(blob_), Files::Manner::Plain,
@@ -170,7 +170,7 @@ void Upload::Stream::send_chunk() {
         [self = anchor_.weak()] { return self.get() != nullptr; });
 }
 
-// The store knows the repetition of a commit by its blob.
+// The store recognises a repeated commit by its blob, so only a commit with a blob is repeated.
 template <typename Question>
 void Upload::Stream::commit(const Question& question,
                             Pending<typename Question::Answer>::Done done) {

@@ -5,8 +5,8 @@
 //     const file::Entry entry = CO_TRY(co_await upload.finish(file::Commit{.path = path}));
 //
 // 1. The caller has one operation under way at a time. After a failure, all later ones fail.
-// 2. Nothing is visible before finish(). To destroy an unfinished upload discards its chunks.
-// 3. The bucket is first checked by finish(). A door asks FindBucket before it takes a long body.
+// 2. Nothing is visible before finish(). Destroying an unfinished upload discards its chunks.
+// 3. Only finish() checks the bucket. A door should ask FindBucket before it reads a long body.
 // Threading: one shard.
 #pragma once
 
@@ -20,11 +20,11 @@ public:
     Upload(const Upload&) = delete;
     ~Upload();
 
-    // A piece may have any size. It completes when the upload has room for the next piece.
+    // Appends a piece of any size. Completes when the upload has room for the next piece.
     Pending<file::Nothing> write(Bytes piece);
     Pending<file::Entry> finish(file::Commit commit);
     Pending<file::Part> finish(file::CommitPart commit);
-    // The sum of all pieces.
+    // Returns the total size of the pieces written so far.
     uint64_t bytes() const;
 
 private:

@@ -5,7 +5,7 @@
 namespace asterias::edge_collector {
 namespace {
 
-// Work that comes in a steady stream is gathered for so long.
+// A round starts this long after wake(), so that it handles new work in batches.
 constexpr Duration kGathering = milliseconds(20);
 constexpr Duration kPauseAfterFailure = seconds(1);
 
@@ -18,7 +18,7 @@ void Chore::wake() {
     if (!std::exchange(is_busy_, true)) timer_.start(kGathering, [this] { begin_round(); });
 }
 
-// Only the command of a client may create the keyspace. Else a drop would be undone at once.
+// Sends nothing while @files is missing, because a command would recreate a dropped keyspace.
 void Chore::begin_round() {
     is_woken_ = false;
     const std::optional<NodeId> leader = gateway_.about.feed->leader_of(kv::Facet::Files);

@@ -1,6 +1,6 @@
-// edge/file/collector/chore.h: one kind of work that @files lists. A round reads the list, and does
-// some of it. Rounds follow each other until one finds nothing, and the next begins with a wake().
-// Threading: one shard.
+// edge/file/collector/chore.h: one kind of background task that the keyspace @files lists. A round
+// reads the list and does some of the work. Rounds repeat until one finds no work, and wake()
+// starts them again. Threading: one shard.
 #pragma once
 
 #include "edge/file/files.h"
@@ -19,7 +19,7 @@ public:
 protected:
     enum class Next : uint8_t { Rest, GoOn, Pause };
     virtual file::ReadChores question() const { return {}; }
-    // It leads to one call of end_round().
+    // Does the work of one round. Must lead to exactly one call of end_round().
     virtual void work(file::Chores chores) = 0;
     void end_round(Next next);
     // `replied` does not run if this object is destroyed first.

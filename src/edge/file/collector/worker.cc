@@ -1,5 +1,5 @@
-// The worker that deletes the chunks of garbage, and puts the messages about new files into their
-// queues. It works while this node leads @files. Two nodes that both believe they lead do no harm.
+// The worker that deletes unused chunks and delivers the messages about new files to their queues.
+// It runs while this node leads @files. It is harmless if two nodes both believe that they lead.
 #include "edge/shared/worker.h"
 
 #include "edge/file/collector/chore.h"
@@ -11,7 +11,7 @@ namespace {
 
 static_assert(file::kGarbagePage <= chunk::kDroppedMax);
 
-// Drops the oldest blobs in all groups at once, and forgets those that have no chunk left in any.
+// Deletes the chunks of the oldest garbage blobs in all groups, then forgets the emptied blobs.
 class Sweep final : public Chore {
 public:
     explicit Sweep(edge::Context& gateway)
@@ -66,13 +66,13 @@ private:
     }
 
     std::vector<file::Garbage> garbage_;
-    std::vector<bool> is_left_;  // a group may still have chunks of that garbage
+    std::vector<bool> is_left_;  // per entry of garbage_: a group may still have its chunks
     size_t owed_ = 0;
     bool has_failed_ = false;
     Counter& collected_;
 };
 
-// Moves messages from the outboxes, one after the other, so a full queue delays no other one.
+// Moves messages from outboxes to queues. Outboxes take turns, so a full queue blocks no other.
 class Courier final : public Chore {
 public:
     explicit Courier(edge::Context& gateway)
@@ -108,7 +108,7 @@ private:
                 has_moved_ = true;
             } else if (own.messages.size() > 1 &&
                        gateway_.about.feed->leader_of(kv::Facet::Files)) {
-                // The queue may have room for fewer.
+                // Retry with fewer messages, for which the queue may still have room.
                 own.messages.resize((own.messages.size() + 7) / 8);
                 return deliver(std::move(own));
             }
@@ -117,7 +117,7 @@ private:
     }
 
     std::string after_queue_;
-    bool has_moved_ = false;  // since the first outbox had its turn
+    bool has_moved_ = false;  // a message has moved during this pass over the outboxes
     Counter& delivered_;
 };
 
