@@ -1,4 +1,4 @@
-// FLOW.WAIT and FLOW.RESULT wait for the bell of their run.
+// FLOW.WAIT and FLOW.RESULT block until the store sends a notification about their run.
 #include "edge/shared/feature.h"
 
 #include "facet/flow/requests.h"

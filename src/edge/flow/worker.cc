@@ -1,7 +1,7 @@
-// The worker takes tasks from the store, and gives it their reports (facet/flow/work.h).
-// 1. One exchange is under way at a time, and takes all that has come meanwhile.
-// 2. It begins one when the bell rings, when a task ends, and to renew its claims. So a worker
-//    without tasks has no timer, and one without the keyspace @flows sends nothing.
+// The worker fetches tasks from the store and reports their results (facet/flow/work.h).
+// 1. One exchange with the store runs at a time, and carries the reports that have accumulated.
+// 2. An exchange starts on a notification, when a task ends, and to renew claims. So an idle worker
+//    has no timer, and a worker sends nothing while the keyspace @flows is missing.
 #include "edge/shared/worker.h"
 
 #include "edge/flow/limits.def"
@@ -15,7 +15,7 @@ constexpr size_t kHeldBytesMost = 64 * 1024 * 1024, kReportsBytesGoal = 1024 * 1
 constexpr size_t kTasksOfExchange = 128, kReportsOfExchange = 256, kDefinitionsKept = 64;
 constexpr Duration kExchangeTime = seconds(2), kExchangeAgain = milliseconds(100);
 constexpr Duration kRenewalAge = milliseconds(flow::kClaimMs / 4), kRenewalLook = kRenewalAge / 2;
-const execute::StreamId kWorkerStream(UINT64_MAX - 1);  // those of clients count from 1
+const execute::StreamId kWorkerStream(UINT64_MAX - 1);  // clients' stream IDs start at 1
 
 size_t bytes_of(const flow::Report& report) {
     return report.result ? report.result->body.size() + 512 * report.result->headers.size() : 0;
@@ -47,14 +47,14 @@ private:
 
     bool wants_tasks_ = false, is_first_ = true, is_exchanging_ = false, is_closing_ = false;
     bool looks_at_claims_ = false;
-    std::map<flow::Claim, Instant> running_;  // with the time of the last renewal
+    std::map<flow::Claim, Instant> running_;  // the time of each claim's last renewal
     std::deque<flow::Report> reports_;
     size_t reports_bytes_ = 0;
-    std::map<Bytes, std::expected<flow::Definition, json::Mistake>> definitions_;  // by text
+    std::map<Bytes, std::expected<flow::Definition, json::Mistake>> definitions_;  // by source
     Runner runner_;
     edge::Timer again_{gateway_.shard}, renewal_{gateway_.shard};
     Gauge &running_gauge_, &stuck_gauge_;
-    std::vector<Counter*> attempts_;  // by outcome
+    std::vector<Counter*> attempts_;  // one counter per outcome
     edge::Anchor<FlowWorker> anchor_{*this};
 };
 
@@ -72,7 +72,7 @@ FlowWorker::FlowWorker(edge::Gateway& gateway)
             "outcome=\"" + std::string(outcome) + "\""));
 }
 
-// If a step is not reported in time, another worker receives it when its claim ends.
+// If a step is not reported in time, another worker receives it when the claim expires.
 port::Task<> FlowWorker::close() {
     is_closing_ = true;
     co_await edge::drain_while(
@@ -120,7 +120,7 @@ void FlowWorker::exchange() {
                            bytes < kReportsBytesGoal;)
         bytes += bytes_of(next.reports.emplace_back(reports_[next.reports.size()]));
     add_renewals(next);
-    // When the subscription opens again, it asks for tasks.
+    // While unsubscribed, the worker requests no tasks. It asks when the subscription reopens.
     const bool asks = wants_tasks_ && next.room > 0 && is_subscribed();
     if (next.reports.empty() && next.renewals.empty() && !asks) return;
     is_exchanging_ = true;
@@ -151,7 +151,7 @@ void FlowWorker::on_exchanged(const flow::Exchange& sent, Instant sent_at, const
     exchange_soon();
 }
 
-// After a pause of this node, another worker may have the tasks, or may have compensated them.
+// Skips expired claims: after a stall, another worker may have taken or compensated the tasks.
 void FlowWorker::begin(const flow::Tasks& given, Instant claimed_at) {
     if (gateway_.now() - claimed_at >= milliseconds(flow::kClaimMs)) return;
     if (definitions_.size() > kDefinitionsKept) definitions_.clear();
@@ -167,7 +167,7 @@ void FlowWorker::begin(const flow::Tasks& given, Instant claimed_at) {
             on_ended(flow::report_of(task.claim, flow::Outcome::Busy, edge::kNotServing), false);
         else if (known->second)
             runner_.run(*known->second, task);
-        else  // a node of a later version may be able to run it
+        else  // the definition is unreadable here, but a newer node may be able to run it
             on_ended(flow::report_of(task.claim, flow::Outcome::Busy,
                                      flow::error_text(known->second.error())),
                      false);
