@@ -1,4 +1,4 @@
-// JOB.LOGS with WAIT waits for the bell of its job.
+// JOB.LOGS with WAIT blocks until the store sends a notification about the job.
 #include "edge/shared/feature.h"
 
 #include "facet/job/requests.h"

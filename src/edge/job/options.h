@@ -1,4 +1,4 @@
-// edge/job/options.h: the settings with which a node runs programs.
+// edge/job/options.h: the settings with which a node runs jobs.
 #pragma once
 
 #include <functional>
@@ -15,28 +15,28 @@ class Launcher;
 
 namespace asterias::edge_job {
 
-// The cluster, as this node knows it now.
+// This node's current view of the cluster.
 struct Membership {
-    std::vector<uint64_t> nodes;  // ascending
-    bool is_drained = false;      // this node
+    std::vector<uint64_t> nodes;  // node IDs, in ascending order
+    bool is_drained = false;      // this node is drained
 };
 
 struct Options {
     bool is_on = false;            // jobs
-    uint64_t memory_bytes = 0;     // jobs-memory; 0: half of what the process may use
+    uint64_t memory_bytes = 0;     // jobs-memory, or 0 for half of the process's memory limit
     uint32_t copies_max = 64;      // jobs-copies-max
-    std::string paths{};           // jobs-paths, with commas
+    std::string paths{};           // jobs-paths, separated by commas
     std::string user = "nobody";   // jobs-user
     uint32_t nice = 10;            // jobs-nice
     Duration lease = seconds(15);  // jobs-lease
 
-    // No settings. Without a launcher, the node runs no programs.
+    // The members below are not settings. Without a launcher, the node runs no jobs.
     std::shared_ptr<port::Launcher> launcher{};
-    std::string host{};  // at which others reach the ports of programs
+    std::string host{};  // the host at which others reach the ports of jobs
     std::function<Membership()> membership{};
 };
 
-// The paths of the setting jobs-paths, without slashes at their ends. Errors: InvalidArgument.
+// Splits the setting jobs-paths into paths without trailing slashes. Errors: InvalidArgument.
 Result<std::vector<std::string>> read_paths(std::string_view setting);
 
 }  // namespace asterias::edge_job

@@ -1,9 +1,9 @@
-// The runner offers the room of its node to the store, and obeys its orders (facet/job/work.h).
-// 1. It begins an exchange when its bell rings, when a copy has news, and to renew its lease.
-// 2. Without the keyspace @jobs it sends nothing. A node without --jobs tells each leader so once.
-// 3. The deadline of its copies counts from the sending of the last exchange that was answered.
-// 4. Their sandboxes freeze them at the deadline. The runner ends them when it has been awake for
-//    so long without an answer. So they go on if the whole cluster has stood still.
+// The runner offers this node's capacity to the store, and runs its orders (facet/job/work.h).
+// 1. An exchange starts on a notification, when a job copy has a report, and to renew the lease.
+// 2. Nothing is sent while @jobs is missing. A node without --jobs reports that once per leader.
+// 3. The deadline of the copies counts from the moment when the last answered exchange was sent.
+// 4. Sandboxes freeze the copies at the deadline. The runner kills them only after it has itself
+//    run that long without an answer, so they survive a stall of the whole cluster.
 #include <ranges>
 
 #include "base/mutant.h"
@@ -17,13 +17,13 @@ namespace asterias::edge_job {
 namespace {
 
 constexpr int kRenewalsOfLease = 5;
-// Together these bound the output that a node puts into the store in a second.
+// These two constants limit how much job output a node writes to the store per second.
 constexpr size_t kOutputBytesGoal = size_t{256} * 1024;
 constexpr Duration kOutputPause = milliseconds(40);
 constexpr Duration kRunnerTime = seconds(2), kRunnerAgain = milliseconds(100);
 constexpr Duration kRunnerCloseLook = milliseconds(10);
 constexpr const char* kLostContact = "its node has lost contact with the cluster (jobs-lease)";
-const execute::StreamId kRunnerStream(UINT64_MAX - 800);  // those of clients count from 1
+const execute::StreamId kRunnerStream(UINT64_MAX - 800);  // clients' stream IDs start at 1
 
 class Runner final : public edge::BellWorker {
 public:
@@ -80,7 +80,7 @@ Runner::Runner(edge::Gateway& gateway, Options options)
           "asterias_job_failures_total",
           "Copies of jobs on this node that have ended with an exit code other than 0.")) {}
 
-// If the store does not hear of it in time, the copies move when the lease ends.
+// Stops the copies. If the store is not told in time, it moves them when the lease expires.
 port::Task<> Runner::close() {
     is_closing_ = true;
     const Duration grace = copies_.empty() ? Duration() : seconds(kCloseSecondsMax);
@@ -105,7 +105,7 @@ void Runner::exchange_in(Duration delay) {
         timer_.start(std::max(Duration(), *next_at_ - gateway_.now()), [this] { exchange(); });
 }
 
-// The copies take turns to be the first, so that a loud one does not keep the others waiting.
+// The copies take turns at reporting first, so that one with much output cannot starve the rest.
 void Runner::add_reports(job::Exchange& exchange) {
     size_t left = kOutputBytesGoal;
     auto at = copies_.upper_bound(last_served_);
@@ -168,7 +168,7 @@ void Runner::on_exchanged(Instant sent_at, const kv::Reply& reply) {
     exchange_in(given->has_more || has_news ? kOutputPause : sent_at + renewal - gateway_.now());
 }
 
-// A node that has begun to close starts nothing. The store takes back what it does not report.
+// A closing node starts no copies. The store reassigns any copy that the node does not report.
 void Runner::obey(const job::Orders& given, Instant deadline) {
     std::set<uint64_t> tickets;
     for (const job::Order& order : given.orders)
