@@ -1,5 +1,5 @@
-// DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. The settings of a broker are those of
-// its node, and Kafka's clients can only read them.
+// DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. A broker reports the settings of its
+// node, which Kafka clients can read but not change.
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
 #include "edge/kafka/listing.h"
@@ -28,7 +28,7 @@ struct Edit {
 struct Resource {
     int8_t type = 0;
     Bytes name{};
-    std::vector<Bytes> asked{};  // none means all
+    std::vector<Bytes> asked{};  // the requested settings, or empty for all
     std::vector<Edit> edits{};
 };
 
@@ -49,7 +49,7 @@ std::vector<Shown> settings_of(const Options& options) {
             {"num.partitions", std::to_string(options.default_partitions), Source::Broker}};
 }
 
-// The references outlive the task.
+// Fills `shown` with the settings of the resource. The references must outlive the task.
 port::Task<Fault> look_at(Exchange& exchange, const Resource& resource, std::vector<Shown>& shown) {
     if (exchange.out.size() > kDescribedBytesMax)
         co_return Fault{Code::PolicyViolation,
@@ -82,7 +82,7 @@ std::vector<std::string> items_in(std::string_view list) {
     return items;
 }
 
-// Only one setting is a list.
+// Applies one edit. APPEND and SUBTRACT work only on cleanup.policy, the only list setting.
 Result<> apply_edit(topic::Settings& settings, const Edit& edit) {
     const std::string_view name = edit.name.view();
     if (edit.operation == Operation::Delete || !edit.value) return topic::unset(settings, name);
@@ -101,7 +101,7 @@ Result<> apply_edit(topic::Settings& settings, const Edit& edit) {
     return topic::set(settings, name, list);
 }
 
-// The references outlive the task.
+// Applies the edits of one resource. The references must outlive the task.
 port::Task<Fault> configure(Exchange& exchange, const Resource& resource, edge::Topics::Mode mode) {
     if (resource.type != kTopicResource)
         co_return Fault{

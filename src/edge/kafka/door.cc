@@ -30,7 +30,7 @@ Parts::Parts(edge::Gateway& owner, Options settings, port::Scope& tasks)
       wrong_passwords(owner.log.named("kafka")),
       scope(tasks) {}
 
-// The protocol has no way to tell the client.
+// Logs the reason for a disconnect, because the protocol cannot send it to the client.
 void Parts::report_closed(const port::PeerIdentity& peer, std::string_view why) {
     metrics.errors.add();
     gateway.recorder.count_refusal(why);
@@ -49,7 +49,7 @@ void Parts::report_refusal(const port::PeerIdentity& peer, std::string_view why)
 
 namespace {
 
-// An alert of TLS, from which Kafka's clients conclude that the port needs it.
+// A TLS alert, from which Kafka clients conclude that the port requires TLS.
 constexpr std::string_view kNeedsTls{"\x15\x03\x03\x00\x02\x02\x50", 7};
 
 class KafkaDoor final : public edge::Door {
@@ -101,7 +101,7 @@ private:
     edge::Connections<Connection> connections_{
         parts_.gateway.shard, parts_.options, {kConnectionsMax}};
     std::unique_ptr<port::Listener> listener_;
-    port::Scope scope_;  // after a crash it destroys its tasks, which use the members above
+    port::Scope scope_;  // declared last, because its tasks use the members above
 };
 
 }  // namespace

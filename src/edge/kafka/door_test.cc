@@ -1,4 +1,4 @@
-// The time-outs, budgets, rates and error codes of the door, in simulated time.
+// Tests the door's timeouts, budgets, rates and error codes in simulated time.
 #include "edge/kafka/door.h"
 
 #include <gtest/gtest.h>
@@ -19,12 +19,12 @@ using kafka::Code;
 constexpr int kProduce = 0, kOffsetCommit = 8, kOffsetFetch = 9, kHeartbeat = 12,
               kDescribeGroups = 15, kApiVersions = 18;
 
-// Version 0, without a client ID.
+// Builds a request of version 0, without a client ID.
 std::string request_of(int api, const std::string& body = "") {
     return big_endian(10 + body.size(), 4) + big_endian(api, 2) + std::string(8, '\0') + body;
 }
 
-// It takes what has arrived, and then waits until it is woken.
+// A slow client. It reads the bytes that have arrived, then pauses until the test resumes it.
 struct Sipper : sim::Collector {
     port::Consumed on_data(const Bytes& available) override {
         bytes += available.size();
@@ -36,7 +36,7 @@ struct Sipper : sim::Collector {
 
 struct KafkaDoorTest : edge::DoorBench {
     void open() { DoorBench::open(make_door); }
-    // The client has sent all but the end of a large request.
+    // Connects a client that sends a large request except for its last bytes.
     sim::Collector& hold() {
         sim::Collector& client = connect();
         say(client, big_endian(kLarge, 4) + std::string(kLarge - 1000, '\0'), seconds(1));
@@ -142,7 +142,7 @@ TEST_F(KafkaDoorTest, TheRequestsOfAllConnectionsOfAUserKeepItsRate) {
     EXPECT_EQ(answered(), 100);
 }
 
-// What the store answers to the commands of one request decides the code in its response.
+// Tests how the store's replies map to the error code of a Kafka response.
 struct KafkaCodeTest : KafkaDoorTest {
     static std::string text(const std::string& value) {
         return big_endian(value.size(), 2) + value;
@@ -182,7 +182,7 @@ TEST_F(KafkaCodeTest, AConsumerAsksTheSameNodeForItsOffsetsAgain) {
               Code::CoordinatorLoadInProgress);
 }
 
-// librdkafka takes a commit for successful unless all of its partitions fail.
+// librdkafka treats a commit as successful unless all of its partitions fail.
 TEST_F(KafkaCodeTest, ALargeCommitWhoseSecondPartIsInDoubtFailsForAllPartitions) {
     constexpr int32_t kPartitions = consumer::kOffsetsMax + 1;
     open();
@@ -201,7 +201,7 @@ TEST_F(KafkaCodeTest, ALargeCommitWhoseSecondPartIsInDoubtFailsForAllPartitions)
     }
     std::string request = request_of(kOffsetCommit, text("g") + big_endian(1, 4) + text("m") +
                                                         big_endian(0, 8) + one_topic + offsets);
-    request[7] = 2;  // the version
+    request[7] = 2;  // the API version
     const std::string response = response_to(request, seconds(1));
     EXPECT_EQ(parts, 2);
     EXPECT_TRUE(response.ends_with(one_topic + codes));

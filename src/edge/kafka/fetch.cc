@@ -1,4 +1,4 @@
-// Fetch. It reads all groups at once, and reads a group again when the bell of a topic rings there.
+// Fetch. It reads all log groups in parallel, and rereads a group that reports new records.
 // The door keeps no fetch sessions, so clients name all their partitions in each request.
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
@@ -7,8 +7,8 @@
 
 namespace asterias::edge_kafka {
 
-// A consumer at the end of all its partitions. It goes on listening between two fetches, so the
-// next one reads only the groups whose bells have rung, and idle groups stay quiet.
+// The state of a consumer that has read all its partitions to the end. It stays subscribed between
+// fetches, so the next fetch reads only the groups with new records, and idle groups stay quiet.
 struct Resting {
     explicit Resting(Exchange& exchange)
         : wait(exchange.parts.bells, exchange.line->id, exchange.line->is_gone),
@@ -21,13 +21,13 @@ struct Resting {
 
 namespace {
 
-// No bell rings when the first offset of a partition moves, so positions are read again in time.
+// Cached positions expire after this time, because a change of the first offset is not notified.
 constexpr Duration kRestTime = seconds(30);
-// A fetch that waits less than this could end before a bell that is under way.
+// A fetch with a shorter wait skips the cache, because it could miss a notification in flight.
 constexpr Duration kRestingWaitMin = milliseconds(100);
 constexpr size_t kRestingSlotsMax = 4096;
 
-// A fetch that has some records, but not enough, reads them again no more often than this.
+// A fetch that has some records, but fewer than its minimum, rereads at most at this interval.
 constexpr Duration kGatherTime = milliseconds(20);
 constexpr Duration kBudgetLook = milliseconds(2);
 
@@ -59,7 +59,7 @@ void take_fetched(const Share& share, const kv::Reply& reply) {
     }
 }
 
-// The references outlive the task.
+// Reads the partitions of all shares in parallel. The references must outlive the task.
 port::Task<> read_shares(Exchange& exchange, const FetchTerms& terms,
                          std::vector<const Share*> shares) {
     Parts& parts = exchange.parts;
@@ -82,7 +82,7 @@ bool is_at_end(const Slot& slot, const topic::Position& position, const FetchTer
     return !slot.fault && slot.at == (terms.reads_committed ? position.stable : position.end);
 }
 
-// True if the slots are those that rest. They then have their last positions.
+// Returns true if the fetch continues exactly where `resting` ended, and restores the positions.
 bool resume(const Resting& resting, const FetchTerms& terms, Instant now, Slots& slots) {
     if (terms.bytes_min == 0 || terms.deadline - now < kRestingWaitMin ||
         now - resting.read_at > kRestTime || slots.all.size() != resting.positions.size())
@@ -98,7 +98,7 @@ bool resume(const Resting& resting, const FetchTerms& terms, Instant now, Slots&
     return true;
 }
 
-// False if a slot is not at its end.
+// Saves the positions in `resting`. Returns false for too many slots, or one with unread records.
 bool rest(Resting& resting, const FetchTerms& terms, const Slots& slots) {
     if (slots.all.size() > kRestingSlotsMax) return false;
     Bytes name;
@@ -110,7 +110,7 @@ bool rest(Resting& resting, const FetchTerms& terms, const Slots& slots) {
     return true;
 }
 
-// The references outlive the task.
+// Reads until the fetch has enough bytes or times out. The references must outlive the task.
 port::Task<> gather(Exchange& exchange, const FetchTerms& terms, Slots& slots, Wait& wait,
                     bool is_resumed) {
     const std::vector<Share> shares = slots.shares(topic::kCallPartitionsMax);
@@ -143,8 +143,8 @@ port::Task<> gather(Exchange& exchange, const FetchTerms& terms, Slots& slots, W
     }
 }
 
-// Each group has kept the limit by itself. The first batch of the response stays in any case, so
-// that a consumer always makes progress.
+// Applies the size limit to the whole response, because each group checked only its own part. The
+// first batch is always kept, so that a consumer always makes progress.
 size_t cut_to_limit(Slots& slots, size_t bytes_max) {
     size_t total = 0;
     for (Slot& slot : slots.all) {
@@ -171,7 +171,7 @@ void write_fetched(Exchange& exchange, const Slots& slots, bool reads_committed)
         reads_committed ? out.count(slot.aborted.size()) : out.null_array();
         for (size_t i = 0; reads_committed && i < slot.aborted.size(); ++i)
             out.i64(slot.aborted[i].producer).i64(slot.aborted[i].first_offset);
-        if (exchange.version >= 11) out.i32(-1);  // no other broker is preferred
+        if (exchange.version >= 11) out.i32(-1);  // no preferred read replica
         out.bytes(slot.batches.bytes);
     });
 }
@@ -180,7 +180,7 @@ void write_fetched(Exchange& exchange, const Slots& slots, bool reads_committed)
 
 port::Task<> serve_fetch(Exchange& exchange) {
     kafka::Reader& in = exchange.in;
-    in.i32();  // the ID of a replica
+    in.i32();  // skip the replica ID
     const FetchTerms terms{
         .deadline = exchange.now() + std::min<Duration>(milliseconds(size_in(in)), kFetchWaitMax),
         .bytes_min = std::min(size_in(in), topic::kFetchBytesMax / 4),
@@ -189,9 +189,9 @@ port::Task<> serve_fetch(Exchange& exchange) {
     const int32_t session = exchange.version >= 7 ? in.i32() : 0;
     const int32_t session_epoch = exchange.version >= 7 ? in.i32() : 0;
     Slots slots(in, [&](Slot& slot) {
-        if (exchange.version >= 9) in.i32();  // the epoch of the leader
+        if (exchange.version >= 9) in.i32();  // skip the leader epoch
         slot.at = in.i64();
-        if (exchange.version >= 5) in.i64();  // the first offset of a replica
+        if (exchange.version >= 5) in.i64();  // skip the replica's log start offset
         slot.bytes = size_in(in);
     });
     if (!in.ok()) co_return;

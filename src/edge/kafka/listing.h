@@ -1,4 +1,4 @@
-// edge/kafka/listing.h: the list of topics (edge/topic), for coroutines.
+// edge/kafka/listing.h: lets coroutines read and change the list of topics (edge/topic).
 #pragma once
 
 #include "edge/kafka/exchange.h"
@@ -7,7 +7,7 @@
 
 namespace asterias::edge_kafka {
 
-// `call` receives edge::Topics and the callback to pass to it. `parts` outlives the task.
+// Runs `call(topics, callback)` and awaits the callback's result. `parts` must outlive the task.
 template <typename T, typename Call>
 port::Task<Result<T>> ask_topics(Parts& parts, Call call) {
     struct Asked {
@@ -26,9 +26,9 @@ port::Task<Result<T>> ask_topics(Parts& parts, Call call) {
     co_return std::move(asked.result);
 }
 
-// For a change of the list. `invalid` is the code for a refused argument.
+// Maps the result of a topic change to a Kafka error. `invalid` is the code for a bad argument.
 Fault fault_of(const Result<edge::TopicPtr>& result, Code invalid);
-// The fault if no topic can have the name, or if the user may not run `command` on it.
+// Returns an error if the topic name is invalid, or if the user may not run `command` on it.
 Fault check_change(Exchange& exchange, resp::CommandId command, const Bytes& name);
 
 inline edge::Topics::Mode mode_of(bool only_validates) {

@@ -1,6 +1,6 @@
-// Metadata. A partition names the leader of its group as its only replica, because clients use
-// nothing else, and the copies are not Kafka's to place. It has no leader epoch: no uncommitted
-// record is ever shown, so a consumer never has to look for a truncation.
+// Metadata. Each partition lists its group's leader as the only replica, because clients use only
+// the leader, and Kafka's tools cannot place replicas here. There is no leader epoch: consumers
+// never see uncommitted records, so they never have to detect a truncation.
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
 #include "edge/kafka/listing.h"
@@ -9,7 +9,7 @@
 namespace asterias::edge_kafka {
 namespace {
 
-// Further unknown topics of one request are created when the client asks again.
+// One request creates at most this many topics. The rest are created when the client retries.
 constexpr size_t kCreatedMax = 16;
 
 struct Described {
@@ -19,7 +19,7 @@ struct Described {
     bool is_doubtful = false;  // the list of topics could not be read
 };
 
-// The references outlive the task.
+// Creates a topic with the default number of partitions. The references must outlive the task.
 port::Task<> create_on_first_use(Exchange& exchange, Described& one) {
     const topic::Topic wanted{
         .name = one.name,
@@ -37,7 +37,7 @@ port::Task<> create_on_first_use(Exchange& exchange, Described& one) {
                                                   : Code::LeaderNotAvailable;
 }
 
-// The exchange outlives the task.
+// The exchange must outlive the task.
 port::Task<std::vector<Described>> describe_named(Exchange& exchange, std::vector<Bytes> names,
                                                   bool may_create) {
     std::vector<Described> all;
@@ -75,13 +75,13 @@ port::Task<std::vector<Described>> describe_named(Exchange& exchange, std::vecto
     co_return all;
 }
 
-// The exchange outlives the task.
+// Describes all topics that the user may see. The exchange must outlive the task.
 port::Task<std::vector<Described>> describe_all(Exchange& exchange) {
     const auto found = co_await ask_topics<std::vector<edge::TopicPtr>>(
         exchange.parts, [](auto& topics, auto done) { topics.list(std::move(done)); });
     std::vector<Described> all;
     if (!found) {
-        // The response has no place for this error, and an empty list would be wrong.
+        // Disconnect: the response has no field for this error, and an empty list would be wrong.
         exchange.has_response = false;
         exchange.closes = "the list of topics cannot be read: " + found.error().context;
         co_return all;
@@ -91,7 +91,7 @@ port::Task<std::vector<Described>> describe_all(Exchange& exchange) {
     co_return all;
 }
 
-// Kafka's operations on a topic that the user may run, as bits.
+// Returns a bit mask of the Kafka ACL operations that the user may run on the topic.
 int32_t operations_on(const Exchange& exchange, std::string_view name) {
     using enum resp::CommandId;
     using kafka::AclOperation;
@@ -123,7 +123,7 @@ void write_brokers(Exchange& exchange, const std::vector<Broker>& brokers) {
         if (exchange.version >= 1) out.null_text();
     }
     if (exchange.version >= 2) out.text(exchange.parts.gateway.about.cluster);
-    // Any node serves the calls that clients send to the controller.
+    // This node names itself as the controller, because any node can serve those requests.
     if (exchange.version >= 1)
         out.i32(Brokers::serving(brokers, NodeId(exchange.parts.gateway.about.node)).id);
 }
@@ -172,7 +172,7 @@ port::Task<> serve_metadata(Exchange& exchange) {
     else
         all = co_await describe_named(exchange, std::move(*names),
                                       may_create && exchange.parts.options.create_topics == "yes");
-    // Clients forget the brokers that are not named, so a node that is cut off would keep them.
+    // Clients forget unlisted brokers, so a node that is cut off lists those it cannot reach.
     std::vector<Broker> brokers;
     if (std::ranges::any_of(all, &Described::is_doubtful))
         brokers = exchange.parts.brokers.beyond_reach();

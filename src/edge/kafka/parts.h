@@ -1,4 +1,4 @@
-// edge/kafka/parts.h: what the connections of one Kafka door share, and their limits.
+// edge/kafka/parts.h: the state that the connections of one Kafka door share, and their limits.
 #pragma once
 
 #include "edge/kafka/brokers.h"
@@ -9,7 +9,7 @@
 
 namespace asterias::edge_kafka {
 
-// A connection may hold this much even if the door has reached kBuffersBytesMax.
+// A connection may buffer this many bytes even if the door has reached kBuffersBytesMax.
 inline constexpr size_t kSmallBytes = 64 * 1024;
 
 struct Metrics {
@@ -24,7 +24,7 @@ struct Parts {
 
     // Logs why a connection is closed, at most once a second.
     void report_closed(const port::PeerIdentity& peer, std::string_view why);
-    // The same for a cause that a response can tell only by a code.
+    // Logs why a request is refused if the response carries only a code, at most once a second.
     void report_refusal(const port::PeerIdentity& peer, std::string_view why);
 
     edge::Gateway& gateway;
@@ -35,13 +35,13 @@ struct Parts {
     Store store{gateway};
     Bells bells{gateway};
     Brokers brokers{gateway, options, bells};
-    // The memory of requests, from their length until their response, and of unread responses.
+    // The bytes held by unanswered requests, and by responses that clients have not read.
     size_t request_bytes = 0, response_bytes = 0;
-    // The bytes of batches that have been checked in the turn of `checked_at`.
+    // The bytes of batches validated in the event loop turn at the time `checked_at`.
     size_t checked_bytes = 0;
     Instant checked_at{};
     std::optional<Instant> reported_at, refusal_reported_at;
-    // The door stops it together with `bells`, and then awaits it.
+    // The door stops this scope together with `bells`, and then awaits its tasks.
     port::Scope& scope;
 };
 

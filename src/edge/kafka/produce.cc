@@ -1,4 +1,4 @@
-// Produce. Whatever `acks` asks for, a batch is acknowledged when it is on the disks of a quorum.
+// Produce. Regardless of `acks`, a batch is acknowledged once a quorum has it on disk.
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
 #include "edge/kafka/slots.h"
@@ -7,9 +7,9 @@
 namespace asterias::edge_kafka {
 namespace {
 
-// The reply to so many partitions is small enough to be stored for a second delivery.
+// The reply for this many partitions is small enough to be stored for a repeated command.
 constexpr size_t kAppendedMax = 64, kAppendBytes = 1024 * 1024;
-// All connections together check about so many bytes in one turn of the event loop.
+// All connections together validate about this many bytes in one turn of the event loop.
 constexpr size_t kCheckedBytesOfTurn = 4 * 1024 * 1024;
 constexpr Duration kEarlierLook = milliseconds(5);
 
@@ -21,7 +21,7 @@ Fault fault_of_batch(const Error& error) {
             error.context};
 }
 
-// Returns the bytes that it has looked at, or may have.
+// Validates one batch. Returns the number of bytes examined, or an upper bound.
 size_t check_batch(Exchange& exchange, const std::optional<Bytes>& transaction, Slot& slot) {
     const auto head = records::read_head(slot.batches.bytes.view());
     if (head && head->is_transactional &&
@@ -39,7 +39,7 @@ size_t check_batch(Exchange& exchange, const std::optional<Bytes>& transaction, 
     return head && head->codec != records::Codec::None ? records::kInflatedBytesMax : slot.bytes;
 }
 
-// The references outlive the task.
+// The references must outlive the task.
 port::Task<> check_batches(Exchange& exchange, std::optional<Bytes> transaction, Slots& slots) {
     Parts& parts = exchange.parts;
     size_t checked = 0;
@@ -80,7 +80,7 @@ void note_failures(Exchange& exchange, const Slots& slots) {
     }
 }
 
-// The references outlive the task.
+// The references must outlive the task.
 port::Task<> append_batches(Exchange& exchange, std::vector<Share> shares, bool may_overtake) {
     std::vector<kv::Command> commands;
     for (const Share& share : shares) {
@@ -96,11 +96,11 @@ port::Task<> append_batches(Exchange& exchange, std::vector<Share> shares, bool 
         shares[i].take(replies[i]);
 }
 
-// When the earlier requests have ended, it is known which batches overtake none. These are sent
-// again, because the partition may only have forgotten their producer.
-// A batch behind one that has failed for the moment fails in the same way. If librdkafka heard of
-// the gap, it would begin a new epoch, and so store again all batches whose outcome is unknown.
-// The references outlive the task.
+// Handles batches that were refused for a sequence gap, after the earlier requests have ended. If
+// no earlier batch failed, the batch is sent again, because the partition may just have forgotten
+// the producer. Otherwise it gets the earlier batch's temporary error: on a gap error, librdkafka
+// would start a new epoch and duplicate all batches with an unknown outcome. The references must
+// outlive the task.
 port::Task<> settle_gaps(Exchange& exchange, Slots& slots) {
     Line& line = *exchange.line;
     ++line.settling;
@@ -154,7 +154,7 @@ port::Task<> serve_produce(Exchange& exchange) {
     kafka::Reader& in = exchange.in;
     const auto transaction = exchange.version >= 3 ? in.nullable_text() : std::nullopt;
     const int16_t acks = in.i16();
-    in.i32();  // the time-out, in whose place command-timeout holds
+    in.i32();  // skip the timeout, because command-timeout applies instead
     Slots slots(in, [&](Slot& slot) {
         slot.batches.bytes = in.bytes();
         slot.bytes = slot.batches.bytes.size();
@@ -175,7 +175,7 @@ port::Task<> serve_produce(Exchange& exchange) {
     count_batches(exchange.parts, slots);
     if (acks != 0) co_return write_produced(exchange, slots);
     exchange.has_response = false;
-    // As in Kafka, only the end of the connection can tell such a producer of an error.
+    // As in Kafka, a producer with acks=0 learns of an error only by being disconnected.
     for (const Slot& slot : slots.all)
         if (slot.fault)
             exchange.closes = "a batch with acks=0 has failed with Kafka's error " +

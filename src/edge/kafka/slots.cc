@@ -7,7 +7,7 @@ void Slot::take(const topic::Position& answer) {
     fault = {};
     if (answer.refusal != topic::Refusal::None)
         fault = {static_cast<Code>(answer.refusal), std::string(describe(answer.refusal))};
-    // Clients report a batch with the code 46 as delivered.
+    // Avoid code 46 (duplicate sequence), because clients report such a batch as delivered.
     if (answer.refusal == topic::Refusal::EarlierSequence)
         fault.code = Code::OutOfOrderSequenceNumber;
 }

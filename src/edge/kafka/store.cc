@@ -17,7 +17,7 @@ kafka::Fault fault_of(const kv::Reply& reply) {
             return {Code::KafkaStorageError, reply.text.str()};
         case errors::TryAgain:
         case errors::ClusterDown:
-        case errors::Loading:  // ends with the restore of the keyspace
+        case errors::Loading:  // temporary, until the keyspace is restored
             return {Code::NotLeaderOrFollower, reply.text.str()};
         default:
             return {Code::UnknownServerError, reply.text.str()};
@@ -35,7 +35,7 @@ Store::Sent::Sent(Store& store, std::vector<kv::Command> commands, execute::Stre
     owed_ = commands.size();
     edge::Gateway& gateway = store.gateway_;
     for (size_t i = 0; i < commands.size(); ++i) {
-        // A read has no unknown outcome, and Java's consumer fails at REQUEST_TIMED_OUT.
+        // A read defaults to a retriable error, since the Java consumer fails on REQUEST_TIMED_OUT.
         if (!commands[i].is_write()) replies_[i] = kv::Reply::error(edge::kNotServing);
         const size_t bytes = execute::bytes_of(commands[i]);
         gateway.command_budget.charge(bytes);

@@ -10,12 +10,12 @@
 
 namespace asterias::edge_kafka {
 
-// The error of a reply that is not the expected answer, for a partition or a topic.
+// Returns the Kafka error of a partition or topic for a reply that is not the expected answer.
 kafka::Fault fault_of(const kv::Reply& reply);
 
 class Store {
 public:
-    // Commands that have been sent. Await replies() once; it outlives that task.
+    // Commands in flight. Await replies() once. This object must outlive that task.
     class Sent {
     public:
         Sent(Store& store, std::vector<kv::Command> commands, execute::StreamId stream);
@@ -37,12 +37,12 @@ public:
     // Commands with the same stream and group take effect in order.
     execute::StreamId new_stream();
     port::Task<kv::Reply> run(kv::Command command, execute::StreamId stream);
-    // All are under way at once. The replies have the order of the commands.
+    // Runs the commands concurrently. The replies are in the order of the commands.
     port::Task<std::vector<kv::Reply>> run_all(std::vector<kv::Command> commands,
                                                execute::StreamId stream);
-    // The budgets of the gateway are spent, and a new request should wait.
+    // Returns true if the gateway's budgets are exhausted, so that a new request should wait.
     bool is_busy() const;
-    // The door closes. Unanswered commands end as unknown, and later ones are refused.
+    // Called when the door closes. Unanswered commands end as unknown, and later ones are refused.
     void stop();
 
 private:

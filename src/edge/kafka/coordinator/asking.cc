@@ -70,7 +70,7 @@ bool may_use_transactions(Exchange& exchange, std::string_view transactional_id)
     return exchange.permits(resp::CommandId::TopicAppend, users::kWrite, transactional_id);
 }
 
-// The call makes the keyspace, and lets the router find its leader.
+// The Locate call creates @consumers if necessary, and makes the router find its leader.
 port::Task<Coded<Broker>> find_coordinator(Exchange& exchange) {
     const auto located = co_await consult(exchange, consumer::Locate());
     if (!located) co_return std::unexpected(located.error());

@@ -10,11 +10,11 @@
 namespace asterias::edge_kafka {
 namespace {
 
-constexpr size_t kSilencesKeptMost = 1024;  // the others ring again
+constexpr size_t kSilencesKeptMost = 1024;  // further ones are notified again later
 
 bool is_failure(const kv::Reply& reply) { return reply.kind == kv::Reply::Kind::Error; }
 
-// The store outlives the task.
+// Writes a decided transaction's markers, then completes it. The store must outlive the task.
 port::Task<bool> mark_and_complete(Store& store, execute::StreamId stream,
                                    consumer::Decision decision) {
     const records::Producer producer{decision.producer.id, decision.producer.epoch};
@@ -31,9 +31,9 @@ port::Task<bool> mark_and_complete(Store& store, execute::StreamId stream,
     co_return !is_failure(reply);
 }
 
-// The coordinator learns of a transaction before its partitions, and forgets it after them. So one
-// that it does not know is lost, or has ended since the bell. An End changes nothing in that case.
-// The store outlives the task.
+// Aborts an open transaction that the coordinator does not know. The coordinator learns of a
+// transaction before the partitions do, and forgets it last. So an unknown transaction is lost, or
+// has just ended, in which case End changes nothing. The store must outlive the task.
 port::Task<> abort_if_lost(Store& store, execute::StreamId stream, topic::Open open) {
     kv::Command question = consumer::command_of(consumer::ReadDecided{open.transactional_id});
     const kv::Reply reply = co_await store.run(std::move(question), stream);
@@ -59,7 +59,7 @@ public:
             subscribe(topic::log_group(group), {Kind::Prefix, Bytes::literal(topic::kSilenceBell)});
     }
 
-    // Names a transaction that cannot end while @consumers is missing.
+    // Reports an open transaction that cannot end because the keyspace @consumers is missing.
     std::vector<admin::Finding> findings() const override {
         if (!stranded_ || has_coordinator() ||
             gateway_.now() - stranded_->heard > milliseconds(3 * topic::kSilenceMs))
@@ -95,7 +95,7 @@ private:
         return gateway_.about.feed->leader_of(kv::Facet::Consumers).has_value();
     }
 
-    // The bells ring until all is done, so one that is missed costs only time.
+    // Notifications repeat until the work is done, so a missed one only causes a delay.
     void on_event(KeyspaceId, const feed::Event& event) override {
         if (!event.names_key()) return;
         if (event.key.view().starts_with(topic::kSilenceBell))
@@ -104,7 +104,7 @@ private:
         if (!std::exchange(is_finishing_, true)) scope_.spawn("kafka.finisher", finish_all());
     }
 
-    // A question would create the keyspace, and keep a restore of it out.
+    // Sends nothing while @consumers is missing: a request would create it and block its restore.
     void on_silence(const Bytes& told) {
         const auto open = members::decode<topic::Open>(told);
         if (!open || open->partitions.size() != 1 || open->transactional_id.empty()) return;
@@ -140,7 +140,7 @@ private:
     edge::Gateway& gateway_;
     Store store_;
     std::list<feed::Subscription> bells_;
-    std::set<Bytes> silences_;  // that are being examined
+    std::set<Bytes> silences_;  // the notifications that are being examined
     std::optional<Stranded> stranded_;
     bool is_called_ = false, is_finishing_ = false;
     port::Scope scope_;

@@ -7,7 +7,7 @@
 namespace asterias::edge_kafka {
 namespace {
 
-// Kafka's operations on a group that the user may run, as bits.
+// Returns a bit mask of the Kafka ACL operations that the user may run on the group.
 int32_t operations_on_group(const Exchange& exchange, std::string_view name) {
     using enum resp::CommandId;
     using kafka::AclOperation;
@@ -18,7 +18,7 @@ int32_t operations_on_group(const Exchange& exchange, std::string_view name) {
 
 void write_group(Exchange& exchange, const Bytes& name, const Coded<consumer::GroupView>& found) {
     kafka::Writer& out = exchange.out;
-    // Kafka calls a group that does not exist dead.
+    // Kafka reports a group that does not exist with the state "Dead".
     const bool is_dead =
         code_in(found) == Code::GroupIdNotFound || code_in(found) == Code::InvalidGroupId;
     const auto group = found.value_or(consumer::GroupView());
@@ -37,7 +37,7 @@ void write_group(Exchange& exchange, const Bytes& name, const Coded<consumer::Gr
     }
 }
 
-// Clients ask every broker and join the answers, so only the coordinator lists the groups.
+// Clients ask every broker and merge the answers, so only the coordinator lists the groups.
 port::Task<Coded<std::vector<consumer::GroupView>>> visible_groups(Exchange& exchange) {
     std::vector<consumer::GroupView> visible;
     if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, std::nullopt))
@@ -57,7 +57,7 @@ port::Task<Coded<std::vector<consumer::GroupView>>> visible_groups(Exchange& exc
     co_return visible;
 }
 
-// After an error of the cluster, the remaining groups of a request do not wait for it again.
+// Returns true for a cluster-wide error. The request's remaining groups then fail without waiting.
 bool is_of_cluster(Code code) {
     return code == Code::CoordinatorNotAvailable || code == Code::UnknownServerError;
 }

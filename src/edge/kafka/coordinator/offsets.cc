@@ -6,7 +6,7 @@
 namespace asterias::edge_kafka {
 namespace {
 
-// Only committed records are ever shown, so clients have no use for the epoch of a leader.
+// Consumers see only committed records, so they need no leader epoch.
 constexpr int32_t kNoLeaderEpoch = -1;
 
 struct Committed {
@@ -27,7 +27,7 @@ ByTopic<Committed> read_committed(kafka::Reader& in, bool has_leader_epoch, bool
             }};
 }
 
-// Refuses what cannot be stored, and returns the rest with the places of their codes.
+// Refuses invalid offsets. Returns the others, each with a pointer to its response code.
 std::vector<std::pair<consumer::Offset, Code*>> sort_out(Exchange& exchange,
                                                          ByTopic<Committed>& request,
                                                          const KnownTopics& known) {
@@ -51,8 +51,8 @@ std::vector<std::pair<consumer::Offset, Code*>> sort_out(Exchange& exchange,
     return accepted;
 }
 
-// `request` outlives the task, and receives the codes. With a transactional ID, the offsets wait
-// for its transaction.
+// Commits the offsets and writes the codes into `request`, which must outlive the task. With a
+// transactional ID, the offsets take effect only when the transaction commits.
 port::Task<> commit_all(Exchange& exchange, consumer::CommitLater call,
                         ByTopic<Committed>& request) {
     if (!may_use_group(exchange, call.commit.sender.group))
@@ -79,8 +79,8 @@ port::Task<> commit_all(Exchange& exchange, consumer::CommitLater call,
         for (const auto& [offset, place] : part)
             *place = code;
     }
-    // librdkafka takes a commit for successful unless all partitions fail. These codes leave the
-    // outcome open, so they are also true of the parts that are stored.
+    // librdkafka treats a commit as successful unless all partitions fail. These codes mean an
+    // unknown outcome, so they are also correct for the offsets that were already stored.
     if (code == Code::RequestTimedOut || code == Code::CoordinatorNotAvailable)
         request.fail_rest(code);
 }
@@ -91,10 +91,10 @@ struct Fetched {
 };
 using FetchedOffsets = std::map<std::string, std::map<int32_t, Fetched>>;
 
-// Reads pages of offsets, and keeps their size within a bound.
+// Reads a group's offsets page by page, and limits their total size.
 class OffsetReader {
 public:
-    // The references outlive it.
+    // The references must outlive the reader.
     OffsetReader(Exchange& exchange, std::string group, FetchedOffsets& result)
         : exchange_(exchange), call_{std::move(group)}, result_(result) {}
 
@@ -109,7 +109,7 @@ public:
         co_return code;
     }
 
-    // Those that the result already names.
+    // Reads the offsets of the partitions that are already listed in the result.
     port::Task<Code> read_named() {
         for (auto& [name, partitions] : result_) {
             const bool may_read = may_read_offsets(exchange_, name);
@@ -150,8 +150,8 @@ private:
     size_t bytes_ = 0;
 };
 
-// `result` outlives the task. The topics are read behind the offsets, so an offset that does not
-// have the ID of its topic belongs to one that was deleted.
+// `result` must outlive the task. The topics are read after the offsets, so an offset with a
+// different topic ID belongs to a deleted topic.
 port::Task<Code> fetch_offsets(Exchange& exchange, std::string group, bool wants_all,
                                FetchedOffsets& result) {
     if (!OffsetReader::may_read_offsets(exchange, group)) co_return Code::GroupAuthorizationFailed;
@@ -180,7 +180,7 @@ port::Task<Code> fetch_offsets(Exchange& exchange, std::string group, bool wants
 
 port::Task<> serve_offset_commit(Exchange& exchange) {
     consumer::CommitLater call{{}, {read_sender(exchange.in, exchange.version >= 7)}};
-    // Times do not matter, because offsets are kept until their group is deleted.
+    // Skip the retention time, because offsets are kept until their group is deleted.
     if (exchange.version >= 2 && exchange.version <= 4) exchange.in.i64();
     auto request = read_committed(exchange.in, exchange.version >= 6, exchange.version == 1);
     if (!exchange.in.ok()) co_return;
@@ -188,7 +188,7 @@ port::Task<> serve_offset_commit(Exchange& exchange) {
     request.write_codes(begin_response(exchange, 3));
 }
 
-// It goes to the coordinator of the group, so its connection says nothing about the producer.
+// This request goes to the group's coordinator, so its connection does not identify the producer.
 port::Task<> serve_txn_offset_commit(Exchange& exchange) {
     kafka::Reader& in = exchange.in;
     consumer::CommitLater call{{in.text().str()}, {{in.text().str()}}};
@@ -223,8 +223,8 @@ port::Task<> serve_offset_fetch(Exchange& exchange) {
     const bool needs_stable = exchange.version >= 7 && in.boolean();
     if (!in.ok()) co_return;
     Code whole = co_await fetch_offsets(exchange, std::move(group), !topics, result);
-    // Java's consumers of Kafka 3 fail at CoordinatorNotAvailable. After NotCoordinator, librdkafka
-    // never starts the partitions, so only a node without a majority sends its clients away.
+    // The Java consumer of Kafka 3 fails on CoordinatorNotAvailable. After NotCoordinator,
+    // librdkafka never starts the partitions, so only a node without a majority sends that code.
     if (whole == Code::CoordinatorNotAvailable)
         whole = exchange.parts.brokers.beyond_reach().empty() ? Code::CoordinatorLoadInProgress
                                                               : Code::NotCoordinator;

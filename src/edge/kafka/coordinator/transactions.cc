@@ -8,7 +8,7 @@
 namespace asterias::edge_kafka {
 namespace {
 
-// Differs between the connections of all nodes, and is not 0.
+// Returns a nonzero ID that tells this connection from all others in the cluster.
 uint64_t connection_of(const Exchange& exchange) {
     const std::string name = std::to_string(exchange.parts.brokers.own_id()) + " " +
                              std::to_string(exchange.line->id) + " " + exchange.line->peer.address;
@@ -24,8 +24,8 @@ port::Task<bool> finish_for(Exchange& exchange, const consumer::Writer& writer) 
     return finish_transaction(exchange.parts.store, exchange.stream(), writer.transactional_id);
 }
 
-// A request on a superseded connection may be an old one that the network has delayed. If it is a
-// new one, the client sends it again on a new connection.
+// Closes a connection that the producer has replaced, because its request may be old and delayed.
+// If the request is new, the client sends it again on a new connection.
 template <typename Request>
 port::Task<Coded<typename Request::Result>> ask_as_writer(Exchange& exchange, Request request) {
     if (!may_use_transactions(exchange, request.writer.transactional_id))
@@ -45,7 +45,7 @@ port::Task<Coded<consumer::Grant>> grant_producer(Exchange& exchange, consumer::
         if (!exchange.permits(resp::CommandId::TopicAppend, users::kWrite, std::nullopt))
             co_return std::unexpected(Code::ClusterAuthorizationFailed);
         const auto plain = co_await consult(exchange, init);
-        // At this code, Java's producer would look for the coordinator of an ID that it lacks.
+        // On this code the Java producer would look up the coordinator of an ID that it lacks.
         if (code_in(plain) == Code::CoordinatorNotAvailable)
             co_return std::unexpected(Code::CoordinatorLoadInProgress);
         co_return plain;
@@ -61,13 +61,13 @@ port::Task<Coded<consumer::Grant>> grant_producer(Exchange& exchange, consumer::
     co_return grant;
 }
 
-// A transaction that has ended under its producer has lost its epoch to a timeout or a successor.
+// If a producer's transaction is gone, a timeout or a newer producer has fenced its epoch.
 Code code_of_opening(topic::Refusal refusal) {
     if (refusal == topic::Refusal::NoTransaction) return Code::InvalidProducerEpoch;
     return static_cast<Code>(refusal);
 }
 
-// The coordinator learns of the partitions first, so none can have a transaction that never ends.
+// Tells the coordinator before the partitions, so that no partition has an untracked transaction.
 port::Task<Code> open_partitions(Exchange& exchange, consumer::Extend extend) {
     const auto numbered = co_await ask_as_writer(exchange, extend);
     if (!numbered) co_return numbered.error();
@@ -93,7 +93,7 @@ struct Added {
     Code code = Code::None;
 };
 
-// `request` outlives the task. Returns the code of the partitions that have none of their own.
+// Returns the code for the partitions without their own code. `request` must outlive the task.
 port::Task<Code> add_partitions(Exchange& exchange, consumer::Writer writer,
                                 ByTopic<Added>& request) {
     if (!may_use_transactions(exchange, writer.transactional_id))
@@ -146,7 +146,7 @@ port::Task<> serve_add_partitions_to_txn(Exchange& exchange) {
     request.write_codes(begin_response(exchange));
 }
 
-// The offsets lie beside the transaction, so the group needs no marker.
+// Pending offsets are stored in the same keyspace as the transaction, so they need no marker.
 port::Task<> serve_add_offsets_to_txn(Exchange& exchange) {
     consumer::Extend extend{read_writer(exchange)};
     const Bytes group = exchange.in.text();
@@ -157,7 +157,7 @@ port::Task<> serve_add_offsets_to_txn(Exchange& exchange) {
     begin_response(exchange).code(code_in(opened));
 }
 
-// The decision stands once it is stored. If a marker fails now, the finisher writes it later.
+// The decision is final once it is stored. If a marker fails here, the finisher writes it later.
 port::Task<> serve_end_txn(Exchange& exchange) {
     const consumer::Decide decide{read_writer(exchange), exchange.in.boolean()};
     if (!exchange.in.ok()) co_return;
