@@ -1,6 +1,6 @@
 // Commands with WAIT on locks, elections and process groups. The store keeps the queue of waiters,
-// so the gateway only has to learn the outcome. It asks once when its subscription opens, and again
-// whenever the bell of the command rings.
+// so the gateway only has to learn the outcome. The gateway asks when its subscription opens, and
+// again after each notification for the command.
 #include "edge/shared/gateway.h"
 #include "facet/lock/requests.h"
 #include "service/feed/channel.h"
@@ -57,7 +57,7 @@ private:
     const lock::Waiting waiting_;
     const size_t bytes_;
     State state_ = State::First;
-    std::optional<kv::Reply> ended_by_;  // the time-out, or CLIENT UNBLOCK
+    std::optional<kv::Reply> ended_by_;  // the reply after a timeout or CLIENT UNBLOCK
     std::optional<feed::Subscription> subscription_;
     Timer timeout_{gateway_.shard}, retry_{gateway_.shard};
 };
@@ -77,7 +77,7 @@ bool LockWait::take(kv::Reply& reply, const execute::Listing*) {
         if (is_nil && ended_by_) reply = *ended_by_;
         if ((is_nil || failed) && waiting_.give_up && was != State::GivingUp)
             reply = kv::Reply::error(kStillQueued);
-        // A give-up that has failed leaves the claim, which "nothing was done" would hide.
+        // A failed withdrawal leaves the client queued, so "nothing was done" would mislead.
         if (was == State::GivingUp && errors::is_passing(reply))
             reply = kv::Reply::error(kStillQueued);
         if (was == State::Resting) restarted = gateway_.now();
@@ -117,7 +117,7 @@ void LockWait::leave() {
     gateway_.metrics.blocked.add(-1);
 }
 
-// If a request that is under way still gets the lock, the client receives that reply.
+// If a request in flight still acquires the lock, the client receives that reply instead.
 bool LockWait::unblock(std::optional<kv::Reply> reply) {
     if (state_ == State::First || ended_by_) return false;
     ended_by_ = std::move(reply).value_or(kv::Reply::nil());
