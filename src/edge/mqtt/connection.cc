@@ -7,7 +7,7 @@ namespace asterias::edge_mqtt {
 namespace {
 
 constexpr size_t kQueuedBytesMost = 128 * 1024;
-constexpr size_t kUnitsOfEach = 32;  // that a connection may spend when the turn is over
+constexpr size_t kUnitsOfEach = 32;  // work per connection after the turn's budget is spent
 constexpr Duration kReadTime = seconds(5);
 constexpr Fault kWrongLogin{Reason::NotAuthorized, "the user or the password is wrong or missing"};
 
@@ -16,7 +16,7 @@ void recount(size_t& sum, size_t& own, size_t bytes) {
     sum += own = bytes > kSmallBytes ? bytes : 0;
 }
 
-// A wildcard stands for any text, so a rule needs a * in its place.
+// Builds a sample topic for a rights check. Wildcards become long text, so that rules need a *.
 std::string example_of(std::string_view pattern) {
     constexpr size_t kLevelBytes = 64;
     std::string topic;
@@ -48,8 +48,6 @@ Connection::~Connection() {
     parts.metrics.connections.add(-1);
 }
 
-// --- input ---------------------------------------------------------------------------------------
-
 port::Consumed Connection::on_data(const Bytes& available) {
     return has_input_ended_ ? port::Consumed{available.size()} : take_input(available);
 }
@@ -78,11 +76,11 @@ Checked<port::Consumed> Connection::take_frames(const Bytes& available) {
         const mqtt::Frame frame = TRY(mqtt::read_frame(available, at, !session_));
         const size_t here = available.size() - at;
         recount(parts.unfinished_bytes, unfinished_bytes_, frame.is_whole ? 0 : here);
-        // Strangers leave half of the room to users.
+        // Clients that have not logged in may use only half of the buffer budget.
         if (unfinished_bytes_ > 0 && parts.unfinished_bytes > kBuffersBytesMax / (session_ ? 1 : 2))
             return fault(Reason::Busy,
                          "this node holds too many half-sent packets (mqtt-buffers-bytes-max)");
-        // The buffer grows with the bytes that come, and not with the length that is claimed.
+        // The buffer grows with the bytes received, not with the length that the packet claims.
         if (!frame.is_whole) return port::Consumed{at, std::min(frame.bytes, here + here / 4 + 1)};
         if (!session_)
             TRY(take_connect(frame));
@@ -124,12 +122,10 @@ void Connection::on_progress() {
             });
         return;
     }
-    // The end of a pause shows the waiting input again.
+    // Pausing and resuming makes the socket deliver its buffered input again.
     if (goes_on) socket_->pause_reading(true);
     socket_->pause_reading(waits && (is_backed_up_ || !session_ || !session_->was_accepted()));
 }
-
-// --- users ---------------------------------------------------------------------------------------
 
 Checked<> Connection::take_connect(const mqtt::Frame& frame) {
     mqtt::Connect connect = TRY(mqtt::read_connect(frame, terms));
@@ -166,7 +162,7 @@ void Connection::admit(mqtt::Connect connect, std::optional<edge::User> found) {
     user = std::move(*found);
     if (!parts.logins.take_seat(seat_, user, peer_))
         return fail({Reason::QuotaExceeded, "this user has no connection left (connections-max)"});
-    // A session takes room, so it is only for users who can do something with it.
+    // A session uses storage, so only users who may publish or subscribe get one.
     if (const users::Rights* rights = user.restrictions();
         rights && !rights->runs(std::to_underlying(resp::CommandId::Publish)) &&
         !rights->runs(std::to_underlying(resp::CommandId::Subscribe)))
@@ -216,8 +212,6 @@ void Connection::review_user() {
         fail({Reason::NotAuthorized, "the login or a right of this user has ended"});
 }
 
-// --- output --------------------------------------------------------------------------------------
-
 void Connection::count_unread() {
     if (is_closed_) return;
     const bool was_short = unread_bytes_ == 0;
@@ -233,7 +227,7 @@ bool Connection::has_room_for_live(size_t bytes) {
     return unread_bytes_ <= kUnreadBytesMax;
 }
 
-// Live messages stop earlier, so they cannot keep the stored ones out.
+// This limit is higher than the one for live messages, so they cannot starve stored messages.
 bool Connection::has_room_for_page() {
     return parts.unread_bytes <= kBuffersBytesMax &&
            socket_->unsent() <= kUnreadBytesMax + port::kHighOutputMark;
@@ -265,9 +259,7 @@ void Connection::tick() {
               "the client reads too slowly (mqtt-unread-bytes-max, mqtt-buffers-bytes-max)"});
 }
 
-// --- the end -------------------------------------------------------------------------------------
-
-// The client may still read the answers to its last packets.
+// The client has stopped sending, but may still read the answers to its last packets.
 void Connection::on_end_of_stream() {
     if (!session_) return close();
     has_input_ended_ = true;
@@ -277,7 +269,7 @@ void Connection::on_end_of_stream() {
 
 void Connection::on_closed(const Error&) { ahead_.empty() ? close() : on_end_of_stream(); }
 
-// Clients before version 5 learn no reason, so the log has one in each second.
+// Clients before MQTT 5 receive no reason, so the reason is logged, at most once a second.
 void Connection::fail(const Fault& fault) {
     if (is_closed_) return on_progress();
     session_ && session_->was_accepted() ? replies().disconnect(fault) : replies().refuse(fault);

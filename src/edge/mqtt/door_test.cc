@@ -1,4 +1,4 @@
-// What a client of MQTT receives after each class of error of the store, and the door's time-outs.
+// Tests the door's timeouts, and what an MQTT client receives for each class of store error.
 #include "edge/mqtt/door.h"
 
 #include <gtest/gtest.h>
@@ -16,7 +16,7 @@ std::string packet(Type type, int flags, const std::string& body) {
 }
 std::string text(const std::string& value) { return big_endian(value.size(), 2) + value; }
 
-// The type and the reason of the first packet. Requires: it is a PUBACK or a DISCONNECT.
+// Returns the type and reason code of the first packet, which must be a PUBACK or DISCONNECT.
 std::pair<Type, Reason> verdict_in(const std::string& bytes) {
     const mqtt::Frame frame = mqtt::read_frame(Bytes::copy(bytes), 0, false).value();
     const size_t at = frame.type == Type::PubAck ? 2 : 0;
@@ -46,7 +46,7 @@ struct MqttDoorTest : edge::DoorBench {
         return kv::Reply::bulk(members::encode(mqtt::Report{{outcome}}));
     }
 
-    // Version 4 is MQTT 3.1.1.
+    // Opens the door and connects a client. Version 4 means MQTT 3.1.1.
     void begin(int version = 5, int keep_alive_seconds = 0) {
         no_properties.assign(version == 5, '\0');
         open(make_door);
@@ -57,7 +57,7 @@ struct MqttDoorTest : edge::DoorBench {
         EXPECT_EQ(std::exchange(client->received, {}).at(3), 0) << "the code of the CONNACK";
     }
 
-    // With QoS 1. The store answers the first attempts with `first_errors`.
+    // Publishes with QoS 1. The store answers the first attempts with `first_errors`.
     std::string publish(std::vector<std::string_view> first_errors) {
         errors = std::move(first_errors);
         attempts.clear();
@@ -70,10 +70,10 @@ struct MqttDoorTest : edge::DoorBench {
     std::string no_properties;
     bool is_cut_off = false;
     std::vector<std::string_view> errors;
-    std::vector<std::string> attempts;  // the commands that have carried the last message
+    std::vector<std::string> attempts;  // the commands that carried the last message
 };
 
-// The store recognises a repetition by its sequence number.
+// The store recognises a repeated command by its sequence number.
 TEST_F(MqttDoorTest, ACommandThatFailsOrIsInDoubtIsRepeatedUnchanged) {
     begin();
     EXPECT_EQ(verdict_in(publish({execute::kTryAgain, execute::kUnknown, execute::kClusterDown})),

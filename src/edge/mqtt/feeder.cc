@@ -1,6 +1,6 @@
-// The worker that moves the messages of MQTT feeds, while this node leads @mqtt.
-// One transaction puts the first messages of a feed into its queue or topic, and removes them from
-// the feed. It fails if they are no longer the first, so each is moved once, whichever nodes try.
+// The worker that moves the messages of MQTT feeds, while this node leads @mqtt. One transaction
+// puts the first messages of a feed into its queue or topic, and removes them from the feed. It
+// fails if they are no longer the first, so each moves once, even if two nodes try.
 #include "edge/mqtt/holder.h"
 #include "edge/shared/worker.h"
 #include "wire/json/writer.h"
@@ -33,7 +33,7 @@ private:
     struct Pump {
         mqtt::Feed feed;
         bool has_more = true, is_moving = false;
-        uint64_t at_once = kFedAtOnce;  // 1 after an error, which may be that of any message
+        uint64_t at_once = kFedAtOnce;  // batch size; 1 after an error, to isolate a bad message
         Instant rests_until{};
     };
 

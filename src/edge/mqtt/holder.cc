@@ -16,7 +16,7 @@ using edge::is_error;
 constexpr Duration kRetryPause = milliseconds(50);
 constexpr size_t kStepsOfOrders = 128, kBytesOfOrders = 256 * 1024, kShareLeast = 4;
 constexpr size_t kWantsOfFetch = 256;
-constexpr uint64_t kSettledMost = 128;  // by one step
+constexpr uint64_t kSettledMost = 128;  // the most messages that one step settles
 
 constexpr edge::HeldLease::Terms kLeaseTerms{
     .time = mqtt::kHolderTime,
@@ -68,8 +68,6 @@ bool Holder::has_feed_for(std::string_view topic) const {
         feeds_.all, [topic](const mqtt::Feed& feed) { return mqtt::matches(feed.filter, topic); });
 }
 
-// --- the lease -----------------------------------------------------------------------------------
-
 void Holder::join(Link& link) {
     links_[link.number_ = ++last_link_] = &link;
     if (lease_) return;
@@ -94,7 +92,7 @@ void Holder::send_renewal(bool is_held, edge::HeldLease::Replied replied) {
         std::move(replied));
 }
 
-// A command would create the keyspace again if it was dropped.
+// Releases the lease, unless the keyspace was dropped: the command would create it again.
 void Holder::release() {
     if (lease_ && lease_->bells && !lease_->bells->parts().empty())
         lease_->renewals.run(kv::timer_command(kv::Facet::Mqtt, lease_id(lease_->orders.holder)),
@@ -124,8 +122,6 @@ void Holder::flush_later() {
     });
 }
 
-// --- writing -------------------------------------------------------------------------------------
-
 void Holder::add(Link& link, mqtt::Step step) {
     if (!find(link.number_)) return;
     if (step.verb == mqtt::Verb::Settle && link.steps_.size() > link.steps_sent_) {
@@ -142,7 +138,7 @@ void Holder::add(Link& link, mqtt::Step step) {
     flush_later();
 }
 
-// The link has ended, so at least its Disconnect stays.
+// Removes the link's unsent messages of QoS 1 and 2. The link has ended, so its Disconnect remains.
 void Holder::withdraw_messages(Link& link) {
     link.steps_.remove_if([&](const mqtt::Step& step) {
         if (step.verb != mqtt::Verb::Publish || step.message->qos == 0) return false;
@@ -152,7 +148,7 @@ void Holder::withdraw_messages(Link& link) {
     });
 }
 
-// The writers keep their places until their steps have run.
+// Builds the next request batch. A link stays in `writers` until its steps have run.
 void Holder::form_orders() {
     std::deque<uint64_t>& writers = lease_->writers;
     std::vector<mqtt::Step>& steps = lease_->orders.steps;
@@ -177,7 +173,8 @@ void Holder::form_orders() {
     send_orders(grows ? mqtt::Call::Orders : mqtt::Call::FrugalOrders);
 }
 
-// If an earlier attempt has run, the frugal one receives its report. So a refusal is certain.
+// If space runs out, retries as FrugalOrders. That call returns the report of an earlier attempt
+// that did run, so its refusals are definite.
 void Holder::send_orders(mqtt::Call call) {
     lease_->writes.run(command_of(call, lease_->orders), [this, call](const kv::Reply& reply) {
         if (lease_->held.is_lost_by(reply)) return;
@@ -216,8 +213,6 @@ void Holder::on_report(const mqtt::Report& report) {
     }
     flush_later();
 }
-
-// --- reading -------------------------------------------------------------------------------------
 
 void Holder::on_event(KeyspaceId, const feed::Event& event) {
     if (event.names_key() && event.database != kv::kBellDatabase) return;

@@ -1,4 +1,4 @@
-// edge/mqtt/parts.h: what the connections of one MQTT door share, and their limits.
+// edge/mqtt/parts.h: the state that the connections of one MQTT door share, and their limits.
 #pragma once
 
 #include "edge/mqtt/holder.h"
@@ -10,7 +10,7 @@ namespace asterias::edge_mqtt {
 
 using mqtt::Checked, mqtt::Fault, mqtt::fault, mqtt::Reason, mqtt::Type, mqtt::Verb;
 
-// A connection may hold this much even if the door has reached kBuffersBytesMax.
+// A connection may buffer this many bytes even if the door has reached kBuffersBytesMax.
 inline constexpr size_t kSmallBytes = 16 * 1024;
 
 struct Metrics {
@@ -29,7 +29,7 @@ struct Parts {
     edge::WrongPasswordLog wrong_passwords;
     Holder holder{gateway};
     Relay relay;
-    // These count only connections that have more than kSmallBytes.
+    // These totals include only connections that buffer more than kSmallBytes.
     size_t unfinished_bytes = 0, unread_bytes = 0;
     std::optional<Instant> last_logged;
 };
