@@ -61,7 +61,7 @@ private:
     }
     void refresh();
     void take_turn();
-    size_t look();  // returns its work, in bytes
+    size_t look();  // returns the cost of the search, in bytes
     void rest(std::string topic, uint64_t next_change);
     void stop_resting();
     void finish(kv::Reply reply);
@@ -114,7 +114,7 @@ void NameSearch::refresh() {
     });
 }
 
-// Searches share the turns of the readers of the feed, so that many of them hold up no other work.
+// Searches share the time slices of the feed's readers, so many searches cannot stall the shard.
 void NameSearch::take_turn() {
     gateway_.readers.take_turn([weak = anchor_.weak()]() -> size_t {
         return weak.get() && !weak.get()->is_over_ ? weak.get()->look() : 0;
@@ -130,7 +130,7 @@ size_t NameSearch::look() {
         return names::watch_instances(asked, quiet_until_);
     });
     const size_t bytes = found.reply.content_bytes();
-    // Conditions and rights may have been tried on many instances that are not in the reply.
+    // Filters may have examined many instances that are not in the reply, so they cost extra.
     const size_t filters = search_.where.conditions.size() + (client_.user.restrictions() ? 1 : 0);
     const size_t work = found.is_news ? filters * kSearchWork : 0;
     if (found.is_news || !may_wait_ || client_.ending)
@@ -143,7 +143,7 @@ size_t NameSearch::look() {
 void NameSearch::rest(std::string topic, uint64_t next_change) {
     if (!std::exchange(has_waited_, true) && *search_.wait_ms > 0)
         deadline_.start(milliseconds(*search_.wait_ms), [this] { unblock(std::nullopt); });
-    // The client has to learn that this node is cut off, so that it can ask another one.
+    // End the wait if this node stays cut off, so that the client can ask another node.
     if (!search_.may_be_stale && is_stale() && !retry_.running())
         retry_.start(kStalePatience, [this] {
             if (is_stale()) unblock(std::nullopt);
@@ -163,7 +163,7 @@ void NameSearch::stop_resting() {
     gateway_.metrics.blocked.add(-1);
 }
 
-// The end of a wait is answered with a cursor, too.
+// After a timeout the search runs once more, so that the reply still carries a cursor.
 bool NameSearch::unblock(std::optional<kv::Reply> reply) {
     may_wait_ = false;
     if (reply) {
@@ -191,8 +191,8 @@ void NameSearch::finish(kv::Reply reply) {
     if (!client_.ended) client_.on_outcome(tag, {std::move(reply)});
 }
 
-// Returns the error, if nodes must not reach that address; each check asks that again. The audit
-// log keeps the event with the inspections, where a deployment displaces no change of an operator.
+// Returns an error if health checks may not reach the instance's address. Each check tests that
+// again. The audit event is an inspection, so that deployments do not evict operators' changes.
 std::optional<std::string> admit_check(Client& client, const names::Instance& one) {
     const std::string target = port::Address{one.address.text(), one.check.port}.describe();
     const bool is_allowed = client.gateway.about.names->read(
@@ -207,14 +207,14 @@ std::optional<std::string> admit_check(Client& client, const names::Instance& on
            ". An operator allows its network with asterias config set check-networks NETWORKS";
 }
 
-// A program on the machine of that address can connect there itself, so it gains nothing, and no
-// earlier registration keeps it out. Loopback proves nothing, since relays connect from there.
+// A client on the machine with this address can connect to it anyway, so earlier registrations do
+// not exclude the client. A loopback address proves nothing, because relays connect from there.
 bool comes_from(const Client& client, const names::Ip& address) {
     const auto peer = port::Address::parse(client.peer().address);
     return peer && !address.is_loopback() && names::Ip::parse(peer->host) == address;
 }
 
-// Returns the error, if a call of this instance would reach a service that the user may not call.
+// Returns an error if a call to this instance would reach a service that the user may not call.
 std::optional<std::string> admit_place(Client& client, const names::Instance& one) {
     const users::Rights* rules = client.user.restrictions();
     if (!rules || one.port == 0 || comes_from(client, one.address)) return std::nullopt;

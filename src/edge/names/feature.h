@@ -8,7 +8,7 @@
 
 namespace asterias::edge {
 
-// The proxy of a shard runs SERVICE.CALL and PROXY.STATS. While it is unset, they are refused.
+// Hooks in the shard's proxy for SERVICE.CALL and PROXY.STATS. Without one, both are refused.
 using StartOnProxy = std::function<void(Client&, kv::Command, Show)>;
 void set_proxy(Gateway& gateway, StartOnProxy start);
 
