@@ -8,7 +8,7 @@
 namespace asterias::edge_proxy {
 namespace {
 
-// The client owns this, and the door owns the Call. Either may go first.
+// The client's side of a call. The client owns it and the door owns the Call. Either may end first.
 class Asking final : public edge::Steps {
 public:
     using Begin = std::function<void(Asking&)>;
@@ -19,7 +19,7 @@ public:
 
     void begin() override { std::exchange(begin_, nullptr)(*this); }
     bool take(kv::Reply&, const execute::Listing*) override { return true; }
-    // A client does not expect its answer inside begin().
+    // Delivers the reply in a later turn, because a client does not expect it inside begin().
     void answer(kv::Reply reply) {
         on_gone = nullptr;
         client.gateway.shard.post([weak = anchor_.weak(), own = std::move(reply)]() mutable {
@@ -87,7 +87,7 @@ Call::Call(Parts& parts, uint64_t id, Asking& asking, route::ServiceCall call)
     charge(sizeof *this + call_.body.size());
 }
 
-// The node stops before the service has answered. The gateway ends the client.
+// A call is destroyed unanswered only when the node stops. The gateway then ends the client.
 Call::~Call() {
     if (asking_) asking_->on_gone = nullptr;
     parts_.gateway.command_budget.release(charged_);
@@ -175,7 +175,7 @@ void begin_call(Parts& parts, Asking& asking, route::ServiceCall call) {
 
 }  // namespace
 
-// A client begins a command when its earlier ones are answered, and the door may have gone by then.
+// The command begins only after the client's earlier commands, and the door may be gone by then.
 void start_command(Parts& parts, edge::Client& client, kv::Command command, edge::Show show) {
     if (!command.request.client.empty() || !command.fence.empty())
         return client.refuse(

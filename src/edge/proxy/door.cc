@@ -72,7 +72,7 @@ void Door::read_rules() {
     open_ports();
 }
 
-// The connections of a port that is closed go on.
+// Opens and closes ports to match the routes. Connections of a closed port stay open.
 void Door::open_ports() {
     const auto& wanted = parts_.table.ports();
     std::erase_if(ports_, [&](const auto& open) {

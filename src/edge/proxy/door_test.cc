@@ -1,4 +1,4 @@
-// What a client of the proxy receives when the service or the store fails, and the time-outs.
+// Tests the proxy's timeouts, and what a client receives when the service or the store fails.
 #include "edge/proxy/door.h"
 
 #include <gtest/gtest.h>
@@ -34,7 +34,7 @@ struct Instance : sim::Collector {
 };
 
 struct ProxyDoorTest : edge::DoorBench {
-    // `members` are further members of the route's document.
+    // Opens the door with one route. `members` is appended to the route's JSON object.
     void begin(const std::string& members = "") {
         auto& shared = host->own<names::SharedCopy>();
         shared.write([&](names::Copy& copy) {

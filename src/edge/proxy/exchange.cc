@@ -10,7 +10,7 @@ namespace {
 using Outcome = Service::Outcome;
 
 // An instance may close an idle connection just as a request is sent. A request that cannot be
-// repeated takes only a connection that is younger than any usual limit on idle time.
+// repeated reuses only a connection idle for less than this, below any usual idle timeout.
 constexpr Duration kSafeIdleTime = milliseconds(500);
 
 Duration idle_time_of(const http::Message& response) {
@@ -67,7 +67,7 @@ void Exchange::attempt() {
     stage_ = Stage::Dialing;
     scanner_ = {};
     ++serial_;
-    // A retry takes a new connection, because the others may have been closed as well.
+    // A retry opens a new connection, because the pooled ones may have been closed as well.
     if (!is_tcp_ && std::ranges::count(call_.tried, call_.member) == 0) {
         const Duration age =
             is_idempotent_ && is_kept_ && !is_chunked_ ? Duration::max() : kSafeIdleTime;
@@ -81,7 +81,7 @@ void Exchange::attempt() {
                                           {member.host, member.port}, asks_http2_));
 }
 
-// The scope of `parts` outlives the task.
+// `parts` must outlive the task, which runs in its scope.
 port::Task<> Exchange::dial(Parts& parts, edge::Weak<Exchange> self, uint64_t serial,
                             TargetPtr target, port::Address address, bool asks_http2) {
     const route::Policy& policy = target->policy;
@@ -158,7 +158,7 @@ void Exchange::send(const Bytes& piece) {
     keep(piece.view());
     if (is_chunked_) put("\r\n");
     if (is_full()) link_->connection->drain_to(kWindowBytes / 2);
-    // The service is not slow while the client is still sending.
+    // The time that the client spends on sending does not count as the service's latency.
     if (stage_ == Stage::Head) call_.began = parts_.now();
     wait(stage_ == Stage::Head ? target_->policy.timeout : target_->policy.idle_timeout);
 }
@@ -175,7 +175,7 @@ void Exchange::pause(bool is_paused) {
     if (link_) link_->connection->pause_reading(is_paused);
 }
 
-// A call of the receiver may have ended this exchange, and even begun the next one.
+// A callback of the receiver may end this exchange and even start the next, so check serial_.
 port::Consumed Exchange::on_data(const Bytes& available) {
     const uint64_t serial = serial_;
     size_t at = 0;
@@ -210,7 +210,7 @@ bool Exchange::read_head(const Bytes& input, size_t& at) {
     return true;
 }
 
-// Status 500 is often the fault of one request, so it counts against no instance and no breaker.
+// Status 500 is often caused by one bad request, so it does not count as a failure of the service.
 void Exchange::take_head(const http::Message& response, std::string_view text) {
     const int status = response.status;
     const bool has_failed = status >= 502 && status <= 504;
@@ -287,8 +287,8 @@ bool Exchange::retry(Service::Failure failure) {
     return true;
 }
 
-// An instance may close a connection that was idle, or one whose upload it refuses. Neither counts
-// against it.
+// An instance may close an idle connection, or one whose upload it refuses. Neither case counts as
+// a failure of the instance.
 void Exchange::lose(std::string_view why) {
     const bool is_early = stage_ == Stage::Head;
     const bool was_uploading = !has_request_ended_ || link_->connection->unsent() > 0;

@@ -2,9 +2,9 @@
 // response. The proxy port, TCP routes and SERVICE.CALL all send through it.
 // 1. A request that an instance may have received is sent again only if it is idempotent, no byte
 //    of a response has gone to the receiver, and all of its body is still here.
-// 2. Its refusal begins with UNKNOWN if any attempt may have reached an instance.
-// 3. It holds about kWindowBytes of either body, if its receiver heeds is_full() and pause().
-// Threading: one shard. It can be used again when it has ended.
+// 2. The error begins with UNKNOWN if any attempt may have reached an instance.
+// 3. About kWindowBytes of each body are buffered, if the receiver uses is_full() and pause().
+// Threading: one shard. An exchange can be reused after it has ended.
 #pragma once
 
 #include "edge/proxy/deadline.h"
@@ -12,17 +12,17 @@
 
 namespace asterias::edge_proxy {
 
-// It may call the exchange from these, but does not destroy it there.
+// Receives the response. Its callbacks may call the exchange, but must not destroy it.
 class Receiver {
 public:
-    // The views last for this call. Status 101, or a connection of a TCP route, begins a tunnel.
+    // The views are valid only during this call. Status 101 or a TCP route starts a tunnel.
     virtual void on_head(const http::Message& response, std::string_view text) = 0;
     virtual void on_piece(const Bytes& piece) = 0;
     // The instance has closed its half of a tunnel.
     virtual void on_half_closed() {}
-    // is_full() no longer holds.
+    // Called when Exchange::is_full() becomes false.
     virtual void on_room() {}
-    // One of these two is the last call.
+    // The last callback of an exchange is either on_end() or on_failure().
     virtual void on_end() = 0;
     virtual void on_failure(const Refusal& refusal) = 0;
 
@@ -35,29 +35,29 @@ public:
     struct Plan {
         TargetPtr target;
         Sender sender;                      // used only inside start()
-        std::string_view caller;            // whose budget pays for retries; likewise
-        Instant deadline = Instant::max();  // that the caller has set for the whole exchange
+        std::string_view caller;            // owner of the retry budget; only for start()
+        Instant deadline = Instant::max();  // set by the caller, for the whole exchange
         bool has_host = true;
-        bool has_body = false;  // send() and end_request() follow
-        Bytes body{};           // or else the whole body is here
+        bool has_body = false;  // the body follows through send() and end_request()
+        Bytes body{};           // the whole body, if it is not streamed
         bool upgrades = false;
-        bool is_routed = false;   // it is no call by name
-        bool is_once = false;     // it is not repeated, whatever its method
-        bool asks_http2 = false;  // of a TCP route, which has no Sender::request
+        bool is_routed = false;   // came through a route, not as a call by service name
+        bool is_once = false;     // never repeat the request, whatever its method
+        bool asks_http2 = false;  // only for a TCP route, which has no Sender::request
     };
 
     Exchange(Parts& parts, Receiver& receiver);
     ~Exchange() override { cancel(); }
 
-    // Requires: `head` is as write_request() has left it. May call on_failure() inside.
+    // Requires: write_request() has filled `head`. May call on_failure() before it returns.
     void start(Plan plan);
-    // A piece of the body without its framing, or bytes of a tunnel.
+    // Sends a piece of the body without its framing, or bytes of a tunnel.
     void send(const Bytes& piece);
     void end_request();
-    // The receiver sends no more until on_room().
+    // If this returns true, the receiver must not send until on_room() is called.
     bool is_full() const { return !link_ || link_->connection->unsent() > kWindowBytes; }
     void pause(bool is_paused);
-    // No call of the receiver follows.
+    // Ends the exchange. The receiver gets no further callbacks.
     void cancel();
     bool is_active() const { return target_ != nullptr; }
 
@@ -95,14 +95,14 @@ private:
     Admission call_;
     std::unique_ptr<Link> link_;
     Stage stage_ = Stage::Dialing;
-    uint64_t serial_ = 0;         // of the attempt
-    Instant deadline_{}, due_{};  // the caller's, and that of the present wait
+    uint64_t serial_ = 0;         // identifies the current attempt
+    Instant deadline_{}, due_{};  // the caller's deadline, and the end of the current wait
     Deadline timer_;
-    Duration idle_time_{};  // for which the instance keeps the connection; 0 if it does not
+    Duration idle_time_{};  // the instance's keep-alive time, or 0 for none
     http::HeadScanner scanner_;
     http::BodyPieces pieces_;
     Bytes body_;
-    std::string kept_;  // what was streamed, with its framing
+    std::string kept_;  // the streamed body with its framing, kept for a retry
     bool is_tcp_ = false, is_head_ = false, is_chunked_ = false, is_idempotent_ = false;
     bool has_host_ = false, upgrades_ = false, asks_http2_ = false, retries_503_ = false;
     bool is_kept_ = true, was_sent_ = false;

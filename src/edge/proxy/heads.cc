@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::string_view kVia = "1.1 asterias";
 
-// CGI and WSGI give X_Real_IP and X-Real-IP the same name.
+// Compares header names as CGI and WSGI do, for which X_Real_IP equals X-Real-IP.
 bool is_alike(std::string_view name, std::string_view lower) {
     return std::ranges::equal(name, lower, {},
                               [](char c) { return c == '_' ? '-' : lower_letter(c); });
@@ -24,7 +24,7 @@ bool is_among(std::string_view name, const auto& names) {
     });
 }
 
-// `Proxy` would become the variable HTTP_PROXY of a CGI program.
+// Returns true for headers that a client must not set. `Proxy` would become CGI's HTTP_PROXY.
 bool is_claim(std::string_view name) {
     constexpr std::string_view kClaims[] = {"asterias-user", "asterias-timeout",    "forwarded",
                                             "x-real-ip",     "proxy-authorization", "proxy"};
@@ -32,7 +32,7 @@ bool is_claim(std::string_view name) {
     return is_among(name, kClaims) || is_alike(name.substr(0, kFamily.size()), kFamily);
 }
 
-// Connection can name further headers that belong to one connection.
+// Returns true for hop-by-hop headers, including those that the Connection header lists.
 bool is_of_connection(const http::Message& message, const http::Field& field) {
     if (field.known != http::Known::Other) return http::is_framing(field.known);
     return message.has_options && message.lists("connection", http::lower(field.name));

@@ -1,5 +1,5 @@
-// edge/proxy/heads.h: writes the heads that the proxy sends. It never passes on how a message was
-// framed, but writes that anew, so both sides see the same end (RFC 9112, section 6.3).
+// edge/proxy/heads.h: writes the heads that the proxy sends. The proxy never forwards a message's
+// framing but writes its own, so both sides agree on its end (RFC 9112, section 6.3).
 // Threading: pure functions.
 #pragma once
 
@@ -11,37 +11,37 @@ namespace asterias::edge_proxy {
 
 using http::put_header;
 
-// What the proxy tells a service about a request. The client's own claims are dropped.
+// The facts that the proxy adds to a request. The client's own versions of them are dropped.
 struct Forwarding {
     std::string_view address, user;
-    std::string_view host{};    // as the client has named it
-    std::string_view prefix{};  // that was taken off the path
+    std::string_view host{};    // the host that the client requested
+    std::string_view prefix{};  // the prefix that was removed from the path
     bool is_proxied = false, is_encrypted = false;
     bool hides_password = false;
-    bool is_unconditional = false;  // the response has to be whole, for the cache
-    bool upgrades = false;          // to WebSocket
+    bool is_unconditional = false;  // the cache needs the whole response
+    bool upgrades = false;          // the request upgrades to WebSocket
 };
 
-// Removes the headers that Connection names, so that the interceptors see what the service will.
+// Removes the headers that Connection lists, so that interceptors see the same ones as the service.
 void drop_own_headers(http::Message& request);
-// Writes all but Asterias-Timeout and the empty line. Returns whether the head has a Host.
+// Writes the head, except Asterias-Timeout and the empty line. Returns true if it has a Host.
 bool write_request(std::string& out, const http::Message& request, std::string_view target,
                    const Forwarding& forwarding, const route::HeaderRules& rules);
 
-// Whether a header of a response goes on to the client.
+// Returns true if this response header is forwarded to the client.
 bool is_passed_on(const http::Message& response, const http::Field& field);
-// Writes the status line and the headers that go on. The caller adds the framing.
+// Writes the status line and the forwarded headers. The caller adds the framing.
 void write_response(std::string& out, const http::Message& response,
                     const route::HeaderRules& rules);
 
-// RFC 9457.
+// Returns the refusal as a problem details document (RFC 9457).
 std::string body_of(const Refusal& refusal);
-// As write_response().
+// Writes the status line and the headers of a refusal. The caller adds the framing.
 void write_refusal(std::string& out, const Refusal& refusal);
 
-// A request that has passed the proxy so often is in a loop.
+// Returns true if the request has passed the proxy so often that it must be in a loop.
 bool is_looping(const http::Message& request);
-// Whether a second delivery does no harm (RFC 9110, section 9.2.2).
+// Returns true if the request is safe to send twice (RFC 9110, section 9.2.2).
 bool is_idempotent(const http::Message& request);
 
 }  // namespace asterias::edge_proxy

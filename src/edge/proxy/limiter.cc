@@ -29,7 +29,7 @@ std::string_view Sender::trait(const route::Trait& which) const {
                                   : cookie_in(*request, which.name);
 }
 
-// The key is a digest, because a header may be long or secret. A changed limit begins anew.
+// The key is a digest, because a header may be long or secret. A changed limit gets a new key.
 void Limiter::add_claims(std::vector<Claim>& to, const std::string& owner,
                          const std::vector<route::Limit>& limits, const Sender& sender) {
     for (const route::Limit& limit : limits) {
@@ -81,7 +81,7 @@ void Limiter::ask(const std::string& key, const route::Limit& limit, size_t coun
         });
 }
 
-// The reply has: whether it refuses, the burst, what remains of it, and the seconds to wait.
+// The reply's items are: refused or not, the burst size, the remaining burst, the seconds to wait.
 void Limiter::take_answer(const std::string& key, size_t count, const kv::Reply& reply) {
     const Instant now = gateway_.now();
     is_alone_ = reply.items.size() < 4;
@@ -101,7 +101,7 @@ void Limiter::take_answer(const std::string& key, size_t count, const kv::Reply&
     const bool is_refused = !is_alone_ && reply.items[0].integer != 0;
     const auto remaining = is_alone_ ? 0 : static_cast<size_t>(reply.items[2].integer);
     if (is_refused && remaining > 0) return refuse_surplus(key, std::min(remaining, count), count);
-    // The seconds are rounded up, and are those until all that were asked for would pass.
+    // The reply's wait is rounded up to seconds, and lasts until all `count` calls would pass.
     if (is_refused) {
         const Duration interval = limit.per / limit.calls;
         const Duration told =
@@ -127,7 +127,7 @@ void Limiter::take_answer(const std::string& key, size_t count, const kv::Reply&
         done(wait);
 }
 
-// If the surplus waited for the next places, a busy line would grow and never be refused.
+// Refuses the requests beyond `places`. If they kept waiting, a busy queue would grow for ever.
 void Limiter::refuse_surplus(const std::string& key, size_t places, size_t asked) {
     Line& line = lines_.at(key);
     const auto from = line.waiting.begin() + static_cast<ptrdiff_t>(places),

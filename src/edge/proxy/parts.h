@@ -1,4 +1,4 @@
-// edge/proxy/parts.h: what the parts of the proxy of one shard share. Threading: that shard.
+// edge/proxy/parts.h: the state that the proxy's classes share on one shard. Threading: that shard.
 #pragma once
 
 #include "base/prng.h"
@@ -12,18 +12,18 @@
 
 namespace asterias::edge_proxy {
 
-// A session, a tunnel or a call. The door owns it.
+// The base class of sessions, tunnels and calls. The door owns these objects.
 class Guest {
 public:
     Guest() = default;
     Guest(const Guest&) = delete;
     virtual ~Guest() = default;
 
-    // It owes nothing, and may be destroyed.
+    // Returns true if no response is pending, so that the guest may be destroyed.
     virtual bool is_idle() const { return false; }
-    // The node stops: it ends when it has answered.
+    // Called when the node stops. The guest ends after it has sent its current response.
     virtual void finish() = 0;
-    // The users have changed.
+    // Called when the users have changed, to check the rights again.
     virtual void review() {}
 };
 
@@ -43,7 +43,7 @@ struct Parts {
     edge::Timer sweeper{shard};
     size_t clients = 0, dials = 0;
     bool is_closed = false;
-    // Sessions and exchanges share these buffers for heads, and keep nothing in them.
+    // Scratch buffers for heads, shared by all sessions and exchanges. Their content is not kept.
     std::string buffer{};
     http::Message response{};
     std::function<void()> on_empty{};
@@ -53,24 +53,24 @@ struct Parts {
 
     Instant now() const { return shard.clock().now(); }
     uint64_t random();
-    // The node has started, and cannot tell yet which routes there are.
+    // Returns true if the node has just started and does not know the routes yet.
     bool has_no_copy() const;
     size_t descriptors() const { return clients + dials + pool.size(); }
-    // Closes idle connections until there is a descriptor for one more, if that is possible.
+    // Closes idle connections to free a file descriptor. Returns false if none can be freed.
     bool make_room();
     // Destroys the guest later, never inside a callback of its connection.
     void dismiss(uint64_t guest);
-    // Something was left behind that has to go after a time.
+    // Schedules a cleanup of idle resources.
     void plan_sweep();
 };
 
-// A small piece is copied, because it would keep a whole read buffer alive.
+// A small piece is copied, because sharing it would keep a whole read buffer alive.
 inline bool is_worth_sharing(const Bytes& piece) { return piece.size() >= Chain::kChunkBytes; }
 inline void pass_on(Chain& out, const Bytes& piece) {
     is_worth_sharing(piece) ? out.append(piece) : out.append(piece.view());
 }
 
-// "10.0.0.7" or "fd00::7".
+// Returns the peer's IP address without the port, such as "10.0.0.7" or "fd00::7".
 std::string address_of(const port::PeerIdentity& peer);
 
 }  // namespace asterias::edge_proxy

@@ -92,7 +92,7 @@ std::optional<Refusal> Passage::choose_route() {
                     milliseconds(std::min<uint64_t>(*ms, route::kCallTimeMax / milliseconds(1)));
     }
     route_ = *found;
-    // CGI and WSGI take X_Tenant for X-Tenant, so it could pass a hook or the cache unseen.
+    // CGI and WSGI read X_Tenant as X-Tenant, so such a header could evade a hook or the cache.
     if (route_->before_hook || route_->cache > Duration())
         std::erase_if(request_.fields, [](const auto& field) { return field.name.contains('_'); });
     prefix_ = route_->strip_path && route_->path != "/" ? std::string_view(route_->path) : "";
@@ -135,7 +135,7 @@ route::Hooked Passage::hooked() const {
     return seen;
 }
 
-// A request whose hook fails does not pass, because the hook may be a check.
+// If the hook fails, the request is refused, because the hook may be an access check.
 bool Passage::run_hook(const route::Hook& hook, route::Hooked& seen) {
     const bool has_run = seen.status != 0;
     const auto why = parts_.hooks.run(hook, seen, parts_.random());
@@ -163,7 +163,7 @@ void Passage::run_before() {
     head.resize(head.size() - 2);
     const bool was_head = request_.method == "HEAD";
     text_ = std::move(head);
-    // Only the client decides whether the answer has a body.
+    // A hook may not turn a request into HEAD, because the client expects a body.
     if (http::parse_request(text_, request_) || (request_.method == "HEAD" && !was_head))
         return refuse(
             {500, "hook", "ERR nothing was done: a hook of the route has left no valid request"});
@@ -226,7 +226,7 @@ void Passage::answer_with(const route::Hooked& seen) {
     answer_whole(seen.status, Bytes::copy(seen.body.value_or("")));
 }
 
-// Requires: the buffer has the head.
+// Requires: parts_.buffer holds the head of the response.
 void Passage::answer_whole(int status, const Bytes& body) {
     const std::optional<uint64_t> length = body.size();
     outlet_.begin_answer(parts_.buffer, status, http::has_body(status) ? length : std::nullopt);
@@ -285,7 +285,7 @@ void Passage::on_head(const http::Message& response, std::string_view text) {
     pass_head(response);
 }
 
-// A slow client must not hold up those that wait for the same response.
+// While a response is being cached, a slow client must not delay others that wait for it.
 void Passage::on_piece(const Bytes& piece) {
     const bool is_kept = reuse_ && reuse_->take_piece(piece);
     if (!outlet_.send_piece(piece) && !is_kept) exchange.pause(true);
@@ -298,7 +298,7 @@ void Passage::on_end() {
 }
 
 void Passage::on_failure(const Refusal& refusal) {
-    // If only this client has run out of time, the next one that waits fills the cache.
+    // If only this client's deadline has passed, the next waiting request fills the cache.
     if (reuse_ && parts_.now() < deadline_) reuse_->take_failure();
     if (!has_answered_) return refuse(refusal);
     cancel();

@@ -1,7 +1,7 @@
-// edge/proxy/passage.h: one request on its way through the interceptors of its route. Their order
-// is fixed, so that none can undo a check: login, rate limits, the hook `before`, the cache, and
-// the rules for the headers of the request; on the way back the hook `after`, and the rules for the
-// headers of the response. Threading: one shard. A session uses one passage for all its requests.
+// edge/proxy/passage.h: passes one request through the interceptors of its route. Their order is
+// fixed, so that none can undo a check: login, rate limits, the hook `before`, the cache, and the
+// request header rules. The response passes the hook `after` and the response header rules.
+// Threading: one shard. A session uses one passage for all its requests.
 #pragma once
 
 #include "edge/proxy/exchange.h"
@@ -11,18 +11,18 @@
 
 namespace asterias::edge_proxy {
 
-// The connection of the client. It does not destroy the passage inside these calls.
+// The client's connection, as the passage uses it. These methods must not destroy the passage.
 class Outlet {
 public:
-    // `head` has the status line and the headers without the framing, and may be appended to.
+    // `head` holds the status line and the headers without framing. The outlet may append to it.
     virtual void begin_answer(std::string& head, int status, std::optional<uint64_t> length) = 0;
-    // Returns false if the client has to read before it takes more. Passage::resume() follows.
+    // Returns false if the output is full. The outlet calls Passage::resume() when it has room.
     virtual bool send_piece(const Bytes& piece) = 0;
     virtual void end_answer() = 0;
-    // The answer cannot be completed.
+    // Aborts a response that cannot be completed.
     virtual void break_off() = 0;
     virtual void end_tunnel_output() = 0;
-    // Exchange::send() may be called.
+    // Resumes reading the request body, because Exchange::send() may be called again.
     virtual void read_on() = 0;
 
 protected:
@@ -39,17 +39,17 @@ public:
 
     Passage(Parts& parts, Outlet& outlet, Client client);
 
-    // Parses a head. If that succeeds, begin() follows.
+    // Parses a request head. If no refusal is returned, the caller must call begin() next.
     std::optional<http::Refusal> read(http::ServerConnection& http, std::string_view head);
     bool has_body() const { return request_.chunked || request_.length > 0; }
     void begin();
     void refuse(const Refusal& refusal);
     void resume() { exchange.pause(false); }
-    // Returns false if the user of the request has lost the right to it.
+    // Returns false if the user has lost the right to make this request.
     bool review() { return !login_ || login_->review(); }
-    // Ends all work on the request. No call of the outlet follows.
+    // Ends all work on the request. The outlet gets no further calls.
     void cancel();
-    // The client has received the answer.
+    // Releases the route and the cache entry after the client has received the response.
     void release();
     void shrink();
 
@@ -80,13 +80,13 @@ private:
     Parts& parts_;
     Outlet& outlet_;
     const Client client_;
-    std::string text_;  // the head, in which the views of `request_` lie
+    std::string text_;  // the request head; the views in `request_` point into it
     http::Message request_;
     RoutePtr route_;
-    std::string host_, target_;  // the latter is normal, and as the service receives it
-    std::string_view prefix_;    // that the route has taken off
+    std::string host_, target_;  // target_ is normalised, as the service receives it
+    std::string_view prefix_;    // the prefix that the route removed from the path
     Instant deadline_{};
-    uint64_t serial_ = 0;  // of the request
+    uint64_t serial_ = 0;  // identifies the current request
     bool has_answered_ = false, upgrades_ = false;
     std::unique_ptr<Login> login_;
     std::unique_ptr<Reuse> reuse_;

@@ -13,7 +13,7 @@ namespace asterias::edge_proxy {
 
 class Pool;
 
-// A connection keeps its handler for life, so this one hands the events to the present user.
+// A pooled connection. A socket's handler cannot change, so Link forwards the events to `user`.
 class Link final : private port::ConnectionHandler {
 public:
     struct Place {
@@ -45,16 +45,16 @@ class Pool {
 public:
     explicit Pool(port::Shard& shard) : shard_(shard) {}
 
-    // The connection that was used last, if it has been idle for less than `age`. Else null.
+    // Returns the most recently used connection if it has been idle for less than `age`, else null.
     std::unique_ptr<Link> take(std::string_view host, uint16_t port, std::string_view trust,
                                Duration age);
-    // Requires: the last response was read to its end.
+    // Returns a connection to the pool. Requires: the last response was read to its end.
     void give(std::unique_ptr<Link> link, Duration idle_time);
-    // Closes it soon, and never inside a callback of its connection.
+    // Closes the connection soon, but never inside one of its own callbacks.
     void retire(std::unique_ptr<Link> link);
     // Closes an idle connection. Returns false if there is none.
     bool close_one();
-    // Closes those that have been idle for too long. Returns whether any are left.
+    // Closes the connections that have been idle for too long. Returns true if any remain.
     bool sweep();
     size_t size() const { return links_; }
 

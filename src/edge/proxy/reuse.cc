@@ -7,7 +7,7 @@
 namespace asterias::edge_proxy {
 namespace {
 
-constexpr Duration kBodyTimeMax = seconds(10);  // a slower body is taken for a stream
+constexpr Duration kBodyTimeMax = seconds(10);  // a slower body is treated as a stream
 constexpr Duration kPassAfterFailure = seconds(1), kPassTimeMax = seconds(10);
 
 std::string values_of(const http::Message& request, std::string_view name) {
@@ -17,7 +17,7 @@ std::string values_of(const http::Message& request, std::string_view name) {
     return all;
 }
 
-// A service may answer a request with these for its sender alone.
+// Returns false if the request has a method or header that may make its response private.
 bool may_share(const Reuse::Asking& asking) {
     const http::Message& request = asking.request;
     return (request.method == "GET" || request.method == "HEAD") && !request.chunked &&
@@ -87,7 +87,7 @@ void Reuse::take_head(const http::Message& request, const http::Message& respons
     for (const std::string& name : names)
         bytes += name.size() +
                  filled_->varies.emplace_back(name, values_of(request, name)).second.size();
-    // The proxy writes these headers itself, so it could not tell two senders apart by them.
+    // The proxy itself adds this header, so the cache cannot tell clients apart by it.
     const bool is_personal = names.contains("x-forwarded-for");
     if (freshness_ == Duration() || is_personal || !parts_.board.cache.charge(*filled_, bytes))
         finish(nullptr, std::min(longest_, kPassTimeMax));

@@ -25,7 +25,7 @@ Session::~Session() {
     parts_.board.connections.add(-1);
 }
 
-// Reading pauses only when further bytes wait, so that the session learns when its client goes.
+// Reading pauses only if more input is waiting, so that the session notices a disconnect.
 port::Consumed Session::on_data(const Bytes& available) {
     size_t at = 0;
     while (at < available.size()) {
@@ -77,7 +77,7 @@ bool Session::read_body(const Bytes& input, size_t& at) {
     return true;
 }
 
-// The start of the next request is unknown.
+// Closes the connection after a malformed request, because the next request's start is unknown.
 void Session::reject(const http::Refusal& refusal) {
     http_.close();
     if (http_.is_responding()) return break_off();
@@ -123,7 +123,7 @@ void Session::end_answer() {
     go_on();
 }
 
-// The client sees that the body is shorter than its framing says.
+// Closes the connection early. The client can tell from the framing that the body is incomplete.
 void Session::break_off() {
     passage_.cancel();
     http_.close();
@@ -131,7 +131,7 @@ void Session::break_off() {
     go_on();
 }
 
-// The runtime gives a closed connection only seconds, so a slow client has to read all before.
+// Waits for a slow client before closing, because a closed socket has only seconds to flush.
 void Session::go_on() {
     const size_t mark = http_.closes() ? 0 : kWindowBytes / 2;
     last_unsent_ = connection_->unsent();
@@ -156,7 +156,7 @@ void Session::on_drained() {
                                          : passage_.resume();
 }
 
-// A client that has closed its half still receives its answer.
+// A client that has shut down only its sending side still receives its response.
 void Session::on_end_of_stream() {
     has_client_ended_ = true;
     if (stage_ == Stage::Tunnel) return passage_.exchange.end_request();

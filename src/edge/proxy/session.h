@@ -1,5 +1,5 @@
-// edge/proxy/session.h: one connection of the proxy port. It reads a request, gives it to its
-// passage, and frames the answer. The next request is read when that answer has been sent.
+// edge/proxy/session.h: one connection of the proxy port. It reads a request, hands it to a
+// Passage, and frames the response. The next request is read when that response has been sent.
 // Threading: one shard.
 #pragma once
 
@@ -21,8 +21,8 @@ private:
     enum class Stage : uint8_t {
         Head,
         Working,
-        Tunnel,   // WebSocket
-        Sending,  // the answer is whole, and the client has to read it
+        Tunnel,   // the connection was upgraded to WebSocket
+        Sending,  // the response is complete, but the client has not read it yet
         Ended,
     };
 
@@ -30,7 +30,7 @@ private:
     void on_end_of_stream() override;
     void on_closed(const Error&) override { end(); }
     void on_drained() override;
-    // These return false if they need more bytes, or have to wait.
+    // read_head() and read_body() return false if they need more bytes or have to wait.
     bool read_head(const Bytes& input, size_t& at);
     bool read_body(const Bytes& input, size_t& at);
     void reject(const http::Refusal& refusal);

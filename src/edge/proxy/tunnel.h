@@ -1,5 +1,5 @@
-// edge/proxy/tunnel.h: one connection of a TCP route. Each side can close its half and go on
-// reading. Threading: one shard.
+// edge/proxy/tunnel.h: one connection of a TCP route. Each side can stop sending and continue to
+// read. Threading: one shard.
 #pragma once
 
 #include "edge/proxy/exchange.h"
@@ -11,7 +11,7 @@ public:
     Tunnel(Parts& parts, uint64_t id, std::unique_ptr<port::Connection> connection, RoutePtr route);
     ~Tunnel() override;
 
-    // A tunnel has no point at which it owes nothing, so it ends at once.
+    // A tunnel has no request boundary to wait for, so it ends at once.
     void finish() override { end(); }
 
 private:

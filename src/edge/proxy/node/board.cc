@@ -56,7 +56,7 @@ std::vector<std::shared_ptr<Service>> Board::services() {
     return all;
 }
 
-// The generic cell rate algorithm, as in CL.THROTTLE. Each call also looks at two other keys.
+// Uses the generic cell rate algorithm, like CL.THROTTLE. Each call also sweeps two other keys.
 Duration Board::take_alone(const std::string& key, const route::Limit& limit, Instant now) {
     const std::lock_guard lock(mutex_);
     auto at = whole_at_.upper_bound(swept_);

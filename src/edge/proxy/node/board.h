@@ -1,4 +1,4 @@
-// edge/proxy/node/board.h: what the proxies of all shards of a node share, and what they report.
+// edge/proxy/node/board.h: the state and the reports that the proxies of a node's shards share.
 // Threading: any shard.
 #pragma once
 
@@ -18,18 +18,18 @@ class Board {
 public:
     Board(Registry& registry, size_t cache_bytes_max);
 
-    // The state lasts as long as a shard holds it.
+    // Returns the shared state of a service, which lives as long as any shard holds it.
     std::shared_ptr<Service> service(const std::string& name);
-    // A rate limit that this node counts by itself. Returns how long the caller has to wait.
+    // Applies a rate limit on this node alone. Returns how long the caller has to wait.
     Duration take_alone(const std::string& key, const route::Limit& limit, Instant now);
-    // Keeps a trouble for `why`, or forgets it if `what` is empty.
+    // Records a problem for `asterias why`, or clears it if `what` is empty.
     void note(admin::FindingCode code, std::string what, std::string next = {});
-    // The same for a trouble that is reported for a minute.
+    // Records a problem that `asterias why` reports for one minute.
     void note_passing(admin::FindingCode code, std::string what, std::string next, Instant now);
 
-    // The reply to PROXY.STATS. An empty name stands for all services.
+    // Returns the reply to PROXY.STATS. An empty name selects all services.
     std::string stats(std::string_view name, Instant now);
-    // `view` belongs to the calling shard.
+    // Requires: `view` belongs to the calling shard.
     std::vector<admin::Finding> findings(NodeId self, const names::View& view, Instant now);
 
     Cache cache;
@@ -47,8 +47,8 @@ private:
     std::mutex mutex_;
     std::map<std::string, std::weak_ptr<Service>> services_;
     std::set<std::string> labelled_;           // the services with metrics of their own
-    std::map<std::string, Instant> whole_at_;  // by the key of a rate limit
-    std::string swept_;                        // the key at which its cleanup goes on
+    std::map<std::string, Instant> whole_at_;  // per limit key: when its burst is refilled
+    std::string swept_;                        // the key at which the cleanup resumes
     std::map<admin::FindingCode, Note> notes_;
 };
 

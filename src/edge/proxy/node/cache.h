@@ -1,6 +1,6 @@
-// edge/proxy/node/cache.h: the responses that a node reuses. Reference: RFC 9111.
-// 1. Of all requests that miss the same key, one fills it, and the others wait.
-// 2. A response that cannot be kept leaves a mark, so that later requests do not wait in a row.
+// edge/proxy/node/cache.h: the responses that a node caches. Reference: RFC 9111.
+// 1. Of all requests that miss the same key, one fetches the response, and the others wait.
+// 2. An uncacheable response leaves a marker, so that later requests do not queue up.
 // 3. A response counts against the limit until the last client has received it.
 // Threading: any shard.
 #pragma once
@@ -17,10 +17,10 @@
 
 namespace asterias::edge_proxy {
 
-// How long a response may be reused, at most `longest`. 0 if it must not be kept.
+// Returns how long a response may be reused, at most `longest`, or 0 if it is not cacheable.
 Duration freshness_of(const http::Message& response, Duration longest);
 
-// It does not change once the cache has it.
+// A cached response. It is immutable once it is in the cache.
 struct Stored {
     Stored() = default;
     Stored(const Stored&) = delete;
@@ -31,7 +31,7 @@ struct Stored {
     std::string head;
     BytesBuilder filling;
     Bytes body;
-    http::Pairs varies;  // the headers of the request that Vary names
+    http::Pairs varies;  // the request headers that Vary lists
     Instant fetched{};
     size_t charged = 0;
     std::shared_ptr<std::atomic<size_t>> account;
@@ -39,24 +39,24 @@ struct Stored {
 
 class Cache {
 public:
-    // `wake` is touched only on `shard`.
+    // Only the shard `shard` may access `wake`.
     struct Waiter {
         ShardId shard;
         std::function<void()> wake;
     };
     struct Found {
         enum class Next : uint8_t { Use, Fill, Wait, Pass } next;
-        std::shared_ptr<const Stored> stored{};  // for Use
-        std::shared_ptr<Waiter> waiter{};        // for Wait; the caller sets its `wake`
-        uint64_t fill = 0;                       // for Fill; the caller passes it to finish()
+        std::shared_ptr<const Stored> stored{};  // set if `next` is Use
+        std::shared_ptr<Waiter> waiter{};        // set for Wait; the caller sets its `wake`
+        uint64_t fill = 0;                       // set for Fill; to be passed to finish()
     };
 
     Cache(size_t bytes_max, Gauge& bytes) : bytes_max_(bytes_max), gauge_(bytes) {}
 
     Found find(const std::string& key, port::Shard& shard);
-    // Makes room for so many more bytes of a response. Returns false if there is none.
+    // Reserves `bytes` more bytes for a response. Returns false if the cache has no room.
     bool charge(Stored& stored, size_t bytes);
-    // Ends a fill, and wakes those that wait. Without a response, requests pass for `time`.
+    // Ends a fill and wakes its waiters. If `stored` is null, requests bypass the cache for `time`.
     void finish(const std::string& key, uint64_t fill, std::shared_ptr<const Stored> stored,
                 Duration time, port::Shard& shard);
     void remove_all(const std::string& prefix, port::Shard& shard);
@@ -67,9 +67,9 @@ private:
     struct Slot {
         std::shared_ptr<const Stored> stored{};
         Instant until{};
-        uint64_t fill = 0;  // 0 unless it is being filled
+        uint64_t fill = 0;  // the ID of the fill in progress, or 0
         std::vector<std::shared_ptr<Waiter>> waiters{};
-        std::list<const std::string*>::iterator use{};  // unless it is being filled
+        std::list<const std::string*>::iterator use{};  // its entry in uses_; unset during a fill
     };
     bool make_room(size_t bytes);
     Slots::iterator erase(Slots::iterator at);
@@ -80,7 +80,7 @@ private:
     const std::shared_ptr<std::atomic<size_t>> bytes_ = std::make_shared<std::atomic<size_t>>(0);
     std::mutex mutex_;
     Slots slots_;
-    std::list<const std::string*> uses_;  // keys; the one that was used last is at the end
+    std::list<const std::string*> uses_;  // the keys, least recently used first
     uint64_t last_fill_ = 0;
 };
 

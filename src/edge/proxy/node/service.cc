@@ -35,7 +35,7 @@ ServiceMetrics::ServiceMetrics(Registry& registry, const std::string& service)
 
 Service::~Service() { show_breaker(false); }
 
-// Services may share a gauge, so each adds its own part.
+// Several services may share the gauge, so each adds or subtracts 1 instead of setting it.
 void Service::show_breaker(bool is_open) {
     if (std::exchange(is_shown_open_, is_open) != is_open)
         metrics_.open_breakers.add(is_open ? 1 : -1);
@@ -99,7 +99,7 @@ bool Service::retry(Admission& call, const Failure& failure, Instant now) {
     call.tried.push_back(call.member);
     if (failure.needs_fresh && !balancer_.has_fresh(call.tried, now)) return false;
     balance::MemberPtr next = balancer_.choose(policy_.balance, call.number, call.tried, now);
-    // An attempt without a connection has put no load on the service, so the next one is free.
+    // An attempt that could not connect put no load on the service, so its retry costs no budget.
     const bool is_free = failure.outcome == Outcome::Unreachable;
     const bool is_hopeless =
         is_free && !failure.may_pass && std::ranges::find(call.tried, next) != call.tried.end();
