@@ -1,4 +1,4 @@
-// QUEUE.TAKE with WAIT waits for the bell of its queue.
+// QUEUE.TAKE with WAIT blocks until the store sends a notification about the queue.
 #include "edge/shared/feature.h"
 
 #include "facet/queue/requests.h"

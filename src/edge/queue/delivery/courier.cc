@@ -17,7 +17,7 @@ constexpr uint64_t kFailuresReported = 5;
 constexpr Duration kFailureRemembered = seconds(600);
 constexpr int64_t kRetryAfterSecondsMax = 3600;
 
-// These statuses blame the message itself. Others, such as 403 or 404, may pass with a deployment.
+// These statuses mean that the message itself is bad. A deployment may fix others, such as 404.
 bool is_hopeless(int64_t status) {
     return status == 400 || status == 413 || status == 415 || status == 422;
 }
@@ -49,7 +49,7 @@ bool Courier::has_service() const {
     });
 }
 
-// The name may be a link, so any change can bring an instance.
+// Watches all names, because the name may be a link, and so any change can add an instance.
 void Courier::await_service() {
     recover();
     watcher_.emplace(*parts_.gateway.about.names, "",
@@ -58,12 +58,12 @@ void Courier::await_service() {
 
 void Courier::start() {
     watcher_.reset();
-    // After a trouble, one message at a time shows whether it is over.
+    // After a failure, deliver one message at a time until a delivery succeeds.
     const size_t places = is_troubled() ? 1 : rule_.concurrency;
     if (!may_go_on() || is_taking_ || held_.size() >= places) return;
     if (!has_service()) return await_service();
     is_taking_ = true;
-    // A trouble is also over when other nodes have taken all messages, so that wait is short.
+    // After a failure the wait is short, because an empty queue also counts as recovery.
     await({"QUEUE.TAKE", rule_.queue, "COUNT", std::to_string(places - held_.size()), "LEASE",
            rule_.lease, "WAIT", is_troubled() ? Duration(seconds(2)) : kTakeWait},
           [this](const kv::Reply& messages) { take(messages); });
@@ -88,7 +88,7 @@ void Courier::take(const kv::Reply& messages) {
 
 Words Courier::call_for(const kv::Reply& message) const {
     const Bytes& body = member_of(message, "body").text;
-    // After a restore, the ID of a lost message is used again. The hash tells the two apart.
+    // A restore can reuse the ID of a lost message. The body's hash keeps the keys distinct.
     const std::string key = parts_.name + "-" + std::to_string(member_of(message, "id").integer) +
                             "-" + std::to_string(stable_hash(body.view()));
     Words words{"SERVICE.CALL", rule_.service, rule_.method, rule_.path,
@@ -113,12 +113,12 @@ void Courier::prolong_later(Place held) {
     });
 }
 
-// The message keeps its place until the queue has answered, which bounds the commands under way.
+// The message stays in held_ until the queue has answered, which limits the commands in flight.
 void Courier::settle(Place held, const kv::Reply& response) {
     held->renewal.cancel();
     ask({verdict_on(held->receipt, response)}, [this, held](const kv::Reply& reply) {
         held_.erase(held);
-        // The lease ends by itself then, and the message is delivered again.
+        // After an error, the lease expires by itself and the message is delivered again.
         if (is_error(reply) && !errors::is(reply, errors::NoLease)) pause(reply);
         start();
     });

@@ -1,8 +1,8 @@
 // edge/queue/delivery/courier.h: takes the messages of a queue, and calls a service with each.
 // 1. A message is acknowledged only after a status of 2xx, so it is delivered at least once.
-// 2. Every call for one message has the same Idempotency-Key, on whichever node.
-// 3. A message whose call was certainly not sent goes back without using up an attempt. No message
-//    is taken while the service has no healthy instance.
+// 2. Every call for one message has the same Idempotency-Key, on any node.
+// 3. A message whose call was certainly not sent returns to the queue without using up an attempt.
+//    No message is taken while the service has no healthy instance.
 #pragma once
 
 #include <list>
@@ -41,7 +41,7 @@ private:
     bool is_taking_ = false;
     std::optional<names::View::Watcher> watcher_;
     edge::Timer look_{parts_.gateway.shard};
-    uint64_t failures_ = 0;  // in a row
+    uint64_t failures_ = 0;  // consecutive failures
     std::string last_failure_;
     Instant failed_at_{};
 };

@@ -1,6 +1,5 @@
 // The worker that runs the deliveries. It starts and stops their couriers and feed pumps as the
-// rules change. When the node stops, the messages that it holds return to their queues with their
-// leases.
+// rules change. If the node stops, its messages return to their queues when their leases end.
 #include <list>
 #include <map>
 
@@ -95,7 +94,7 @@ private:
     edge::Gateway& gateway_;
     Figures figures_;
     std::map<std::string, Running> running_;
-    Movers leaving_;  // their rule has changed, and they finish their calls
+    Movers leaving_;  // movers of changed rules, which are finishing their calls
     std::optional<names::View::Watcher> watcher_;
     edge::Timer look_;
 };

@@ -1,6 +1,6 @@
 // edge/queue/delivery/feed_pump.h: puts the events of a feed into the queue of a delivery.
 // 1. The cursor is the only message of a queue of its own, and the node that has its lease reads
-//    the feed. So the cursor is no key: a flush leaves it, and storing it causes no event.
+//    the feed. The cursor is not a key, so a flush keeps it, and storing it causes no event.
 // 2. One transaction acknowledges the old cursor, and puts the events and the new cursor. It fails
 //    as a whole if the lease has ended, so each event enters the queue exactly once.
 // 3. If the feed cannot continue, an event `gap` enters the queue together with a fresh cursor.
@@ -33,7 +33,7 @@ private:
     void let_go(const kv::Reply& error);
 
     const std::string cursors_ = route::cursor_queue_of(parts_.name);
-    Bytes receipt_, cursor_;  // the receipt is empty unless this node reads the feed
+    Bytes receipt_, cursor_;  // receipt_ is empty unless this node reads the feed
     size_t page_events_ = kPageEventsMax;
     bool has_history_ = true;
     std::optional<Instant> gap_at_;

@@ -41,7 +41,7 @@ edge::GiveUp Mover::ask(std::vector<Words> commands, Then then) {
     edge::Call call;
     call.transaction = commands.size() > 1;
     call.door = "delivery";
-    // The name of a user has no blank, so no change of users can affect this one.
+    // Real user names contain no space, so no change to the users can affect this one.
     call.user.name = "delivery " + parts_.name;
     for (Words& words : commands) {
         resp::Request& request = call.commands.emplace_back();

@@ -22,7 +22,7 @@ struct Figures {
     Counter &acknowledged, &failed, &rejected, &untried, &events, &gaps;
 };
 
-// A word of a command.
+// One argument of a command.
 struct Word {
     Word(Bytes given) : bytes(std::move(given)) {}
     Word(const char* literal) : bytes(Bytes::literal(literal)) {}
@@ -41,7 +41,7 @@ public:
     struct Parts {
         edge::Gateway& gateway;
         Figures& figures;
-        std::string name;  // of the rule
+        std::string name;  // the name of the delivery rule
         route::Delivery rule;
         std::function<void()> on_end;  // never called inside a method of the mover
     };
@@ -50,7 +50,7 @@ public:
     virtual ~Mover();
 
     virtual void start() = 0;
-    // Begins nothing new, and settles what it holds.
+    // Starts no new work, and finishes the work in progress.
     void stop();
     bool has_ended() const { return is_stopped_ && commands_ == 0; }
     virtual void add_findings(std::vector<admin::Finding>& all) const;
@@ -58,12 +58,12 @@ public:
 protected:
     using Then = std::move_only_function<void(const kv::Reply&)>;
 
-    // `then` is never called inside these calls. Several commands are one transaction.
+    // Runs the commands, as one transaction if there are several. Never calls `then` inline.
     edge::GiveUp ask(std::vector<Words> commands, Then then = nullptr);
-    // For the one command that waits. stop() ends its wait.
+    // Runs a blocking command, of which there may be one at a time. stop() ends its wait.
     void await(Words command, Then then);
-    // Calls start() again after a pause that doubles, until recover() is called. If the trouble
-    // lasts, `why` reports it.
+    // Calls start() again after a delay that doubles each time, until recover() is called. If the
+    // failure persists, `asterias why` reports it.
     void pause(std::string what, std::string next);
     void pause(const kv::Reply& error);
     void recover();
@@ -81,7 +81,7 @@ private:
     std::string trouble_what_, trouble_next_;
     edge::Timer pause_timer_;
     edge::GiveUp give_up_;
-    size_t commands_ = 0;  // under way
+    size_t commands_ = 0;  // the number of commands in flight
     bool is_stopped_ = false;
     edge::Anchor<Mover> anchor_{*this};
 };
