@@ -23,7 +23,7 @@ void adopt(Client& client, const resp::HelloOptions& options) {
 
 void greet(const Client& client, resp::ReplyWriter& out) {
     out.map(7);
-    // Clients choose by these two what they may ask for.
+    // Clients use "server" and "version" to decide which commands they can send.
     out.bulk("server"), out.bulk("redis");
     out.bulk("version"), out.bulk(edge::kRedisVersion);
     out.bulk("proto"), out.integer(static_cast<int64_t>(client.version));
@@ -146,7 +146,7 @@ void Authenticator::auth_in_exec(const Queued& part, resp::ReplyWriter& out) {
     take_verdict(*part.verdict, std::get<Credentials>(given), out);
 }
 
-// Answers in the version that it switches to, as Redis does.
+// Replies in the newly selected protocol version, as Redis does.
 void Authenticator::hello(const resp::Request& request, resp::ReplyWriter& out) {
     auto parsed = resp::parse_hello_options(request);
     if (auto* error = std::get_if<resp::ArgumentError>(&parsed)) return out.error(error->text);
@@ -187,7 +187,7 @@ void Authenticator::answer(Guard::Verdict verdict) {
     std::exchange(done_, nullptr)(verdict);
 }
 
-// A HELLO is answered in the version that it switches to.
+// A HELLO is answered in the protocol version that it selects.
 bool Authenticator::take_verdict(Guard::Verdict verdict, const Credentials& credentials,
                                  resp::ReplyWriter& out) {
     std::optional<edge::User> user;

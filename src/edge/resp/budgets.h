@@ -13,15 +13,15 @@ namespace asterias::edge_resp {
 // Limits the memory of incomplete requests. All connections of a door together may hold
 // requests-bytes-max. Above that, connections with larger requests wait, in the order in which they
 // reached the limit. One of them at a time, the favourite, may continue in any case, so that there
-// is always progress. While others wait, it has two seconds to complete its request; then it is
-// closed. A connection is never charged for more than twice what it has sent.
+// is always progress. While others wait, it is closed unless it completes its request in two
+// seconds. A connection is never charged for more than twice what it has sent.
 class RequestBudget {
 public:
-    // A smaller request never waits, because the buffer of the runtime may hold as much anyway.
+    // A request up to this size never waits, because the runtime may buffer this much anyway.
     static constexpr size_t kSmallRequest = 64 * 1024;
     struct Claim {
-        size_t held = 0;    // what a connection is charged for
-        size_t wanted = 0;  // what it needs to continue
+        size_t held = 0;    // the bytes charged to the connection
+        size_t wanted = 0;  // the bytes that the connection needs to continue
     };
 
     explicit RequestBudget(const Context& door) : door_(door), timer_(door.gateway.shard) {}
@@ -58,9 +58,9 @@ private:
     Timer timer_;
 };
 
-// Replies that a client does not read. While a client reads slowly, the door does not read from it.
-// But many clients send a whole pipeline before they read anything, and then both sides would wait
-// for ever. So a client that reads nothing at all may send on, beyond unsent-bytes-max, as long as
+// Limits unread replies. The door stops reading from a client that reads its replies slowly. But
+// many clients send a whole pipeline before they read anything, and then both sides would wait for
+// ever. So a client that reads nothing at all may keep sending, beyond unsent-bytes-max, as long as
 // all such clients together stay below replies-bytes-max. Beyond that, the connection with the most
 // unread replies is closed if its client has read nothing for five seconds.
 class UnreadBudget {
@@ -73,7 +73,7 @@ public:
 private:
     struct Unread {
         Weak<Client> client;
-        size_t unsent;          // at the last look
+        size_t unsent;          // the unsent bytes at the last check
         Instant read, allowed;  // when the client last read, and was last allowed to send more
     };
     void look_later();
@@ -81,7 +81,7 @@ private:
 
     const Context& door_;
     std::map<uint64_t, Unread> watched_;
-    size_t bytes_ = 0;  // allowed to all of them, beyond unsent-bytes-max
+    size_t bytes_ = 0;  // the total granted beyond unsent-bytes-max
     Timer timer_;
 };
 

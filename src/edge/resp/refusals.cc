@@ -12,7 +12,7 @@ using resp::CommandId;
 namespace {
 
 constexpr Duration kSilence = milliseconds(5);
-// A connection that is never silent is shared by many callers, and each checks its own reply.
+// The longest time to refuse a pipeline. A connection that never pauses has independent callers.
 constexpr Duration kPipelineMost = seconds(1);
 constexpr Duration kAnswersHeld = milliseconds(50);
 
@@ -20,7 +20,7 @@ constexpr std::string_view kSkipped =
     "SKIPPED nothing was done of this command, but commands behind it took effect. Send only this "
     "one again. It was refused with: ";
 
-// A numbered request may be sent again.
+// Returns true if the command may write. Numbered requests are exempt, as they are safe to resend.
 bool writes(const resp::CommandSpec* spec) {
     return !spec || spec->flags & resp::CommandFlags::kWrite || spec->id == CommandId::Exec ||
            (spec->wraps_command() && spec->id != CommandId::AsteriasRequest);
@@ -43,8 +43,8 @@ void refuse_waiting(Slot& slot, const std::string& why) {
 
 }  // namespace
 
-// The front slot is the first since the client had all its replies. False: it was refused, and its
-// reply waits until the outcome of the commands behind it is known and no more of them arrive.
+// Handles the first reply of a pipeline. Returns false if that command was refused, and its reply
+// must wait until the outcomes of the later commands are known and no more of them arrive.
 bool Refusals::settle_first() {
     Replies& replies = client_.replies;
     Slot& first = replies.at(replies.first());
@@ -94,7 +94,7 @@ void Refusals::end_refusing() {
         refusing_.reset();
         return client_.replies.write_ready();
     }
-    // The rest of a long one is read when there is room for its answers.
+    // Send the replies of a long pipeline early, so that there is room to read its rest.
     const bool long_one = now - refusing_->began >= kAnswersHeld ||
                           client_.replies.size() >= client_.gateway.options.pipeline_max;
     if (long_one && !std::exchange(refusing_->answers, true)) client_.replies.write_ready();

@@ -14,7 +14,7 @@ using edge::bulk_of, edge::is;
 constexpr Duration kOpenPatience = seconds(1);
 constexpr std::string_view kNoTarget = "ERR The client ID you want redirect to does not exist";
 
-// Returns the error, or an empty text.
+// Parses the argument of REDIRECT. Returns the error, or an empty string on success.
 std::string take_redirect(const Bytes& argument, Tracker::Options& options) {
     if (options.redirect) return "ERR A client can only redirect to a single other client";
     const auto parsed = resp::integer_argument(argument);
@@ -88,8 +88,6 @@ Tracker::Tracker(Client& client)
 
 Tracker::~Tracker() { table_.remove(client_.id, options_.prefixes); }
 
-// ------------------------------------------------------------------------------- commands
-
 void Tracker::configure(Client& client, const resp::Request& request) {
     auto wanted = tracking_options(request);
     if (!wanted) return client.refuse(wanted.error());
@@ -115,7 +113,7 @@ void Tracker::configure(Client& client, const resp::Request& request) {
 void Tracker::turn_on(Client& client, Options wanted,
                       const std::optional<std::string>& user_of_target) {
     if (!user_of_target) return client.refuse(kNoTarget);
-    // The target would receive what it has not asked for, and is ended if it reads too slowly.
+    // Otherwise a user could flood another user's connection until it is closed as too slow.
     if (client.user.restrictions() && *user_of_target != client.user.name)
         return client.refuse("NOPERM REDIRECT takes only a connection of the same user");
     if (!client.gateway.about.feed || !client.gateway.about.feed->is_released())
@@ -214,8 +212,6 @@ void Tracker::describe(edge::Client::Details& details) const {
     details.redirect = static_cast<int64_t>(options_.redirect);
 }
 
-// ------------------------------------------------------------------------------- keys
-
 void Tracker::note_reads(const kv::Command& command, bool is_try) {
     if (options_.broadcast || (has_opted_out() && !is_try)) return;
     remember(command);
@@ -250,7 +246,7 @@ void Tracker::on_open() {
     if (on_slot_) timer_.start({}, [this] { answer_on(); });
 }
 
-// If too much is held, one invalidation of everything stands for it.
+// Queues an invalidation. If the queue grows too large, one "invalidate all" replaces it.
 void Tracker::hold(Invalidation keys) {
     if (client_.ended) return;
     if (const users::Rights* rules = client_.user.restrictions();
@@ -271,7 +267,7 @@ void Tracker::hold(Invalidation keys) {
     write_due();
 }
 
-// A command that blocks is the last one that was read, and it reads nothing into a cache.
+// Invalidations need not wait for a blocked command: it is the last one, and fills no cache.
 void Tracker::write_due() {
     if (is_sending_) return;
     const Replies& replies = client_.replies;
@@ -291,7 +287,7 @@ void Tracker::write_due() {
     }
 }
 
-// Only one batch is on its way, so what a slow shard has not taken counts as held.
+// Sends one batch at a time, so the backlog of a slow shard counts against the queue's limit.
 void Tracker::send(std::vector<Invalidation> due) {
     is_sending_ = true;
     visit_target(client_, options_.redirect, std::move(due),

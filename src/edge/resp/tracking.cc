@@ -5,7 +5,7 @@
 namespace asterias::edge_resp {
 namespace {
 
-constexpr size_t kTrackedKeyBytes = 128, kTrackedItemBytes = 48;  // beside the key itself
+constexpr size_t kTrackedKeyBytes = 128, kTrackedItemBytes = 48;  // overhead, without the key
 
 }  // namespace
 
@@ -63,13 +63,13 @@ void TrackingTable::trim() {
     show_counts();
 }
 
-// A key that expires or is evicted is no write of the connection whose command has noticed it.
+// An expiry or eviction does not count as a write of the connection whose command triggered it.
 bool TrackingTable::is_own(uint64_t client, const feed::Event& event) const {
     const feed::Author own{NodeId(gateway_.about.node), gateway_.shard.id(), client + 1};
     return event.author == own && event.family != 'x' && caches_.at(client)->ignores_own_writes();
 }
 
-// A connection that ignores its own write stays in the table: it may have read the key again.
+// A connection that ignores its own write stays in the table, since it may have reread the key.
 void TrackingTable::invalidate(Keys::iterator key, const feed::Event* event) {
     items_ -= std::erase_if(key->second, [&](uint64_t client) {
         const auto cache = caches_.find(client);
