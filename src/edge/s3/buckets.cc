@@ -12,7 +12,7 @@ void add_owner(s3::Document& document, std::string_view element, std::string_vie
     document.open(element).text("ID", name).text("DisplayName", name).close();
 }
 
-// The parameters that all listings have.
+// The parameters that all listing operations share.
 struct Page {
     std::string prefix, delimiter;
     uint64_t count = 0;
@@ -96,14 +96,14 @@ Served list_buckets(Call& call) {
 
 Served create_bucket(Call& call) {
     const std::string& bucket = call.request.name.bucket;
-    // rclone makes the bucket before it uploads, also for a user who has only a part of it.
+    // rclone creates the bucket before an upload, even if the user may write only part of it.
     if (!call.allows(Right::MakeBucket, call.path(), true) && call.allows(Right::Put))
         if (co_await call.files.ask(file::FindBucket{bucket}))
             co_return std::unexpected(fault_of(file::failure_of(file::Refusal::BucketExists)));
     CO_TRY(call.permit(Right::MakeBucket, call.path(), true));
     const std::string text = CO_TRY(co_await call.read_document());
     CO_TRY(s3::check_bucket_configuration(text));
-    // As in Amazon's first region, it is no error if the bucket exists.
+    // As in Amazon's region us-east-1, creating an existing bucket is not an error.
     const auto made = co_await call.files.ask(file::MakeBucket{bucket});
     if (!made && made.error().why != file::Refusal::BucketExists)
         co_return std::unexpected(fault_of(made.error()));
@@ -116,7 +116,7 @@ Served delete_bucket(Call& call) {
     co_return call.respond(204);
 }
 
-// As in S3, it is no secret whether a bucket exists.
+// As in S3, the existence of a bucket is not secret, so any right on files is enough.
 Served describe_bucket(Call& call, s3::Operation operation) {
     if (!call.allows(Right::Get) && !call.allows(Right::Put) && !call.allows(Right::List))
         co_return call.permit(Right::List, call.path(), true);

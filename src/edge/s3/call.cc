@@ -6,7 +6,7 @@
 namespace asterias::edge_s3 {
 namespace {
 
-// A document of up to this size is read even above kDocumentsBytesMax.
+// A document up to this size is read even if the door has reached kDocumentsBytesMax.
 constexpr size_t kSmallDocumentBytes = size_t{16} * 1024;
 
 const resp::CommandSpec& command_of(Right right) {
@@ -19,8 +19,6 @@ const resp::CommandSpec& command_of(Right right) {
 bool is_reading(Right right) { return right == Right::Get || right == Right::List; }
 
 }  // namespace
-
-// --- the user ------------------------------------------------------------------------------------
 
 Checked<> Call::log_in() {
     const int64_t second = files.shard().clock().wall().millis() / 1000;
@@ -91,8 +89,6 @@ Checked<> Call::permit(Right right, const file::Path& path, bool is_prefix) {
                      "the user " + user_name() + " has no right to " + command + " for " + name);
 }
 
-// --- bodies --------------------------------------------------------------------------------------
-
 Checked<s3::Payload> Call::payload(s3::Payload::Options options) const {
     options.chain = chain_;
     return s3::Payload::of(request, std::move(options));
@@ -153,7 +149,7 @@ s3::Fault fault_of(const file::Failure& failure) {
         int status;
         std::string_view code;
     };
-    // Only InternalError leaves open whether the request has taken effect.
+    // Only with InternalError is it unknown whether the request has taken effect.
     constexpr Row kRows[] = {{Invalid, 400, "InvalidArgument"},
                              {BadBucketName, 400, "InvalidBucketName"},
                              {BadKey, 400, "KeyTooLongError"},

@@ -1,4 +1,4 @@
-// edge/s3/call.h: one request of S3 as its operation sees it, with the rights of its user.
+// edge/s3/call.h: one S3 request together with its user's rights, as passed to an operation.
 // Threading: one shard.
 #pragma once
 
@@ -17,10 +17,10 @@ struct Parts {
     edge::Files& files;
     const edge::Logins logins;
     edge::WrongPasswordLog wrong_keys;
-    size_t document_bytes = 0;  // of the requests that run
+    size_t document_bytes = 0;  // the total size of the documents of running requests
 };
 
-// Each stands for a command FILE.*, which the rules of the user must allow.
+// Each right corresponds to a FILE.* command that the user's rules must allow.
 enum class Right : uint8_t { Get, Put, Delete, List, MakeBucket, RemoveBucket };
 
 class Call {
@@ -30,25 +30,25 @@ public:
     Call(const Call&) = delete;
     ~Call() { parts_.document_bytes -= document_bytes_; }
 
-    // Finds the user by the signature. All that follows requires its success.
+    // Identifies the user by the request's signature. The methods below require its success.
     Checked<> log_in();
     std::string user_name() const { return std::string(user_.shown_name()); }
 
     // With `is_prefix`, the right is needed for all keys that begin with the key of the path.
     bool allows(Right right, const file::Path& path, bool is_prefix = false) const;
-    // Whether the user has the right for any name.
+    // Returns true if the user may run the right's command at all, regardless of the name.
     bool allows(Right right) const;
-    // As allows(). The first refusal of a call goes to the audit log.
+    // Like allows(), but returns an error. A call's first denial is written to the audit log.
     Checked<> permit(Right right, const file::Path& path, bool is_prefix = false);
 
     file::Path path() const { return {request.name.bucket, request.name.key}; }
     Checked<s3::Payload> payload(s3::Payload::Options options = {}) const;
-    // The next bytes of the content, or none at its end. The payload outlives the task.
+    // Returns the next bytes of the body, or none at its end. The payload must outlive the task.
     port::Task<Checked<Bytes>> read(s3::Payload& payload);
-    // The whole content, which has passed its checks.
+    // Reads the whole body and verifies it.
     port::Task<Checked<std::string>> read_document(s3::Payload::Options options = {});
 
-    // These never fail. Their result is that of an operation that has responded.
+    // Sends the response. Both overloads return success, which the operation can return in turn.
     Checked<> respond(int status, const http::Pairs& fields = {});
     Checked<> respond(s3::Document& document, http::Pairs fields = {});
 

@@ -56,13 +56,13 @@ Served start(Call& call, s3::Operation operation) {
     std::unreachable();
 }
 
-// If an unknown host name begins with one bucket and the path with another, the request may mean
-// either, and so it is refused. The references outlive the task.
+// Refuses an ambiguous request, in which an unknown host name begins with one bucket and the path
+// with another. The references must outlive the task.
 Served check_host(Call& call, const s3::Hosts& hosts) {
     const std::string_view host = call.request.header("host").value_or("");
     const std::vector<std::string> names = s3::possible_buckets(host, hosts);
     if (std::ranges::count(names, call.request.name.bucket) > 0) co_return Checked<>();
-    std::string next;  // the first bucket from an earlier name on, which mostly settles them all
+    std::string next;  // the bucket that the last query found, which can rule out later names too
     for (const std::string& name : names) {
         if (!file::is_bucket_name(name)) break;
         if (next < name) {
@@ -114,7 +114,7 @@ private:
                          s3::document_of(fault, exchange.head().path));
     }
 
-    // The exchange outlives the task.
+    // The exchange must outlive the task.
     Served run(edge_web::Exchange& exchange) {
         s3::Request request = CO_TRY(s3::read_request(exchange.head(), hosts_));
         Call call(parts_, exchange, std::move(request));
@@ -131,7 +131,7 @@ private:
     const s3::Hosts hosts_;
 };
 
-// A bucket may be named webhdfs. Its requests differ in that they have no parameter op.
+// Dispatches to S3 or WebHDFS. Requests for an S3 bucket named "webhdfs" lack the parameter `op`.
 class PortHandler final : public edge_web::Handler {
 public:
     PortHandler(edge::Gateway& gateway, const edge_web::Options& options)

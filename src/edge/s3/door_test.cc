@@ -1,4 +1,4 @@
-// What a client of S3 receives after each class of error of the store, and the door's time-outs.
+// Tests the door's timeouts, and what an S3 client receives for each class of store error.
 #include "edge/s3/door.h"
 
 #include <gtest/gtest.h>

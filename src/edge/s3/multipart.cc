@@ -12,7 +12,7 @@ namespace {
 
 bool is_crc(s3::Algorithm algorithm) { return algorithm < s3::Algorithm::Sha1; }
 
-// The call has the right to write the object.
+// Returns the request's upload ID, after checking the user's right to write the object.
 Checked<uint64_t> upload_id_of(Call& call) {
     TRY(call.permit(Right::Put, call.path()));
     const auto id = http::number_of(call.request.text("uploadId"));
@@ -31,10 +31,10 @@ std::optional<s3::Checksum> checksum_of(const file::Part& part) {
     return s3::Checksum{*algorithm, std::string(text)};
 }
 
-// A part before its content has come.
+// A part whose content has not been received yet.
 struct NewPart {
     file::CommitPart commit;
-    std::optional<s3::Algorithm> algorithm;  // of its upload
+    std::optional<s3::Algorithm> algorithm;  // the checksum algorithm of the upload
 
     void describe(const std::string& md5, const std::optional<s3::Checksum>& checksum) {
         commit.part.etag = to_hex(md5);
@@ -43,7 +43,7 @@ struct NewPart {
     }
 };
 
-// The call outlives the task.
+// The call must outlive the task.
 port::Task<Checked<NewPart>> prepare_part(Call& call) {
     const uint64_t id = CO_TRY(upload_id_of(call));
     const uint64_t number = CO_TRY(call.request.number("partNumber", 0));
@@ -55,7 +55,7 @@ port::Task<Checked<NewPart>> prepare_part(Call& call) {
                       algorithm_of(found.upload)};
 }
 
-// Unlike Range, this header is never ignored or cut to the object.
+// Unlike Range, x-amz-copy-source-range is never ignored or clamped to the object's size.
 Checked<s3::Range> copied_range(const s3::Request& request, uint64_t size) {
     const auto header = request.header("x-amz-copy-source-range");
     if (!header) return s3::Range{0, size};
@@ -67,7 +67,7 @@ Checked<s3::Range> copied_range(const s3::Request& request, uint64_t size) {
                        std::to_string(size) + " bytes");
 }
 
-// The stored parts that the client has named. Both lists rise.
+// Returns the stored parts that the client has listed. Both lists are sorted by part number.
 Checked<std::vector<file::Part>> chosen_parts(const std::vector<s3::ChosenPart>& chosen,
                                               const std::vector<file::Part>& stored) {
     std::vector<file::Part> parts;
@@ -101,7 +101,7 @@ std::optional<s3::Checksum> checksum_of_all(const std::vector<file::Part>& parts
                                        std::to_string(parts.size())};
 }
 
-// Checks what the request states about the whole object.
+// Checks the size and checksum that the request declares for the whole object.
 Checked<> check_statements(const s3::Request& request, const Headers& headers, uint64_t bytes,
                            const std::optional<s3::Checksum>& found) {
     if (const auto size = request.header("x-amz-mp-object-size");
@@ -119,7 +119,7 @@ Checked<> check_statements(const s3::Request& request, const Headers& headers, u
     return {};
 }
 
-// Returns the checksum of the object that these parts make.
+// Verifies the object that these parts form, and returns its checksum.
 Checked<std::optional<s3::Checksum>> check_whole(const s3::Request& request,
                                                  const file::Multipart& upload,
                                                  const std::vector<file::Part>& parts) {
@@ -142,7 +142,7 @@ std::string tag_of_all(const std::vector<s3::ChosenPart>& parts) {
     return to_hex(md5.finish()) + "-" + std::to_string(parts.size());
 }
 
-// minio-go states the condition of an upload only as it begins, so the upload keeps it.
+// minio-go sends its precondition only when the upload begins, so the upload stores it.
 void keep_condition(Headers& headers, const file::Condition& condition) {
     if (condition.is_absent) headers.push_back({"if-none-match", "*"});
     if (condition.is_present) headers.push_back({"if-match", condition.etag});
@@ -171,8 +171,8 @@ Checked<> respond_completed(Call& call, const file::Entry& entry,
                             .checksum(checksum));
 }
 
-// The upload has ended. The request succeeds if it describes the object that the upload has made,
-// as it does when a client repeats it. The references outlive the task.
+// Handles a completion of an upload that has already ended. A client's retry succeeds if it
+// describes the object that the upload created. The references must outlive the task.
 Served repeat_completion(Call& call, const file::CompleteMultipart& completion) {
     const file::Stat question{completion.path};
     auto found = co_await call.files.ask(question);

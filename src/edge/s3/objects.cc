@@ -8,8 +8,8 @@
 namespace asterias::edge_s3 {
 namespace {
 
-// The head waits for the first piece, so that an early failure still has a status. The call
-// outlives the task.
+// Reads the first piece before it sends the head, so that an early failure gets an error status.
+// The call must outlive the task.
 Served send_content(Call& call, file::Object object, s3::Range range, int status,
                     http::Pairs fields) {
     edge::Download download(call.files, object, {range.offset, range.length});
@@ -17,7 +17,7 @@ Served send_content(Call& call, file::Object object, s3::Range range, int status
     call.exchange.begin(status, fields, range.length);
     while (co_await call.exchange.write(std::exchange(piece, {})) && download.left() > 0) {
         auto next = co_await download.read();
-        if (!next) break;  // the server cuts the connection
+        if (!next) break;  // the server then closes the connection
         piece = std::move(*next);
     }
     co_return Checked<>();
@@ -26,7 +26,7 @@ Served send_content(Call& call, file::Object object, s3::Range range, int status
 Checked<std::optional<s3::Range>> wanted_range(const s3::Request& request,
                                                const file::Entry& entry) {
     const auto header = request.header("range"), guard = request.header("if-range");
-    // A date has only seconds, so it does not prove that the object is the same.
+    // If-Range must match the ETag. A date has only seconds, so it could match a newer object.
     if (!header || (guard && *guard != in_quotes(entry.etag))) return std::nullopt;
     return s3::range_in(*header, entry.bytes);
 }
@@ -108,7 +108,7 @@ Served get_object(Call& call) {
     co_return Checked<>();
 }
 
-// No object has tags, and the AWS command line asks for them before it copies a large one.
+// Returns an empty tag set, because the AWS CLI asks for tags before it copies a large object.
 Served get_object_tagging(Call& call) {
     CO_TRY(call.permit(Right::Get, call.path()));
     CO_TRY(checked(co_await call.files.ask(file::Stat{call.path()})));

@@ -1,5 +1,5 @@
-// edge/s3/transfer.h: the steps that whole objects and parts have in common. References outlive
-// the tasks. Threading: one shard.
+// edge/s3/transfer.h: the steps that whole objects and parts have in common. References must
+// outlive the tasks. Threading: one shard.
 #pragma once
 
 #include "edge/file/upload.h"
@@ -15,19 +15,19 @@ inline constexpr const char* kChecksumAlgorithm = "x-amz-checksum-algorithm";
 inline std::string in_quotes(std::string_view tag) { return '"' + std::string(tag) + '"'; }
 std::optional<std::string_view> find_header(const Headers& headers, std::string_view name);
 
-// The headers of a request that its object keeps, without checksums.
+// Returns the request headers that are stored with the object, except checksums.
 Headers headers_to_store(const s3::Request& request);
-// The headers of a response with this object, without checksums.
+// Returns the response headers for this object, except checksums.
 http::Pairs fields_of(const file::Object& object, const s3::Request& request);
-// The checksum of an object and its type.
+// Returns the stored headers that give an object's checksum and the checksum's type.
 Headers checksum_headers(const Headers& stored);
-// The header x-amz-checksum-algorithm.
+// Parses the header x-amz-checksum-algorithm.
 Checked<std::optional<s3::Algorithm>> algorithm_in(const s3::Request& request);
 
-// If-Match and If-None-Match of a request that changes an object.
+// Parses If-Match and If-None-Match of a request that changes an object.
 Checked<file::Condition> condition_of(const s3::Request& request);
 
-// Writes the content into the upload, and checks it.
+// Writes the request body into the upload, and verifies the body.
 port::Task<Checked<s3::Payload::Summary>> receive(Call& call, s3::Payload& payload,
                                                   edge::Upload& upload);
 
@@ -35,7 +35,7 @@ struct Source {
     file::Path path;
     file::Object object;
 };
-// The object of x-amz-copy-source, if the user may read it and the preconditions hold.
+// Finds the object that x-amz-copy-source names, and checks the read right and the preconditions.
 port::Task<Checked<Source>> find_source(Call& call);
 
 }  // namespace asterias::edge_s3
