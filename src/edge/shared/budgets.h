@@ -10,7 +10,7 @@
 
 namespace asterias::edge {
 
-// The memory of commands that are unanswered, queued or waiting (inflight-bytes-max).
+// Limits the memory of commands that are unanswered, queued or blocked (inflight-bytes-max).
 class CommandBudget {
 public:
     explicit CommandBudget(const Context& gateway) : gateway_(gateway) {}
@@ -19,7 +19,7 @@ public:
     void charge(size_t bytes) { bytes_ += bytes; }
     void release(size_t bytes) { bytes_ -= bytes; }
     bool full() const { return bytes_ > gateway_.options.inflight_bytes_max; }
-    // As full(), and counts the refusal.
+    // Returns true if the budget is full, and then counts a refusal in the metrics.
     bool refuses() {
         if (!full()) return false;
         gateway_.metrics.busy.add();
@@ -31,8 +31,8 @@ private:
     size_t bytes_ = 0;
 };
 
-// The memory of replies under way (replies-bytes-max). Their size is not known yet, so each counts
-// as the largest of the latest ones. A gateway begins by expecting much.
+// Limits the memory of pending replies (replies-bytes-max). Their sizes are not known yet, so each
+// counts as the largest recent reply. The estimate starts high.
 class ReplyBudget {
 public:
     explicit ReplyBudget(const Context& gateway) : gateway_(gateway), timer_(gateway.shard) {}
@@ -43,7 +43,7 @@ public:
         reply_bytes_ = std::max(bytes, reply_bytes_ - reply_bytes_ / 64);
         if (!waiting_.empty()) call_waiting();
     }
-    // Stranded commands are counted only if the result can change.
+    // The cheap test comes first, so that awaited() runs only if it can change the result.
     bool full() const { return exceeded_by(owed_) && exceeded_by(awaited()); }
     size_t bytes() const { return awaited() * reply_bytes_; }
     void call_when_room(const Client& client);
@@ -52,29 +52,29 @@ private:
     bool exceeded_by(size_t replies) const {
         return replies > 0 && (replies + 1) * reply_bytes_ > gateway_.options.replies_bytes_max;
     }
-    // Without those that wait for a leader: they must not keep out commands for other groups.
+    // Omits commands that wait for a leader, so that they cannot block commands for other groups.
     size_t awaited() const { return owed_ - std::min(owed_, gateway_.strategy.stranded()); }
     void watch_room();
     void call_waiting();
 
     const Context& gateway_;
     size_t owed_ = 0;
-    size_t reply_bytes_ = 4 * 1024 * 1024;  // fades with each smaller one
+    size_t reply_bytes_ = 4 * 1024 * 1024;  // the estimate; decays with each smaller reply
     std::deque<Weak<Client>> waiting_;
     Timer timer_;
 };
 
-// The work of one turn of the event loop, in commands and their bytes. The loop has other work, and
-// a leader that is late is replaced. Longer pipelines continue in later turns, one after the other.
+// Limits the commands and bytes of one turn of the event loop, because a leader that is late with
+// its other work is replaced. Longer pipelines continue in later turns, one after the other.
 class TurnBudget {
 public:
     bool empty() const { return left_ == 0; }
-    // What one connection may spend. `kept`: begin_turn() has set a share aside for it.
+    // Returns one connection's share of the work. `kept` means that begin_turn() has reserved it.
     size_t share(bool kept) {
         if (kept) left_ += kShareOfTurn;
         return std::min(kShareOfTurn, left_);
     }
-    // Returns how much of `share` a command of so many bytes takes.
+    // Charges a command of `bytes` bytes, and returns its cost, which is at most `share`.
     size_t spend(size_t share, size_t bytes) {
         const size_t cost = std::min({share, left_, 1 + bytes / kBytesOfWork});
         left_ -= cost;

@@ -19,7 +19,7 @@ constexpr Duration kInfoPatience = seconds(1);
 constexpr std::string_view kTakesNoChoice =
     "ERR ASTERIAS.WITH works only for commands that name their keys";
 
-// What a completion keeps of its command, in one word.
+// The facts about a command that its completion callback needs, packed into one machine word.
 struct Sent {
     uint32_t tag;
     uint32_t bytes : 31;
@@ -72,7 +72,7 @@ port::Address Client::local_address() const {
     return address;
 }
 
-// The slots say where the keys of `default` are led, and nothing about those of other keyspaces.
+// Only keys of the keyspace `default` are redirected, because the slot map covers no others.
 std::optional<std::string> Client::redirect(const kv::Command& command) const {
     if (command.keys.empty() || command.facet != kv::Facet::None ||
         (reads_anywhere && !command.is_write()) ||
@@ -138,7 +138,7 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
         if (const auto moved = redirect(command)) return refuse(*moved);
     if ((spec.id == resp::CommandId::Restore || spec.id == resp::CommandId::AsteriasXMerge) &&
         !command.values.empty())
-        spend(command.values[0].size());  // it was inflated here
+        spend(command.values[0].size());  // the cost of decompressing the value
     if (identity) command.request = std::move(*identity);
     command.fence = std::move(fence);
     if (Feature* feature = gateway.feature_of(spec)) [[unlikely]]
@@ -149,7 +149,7 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
     send(std::move(command), show);
 }
 
-// The row of a command inside another one, or null if it was refused. rights::check() has seen it.
+// Returns the wrapped command's spec, or null if it was refused. rights::check() has already run.
 const resp::CommandSpec* Client::admit_wrapped(const resp::Request& inner) {
     auto resolved = resp::resolve_command(inner);
     if (auto* refused = std::get_if<resp::CommandRefused>(&resolved)) {
@@ -159,7 +159,7 @@ const resp::CommandSpec* Client::admit_wrapped(const resp::Request& inner) {
     return std::get<const resp::CommandSpec*>(resolved);
 }
 
-// ASTERIAS.WITH choice command...
+// Starts "ASTERIAS.WITH choice command...".
 void Client::start_with_choice(const resp::Request& request) {
     const auto wish = consistency.wish_with(request[1].view());
     if (!wish) return refuse("ERR " + wish.error().context);
@@ -172,7 +172,7 @@ void Client::start_with_choice(const resp::Request& request) {
     request_wish_ = nullptr;
 }
 
-// ASTERIAS.FENCE lock token command...
+// Starts "ASTERIAS.FENCE lock token command...".
 void Client::start_fenced(const resp::Request& request, kv::ClientRequest* identity) {
     auto fence = kv::make_fence(request[1].view(), request[2].view());
     if (!fence) return refuse(fence.error().context);
@@ -185,7 +185,7 @@ void Client::start_fenced(const resp::Request& request, kv::ClientRequest* ident
     start_on_keys(*spec, inner, identity, std::move(*fence));
 }
 
-// ASTERIAS.REQUEST client sequence command...: exactly once, over reconnects and nodes.
+// Starts "ASTERIAS.REQUEST client sequence command...", which runs exactly once even if resent.
 void Client::start_numbered(const resp::Request& request) {
     auto sequence = resp::integer_argument(request[2]);
     if (auto* error = std::get_if<resp::ArgumentError>(&sequence)) return refuse(error->text);
@@ -196,7 +196,7 @@ void Client::start_numbered(const resp::Request& request) {
     const resp::CommandSpec* spec = admit_wrapped(inner);
     if (!spec) return;
     kv::ClientRequest identity{request[1], static_cast<uint64_t>(std::get<int64_t>(sequence))};
-    // No user may receive the stored replies of another one, or use up its sequence numbers.
+    // No user may receive another user's stored replies, or use up that user's sequence numbers.
     const std::string_view given = request[1].view();
     if (const std::string prefix = user.request_prefix(); !prefix.empty())
         identity.client = Bytes::copy(prefix + std::string(given));
@@ -208,16 +208,16 @@ void Client::start_numbered(const resp::Request& request) {
     start_on_keys(*spec, inner, &identity);
 }
 
-// The completion has three words, so that it needs no allocation.
+// The completion callback captures only three machine words, so that it needs no allocation.
 void Client::execute(uint32_t tag, kv::Command&& command, size_t held, bool may_be_stale) {
     const Sent sent{tag, static_cast<uint32_t>(execute::bytes_of(command) + held),
                     command.is_write()};
-    // Charged until the answer is there, whether or not the client still is.
+    // The command stays charged until its answer arrives, even if the client disconnects.
     gateway.command_budget.charge(sent.bytes);
     gateway.reply_budget.asked();
     const bool info = command.op == kv::Op::Count && command.number == 1;
     const Duration most = gateway.options.command_timeout;
-    // A read behind an unanswered write has to see it, and no token names that write yet.
+    // A read after an unanswered write must see that write, so it may not be stale.
     execute::Demand demand{may_be_stale && !consistency.is_writing(),
                            request_wish_ ? *request_wish_ : consistency.wish()};
     consistency.on_sent(tag, sent.is_write);

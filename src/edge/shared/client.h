@@ -1,6 +1,6 @@
-// edge/shared/client.h: a client of any door, as the gateway sees it: who it is, what it has
-// chosen, and where its replies go. Most doors use Gateway::run(), which makes a client for each
-// call. A door whose connections have state and many commands under way derives its own.
+// edge/shared/client.h: a client of any door, with its identity, its options, and the destination
+// of its replies. Most doors use Gateway::run(), which creates a client for each call. A door whose
+// connections have state and many commands in flight derives its own class.
 // Threading: one shard. A client is destroyed before its gateway.
 #pragma once
 
@@ -27,19 +27,19 @@ public:
     // True if the command may wait for ever.
     virtual bool blocks() const { return false; }
 
-    uint32_t tag = 0;                  // set by the door, for Client::ask()
-    std::optional<Instant> restarted;  // the time before this does not count for the slow log
+    uint32_t tag = 0;                  // set by the door; passed to Client::ask()
+    std::optional<Instant> restarted;  // the slow log measures from this time, if set
 };
 
-// A command that waits for a change of keys.
+// A command that is blocked until its keys change.
 class Blocked {
 public:
-    // Its client has ended.
+    // Called when the command's client has ended.
     virtual void drop() = 0;
-    // Ends it with this reply, or with that of a time-out. Returns false if that is not possible
-    // now. May destroy this object.
+    // Ends the wait with `reply`, or with the timeout reply if none is given. Returns false if the
+    // wait cannot be ended yet. May destroy this object.
     virtual bool unblock(std::optional<kv::Reply> reply) = 0;
-    // False while the store owes it an answer.
+    // Returns false while the command has a request to the store in flight.
     virtual bool is_resting() const { return true; }
 
 protected:
@@ -48,11 +48,11 @@ protected:
 
 class Client {
 public:
-    // What CLIENT LIST and MEMORY STATS show of the connection.
+    // The facts about the connection that CLIENT LIST and MEMORY STATS show.
     struct Details {
         int protocol = 3;
         std::array<size_t, pubsub::kLastKind> subscriptions{};
-        std::optional<size_t> queued;  // commands, if a transaction is open
+        std::optional<size_t> queued;  // the number of commands in an open transaction
         size_t queued_bytes = 0, query_bytes = 0;
         size_t request_bytes = 0, reply_bytes = 0, unsent_bytes = 0;
         std::string_view tracking_flags{};
@@ -68,26 +68,26 @@ public:
     Logins logins() const;
     port::Address local_address() const;
     std::string_view mode_name() const { return follows_slots ? "cluster" : "standalone"; }
-    // The error if the user may not run the command, or if an argument is too long. The audit log
-    // records a refusal, and the command of an administrator.
+    // Returns an error if the user may not run the command, or if an argument is too long. Denials
+    // and administrative commands are written to the audit log.
     std::optional<std::string> refusal(const resp::CommandSpec& spec,
                                        const resp::Request& request) const;
-    // Starts a command that needs the store or other shards; its reply comes through one of the
+    // Starts a command that needs the store or other shards. Its reply comes through one of the
     // methods below. Returns false, and does nothing, for any other command.
     bool start(const resp::CommandSpec& spec, const resp::Request& request);
     // The first reply to a numbered request is final, so such a request cannot wait.
     bool may_block(const resp::CommandSpec& spec, const kv::Command& command) const {
         return spec.flags & resp::kBlocking && may_wait && command.request.client.empty();
     }
-    // Sends a command to the store, with the deadline of the gateway. on_outcome() receives `tag`
-    // and the answer. The command and `held` further bytes are charged until then. A read is the
-    // leader's, whatever was chosen, unless it `may_be_stale`.
+    // Sends a command to the store with the gateway's timeout. on_outcome() receives `tag` and the
+    // answer. The command and `held` further bytes are charged until then. Unless `may_be_stale` is
+    // set, a read goes to the leader, regardless of the client's consistency setting.
     void execute(uint32_t tag, kv::Command&& command, size_t held, bool may_be_stale = false);
-    // Counts the work on so many bytes against `share`.
+    // Charges the work of processing `bytes` bytes to this client's `share` of the turn.
     void spend(size_t bytes);
-    // `command` no longer waits.
+    // Records that `command` is no longer blocked.
     void end_wait(const Blocked* command);
-    // Ends at once. The client is destroyed later, never inside this call.
+    // Ends the client at once. The object is destroyed later, never inside this call.
     void end();
     // Wraps a callback, so that it does nothing once this client is destroyed.
     template <typename Action>
@@ -98,49 +98,49 @@ public:
     }
     void after(Duration delay, std::function<void()> action) const;
 
-    // The door's part. One of these four answers the present command.
+    // The door implements the methods below. One of the first four answers the current command.
     virtual void refuse(std::string_view error) = 0;
     virtual void refuse_busy() { refuse(execute::kBusyMemory); }
     virtual void send(kv::Command&& command, Show show) = 0;
     virtual void begin(std::unique_ptr<Steps> steps, Show show) = 0;
-    // As execute(), for Steps.
+    // Sends one request of a multi-step command (Steps) to the store, like execute().
     virtual void ask(uint32_t tag, kv::Command&& command, size_t held) {
         execute(tag, std::move(command), held);
     }
     virtual void on_outcome(uint32_t tag, execute::Outcome&& outcome) = 0;
-    // The answer that ask_listeners() or ask_shards() did not have at once.
+    // Receives a delayed answer of ask_listeners() or ask_shards().
     virtual void on_answer(kv::Reply reply) = 0;
-    // The end of a wait for a pause, for ReplyBudget, and for TurnBudget.
+    // These three end a wait: for a pause, for ReplyBudget and for TurnBudget, in that order.
     virtual void resume(const resp::CommandSpec& spec, resp::Request&& request) = 0;
     virtual void on_room() = 0;
     virtual void on_turn() = 0;
     virtual void on_end() = 0;
-    // The rights of its user may have changed. It ends if it has subscriptions beyond them.
+    // Called when the user's rights may have changed. A client with a forbidden subscription ends.
     virtual void on_rights() {}
-    virtual std::string_view door_name() const { return "resp"; }  // a literal
+    virtual std::string_view door_name() const { return "resp"; }  // must be a string literal
     virtual const port::PeerIdentity& peer() const = 0;
     virtual Details details() const { return {}; }
 
     Gateway& gateway;
     const uint64_t id;
     User user{kDefaultUser};
-    bool is_logged_in = true;        // else `user` means nothing
-    bool is_changing_users = false;  // until its ACL command is answered
+    bool is_logged_in = true;        // if false, `user` is not valid
+    bool is_changing_users = false;  // true until the client's ACL command is answered
     std::string name;
     uint16_t database = 0;
-    bool may_wait = true;         // false: BLPOP answers at once
-    bool keeps_cursor = false;    // the cursor of a SCAN stays valid when the next one is used
-    bool follows_slots = false;   // it has come to the port for cluster clients
-    bool reads_anywhere = false;  // READONLY: its reads are not redirected
+    bool may_wait = true;         // if false, commands such as BLPOP answer at once
+    bool keeps_cursor = false;    // a SCAN cursor stays valid after the next one is used
+    bool follows_slots = false;   // connected to the port for cluster clients
+    bool reads_anywhere = false;  // set by READONLY, so reads are not redirected
     bool monitoring = false;      // set by Monitors
-    bool ending = false;          // it sends no more commands, and waits for no element
+    bool ending = false;          // the client sends no more commands, and does not block
     bool ended = false;           // set by end()
     const Instant began;
-    Instant active = began;  // when the last command came
+    Instant active = began;  // when the last command arrived
     const resp::CommandSpec* last_command = nullptr;
-    size_t share = 0;  // of TurnBudget: what it may still spend in this turn
+    size_t share = 0;  // the work that TurnBudget still allows this client in this turn
     Blocked* wait = nullptr;
-    std::unique_ptr<Queued> waits_with;  // the command of `wait`, for a change of rights
+    std::unique_ptr<Queued> waits_with;  // the blocked command, for rechecking its rights
     Consistency consistency;
     Notes notes;
     Postponed postponed{*this};
@@ -155,7 +155,7 @@ private:
     void start_with_choice(const resp::Request& request);
     const resp::CommandSpec* admit_wrapped(const resp::Request& inner);
 
-    // Set while the command inside ASTERIAS.WITH starts.
+    // The requested consistency. Set only while the command inside ASTERIAS.WITH is started.
     const Consistency::WishPtr* request_wish_ = nullptr;
 };
 

@@ -1,4 +1,4 @@
-// edge/shared/door.h: the server of one protocol, as the node that opens it sees it. The row DOOR
+// edge/shared/door.h: the interface through which a node runs one protocol's server. The row DOOR
 // in the door's rows.def registers it (edge/all/rows.def).
 // Threading: a door belongs to one shard.
 #pragma once
@@ -13,27 +13,27 @@
 
 namespace asterias::edge {
 
-// How a door takes connections.
+// Describes how a door accepts connections.
 struct Acceptor {
     port::AcceptHandler accept;
-    // If this is empty, a node with a certificate gives only TLS connections to `accept`. Else it
-    // gives them to this one, and plain ones to `accept`.
+    // If set, this handler gets the TLS connections and `accept` gets the plaintext ones. If empty,
+    // a node with a certificate passes only TLS connections to `accept`.
     port::AcceptHandler encrypted{};
-    // The door has so many descriptors for itself. With 0, it uses those that other doors leave.
+    // The file descriptors reserved for this door. With 0, it borrows unused ones from other doors.
     size_t connections_max = 0;
-    // Counts a connection beyond connections_max, and returns what is sent to it.
+    // Called for a connection beyond connections_max. Counts it, and returns the bytes to send.
     std::function<std::string_view()> refuse{};
-    // Without `encrypted`: what a plain connection receives once the cluster is closed. Not empty.
+    // Sent to a plaintext connection in a secured cluster if `encrypted` is unset. Never empty.
     std::string_view needs_tls = "this port takes only TLS\r\n";
-    bool offers_http2 = false;        // in the handshake of TLS, where clients of gRPC ask for it
-    bool is_never_encrypted = false;  // its protocol has no secrets, and its clients no TLS
+    bool offers_http2 = false;        // offer HTTP/2 in the TLS handshake, as gRPC requires
+    bool is_never_encrypted = false;  // the protocol has no secrets, and its clients lack TLS
 };
 
 struct DoorOptions {
     port::Address address;
-    // If this is empty, the door listens as the network of its shard does, without TLS.
+    // If this is empty, the door listens directly on its shard's network, without TLS.
     std::function<Result<std::unique_ptr<port::Listener>>(const port::Address&, Acceptor)> listen{};
-    // For how many connections of this door the process has descriptors now.
+    // Returns how many connections this door may have with the file descriptors available now.
     std::function<size_t()> descriptors = [] { return SIZE_MAX; };
 
     Result<std::unique_ptr<port::Listener>> listener(port::Shard& shard, Acceptor acceptor) const {
@@ -47,18 +47,18 @@ public:
     virtual ~Door() = default;  // closes all connections
 
     virtual Result<void> listen() = 0;
-    // Requires: the door has a port, and listens.
+    // Requires: the door has a port and is listening.
     virtual port::Address address() const { return {}; }
-    // Each takes one descriptor.
+    // Returns the number of open connections, each of which uses one file descriptor.
     virtual size_t connections() const { return 0; }
-    // How much of its limits the door uses on this shard.
+    // Returns how much of each of its limits the door uses on this shard.
     virtual limits::Uses uses() const { return {}; }
-    // Another door has taken a descriptor. A door that borrows them ends a connection if it has
-    // more than DoorOptions::descriptors allows.
+    // Called when another door has taken a file descriptor. A door that borrows descriptors closes
+    // a connection if it has more than DoorOptions::descriptors allows.
     virtual void shed() {}
-    // The options of the gateway have changed.
+    // Called when the options of the gateway have changed.
     virtual void tune() {}
-    // Takes no more requests, and sends the answers that it owes, as far as that is possible soon.
+    // Stops accepting requests, and sends the pending replies that are ready within a short time.
     virtual port::Task<> close() = 0;
 };
 

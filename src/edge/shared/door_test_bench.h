@@ -10,14 +10,14 @@
 
 namespace asterias::edge {
 
-// A leader writes this error with the name of its keyspace, so the product has no such constant.
+// The real error contains the keyspace's name, so production code has no constant for it.
 inline constexpr std::string_view kQuotaError =
     "OOM this write does not fit into keyspace k (bytes-max)";
 
 inline constexpr std::string_view kLoadingError =
     "LOADING nothing was done: this keyspace is being restored from a backup";
 
-// It accepts the password "secret" for every user.
+// A guard that accepts the password "secret" for every user.
 struct FakeGuard : Guard {
     DirectoryPtr users;  // if this is null, every client has to log in
     bool required() const override { return !users; }
@@ -38,7 +38,7 @@ struct KeptLog : LogSink {
     bool enabled(LogLevel) const override { return true; }
 };
 
-// With a script, it answers each command in the next turn. Without one, the test calls answer().
+// A fake store. `script` answers each command in the next turn. If unset, the test calls answer().
 struct ScriptedStore : Played {
     explicit ScriptedStore(port::Shard& home) : shard(home) {}
     void execute(execute::Request request, execute::Completion done) override {
@@ -62,14 +62,14 @@ struct DoorBench : testing::Test {
         door = host->own<std::unique_ptr<Door>>(make(gateway, std::move(settings))).get();
         ASSERT_TRUE(door->listen());
     }
-    // Call these two before open(). The user "default" is that of clients that do not log in.
+    // Call this and forbid_all_names() before open(). Clients without a login are user "default".
     void add_user(const std::string& name, users::User user) {
         users::Table table;
         table.users[name] = std::move(user);
         guard.users = std::make_shared<Directory>(table, users::UserMap(), nullptr);
         gateway_options.guard = &guard;
     }
-    // Clients may run every command, but on no key, queue or other name.
+    // Allows clients to run every command, but denies access to all keys, queues and other names.
     void forbid_all_names() {
         add_user("default",
                  {.serial = 1, .enabled = true, .no_password = true, .selectors = {{{"+@all"}}}});
@@ -97,7 +97,7 @@ struct DoorBench : testing::Test {
         return client.received;
     }
 
-    FakeGuard guard;  // it outlives the world, as does the log
+    FakeGuard guard;  // `guard` and `log` must outlive `world`
     KeptLog log;
     About about;
     Options gateway_options;
@@ -108,7 +108,7 @@ struct DoorBench : testing::Test {
     Door* door = nullptr;
 };
 
-// Whether `response` is one of HTTP/1.1 with this status, and contains `part`.
+// Checks that `response` is an HTTP/1.1 response with this status, and contains `part`.
 inline testing::AssertionResult is_http(const std::string& response, int status,
                                         std::string_view part = "") {
     const bool has_status = response.starts_with("HTTP/1.1 " + std::to_string(status));

@@ -1,4 +1,4 @@
-// edge/shared/drain.h: lets a door or a worker that closes wait for its last work.
+// edge/shared/drain.h: lets a closing door or worker wait for its remaining work.
 #pragma once
 
 #include "edge/shared/context.h"
@@ -6,7 +6,7 @@
 
 namespace asterias::edge {
 
-// Waits for at most drain_timeout. The gateway outlives the task.
+// Waits while `has_work` is true, for at most drain_timeout. The gateway must outlive the task.
 inline port::Task<> drain_while(Context& gateway, std::function<bool()> has_work) {
     const Instant end = gateway.now() + gateway.options.drain_timeout;
     while (has_work() && gateway.now() < end)

@@ -23,7 +23,7 @@ public:
     virtual void start(Client& client, const resp::CommandSpec& spec, kv::Command&& command,
                        Show show);
     // Returns the bell of a blocking command, or nothing if the command does not ask to wait. While
-    // the store answers nil, the command runs again each time that the bell rings.
+    // the store answers nil, the command runs again after each event on the bell's key.
     virtual std::optional<Bell> bell_of(const kv::Command&) const { return std::nullopt; }
 
     // If intercepts() returns true, the request goes to intercept() instead of the store. The

@@ -10,7 +10,7 @@ namespace {
 constexpr std::string_view kTooManyCommands =
     "THROTTLED nothing was done: this user has reached its commands-per-second";
 
-// The row of a command that can be part of a call.
+// Looks up the command's spec, and refuses commands that need a connection of their own.
 std::variant<const resp::CommandSpec*, resp::CommandRefused> resolve_in_call(
     const resp::Request& command) {
     auto resolved = resp::resolve_command(command);
@@ -107,7 +107,7 @@ void Gateway::tune(const Live& live) {
     if (on_tuned) on_tuned();
 }
 
-// A client that ends is destroyed later, so the map stays as it is.
+// A client that review() ends is destroyed later, so the map does not change during the loop.
 void Gateway::review_users() {
     for (const auto& [id, client] : clients)
         review(*client);

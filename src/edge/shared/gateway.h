@@ -1,6 +1,6 @@
 // edge/shared/gateway.h: the gateway of one shard, through which all doors run their commands. A
 // command goes in as its words, and the reply comes out as a kv::Reply. For the clients of all
-// doors together it checks rights, keeps the budgets and deadlines, lets blocking commands wait,
+// doors, the gateway checks rights, enforces budgets and deadlines, lets blocking commands wait,
 // holds commands back during a pause, and records them for MONITOR, SLOWLOG and INFO.
 // Threading: one shard. It is destroyed after its doors.
 #pragma once
@@ -28,33 +28,33 @@ class Caller;
 
 class Gateway final : public Context, private port::TurnHook {
 public:
-    // Everything passed by reference outlives the gateway.
+    // Everything passed by reference must outlive the gateway.
     Gateway(port::Shard& home, execute::Strategy& store, About node, Options settings,
             Registry& figures, const Log& parent);
     ~Gateway() override;
 
     GiveUp run(Call call, Answered done);
-    // Refuses further calls. Those that run wait for no element, and end after drain_timeout.
+    // Refuses new calls. Running calls stop blocking, and end after drain_timeout at the latest.
     void drain();
     void tune(const Live& live);
-    // The users have changed, or a token has expired.
+    // Rechecks the rights of all clients after the users have changed or a token has expired.
     void review_users();
     limits::Uses uses() const;
-    // Above the ids of all earlier clients of the node. It names the shard (shard_of()).
+    // Returns an ID above those of all earlier clients of the node. shard_of() extracts its shard.
     uint64_t new_client_id();
-    // Null if this shard has no such client.
+    // Returns null if this shard has no such client.
     Client* find(uint64_t id) const;
 
     // Returns the feature of this group of commands. The first call creates it with `make`.
     Feature& feature(resp::CommandGroup group, MakeFeature make);
-    // Null for the commands of Redis, and for a feature that this gateway does not have.
+    // Returns null for Redis commands, and for a feature that this gateway does not have.
     Feature* feature_of(const resp::CommandSpec& spec) const {
         return features_[std::to_underlying(spec.group)].get();
     }
-    // Null if the request goes straight to the store.
+    // Returns the feature that intercepts the request, or null if it goes straight to the store.
     Feature* interceptor_of(const execute::Request& request) const;
 
-    std::function<void()> on_tuned;  // also after review_users()
+    std::function<void()> on_tuned;  // called after tune() and review_users()
     Recorder recorder{*this};
     Info info{*this, recorder};
     CommandBudget command_budget{*this};

@@ -1,4 +1,4 @@
-// edge/shared/retry.h: when background work tries again after an error.
+// edge/shared/retry.h: decides when background work retries after an error.
 // Threading: pure functions and a value.
 #pragma once
 
@@ -12,10 +12,10 @@ namespace asterias::edge {
 
 inline bool is_error(const kv::Reply& reply) { return reply.kind == kv::Reply::Kind::Error; }
 
-// The consecutive failures of background work that never gives up.
+// Tracks the consecutive failures of background work that retries indefinitely.
 class FailureStreak {
 public:
-    // Returns the pause before the next try.
+    // Records a failure, and returns the delay before the next attempt.
     Duration add_failure(Instant now) {
         since_ = since_.value_or(now);
         return backoff_.next();
@@ -25,7 +25,7 @@ public:
     bool has_lasted(Instant now) const { return since_ && now - *since_ >= kReported; }
 
 private:
-    static constexpr Duration kReported = seconds(3);  // an election is over sooner
+    static constexpr Duration kReported = seconds(3);  // longer than an election
 
     std::optional<Instant> since_;
     Backoff backoff_{milliseconds(50), seconds(2)};

@@ -28,7 +28,7 @@ bool writes(const resp::CommandSpec& spec) {
            spec.id == CommandId::SPublish || spec.wraps_command();
 }
 
-// The script of a user who may only read runs as one that may only read.
+// Scripts are exempt, because a read-only user's script runs in read-only mode.
 bool needs_all_rights(const resp::CommandSpec& spec) {
     return (writes(spec) && !spec.runs_script()) || spec.flags & resp::kAdmin;
 }
@@ -42,7 +42,7 @@ bool awaits_users(const resp::CommandSpec& spec) {
     return changes_users(spec) || spec.id == CommandId::AclSave;
 }
 
-// The commands that no script may run are those about a connection, and those of administrators.
+// The flag kNoScript marks connection commands and admin commands. Only the former count here.
 bool needs_connection(const resp::CommandSpec& spec) {
     if (spec.id == CommandId::Select || spec.id == CommandId::Monitor) return true;
     const bool stored = spec.by == resp::CommandClass::Keyed || spec.by == resp::CommandClass::Span;

@@ -1,4 +1,4 @@
-// edge/shared/rows.h: what every door derives from the row of a command.
+// edge/shared/rows.h: properties of a command that doors derive from its row in the command table.
 #pragma once
 
 #include <array>
@@ -9,40 +9,40 @@
 
 namespace asterias::edge {
 
-// The words of the command inside a request of ASTERIAS.REQUEST, FENCE or WITH.
+// Returns the command that is wrapped in an ASTERIAS.REQUEST, FENCE or WITH request.
 resp::Request wrapped_in(resp::CommandId outer, const resp::Request& request);
-// The row that says whether the request writes: for ASTERIAS.WITH that of the command inside, if
-// it can run there, and else `spec`.
+// Returns the spec that decides whether the request writes. For ASTERIAS.WITH around a permitted
+// command, this is the inner command's spec. Otherwise it is `spec`.
 const resp::CommandSpec& acting_row(const resp::CommandSpec& spec, const resp::Request& request);
 
-// It may change data, or send a message.
+// Returns true if the command may change data or send a message.
 bool writes(const resp::CommandSpec& spec);
-// A user who may only read cannot run it.
+// Returns true if a read-only user may not run the command.
 bool needs_all_rights(const resp::CommandSpec& spec);
-// It changes the stored users.
+// Returns true if the command changes the stored users.
 bool changes_users(const resp::CommandSpec& spec);
-// That, or it writes them to a file; its reply comes later.
+// Returns true if the command changes the users or saves them to a file, and so replies later.
 bool awaits_users(const resp::CommandSpec& spec);
-// It changes or uses the state of its connection, so it has no meaning in a Call.
+// Returns true if the command uses or changes connection state, and so cannot be part of a Call.
 bool needs_connection(const resp::CommandSpec& spec);
-// Whether a command may be part of a transaction, by the rows of its feature (edge/all/rows.def).
+// How a command may join a transaction, as its feature declares it (edge/all/rows.def).
 enum class Joins : uint8_t {
     AsInRedis,  // the command belongs to no feature
     Never,
     WithKeys,  // if any command of the transaction is malformed, none takes effect
-    Alone,     // the same, but only with other commands of this kind, and without WATCH
+    Alone,     // like WithKeys, but only with other Alone commands, and without WATCH
 };
 struct Joining {
     Joins joins;
     std::string_view if_mixed{};  // for Alone: the error of a transaction that breaks the rule
 };
 Joining joining_of(const resp::CommandSpec& spec);
-// A fencing token can guard it, and ASTERIAS.WITH can give it a choice.
+// Returns true if the command may be wrapped in ASTERIAS.FENCE or ASTERIAS.WITH.
 bool takes_fence(const resp::CommandSpec& spec);
 inline constexpr std::string_view kTakesNoFence =
     "ERR a fencing token works only for commands that name their keys";
 
-// The durations of the commands of all doors, by family. Threading: any shard.
+// Latency histograms for the commands of all doors, by command family. Threading: any shard.
 class Durations {
 public:
     explicit Durations(Registry& registry);

@@ -19,11 +19,11 @@ public:
     // Finishes or hands over the work in progress. The gateway already refuses new calls, and the
     // worker is destroyed right afterwards.
     virtual port::Task<> close() { co_return; }
-    // The problems that `asterias why` reports.
+    // Returns the problems that `asterias why` reports.
     virtual std::vector<admin::Finding> findings() const { return {}; }
 };
 
-// A worker that sleeps until its facet rings a bell, which is an event on a key of the change feed.
+// A worker that sleeps until its facet sends a notification (a "bell") through the change feed.
 class BellWorker : public Worker, protected feed::Listener {
 public:
     void start() override {
@@ -48,7 +48,7 @@ protected:
     // undo an operator's drop.
     bool has_keyspace() const { return bell_ && !bell_->parts().empty(); }
     bool is_subscribed() const { return bell_ && bell_->is_open(); }
-    // Whether this node believes that it leads the keyspace. Two nodes may believe so at once.
+    // Returns true if this node believes that it leads the keyspace. Two nodes may both believe so.
     bool leads() const {
         return gateway_.about.feed->leader_of(selection_.facet) == NodeId(gateway_.about.node);
     }

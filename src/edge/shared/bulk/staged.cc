@@ -1,4 +1,4 @@
-// ASTERIAS.APPLY.
+// Implements the command ASTERIAS.APPLY.
 #include "edge/shared/bulk/commands.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/limits.def"
@@ -57,7 +57,7 @@ public:
     bool take(kv::Reply&, const execute::Listing*) override { return true; }
 
 private:
-    // The answer comes in a later turn, so `then` may destroy this object.
+    // The answer is delivered in a later turn, so `then` may destroy this object.
     void run(Call call, std::function<void(Answer)> then) {
         call.database = client_.database;
         call.peer = client_.peer();

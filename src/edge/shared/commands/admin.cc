@@ -18,7 +18,7 @@ using resp::CommandId;
 
 namespace {
 
-// proto/resp makes the replies of COMMAND and HELP only as bytes.
+// Converts a parsed RESP value, because proto/resp builds COMMAND and HELP replies only as bytes.
 kv::Reply from_value(const resp::Value& value) {
     using enum resp::ValueKind;
     using Shape = kv::Reply::Kind;
@@ -70,7 +70,7 @@ kv::Reply set_config(Gateway& gateway, const resp::Request& request) {
     return kv::Reply::ok();
 }
 
-// These two follow from the keyspace `default`, not from a setting of this node.
+// maxmemory and maxmemory-policy come from the keyspace `default`, not from the node's settings.
 void fill_in_limit(const About& about, Parameters::Value& parameter) {
     if (!parameter.name.starts_with("maxmemory") || !about.process) return;
     const Process process = about.process();
@@ -181,7 +181,7 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         case CommandId::XInfo:
             return help_of(spec.container);
         case CommandId::AsteriasFence:
-        case CommandId::Unwatch:  // of a transaction, whose EXEC has done so
+        case CommandId::Unwatch:  // only in a transaction, whose EXEC has already unwatched
             return kv::Reply::ok();
         default:
             return error_of("ERR '" + std::string(spec.name) + "' is not supported yet");
@@ -209,7 +209,7 @@ size_t work_of(const Gateway& gateway, const resp::CommandSpec& spec, size_t wri
 bool may_debug(const Client& client) {
     if (client.gateway.options.debug != DebugFor::Loopback)
         return client.gateway.options.debug == DebugFor::Everybody;
-    // A certificate's subject says nothing of the address.
+    // A peer with a certificate is named by its subject, which could imitate a loopback address.
     const auto& peer = client.peer();
     return !peer.authenticated &&
            (peer.name.starts_with("127.0.0.1:") || peer.name.starts_with("[::1]:"));
@@ -222,7 +222,7 @@ bool is_sleep(const resp::CommandSpec& spec, const resp::Request& request) {
 Duration sleep_of(const resp::CommandSpec& spec, const resp::Request& request) {
     if (!is_sleep(spec, request)) return {};
     const std::string_view text = request[2].view();
-    double wanted = 0;  // as Redis: what is no number is 0
+    double wanted = 0;  // as in Redis, an invalid number means 0
     std::from_chars(text.data(), text.data() + text.size(), wanted);
     const double most = std::chrono::duration<double>(kSleepMost).count();
     if (!(wanted > 0)) return {};

@@ -12,18 +12,18 @@ inline constexpr std::string_view kTooManyArguments =
     "ERR too many arguments: a command about the node takes at most 1000 (local-arguments-max)";
 inline constexpr size_t kWorkOfLocal = 16 * 1024;
 
-// Requires: DEBUG SLEEP has slept.
+// Runs the command. For DEBUG SLEEP, the caller must already have waited.
 kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::Request& request);
-// Whether the reply is a text for people.
+// Returns how to present the command's reply, which may be text for people to read.
 Show show_of_local(const resp::CommandSpec& spec);
-// The work of such a command, in bytes as Client::spend() takes them, because a short request may
-// need a long reply. Returns 0 if the command costs no more than others.
+// Returns the command's cost in bytes for Client::spend(), because a short request may need a long
+// reply. Returns 0 if the command costs no more than others.
 size_t work_of(const Gateway& gateway, const resp::CommandSpec& spec, size_t written);
 
 kv::Reply help_of(resp::CommandId container);
 kv::Reply client_command(Client& client, const resp::CommandSpec& spec,
                          const resp::Request& request);
-// Its line of CLIENT LIST, without the end of the line.
+// Returns the client's line in CLIENT LIST, without the newline.
 std::string client_line(const Client& client);
 kv::Reply slow_log(Gateway& gateway, const resp::CommandSpec& spec, const resp::Request& request);
 kv::Reply latency(Gateway& gateway, const resp::CommandSpec& spec, const resp::Request& request);
@@ -35,7 +35,7 @@ inline constexpr std::string_view kNoDebug =
     "can run it from a local connection, otherwise you need to set this option in the "
     "configuration file, and then restart the server.";
 bool is_sleep(const resp::CommandSpec& spec, const resp::Request& request);
-// What DEBUG SLEEP asks for, kSleepMost at most, or zero for any other command.
+// Returns the duration of a DEBUG SLEEP, at most kSleepMost, or zero for any other command.
 Duration sleep_of(const resp::CommandSpec& spec, const resp::Request& request);
 
 }  // namespace asterias::edge

@@ -25,7 +25,7 @@ std::variant<SpanAsked, Refused> translate_backup(const resp::CommandSpec& spec,
         command.number2 = number(at++, 0, INT64_MAX);
     }
     if (!valid) return Refused{std::string(resp::kSyntaxError)};
-    // It comes in parts, because it may be longer than value-bytes-max.
+    // The value arrives in several arguments, because it may be longer than value-bytes-max.
     BytesBuilder value(request.content_bytes());
     for (; at < request.size(); ++at)
         value.append(request[at].view());

@@ -29,8 +29,8 @@ constexpr std::string_view kTooMuchAboutNode =
 constexpr std::string_view kRepliesTooLong =
     "ERR not executed: the replies before it are too long (transaction-local-bytes-max)";
 
-// True for commands that only return information. If the replies of a transaction are too long,
-// these are refused. All others run in any case.
+// Returns true for commands that only return information. Only these are refused when the replies
+// of a transaction grow too long.
 bool only_tells(const resp::CommandSpec& spec) {
     switch (spec.id) {
         case CommandId::Auth:
@@ -89,8 +89,8 @@ std::optional<std::string> Queue::refusal(const resp::CommandSpec& spec,
     return std::nullopt;
 }
 
-// A queued command is kept for as long as the client likes, so it is charged, and holds no read
-// buffer that is much larger than itself.
+// A client may keep a command queued indefinitely. So the command is charged to the budget, and is
+// compacted so that it does not pin a much larger read buffer.
 std::optional<std::string> Queue::add(Gateway& gateway, const resp::CommandSpec& spec,
                                       const resp::Request& request) {
     if (commands.size() == kTransactionCommandsMax ||
@@ -126,11 +126,11 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
                                  .number = version,
                                  .keys = {std::move(key)}});
     uint16_t database = client.database;
-    size_t content = 0;  // may exceed that of the arguments, because RESTORE inflates its value
+    size_t content = 0;  // may exceed the arguments' size, because RESTORE decompresses
     const bool is_atomic = queue.rider || std::ranges::any_of(queue.commands, is_of_feature);
     for (Queued& part : queue.commands) {
         if (part.spec->by != CommandClass::Keyed && part.spec->by != CommandClass::Span) {
-            // SELECT applies to the commands behind it. The client itself changes at the end.
+            // SELECT applies to the later commands. The client's database changes only at the end.
             if (part.spec->id == CommandId::Select) {
                 const auto n = resp::database_argument(part.request[1], gateway.options.databases);
                 if (const auto* number = std::get_if<int64_t>(&n))

@@ -53,7 +53,7 @@ bool ask_listeners(Client& client, Queued& command, bool admitted) {
     auto& [spec, request, verdict, answer] = command;
     pubsub::Messages* messages = client.gateway.about.messages;
     if (answer || !messages || !asks_listeners(command)) return true;
-    // A message that waits is charged until it is on its way, also when its sender is gone.
+    // A queued message stays charged until it is sent, even if its sender has disconnected.
     const size_t bytes = is_publish(spec->id) ? request.content_bytes() : 0;
     const auto later = [gateway = client.gateway.anchor.weak(), sender = client.anchor.weak(),
                         bytes](auto said) {
@@ -92,7 +92,7 @@ kv::Reply about_messages(const Context& gateway, const Queued& command) {
         return all;
     };
     switch (command.spec->id) {
-        case CommandId::PubSubChannels:  // with the right arguments, these have an answer
+        case CommandId::PubSubChannels:  // reached only if the arguments are wrong
         case CommandId::PubSubShardChannels:
             return error_of(wrong_form(command.request, "PUBSUB"));
         case CommandId::PubSubNumSub:

@@ -12,8 +12,8 @@ namespace asterias::edge {
 
 namespace {
 
-// A command that receives an element calls so many others, unless the key is known to be empty.
-// With two, a burst of elements reaches all clients in few round trips.
+// A command that receives an element wakes this many other waiters, unless the key is known to be
+// empty. With two, a burst of elements reaches all clients in few round trips.
 constexpr size_t kCalledBehind = 2;
 constexpr std::string_view kUnblocked = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
 
@@ -21,7 +21,7 @@ bool is_nothing(const kv::Reply& reply) {
     return reply.kind == kv::Reply::Kind::Nil || reply.kind == kv::Reply::Kind::NilArray;
 }
 
-// BLMOVE and BRPOPLPUSH wait for their first key, and the second is where the element goes.
+// BLMOVE and BRPOPLPUSH wait only for their first key. The second key is the destination.
 bool moves(const resp::CommandSpec& spec) {
     return spec.name == "blmove" || spec.name == "brpoplpush";
 }
@@ -30,7 +30,7 @@ bool is_wrong_type(const kv::Reply& reply) {
     return reply.kind == kv::Reply::Kind::Error && reply.text.view() == resp::kWrongType;
 }
 
-// Returns nullopt for a time-out of 0, which means for ever. The store has checked the number.
+// Returns nullopt for a timeout of 0, which means no limit. The store has validated the number.
 std::optional<Duration> timeout_of(const resp::CommandSpec& spec, const kv::Command& command) {
     if (spec.lists_streams()) {
         const auto most = kv::stream_timeout(command);
@@ -66,7 +66,7 @@ std::vector<Awaited> awaited_by(const resp::CommandSpec& spec, const kv::Command
 
 class Wait final : public Steps, private Blocked, private Waiter {
 public:
-    // Without a bell, the command waits for its keys.
+    // If no `bell` is given, the command waits for changes of its own keys.
     Wait(Client& client, const resp::CommandSpec& spec, kv::Command command,
          std::optional<Bell> bell = {})
         : gateway_(client.gateway),
@@ -90,8 +90,8 @@ public:
 private:
     enum class State : uint8_t {
         New,      // earlier commands of its connection are unanswered
-        Running,  // the command is on its way
-        Called,   // the same, and it runs again if it finds nothing
+        Running,  // the command was sent to the store
+        Called,   // running, and woken meanwhile, so it runs again if it finds nothing
         Resting,
     };
 
@@ -111,7 +111,7 @@ private:
     void run();
     bool found_nothing(kv::Reply& reply);
     void begin_to_wait();
-    // Calls so many of the commands behind it.
+    // Leaves the queue of waiters, and wakes up to `called` of the next ones.
     void leave(size_t called);
 
     Gateway& gateway_;
@@ -121,21 +121,21 @@ private:
     const std::optional<Bell> bell_;
     const std::vector<Awaited> keys_;
     State state_ = State::New;
-    uint64_t ticket_ = 0;     // of Waiters, or 0 while it is in no queue
-    bool waits_ = false;      // its first try has found nothing
-    size_t other_types_ = 0;  // keys that it has passed over since it was called
+    uint64_t ticket_ = 0;     // the ticket from Waiters, or 0 if not queued
+    bool waits_ = false;      // the first attempt found nothing
+    size_t other_types_ = 0;  // keys of the wrong type skipped since the last wakeup
     Timer timer_;
-    std::optional<kv::Reply> ended_by_;  // the time-out, or CLIENT UNBLOCK
+    std::optional<kv::Reply> ended_by_;  // the reply after a timeout or CLIENT UNBLOCK
 };
 
-// The time of waiting does not count for the slow log.
+// Sends the command to the store. Time spent blocked does not count for the slow log.
 void Wait::run() {
     if (std::exchange(state_, State::Running) != State::New) restarted = gateway_.now();
     client_.ask(tag, kv::Command(command_), 0);
 }
 
-// A key of another type is an error for a command that comes, and none for one that waits. The next
-// key has its turn, or this one would hide it.
+// A key of the wrong type is an error for a new command, but not for one that is already blocked.
+// The keys are then rotated, so that the wrong key does not hide the next one.
 bool Wait::found_nothing(kv::Reply& reply) {
     if (spec_.lists_streams()) return kv::must_wait_for_stream(command_, reply);
     if (!waits_ || !is_wrong_type(reply) || moves(spec_)) return is_nothing(reply);
@@ -181,7 +181,7 @@ void Wait::leave(size_t called) {
     gateway_.metrics.blocked.add(-1);
 }
 
-// A try that is on its way may still find an element. Then that element is the reply.
+// If an attempt in flight still finds an element, the client receives that element instead.
 bool Wait::unblock(std::optional<kv::Reply> reply) {
     if (!waits_ || ended_by_) return false;
     ended_by_ = std::move(reply).value_or(kv::Reply::nil_array());

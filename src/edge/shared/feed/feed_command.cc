@@ -16,7 +16,7 @@ constexpr std::string_view kFeedSyntax =
 struct FeedQuestion {
     FeedRequest request;
     size_t count = kFeedCount;
-    std::optional<Duration> block{};  // 0: for ever
+    std::optional<Duration> block{};  // 0 means no time limit
 };
 
 std::optional<int64_t> number_within(const Bytes& argument, int64_t least, int64_t most) {
@@ -61,14 +61,14 @@ std::expected<FeedQuestion, std::string_view> parse_feed(const Client& client,
     return question;
 }
 
-// Makes one page, on the keeper of its selection.
+// Builds one page of events, on the shard that keeps the feed selection.
 class PageReader final : public Readers::Guest {
 public:
     using Done = std::function<void(kv::Reply)>;
 
     // `done` is called once, never inside this call, and may destroy the object.
     PageReader(Gateway& gateway, const FeedQuestion& question, bool waits, Done done);
-    // An empty page will do now.
+    // Stops waiting for events, so that an empty page may be returned.
     void end_wait() {
         waits_ = false;
         look_soon();
@@ -84,7 +84,7 @@ private:
     bool waits_;
     Done done_;
     std::unique_ptr<feed::Reader> reader_;
-    bool was_live_ = false;  // an empty page is an answer then
+    bool was_live_ = false;  // once true, an empty page is a valid answer
     std::optional<kv::Reply> error_;
     bool has_turn_ = false;
     Timer patience_;
@@ -108,14 +108,14 @@ PageReader::PageReader(Gateway& gateway, const FeedQuestion& question, bool wait
     look_soon();
 }
 
-// Not at once: further events of the same update belong into the page.
+// Defers the read, so that further events of the same update get into the same page.
 void PageReader::look_soon() {
     if (std::exchange(has_turn_, true)) return;
     gateway_.readers.take_turn(
         [self = anchor_.weak()] { return self.get() ? self.get()->look() : 0; });
 }
 
-// Returns the bytes of its page.
+// Delivers the page if it is ready. Returns its size in bytes, or 0 if it is not ready.
 size_t PageReader::look() {
     has_turn_ = false;
     const bool has_events = !error_ && reader_->has_next();
@@ -128,7 +128,7 @@ size_t PageReader::look() {
     const size_t bytes = reply.content_bytes();
     reader_.reset();
     patience_.cancel();
-    has_turn_ = true;  // it takes no further one
+    has_turn_ = true;  // prevents look_soon() from scheduling another turn
     std::exchange(done_, nullptr)(std::move(reply));
     return bytes;
 }
@@ -146,7 +146,7 @@ kv::Reply PageReader::page() {
     return reply;
 }
 
-// The command, on the shard of its client.
+// Runs ASTERIAS.FEED on the client's shard.
 class FeedPage final : public Steps, private Blocked {
 public:
     FeedPage(Client& client, FeedQuestion question)
@@ -177,11 +177,11 @@ private:
     Client& client_;
     const FeedQuestion question_;
     const ShardId keeper_;
-    std::optional<PageReader> reader_;  // if this shard is the keeper; else these two
+    std::optional<PageReader> reader_;  // used if this shard is the keeper, else guest_ and self_
     uint64_t guest_ = 0;
-    std::shared_ptr<FeedPage*> self_;  // other shards only carry it
+    std::shared_ptr<FeedPage*> self_;  // other shards pass it on, but never dereference it
     bool waits_ = false;
-    std::optional<kv::Reply> error_;  // of CLIENT UNBLOCK
+    std::optional<kv::Reply> error_;  // the reply after CLIENT UNBLOCK
     Timer block_;
 };
 

@@ -20,7 +20,7 @@ std::string json_of_event(const kv::Reply& event) {
     return std::move(object).text();
 }
 
-// The rest of the error is advice for a client.
+// Keeps only the first sentence of the error, because the rest is advice for a client.
 std::optional<std::string> reason_of_gap(const kv::Reply& reply) {
     const std::string_view error = reply.kind == kv::Reply::Kind::Error ? reply.text.view() : "";
     if (error == kForeignCursor) return "the cursor is from another cluster, as after a restore";

@@ -13,9 +13,9 @@ inline constexpr std::string_view kForeignCursor =
     "ERR this is no cursor of the feed of this cluster; copy it whole, or leave it out to "
     "begin now";
 
-// It leaves out the cursor.
+// Returns the event as JSON, without its cursor.
 std::string json_of_event(const kv::Reply& event);
-// Why a stored cursor cannot go on, or nothing if the reply is a page or another error.
+// Returns why a stored cursor cannot resume, or nothing if the reply is a page or another error.
 std::optional<std::string> reason_of_gap(const kv::Reply& reply);
 std::string json_of_gap(std::string_view reason);
 

@@ -102,8 +102,8 @@ void Notes::answered(const Noted& noted, bool failed) {
     record(*noted.spec, std::string_view(notes_).substr(notes_done_, noted.note_bytes),
            micros_since(noted.began), noted.failed || failed);
     notes_done_ += noted.note_bytes;
-    // A connection without unanswered commands keeps almost no memory. One that always has some
-    // deletes the used part of the buffer now and then.
+    // Free the buffer when no command is unanswered. If some always are, erase the used part of the
+    // buffer from time to time.
     if (notes_done_ == notes_.size()) {
         notes_.capacity() > kNotesKept ? std::string().swap(notes_) : notes_.clear();
         notes_done_ = 0;

@@ -9,12 +9,12 @@
 
 namespace asterias::edge {
 
-// Of a gateway. Doors report each error reply to it.
+// Records the command statistics of one gateway. Doors report each error reply to it.
 class Recorder final : public resp::ErrorWitness {
 public:
     explicit Recorder(const Context& gateway);
 
-    // Call it when the options have changed.
+    // Applies the gateway's options. Call it whenever they have changed.
     void tune();
     void with_records(const std::function<void(Records&)>& use);
     void ran(const resp::CommandSpec& spec, uint64_t micros, bool failed) {
@@ -30,7 +30,7 @@ public:
     void note_slow(const resp::CommandSpec& spec, SlowCommand command);
     void on_error(std::string_view text) override;
     // Counts a refusal if its text names a limit. A door calls this for each error that it sends,
-    // unless the error has passed on_error(), as the answers of Gateway::run() have.
+    // unless on_error() has seen the error, as it has for the answers of Gateway::run().
     void count_refusal(std::string_view text);
     // Counts a refusal by the limit with this name.
     void count_limit(std::string_view name);
@@ -44,25 +44,25 @@ private:
     const Context& gateway_;
     Records own_records_;
     Figures& figures_;
-    uint64_t slow_from_ = 0;  // microseconds from which a command is logged or is an event
+    uint64_t slow_from_ = 0;  // the slow log or latency threshold, in microseconds
     uint64_t errors_ = 0;
 };
 
-// Of a command under way.
+// The measurement of a command in progress.
 struct Noted {
     const resp::CommandSpec* spec = nullptr;  // null if there is nothing to record
     Instant began;
-    uint32_t note_bytes = 0;  // of its arguments in Notes, or 0 without a slow log
+    uint32_t note_bytes = 0;  // the size of its arguments in Notes, or 0 without a slow log
     bool failed = false;
 };
 
-// What a client keeps of its commands until they are answered and recorded. The arguments lie
-// in one buffer, in the order of the commands, so that a command needs no allocation.
+// Keeps a client's commands until they are answered and recorded. The arguments are stored in one
+// buffer, in the order of the commands, so that a command needs no allocation.
 class Notes {
 public:
     Notes(Recorder& recorder, const Client& client) : recorder_(recorder), client_(client) {}
 
-    // The present command. end() records it, unless it was taken or dropped.
+    // Starts measuring a command. end() records it, unless take() or drop() was called.
     void begin(const resp::CommandSpec& spec, const resp::Request& request);
     Noted take() { return std::exchange(noted_, {}); }
     void drop();
@@ -70,11 +70,11 @@ public:
     void end(bool failed) {
         if (noted_.spec) record_present(failed);
     }
-    // Call it for the commands that were taken, in their order.
+    // Records a command that take() returned. Call it in the order of the commands.
     void answered(const Noted& noted, bool failed);
     uint64_t micros_since(Instant began) const;
 
-    // For a command that runs within one turn, in which now() does not advance.
+    // Times a command that runs within one turn, during which now() does not advance.
     struct Stopwatch {
         int64_t micros;
         uint64_t errors;
@@ -91,7 +91,7 @@ private:
     const Client& client_;
     Noted noted_;
     std::string notes_;
-    size_t notes_done_ = 0;  // bytes at the start of notes_ that are recorded
+    size_t notes_done_ = 0;  // the bytes at the start of notes_ that are already recorded
 };
 
 }  // namespace asterias::edge

@@ -12,14 +12,14 @@ bool is_recent(WallTime then, WallTime now) {
     return then <= now && now.micros - then.micros < kMinuteMicros;
 }
 
-// The port is no part of it, because each new connection has another one.
+// Returns the key for merging repeated events. It omits the port, which differs per connection.
 std::string identity_of(const AuditEvent& event) {
     const auto& [user, address, door] = event.actor;
     return user + '\0' + address.substr(0, address.rfind(':')) + '\0' + std::string(door) + '\0' +
            event.detail + '\0' + event.what;
 }
 
-// People give a whole token, "ast_ID_SECRET" or "ast1.SECRET.AUTHORITY", for an id or a name.
+// People may paste a whole token, "ast_ID_SECRET" or "ast1.SECRET.AUTHORITY", as an ID or a name.
 void redact_tokens(std::string& text) {
     constexpr size_t kSecretDigitsLeast = 32;
     const auto end_of_digits = [&text](size_t from) {

@@ -1,7 +1,7 @@
 // edge/shared/users/audit.h: the audit log of a node: who did what, and from where.
 // 1. Each kind of event has its own bound, so a flood of refusals cannot push a change out.
-// 2. An event that repeats within a minute is counted, and makes no further line. A change is
-//    counted only if no other change lies between.
+// 2. An event that repeats within a minute is counted, but not logged again. A change is merged in
+//    this way only if no other change came in between.
 // 3. Callers leave secrets and values out of an event.
 // Threading: none; Guard::with_audit() gives it to one shard at a time.
 #pragma once
@@ -36,14 +36,14 @@ struct AuditEvent {
     std::string detail{};
     WallTime first{}, last{};
     uint64_t count = 1;
-    uint64_t number = 0;  // rises with each event of this run of the node
+    uint64_t number = 0;  // increases with each event since the node started
 
     json::Object json() const;
 };
 
 // An entry of ACL LOG, which Redis' clients can read and reset.
 struct AclLogEntry {
-    std::string_view reason, context;  // literals
+    std::string_view reason, context;  // string literals
     std::string object, user, client;
     WallTime last{};
     uint64_t count = 1;
@@ -55,7 +55,7 @@ public:
     Audit(Registry& registry, std::function<bool(std::string)> write);
 
     void add(AuditEvent event, WallTime now);
-    // The latest ones for which `wanted` holds, the oldest first.
+    // Returns the latest `most` events for which `wanted` returns true, oldest first.
     std::vector<AuditEvent> latest(size_t most,
                                    const std::function<bool(const AuditEvent&)>& wanted) const;
 
@@ -65,9 +65,9 @@ public:
 private:
     struct Shelf {
         std::deque<AuditEvent> events;
-        std::map<std::string, AuditEvent*> recent;  // by what makes events the same
+        std::map<std::string, AuditEvent*> recent;  // keyed by identity_of()
         int64_t second = 0;
-        size_t lines = 0;  // in that second
+        size_t lines = 0;  // the lines written during `second`
         Counter* total = nullptr;
     };
 
