@@ -1,4 +1,4 @@
-// edge/sql/parts.h: what the sessions of one shard share. Threading: that shard.
+// edge/sql/parts.h: the state that the SQL sessions of one shard share. Threading: that shard.
 #pragma once
 
 #include "edge/shared/context.h"
@@ -11,12 +11,12 @@ namespace asterias::edge_sql {
 struct Parts {
     edge::Context& gateway;
     const Options options;
-    std::function<void(uint64_t session)> dismiss;  // destroys it after this turn
+    std::function<void(uint64_t session)> dismiss;  // destroys a session after this turn
 
     sql::Servers servers{};
-    // The node has not heard of changes for so long that another copy may be the primary.
+    // True if the node has received no updates for so long that the primary may have changed.
     bool is_cut_off = false;
-    size_t turn = 0;  // of the standbys
+    size_t turn = 0;  // the round-robin counter for choosing a standby
     port::Scope scope{gateway.shard};
     Gauge& connections =
         gateway.registry.gauge("asterias_sql_connections", "Connections to the SQL ports.");

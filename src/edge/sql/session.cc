@@ -26,7 +26,7 @@ Session::Session(Parts& parts, uint64_t id, sql::Wish wish,
       wish_(wish),
       client_(std::move(client),
               {std::bind_front(&Session::take_opening, this),
-               // Some clients hang up as soon as they have sent a request to cancel.
+               // A cancel request continues, since some clients disconnect right after it.
                [this] { opening_.kind == Kind::Cancel ? void() : end(); }}) {
     parts_.connections.add(1);
     deadline_.start(seconds(kOpeningSecondsMax), [this] {
@@ -36,7 +36,7 @@ Session::Session(Parts& parts, uint64_t id, sql::Wish wish,
 
 Session::~Session() { parts_.connections.add(-1); }
 
-// A client that waits is still read, so that the session notices if it gives up.
+// The session keeps reading from a waiting client, so that it notices a disconnect.
 port::Consumed Session::take_opening(const Bytes& available) {
     size_t used = 0;
     while (state_ == State::Opening) {
@@ -80,7 +80,7 @@ void Session::begin() {
     seek();
 }
 
-// Tools such as createdb log in to the database `postgres`, which every server has.
+// Falls back to the user name, because tools such as createdb log in to the database `postgres`.
 const sql::Server* Session::find_server() const {
     const sql::Servers& servers = parts_.servers;
     if (!server_name_.empty()) return servers.of_database(server_name_);
@@ -100,7 +100,7 @@ void Session::seek() {
     } else if (parts_.is_cut_off) {
         return refuse({"57P03", "this node is cut off from the cluster; connect to another one"});
     } else if (!server) {
-        // The database may have been made a moment ago, through another node.
+        // Retry once, because another node may have created the database a moment ago.
         if (!std::exchange(has_looked_, true)) return seek_again(kSeekAgain);
         return refuse({"3D000", "database \"" + opening_.database.substr(0, kShownNameBytes) +
                                     "\" does not exist; see asterias sql list and sql create"});

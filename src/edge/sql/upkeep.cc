@@ -6,11 +6,11 @@ namespace asterias::edge_sql {
 namespace {
 
 constexpr Duration kCompactionTime = seconds(5);
-const execute::StreamId kCompactionStream(UINT64_MAX - 5432);  // those of clients count from 1
+const execute::StreamId kCompactionStream(UINT64_MAX - 5432);  // clients' stream IDs start at 1
 
 }  // namespace
 
-// A metric cannot be unregistered, so those of a dropped server show 0.
+// Metrics cannot be unregistered, so the metrics of a dropped server are set to 0.
 void Upkeep::run() {
     std::set<std::string> gone = std::exchange(shown_, {});
     const int64_t now_ms = parts_.gateway.shard.clock().wall().micros / 1000;
@@ -52,7 +52,7 @@ void Upkeep::show(const sql::Server& server, uint64_t backup_age_seconds) {
         .set(backup_age_seconds);
 }
 
-// Patroni writes its position every few seconds and never compacts, which would fill the store.
+// Compacts the etcd history, because Patroni writes every few seconds and never compacts it.
 void Upkeep::compact() {
     edge::Context& gateway = parts_.gateway;
     if (parts_.options.etcd_history == Duration() || gateway.now() < compact_at_) return;
