@@ -50,8 +50,8 @@ void TopicChange::begin() {
     });
 }
 
-// The cursor is taken first, so the topic gets every change that follows the reply. The feed checks
-// the user's rights.
+// Takes the feed's cursor first, so the topic gets every change after the reply. The feed command
+// checks the user's rights.
 void TopicChange::create_from_keyspace() {
     Call call{.peer = client_.peer(), .door = client_.door_name(), .user = client_.user};
     resp::Request& words = call.commands.emplace_back();
@@ -73,7 +73,7 @@ void TopicChange::create_from_keyspace() {
     });
 }
 
-// A topic that exists is no error if it has all that was given.
+// An existing topic is not an error if it matches all options of the request.
 void TopicChange::create(const std::string& feed_cursor) {
     const bool has_source = !request_.keyspace.empty();
     const topic::Topic wanted{.name = request_.name,
@@ -101,7 +101,7 @@ void TopicChange::create(const std::string& feed_cursor) {
     topics_.create(wanted, Topics::Mode::Change, on_created, feed_cursor);
 }
 
-// A cursor means only the partitions that it names.
+// Returns the target offset of each partition. A cursor selects only the partitions that it lists.
 Result<TopicSteps::Cursor> TopicChange::targets_in(const Positions& positions) const {
     const topic_commands::Place& place = request_.place;
     const bool trims = request_.command == resp::CommandId::TopicTrim;
@@ -128,7 +128,7 @@ void TopicChange::trim(const Cursor& targets) {
         }
         finish(bulk_of(topic_commands::text_of(first)));
     };
-    // The groups trim one by one, so the failure of one says nothing about the others.
+    // Each group trims independently, so after a failure some partitions may be trimmed.
     topics_.trim(order, [next = then(take)](Result<std::vector<topic::Position>> all) mutable {
         if (!all)
             all.error().context =

@@ -1,5 +1,5 @@
-// TOPIC.READ. A try looks where the partitions end, and fetches from some that have records. A read
-// that waits listens to the topic's bell in all groups of logs, since the topic may grow.
+// TOPIC.READ. Each attempt looks up the partitions' ends, and fetches from some that have records.
+// A blocking read subscribes to the topic in all log groups, because partitions may be added.
 #include "base/hash.h"
 #include "edge/shared/gateway.h"
 #include "edge/topic/steps.h"
@@ -9,7 +9,7 @@ namespace {
 
 constexpr size_t kPartitionsFetchedMost = 16;
 constexpr size_t kReadBytesGoal = 1024 * 1024, kRecordBytesGuess = 16 * 1024;
-constexpr int kEmptyTriesMost = 16;  // that only pass over aborted or compacted records
+constexpr int kEmptyTriesMost = 16;  // attempts that only skip aborted or compacted records
 
 kv::Reply bulk_or_nil(const std::optional<Bytes>& bytes) {
     return bytes ? kv::Reply::bulk(bytes->compact()) : kv::Reply::nil();
@@ -47,7 +47,7 @@ public:
 private:
     struct Share {
         int32_t partition;
-        size_t count;  // of records
+        size_t count;  // the number of records to fetch
     };
 
     void drop() override;
@@ -68,11 +68,11 @@ private:
 
     Gateway& node_;
     std::vector<Awaited> bells_;
-    uint64_t ticket_ = 0;  // of Waiters, while it may wait
+    uint64_t ticket_ = 0;  // the ticket from Waiters, while the read may block
     bool waits_ = false, is_resting_ = false, is_called_ = false, has_ended_ = false;
     int empty_tries_ = 0;
-    std::optional<kv::Reply> error_;  // of CLIENT UNBLOCK
-    Cursor committed_, cursor_;       // the second is empty before the first try
+    std::optional<kv::Reply> error_;  // the reply after CLIENT UNBLOCK
+    Cursor committed_, cursor_;       // cursor_ is empty before the first attempt
     kv::Reply records_ = kv::Reply::list();
     size_t reply_bytes_ = 0;
     Timer timer_;
@@ -84,7 +84,7 @@ TopicRead::TopicRead(Client& client, topic_commands::Request request, size_t byt
     client.wait = this;
     for (size_t group = 0; group < topic::kLogGroups; ++group)
         bells_.push_back({.database = kv::kBellDatabase,
-                          .type = kv::Type::Stream,  // each ring is for all readers
+                          .type = kv::Type::Stream,  // so that an event wakes all readers
                           .key = Bytes::copy(topic::bell_of(request_.name)),
                           .facet = topic::log_group(group)});
 }
@@ -112,7 +112,7 @@ void TopicRead::drop() {
     if (std::exchange(waits_, false)) node_.metrics.blocked.add(-1);
 }
 
-// A try that is on its way may still find records. Then they are the reply.
+// If an attempt in flight still finds records, the client receives those records instead.
 bool TopicRead::unblock(std::optional<kv::Reply> reply) {
     if (!waits_ || std::exchange(has_ended_, true)) return false;
     error_ = std::move(reply);
@@ -143,7 +143,7 @@ void TopicRead::look_at_ends() {
     });
 }
 
-// Retention may run between two steps. A reader that has named no offset has missed nothing then.
+// Skips records that retention has deleted meanwhile, if the reader asked for no specific offset.
 bool TopicRead::follow_start(int32_t partition, const topic::Position& at) {
     int64_t& offset = cursor_.at(partition);
     if (offset >= at.start || committed_.contains(partition) ||
@@ -153,7 +153,7 @@ bool TopicRead::follow_start(int32_t partition, const topic::Position& at) {
     return true;
 }
 
-// The first partition changes with the cursor, so a busy partition cannot keep another one waiting.
+// The starting partition varies with the cursor, so a busy partition cannot starve another.
 std::vector<TopicRead::Share> TopicRead::share_out(const Positions& positions) const {
     std::vector<Share> shares;
     for (const auto& [partition, at] : positions) {
@@ -165,7 +165,7 @@ std::vector<TopicRead::Share> TopicRead::share_out(const Positions& positions) c
     const size_t first = stable_hash(topic_commands::text_of(cursor_)) % shares.size();
     std::ranges::rotate(shares, shares.begin() + static_cast<ptrdiff_t>(first));
     shares.resize(std::min({shares.size(), request_.count, kPartitionsFetchedMost}));
-    // The short partitions leave their share to the long ones.
+    // Partitions with few unread records leave their unused share to the others.
     std::vector<Share*> by_length;
     by_length.reserve(shares.size());
     for (Share& share : shares)

@@ -12,13 +12,13 @@ constexpr std::string_view kNoTopicsInTime =
     "TRYAGAIN nothing was done: the keyspace @topics did not answer in time (command-timeout). "
     "Run asterias why to see the reason";
 
-// Where the reply of an append or a commit stands. A commit has no partition.
+// The position of an append's or a commit's reply. A commit has no partition.
 struct Shaping {
     size_t reply_at;
     std::optional<int32_t> partition;
 };
 
-// A request that reuses an identity may receive the stored reply of another command.
+// Checks the reply's form, because a reused request ID may return another command's stored reply.
 void shape(kv::Reply& reply, std::optional<int32_t> partition) {
     if (reply.kind != kv::Reply::Kind::Bulk) return;
     if (!partition) {
@@ -88,7 +88,7 @@ bool TopicRoutes::is_cached(Held& held) const {
     });
 }
 
-// One question serves all commands that the connection has sent so far.
+// Looks up the topics of all held commands of the connection with one request.
 void TopicRoutes::ask(execute::StreamId stream) {
     const std::deque<Held>& queue = held_.at(stream);
     std::set<std::string> unique;
@@ -158,7 +158,7 @@ Result<> TopicRoutes::route(Held& held) {
             TRY(check_partition(*part.topic, asked.offsets.rbegin()->first));
             call = commit_of(*part.topic, asked.group, asked.offsets, asked.expected);
         }
-        // The words keep their identity, their fence and their trace.
+        // Rewrite the command in place, so that it keeps its request ID, fence and trace.
         kv::Command& words = whole.op == kv::Op::Batch ? whole.batch[part.at] : whole;
         words.facet = call.facet;
         words.number = call.number;

@@ -1,10 +1,10 @@
 // edge/topic/routes.h: turns the words of TOPIC.APPEND and TOPIC.COMMIT, alone or in a
 // transaction, into calls to the groups that hold the partition or the offsets.
-// 1. The commands of a connection go to the store in their order, also behind one that waits for
-//    the list of topics.
-// 2. An append may go by the cache, since its partition refuses a topic that it does not have. A
-//    commit always asks the list, since it stores the topic's ID.
-// 3. A request with an identity goes to the same partition each time, unless the topic has grown.
+// 1. The commands of a connection reach the store in order, even while an earlier one waits for the
+//    list of topics.
+// 2. An append may use the cached topic, since its partition refuses a topic that it does not have.
+//    A commit always reads the list, since it stores the topic's ID.
+// 3. A request with a request ID goes to the same partition each time, unless the topic has grown.
 // Threading: one shard.
 #pragma once
 
@@ -19,25 +19,25 @@ class TopicRoutes {
 public:
     TopicRoutes(Gateway& gateway, Topics& topics) : gateway_(gateway), topics_(topics) {}
 
-    // False if the request may go to the store as it is, and at once.
+    // Returns false if the request can go to the store unchanged and at once.
     bool takes(const execute::Request& request) const {
         const kv::Command& command = request.command;
         return topic_commands::has_words(command) ||
                std::ranges::any_of(command.batch, topic_commands::has_words) ||
                (!held_.empty() && held_.contains(request.stream));
     }
-    // As execute::Strategy::execute().
+    // Has the same contract as execute::Strategy::execute().
     void execute(execute::Request request, execute::Completion done);
 
 private:
     struct Part {
-        size_t at;        // in the batch
-        size_t reply_at;  // among its replies
+        size_t at;        // the command's index in the batch
+        size_t reply_at;  // the index of its reply
         topic_commands::Request asked;
         TopicPtr topic{};
     };
     struct Held {
-        execute::Request request;  // with the time that remained when it arrived
+        execute::Request request;  // its timeout counts from `arrived`
         execute::Completion done;
         Instant arrived;
         std::vector<Part> parts{};
@@ -54,13 +54,13 @@ private:
 
     Gateway& gateway_;
     Topics& topics_;
-    std::map<execute::StreamId, std::deque<Held>> held_;  // each has a question under way
-    uint64_t turn_ = 0;  // records without a key go to the partitions in turn
+    std::map<execute::StreamId, std::deque<Held>> held_;  // each stream awaits a lookup
+    uint64_t turn_ = 0;  // the round-robin counter for records without a key
 };
 
-// The error if the topic lacks this partition.
+// Returns an error if the topic does not have this partition.
 Result<> check_partition(const topic::Topic& topic, int32_t partition);
-// The call that stores these offsets. `expected` are those that have to be stored now.
+// Builds the command that stores `offsets`, provided that the stored offsets equal `expected`.
 kv::Command commit_of(const topic::Topic& topic, const std::string& group,
                       const topic_commands::Cursor& offsets,
                       const topic_commands::Cursor& expected = {});

@@ -37,7 +37,7 @@ void TopicSteps::look(const topic_commands::Place& place, std::function<void(Pos
     topics_.look(question, then([this, first, next](const std::vector<topic::Position>& found) {
                      Positions positions;
                      for (int32_t i = first; const topic::Position& one : found) {
-                         // The topic may have been deleted meanwhile, which the list tells.
+                         // Read the list again, because the topic may have been deleted meanwhile.
                          if (one.refusal != topic::Refusal::None)
                              return find_topic(
                                  [this, i] { refuse(topic::lost_partition({topic_->name, i})); });

@@ -1,5 +1,5 @@
-// edge/topic/steps.h: the commands TOPIC.* that need several answers of the store, and what
-// they share. Each reads the topic from the leader of the list first. Threading: one shard.
+// edge/topic/steps.h: the base class of the TOPIC.* commands that need several store requests. Each
+// command first reads its topic from the leader of the topic list. Threading: one shard.
 #pragma once
 
 #include "core/store/reply/map.h"
@@ -22,8 +22,8 @@ protected:
     using Cursor = topic_commands::Cursor;
     using Positions = std::map<int32_t, topic::Position>;  // by partition
 
-    // A callback that gives a value to `next`, or ends the command with an error. It does nothing
-    // if the client has gone.
+    // Returns a callback that passes a value to `next`, or ends the command on an error. The
+    // callback does nothing if the client has disconnected.
     template <typename Next>
     auto then(Next next) {
         return [self = anchor_.weak(), go_on = std::move(next)](auto result) mutable {
@@ -32,18 +32,18 @@ protected:
             result ? go_on(std::move(*result)) : steps->refuse(result.error().context);
         };
     }
-    // These two may destroy this object.
+    // finish() and refuse() may destroy this object.
     void finish(kv::Reply reply) { client_.on_outcome(tag, {std::move(reply)}); }
     void refuse(std::string_view error) { finish(error_of(error)); }
 
-    // Sets topic_. A topic that was deleted and created again since the last call is missing.
+    // Sets topic_. A topic that was deleted and recreated since the last call counts as missing.
     void find_topic(std::function<void()> next);
-    // The positions of the partition of the request, or else of all. They tell where `place` is.
+    // Reads the positions of the requested partition, or of all partitions, and locates `place`.
     void look(const topic_commands::Place& place, std::function<void(Positions)> next);
-    // The offsets that each of the groups has committed for topic_.
+    // Reads the offsets that each of the groups has committed for topic_.
     void read_offsets(const std::vector<std::string>& groups,
                       std::function<void(std::vector<Cursor>)> next);
-    // The error if the offset lies outside the partition.
+    // Returns an error if the offset lies outside the partition.
     Result<> check_offset(int32_t partition, int64_t offset, const topic::Position& at) const;
 
     Client& client_;
@@ -57,7 +57,7 @@ private:
     Anchor<TopicSteps> anchor_{*this};
 };
 
-// These are defined in read.cc, survey.cc and change.cc.
+// These functions are defined in read.cc, survey.cc and change.cc, respectively.
 std::unique_ptr<Steps> read_topic(Client& client, topic_commands::Request request, size_t bytes);
 std::unique_ptr<Steps> survey_topics(Client& client, topic_commands::Request request, size_t bytes);
 std::unique_ptr<Steps> change_topic(Client& client, topic_commands::Request request, size_t bytes);

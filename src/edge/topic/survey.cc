@@ -52,12 +52,12 @@ private:
     kv::Reply rows_ = kv::Reply::list();
     std::vector<TopicPtr> listed_;
     Positions positions_;
-    std::deque<consumer::GroupView> groups_;  // whose offsets are not read yet
+    std::deque<consumer::GroupView> groups_;  // the groups whose offsets are not read yet
     std::optional<std::string> more_after_;
     size_t group_rows_ = 0;
 };
 
-// The names that begin with the prefix stand together.
+// The list is sorted, so the names that begin with the prefix are adjacent.
 void TopicSurvey::list() {
     const topic::List question{std::max(request_.prefix, request_.after + '\0'), request_.count};
     topics_.run({topic::command_of(question)}, then([this](const std::vector<kv::Reply>& replies) {
@@ -153,7 +153,7 @@ void TopicSurvey::add_groups() {
     });
 }
 
-// A partition without an offset does not count, since the group may begin at either of its ends.
+// The lag omits partitions without an offset, because the group may start at either end of them.
 kv::Reply TopicSurvey::row_of(const consumer::GroupView& group, const Cursor& offsets) const {
     kv::Reply rows = kv::Reply::list();
     int64_t lag = 0, missed = 0;

@@ -13,7 +13,7 @@ namespace {
 
 constexpr size_t kAskedByNameMost = 32;  // for more names, the whole list is read
 constexpr int kChangeTries = 8;
-constexpr uint64_t kFirstTopicStream = uint64_t{1} << 62;  // those of clients count from 1
+constexpr uint64_t kFirstTopicStream = uint64_t{1} << 62;  // clients' stream IDs start at 1
 
 Error error_in_reply(std::string_view text) {
     if (errors::is(text, errors::Unknown)) return {Errc::Timeout, std::string(text)};
@@ -136,8 +136,6 @@ NodeId Topics::leader_of(kv::Facet group) const {
                                : NodeId();
 }
 
-// ------------------------------------------------------------------------------- reading the list
-
 TopicPtr Topics::cached(std::string_view name) const {
     const auto found = cache_.find(name);
     return found == cache_.end() ? nullptr : found->second;
@@ -148,7 +146,7 @@ void Topics::forget() {
     ++epoch_;
 }
 
-// An answer is kept only if the bell has not rung since its question was asked.
+// Caches the topic only if the list has not changed since the request was sent at `epoch`.
 void Topics::remember(const TopicPtr& topic, uint64_t epoch) {
     if (!gateway_.about.feed) return;
     if (!bell_)
@@ -206,7 +204,7 @@ struct Topics::Listing {
     Done<std::vector<TopicPtr>> done;
     topic::List next{};
     std::vector<TopicPtr> topics{};
-    std::optional<uint64_t> version{};  // of its first page
+    std::optional<uint64_t> version{};  // the list's version at the first page
 };
 
 void Topics::list(Done<std::vector<TopicPtr>> done) {
@@ -215,7 +213,7 @@ void Topics::list(Done<std::vector<TopicPtr>> done) {
     read_list(std::move(listing));
 }
 
-// If the list changes between two pages, it is kept under the earlier version, and so read again.
+// A list that changes between pages is cached under the older version, and so is reread next time.
 void Topics::read_list(std::unique_ptr<Listing> listing) {
     kv::Command command = topic::command_of(listing->next);
     run({std::move(command)}, [this, own = std::move(listing)](const auto& replies) mutable {
@@ -240,11 +238,9 @@ void Topics::read_list(std::unique_ptr<Listing> listing) {
     });
 }
 
-// ------------------------------------------------------------------------------- changing it
-
 struct Topics::Changing {
     std::string name;
-    // It receives the present topic or null, and returns the next one, or nothing to delete it.
+    // Receives the current topic or null. Returns the new topic, or nothing to delete the topic.
     std::function<Result<std::optional<topic::Topic>>(const TopicPtr&)> decide;
     Mode mode;
     Done<TopicPtr> done;

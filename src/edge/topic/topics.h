@@ -1,9 +1,9 @@
-// edge/topic/topics.h: the list of topics as all doors of a gateway read and change it.
+// edge/topic/topics.h: lets all doors of a gateway read and change the list of topics.
 // 1. A callback runs once, and never inside the call that takes it. It does not run if the gateway
 //    is destroyed first.
 // 2. The context of an error is a whole error reply. Unavailable means that nothing was done, and
 //    Timeout that a change may have been made.
-// 3. Nothing here checks rights. The first question makes the keyspace @topics.
+// 3. Nothing here checks rights. The first request creates the keyspace @topics.
 // Threading: one shard.
 #pragma once
 
@@ -22,42 +22,42 @@ class Topics final : private feed::Listener {
 public:
     template <typename T = void>
     using Done = std::move_only_function<void(Result<T>)>;
-    // A trial makes all checks that need no write, and changes nothing.
+    // Trial is a dry run. It makes all checks that need no write, and changes nothing.
     enum class Mode : uint8_t { Change, Trial };
 
     explicit Topics(Context& gateway) : gateway_(gateway) {}
 
-    // Null if the cache does not have the topic, which may still exist. A change of the list
-    // empties the cache a moment later.
+    // Returns null if the topic is not cached, although it may exist. The cache is cleared shortly
+    // after each change of the list.
     TopicPtr cached(std::string_view name) const;
     // Asks the leader of the list. The result has the order of `names`, with null for a topic that
     // does not exist.
     void look_up(std::vector<std::string> names, Done<std::vector<TopicPtr>> done);
-    // The same for one topic. Further errors: NotFound.
+    // Like look_up(), for one topic. Further errors: NotFound.
     void find(std::string name, Done<TopicPtr> done);
-    // All topics, by name. It asks the leader, but reads the list only if that has changed.
+    // Returns all topics, sorted by name. Asks the leader, but rereads the list only if it changed.
     void list(Done<std::vector<TopicPtr>> done);
-    // The leader of kv::Facet::Topics, Consumers or a group of logs, or 0 if it is unknown.
+    // Returns the leader of kv::Facet::Topics, Consumers or a log group, or 0 if it is unknown.
     NodeId leader_of(kv::Facet group) const;
 
-    // It fills in the ID and the time. A topic with a source needs the cursor of that feed.
+    // Fills in the ID and the creation time. A topic with a source needs that feed's cursor.
     // Further errors: InvalidArgument (name or partitions), AlreadyExists, Limit.
     void create(topic::Topic wanted, Mode mode, Done<TopicPtr> done, std::string feed_cursor = {});
-    // `edit` changes the partitions or the settings of the present topic, and may run again.
-    // Further errors: NotFound, InvalidArgument (partitions), and those of `edit` as they are.
+    // `edit` changes the partitions or the settings of the current topic, and may run repeatedly.
+    // Further errors: NotFound, InvalidArgument (partitions), and any error that `edit` returns.
     using Edit = std::function<Result<>(topic::Topic&)>;
     void alter(std::string name, Edit edit, Mode mode, Done<TopicPtr> done);
-    // The result is the deleted topic. It also deletes the partitions of a topic that a dropped
-    // list has left behind. Further errors: NotFound.
+    // Deletes the topic and returns it. Also deletes partitions that were left behind when the
+    // topic list was dropped. Further errors: NotFound.
     void remove(std::string name, Done<TopicPtr> done);
 
-    // Runs the commands at once, within the budgets. It fails if any reply is an error.
+    // Runs the commands concurrently, within the budgets. Fails if any reply is an error.
     void run(std::vector<kv::Command> commands, Done<std::vector<kv::Reply>> done);
-    // The position of each item, from whichever groups hold them (topic::Look).
+    // Reads the position of each item from the group that holds its partition.
     void look(const topic::Look& look, Done<std::vector<topic::Position>> done);
-    // The same for topic::Trim.
+    // Trims each item's partition in the group that holds it, and returns the new positions.
     void trim(const topic::Trim& trim, Done<std::vector<topic::Position>> done);
-    // The same for topic::Fetch. Its limit on all bytes holds for each group.
+    // Fetches each item from its group. The limit on total bytes applies to each group separately.
     void fetch(const topic::Fetch& fetch, Done<std::vector<topic::Fetched::Item>> done);
 
 private:
@@ -80,7 +80,7 @@ private:
     Context& gateway_;
     std::optional<feed::Subscription> bell_;
     std::map<std::string, TopicPtr, std::less<>> cache_;
-    uint64_t epoch_ = 0;  // rises when the cache is emptied
+    uint64_t epoch_ = 0;  // increases each time the cache is cleared
     std::vector<TopicPtr> listed_;
     std::optional<uint64_t> listed_version_;
     uint64_t streams_ = 0;
@@ -89,7 +89,7 @@ private:
 
 Topics& topics_of(Gateway& gateway);
 
-// The error for a topic that does not exist.
+// Returns the error for a topic that does not exist.
 Error no_topic(std::string_view name);
 
 }  // namespace asterias::edge

@@ -18,7 +18,7 @@ size_t bytes_of(const records::Record& record) {
            record.value.value_or(Bytes()).size();
 }
 
-// A record that is too large by itself gets a batch of its own, which the partition refuses.
+// An oversized record gets a batch of its own, which the partition then refuses.
 void add_batches(topic::Append& append, const topic::Partition& to,
                  std::span<const records::Record> rest, size_t batch_bytes_max) {
     while (!rest.empty()) {
@@ -57,7 +57,7 @@ void Pump::start() {
         });
 }
 
-// After a failure it does not wait, so that it learns at once whether the cause is gone.
+// After a failure the read does not block, so that the pump notices a recovery at once.
 void Pump::read() {
     std::vector<std::string> options{"CURSOR", cursor_};
     if (!trouble_.exists()) options.insert(options.end(), {"BLOCK", "10000"});
@@ -87,7 +87,7 @@ void Pump::ask_feed(const std::vector<std::string>& options,
     });
 }
 
-// A cursor also moves without events, and must be stored before the history has passed it.
+// A cursor advances even without events, and must be stored before the history drops it.
 void Pump::take_page(const kv::Reply& page) {
     if (const auto reason = edge::reason_of_gap(page)) return report_gap(*reason);
     if (page.kind == kv::Reply::Kind::Error) return pause(page.text.view());

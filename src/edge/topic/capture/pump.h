@@ -1,5 +1,5 @@
 // edge/topic/capture/pump.h: appends the events of one feed to one topic.
-// 1. The event of a key has that key, and goes to its partition, so its changes stay in order.
+// 1. A record has the changed key as its key, so the changes of one key stay in order.
 // 2. A flush or a gap has an empty key, and goes to every partition.
 // 3. After any failure the pump reads the stored cursor again.
 // Threading: one shard. It may be destroyed at any time before its gateway.
@@ -30,12 +30,12 @@ private:
 
     void start();
     void read();
-    // `then` is never called inside this call.
+    // Runs ASTERIAS.FEED as the topic's owner. `then` is never called inside this call.
     void ask_feed(const std::vector<std::string>& options,
                   std::function<void(const kv::Reply&)> then);
     void take_page(const kv::Reply& page);
     void report_gap(const std::string& reason);
-    // Returns the bytes that it has added. Without a key, every partition gets the record.
+    // Adds a record, to every partition if there is no key. Returns the number of bytes added.
     size_t add(Records& to, const std::optional<Bytes>& key, const std::string& event) const;
     void append(const Records& all, const std::string& next, std::function<void()> on_stored = {});
     void pause(std::string_view error);

@@ -64,7 +64,7 @@ private:
         look();
     }
 
-    std::vector<topic::Topic> topics_;  // that have a source
+    std::vector<topic::Topic> topics_;  // the topics that have a source
     bool is_stale_ = false, is_reading_ = false;
     std::map<std::string, Pump> pumps_;
     edge::Timer timer_;
