@@ -28,11 +28,9 @@ Connection::Connection(Parts& parts, std::unique_ptr<port::Connection> socket, b
 
 Connection::~Connection() { parts_.connections.add(-1); }
 
-// --- input ---------------------------------------------------------------------------------------
-
 port::Consumed Connection::on_data(const Bytes& available) {
     size_t at = 0;
-    // A handler may end inside take_head(). Other connections get their turn in spite of that.
+    // A handler may finish inside take_head(), so the loop is limited to let other connections run.
     for (size_t count = 0; !is_serving_ && !has_ended_ && at < available.size(); ++count) {
         if (count == kRequestsOfTurn) {
             socket_->pause_reading(true);
@@ -104,13 +102,11 @@ port::Task<Result<Bytes>> Connection::read() {
     co_return piece;
 }
 
-// --- output --------------------------------------------------------------------------------------
-
 void Connection::begin(int status, const http::Pairs& fields, uint64_t length) {
     CHECK(!http_.is_responding(), "a handler responds once");
     if (status >= 500 && status != 501) parts_.failures.add();
     if (has_ended_) return;
-    // Some clients of S3 misread the next response if "100 Continue" is left out for an empty body.
+    // Some S3 clients misread the next response if "100 Continue" is omitted for an empty body.
     if (http_.expects_continue()) http_.close();
     std::string head;
     http::put_status(head, status, http::reason_of(status));
@@ -146,12 +142,10 @@ void Connection::refuse(http::Refusal refusal) {
     end();
 }
 
-// --- the life of a request -----------------------------------------------------------------------
-
 port::Task<> Connection::run() {
     co_await parts_.handler->serve(*this);
     if (!has_ended_) http_.end_response(socket_->out());
-    // The runtime sends the rest of a closed connection only for a short time.
+    // Drain the output before closing, because a closed socket has only a short time to flush.
     co_await wait_for_room(http_.closes() || has_input_ended_ ? 0 : port::kLowOutputMark);
     is_serving_ = false;
     request_ = {};
@@ -175,7 +169,7 @@ port::Task<> Connection::wait_for_room(size_t unsent_max) {
     }
 }
 
-// No response allows another origin to read it, so a request that changes nothing is harmless.
+// Responses never allow cross-origin reads, so a web page's read-only request is harmless.
 std::optional<std::string> Connection::doubt_about_page() const {
     const std::string_view host = head().header("host").value_or("");
     if (!http::is_own_host(host, parts_.options.names) &&

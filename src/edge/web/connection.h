@@ -1,6 +1,6 @@
-// edge/web/connection.h: one connection of the server, which is also the exchange of its present
-// request.
-// 1. A request begins when the response before it has been written, and most of that is sent.
+// edge/web/connection.h: one connection of the server, which also serves as the Exchange of its
+// current request.
+// 1. A request begins when the previous response has been written and mostly sent.
 // 2. The body is read only after the handler has asked for it, and at most kAheadBytes ahead.
 // The other rules are those of http::ServerConnection.
 // Threading: one shard.
@@ -30,7 +30,7 @@ struct Parts {
 
 class Connection final : private port::ConnectionHandler, private Exchange {
 public:
-    // `destroy` takes effect after the present callback.
+    // `destroy` must defer the destruction until the current callback has returned.
     Connection(Parts& parts, std::unique_ptr<port::Connection> socket, bool is_encrypted,
                std::function<void()> destroy);
     ~Connection() override;
@@ -39,11 +39,11 @@ public:
         if (!is_serving_) end();
         return !is_serving_;
     }
-    // Ends now, or after the request that runs.
+    // Closes the connection now, or after the running request.
     void wind_up();
     void end();
     void review_user();
-    // Once a second, for the time-outs.
+    // Checks the timeouts. The server calls it once a second.
     void tick();
 
 private:
@@ -51,7 +51,7 @@ private:
     struct Request {
         http::Head head;
         std::deque<Bytes> pieces;
-        size_t ahead_bytes = 0;  // received for `pieces`, with their framing
+        size_t ahead_bytes = 0;  // the bytes received for `pieces`, including framing
         std::optional<Error> broken;
         std::optional<edge::User> user;
         Duration patience{};
@@ -93,7 +93,7 @@ private:
     edge::Seat seat_;
     port::Signal progress_;
     edge::Timer next_turn_{parts_.shard};
-    Instant since_;  // the last progress, or the first byte of a head
+    Instant since_;  // the time of the last progress, or of the first byte of a head
     size_t last_unsent_ = 0;
     bool has_partial_head_ = false, is_serving_ = false, waits_for_client_ = false;
     bool has_input_ended_ = false, has_ended_ = false;

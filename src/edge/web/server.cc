@@ -75,7 +75,7 @@ private:
     edge::Connections<Connection> connections_{
         parts_.shard, parts_.options, {.count_max = kConnectionsMax, .may_give_way_later = true}};
     std::unique_ptr<port::Listener> listener_;
-    port::Scope scope_;  // after a crash it destroys its tasks, which use the members above
+    port::Scope scope_;  // declared last, because its tasks use the members above
 };
 
 }  // namespace
