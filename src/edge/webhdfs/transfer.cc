@@ -27,9 +27,9 @@ Answered<> redirect(const Visit& visit, const std::string& added) {
 
 }  // namespace
 
-// The second URL names the version, and Hadoop's client uses it again for each seek. After an error
-// there, the client silently asks the first URL with its offset, and so would go on in the new
-// version. Only UnsupportedOperationException reaches its caller.
+// The redirect URL names the version, and Hadoop's client reuses it for each seek. After an error,
+// the client silently retries the original URL at its offset, and so would continue in a newer
+// version. Only UnsupportedOperationException reaches the application.
 port::Task<Answered<>> open_file(const Visit& visit) {
     const Place& place = visit.request.place;
     const uint64_t version = CO_TRY(visit.request.number("version", 0));

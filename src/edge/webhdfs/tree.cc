@@ -72,7 +72,7 @@ port::Task<Answered<bool>> Tree::is_folder(const Place& place) {
     co_return page && (place.key.empty() || !page->entries.empty());
 }
 
-// The user learns nothing about a name that it may neither list nor write.
+// Skips names that the user may neither list nor write, so that their existence stays hidden.
 port::Task<Answered<>> Tree::expect_no_file_above(const Place& place) {
     for (size_t end = place.key.find('/'); end != std::string::npos;
          end = place.key.find('/', end + 1)) {
@@ -120,7 +120,7 @@ port::Task<Answered<>> Tree::list(const Place& place, std::function<void(const S
         co_return Answered<>();
     }
     file::List next{.bucket = place.bucket, .prefix = place.folder().key, .delimiter = "/"};
-    // No path leads to an object whose key has two slashes in a row, or a part that is a dot.
+    // Skip keys with an empty, "." or ".." component, because no path can reach them.
     const auto add = [&](std::string_view key, std::optional<file::Entry> entry) {
         const std::string_view name = key.substr(next.prefix.size());
         if (!name.empty() && name != "." && name != "..") take({std::string(name), entry});

@@ -1,9 +1,9 @@
 // edge/webhdfs/tree.h: buckets and objects as the folders and files of one user.
 // 1. A folder is a bucket, or exists while a key begins with its name and a slash. An empty folder
 //    is an empty object of that name with the slash. An object hides a folder of its own name.
-// 2. A file needs the right to its name, and a folder that to all names in it.
+// 2. A file needs the right to its name, and a folder needs the right to all names in it.
 // 3. A rename is atomic, and so is the check that its target is absent. A recursive removal is not.
-// 4. Nothing is made beneath a file. That check is not atomic, and other ports do not make it.
+// 4. Nothing is created beneath a file. That check is not atomic, and other ports skip it.
 // Threading: one shard. Each task is awaited at once, so its references outlive it.
 #pragma once
 
@@ -15,7 +15,7 @@
 namespace asterias::edge_webhdfs {
 
 struct Status {
-    std::string suffix{};  // its name in a listing
+    std::string suffix{};  // the entry's name in a listing
     std::optional<file::Entry> file{};
 };
 
@@ -28,7 +28,7 @@ public:
         : gateway_(gateway), user_(std::move(user)), peer_(peer) {}
 
     edge::Files& files() const { return edge::files_of(gateway_); }
-    // The audit log records a refusal.
+    // Checks the user's right, and writes a denial to the audit log.
     Answered<> require(Use use, const Place& place, Extent extent) const;
 
     // Errors: NotFound, among others.
@@ -36,7 +36,7 @@ public:
     // Calls `take` for each file and folder in a folder, or for the file itself.
     port::Task<Answered<>> list(const Place& place, std::function<void(const Status&)> take);
     port::Task<Answered<>> make_folder(const Place& place);
-    // Errors: Exists, if there is a folder, or a file that may not be replaced; BeneathFile.
+    // Checks that a file can be created. Errors: Exists (a folder, or a file to keep), BeneathFile.
     port::Task<Answered<>> expect_room(const Place& place, bool replaces);
     port::Task<Answered<>> remove(const Place& place, bool is_recursive);
     // `replaces` allows a file to take the place of another one.
