@@ -1,9 +1,9 @@
-// facet/across/remote.h: evaluates an entangled command (plan.h) at its coordinator, while the keys
-// are locked in their groups.
+// facet/across/remote.h: evaluates a cross-group command (plan.h) at its coordinator, while the
+// keys are locked in their groups.
 //
-// 1. It fetches the records of the keys first, and elements only when the evaluation misses them.
+// 1. The records of the keys are fetched first, and elements only when the evaluation needs them.
 //    Then the evaluation begins again, so LMOVE between two long lists reads only their ends.
-// 2. Each miss in a collection fetches more, and after a few of them the whole collection.
+// 2. Each miss in a collection fetches more, and after a few misses the whole collection.
 // 3. A collection whose new key lies in another group is written there in full.
 // Threading: one owner at a time.
 #pragma once
@@ -24,24 +24,24 @@ class Remote final : private kv::View {
 public:
     Remote(kv::Command command, const Places& places);
 
-    // What has to be fetched before the next evaluate().
+    // Returns the data that must be fetched from each group before the next evaluate().
     const std::map<GroupId, std::vector<txn::Wanted>>& wanted() const { return wanted_; }
-    // The answer to the first of what is wanted of that group. False: kFetchedTooMuch.
+    // Takes the answer to the group's first wanted item. Returns false for kFetchedTooMuch.
     bool take(GroupId group, const txn::Fetched& fetched);
     size_t fetched_bytes() const { return fetched_bytes_; }
 
     struct Result {
         kv::Reply reply;
-        std::map<GroupId, kv::Evaluation> effects{};  // of the groups that have writes
+        std::map<GroupId, kv::Evaluation> effects{};  // only for groups with writes
     };
-    // Requires: nothing is wanted. nullopt: something is now.
+    // Requires: wanted() is empty. Returns nullopt if more data must be fetched first.
     std::optional<Result> evaluate(uint64_t random);
 
 private:
-    struct Missed {};  // thrown
+    struct Missed {};  // thrown when the evaluation needs data that is not fetched yet
     struct Collection {
         GroupId group;
-        Bytes key;  // that it has there
+        Bytes key;  // the collection's key in that group
         size_t misses = 0;
         bool is_wanted_whole = false;
     };
@@ -64,9 +64,9 @@ private:
     kv::Command command_;
     std::map<Bytes, GroupId> groups_;  // by user key
     std::vector<GroupId> flushed_;
-    std::vector<Bytes> keys_;         // of kv::keys_read()
-    std::map<Bytes, Bytes> known_;    // records of keys, and elements
-    std::map<Bytes, Bytes> covered_;  // ranges in which all elements are known, by beginning
+    std::vector<Bytes> keys_;         // the result of kv::keys_read()
+    std::map<Bytes, Bytes> known_;    // the fetched key records and elements
+    std::map<Bytes, Bytes> covered_;  // start and end of each range that is fully fetched
     std::map<std::string, Collection, std::less<>> collections_;  // by id
     std::map<GroupId, std::vector<txn::Wanted>> wanted_;
     size_t fetched_bytes_ = 0;
