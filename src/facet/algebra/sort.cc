@@ -1,4 +1,4 @@
-// SORT and SORT_RO (sort.c of Redis 7.0). The keys that BY and GET name follow from the elements,
+// SORT and SORT_RO (sort.c of Redis 7.0). The keys that BY and GET refer to depend on the elements,
 // so they are read through the view.
 #include <cmath>
 #include <cstdlib>
@@ -27,7 +27,7 @@ struct SortOptions {
     std::vector<std::string_view> gets;
 };
 
-// The key behind STORE is not among the arguments: it is one of the keys.
+// The destination of STORE is in the command's keys, not in its arguments.
 std::optional<Reply> parse(const CommandView& command, SortOptions& options) {
     const auto& words = command.values;
     size_t keys = 1;
@@ -56,7 +56,7 @@ std::optional<Reply> parse(const CommandView& command, SortOptions& options) {
     return std::nullopt;
 }
 
-// Calls `work` with a run whose only key is `key`, and adds what it writes to `run`.
+// Calls `work` with a Run whose only key is `key`, and appends that Run's writes to `run`.
 void with_key(Run& run, const Bytes& key, const Record* record,
               const std::function<void(Run&)>& work) {
     const std::vector<Bytes> keys{key};
@@ -76,7 +76,7 @@ public:
         const Record* record = run_.live(0);
         if (record && record->type == Type::Set && (stores || run_.context.scripts) &&
             !options_.sorts) {
-            options_.sorts = options_.alpha = true;  // a set has no order that could be relied on
+            options_.sorts = options_.alpha = true;  // a set has no reliable order
             options_.by = {};
         }
         if (record) collect(record->type);
@@ -99,8 +99,8 @@ public:
 private:
     struct Item {
         Bytes element;
-        size_t place = 0;           // before sorting
-        std::optional<Bytes> text;  // what ALPHA compares
+        size_t place = 0;           // the index before sorting
+        std::optional<Bytes> text;  // the text that ALPHA compares
         double number = 0;
     };
     struct Window {
@@ -175,7 +175,7 @@ private:
         items_.erase(items_.begin(), items_.begin() + static_cast<std::ptrdiff_t>(first));
     }
 
-    // "#" is the element, "name_*" a string, and "name_*->field" a field of a hash.
+    // Resolves a pattern: "#" is the element, "name_*" a string, and "name_*->field" a hash field.
     std::optional<Bytes> look_up(std::string_view pattern, const Bytes& element) {
         if (pattern == "#") return element;
         const size_t star = pattern.find('*');
@@ -206,7 +206,7 @@ private:
         if (!record || record->type != (name.empty() ? Type::String : Type::Hash))
             return std::nullopt;
         if (name.empty()) return read_text(run, 0, *record);
-        // The command does not name this hash, so its fields have not been expired.
+        // The command does not name this hash, so its expired fields have not been removed.
         const auto field = Hash(run).get(Bytes::copy(name));
         if (!field || (field->deadline_ms && field->deadline_ms <= run.context.now_ms))
             return std::nullopt;
@@ -239,8 +239,8 @@ private:
 
 }  // namespace
 
-// Without STORE it travels as SORT_RO. A long read holds up no other command, while a long write
-// that reads keys which it does not name holds up its keyspace.
+// SORT without STORE is sent as SORT_RO. A long read blocks no other command, but a long write that
+// reads undeclared keys blocks its whole keyspace.
 Translation parse_sort(const CommandWords& asked) {
     Translation answer = as_call(asked);
     if (auto* made = std::get_if<Translated>(&answer); made && made->command.keys.size() == 1)
