@@ -1,5 +1,5 @@
-// facet/all/calls_test_bench.h: commands of data types as a client types them, on a state that a
-// replica could have. For tests of a type.
+// facet/all/calls_test_bench.h: a fixture for the tests of data types. It runs commands, written as
+// a client would type them, on a state like that of a replica.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -12,10 +12,10 @@ namespace asterias::kv {
 
 class CallBench : public testing::Test {
 protected:
-    // `words`: one command, its name in upper case. command_of() lists the generic ones it knows.
+    // Runs one command, with its name in upper case. command_of() lists the supported generic ones.
     Reply call(const std::vector<std::string>& words) { return store_.run(command_of(words)); }
     std::string say(const std::vector<std::string>& words) { return shown(call(words)); }
-    // All in one transaction.
+    // Runs all commands in one transaction.
     Reply transaction(const std::vector<std::vector<std::string>>& commands) {
         std::vector<Command> batch;
         batch.reserve(commands.size());
@@ -23,7 +23,7 @@ protected:
             batch.push_back(command_of(words));
         return store_.run(Store::batch(std::move(batch)));
     }
-    // Items in groups of `width`, sorted: "a=1 b=2 ".
+    // Joins the items in groups of `width`, and sorts the groups, as in "a=1 b=2 ".
     static std::string sorted(const Reply& reply, size_t width = 1) {
         std::vector<std::string> groups;
         for (size_t i = 0; i < reply.items.size(); i += width) {
@@ -41,13 +41,12 @@ protected:
 
     void pass(int64_t ms) { store_.now_ms += ms; }
     size_t last_writes() const { return store_.last_writes; }
-    // Records in a space.
     size_t records(Space space) const { return store_.records_in(space); }
     size_t garbage() const { return records(Space::Garbage); }
     size_t elements() const {
         return records(Space::Elements) + records(Space::Order) + records(Space::Counts);
     }
-    // Elements whose collection neither a key nor the garbage names.
+    // Counts leaked elements, whose collection is referenced by neither a key nor a garbage record.
     size_t unreachable() const;
 
 private:
@@ -74,7 +73,7 @@ inline size_t CallBench::unreachable() const {
     return unreachable;
 }
 
-// A row as doors see it.
+// A row of the command table, with the positions of the command's keys.
 struct TestRow {
     int64_t number;
     std::string_view name;

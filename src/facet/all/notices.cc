@@ -12,7 +12,7 @@ namespace {
 
 using namespace std::string_view_literals;
 
-// Commands whose event has the name of another one.
+// Maps a command to the name of its event, where the two names differ.
 constexpr std::pair<std::string_view, std::string_view> kEventNames[] = {
     {"blpop", "lpop"},       {"brpop", "rpop"},        {"bzpopmax", "zpopmax"},
     {"bzpopmin", "zpopmin"}, {"hexpireat", "hexpire"}, {"hgetdel", "hdel"},
@@ -21,7 +21,7 @@ constexpr std::pair<std::string_view, std::string_view> kEventNames[] = {
     {"rpushx", "rpush"},     {"sort", "sortstore"},    {"zincrby", "zincr"},
     {"hgetex", "hexpire"},
 };
-// Events of all types.
+// The events that can occur on keys of any type.
 constexpr std::string_view kGenericNames[] = {"del",       "expire",    "persist",
                                               "restore",   "copy_to",   "rename_from",
                                               "rename_to", "move_from", "move_to"};
@@ -43,10 +43,10 @@ bool has_word(const CommandView& command, std::string_view word) {
     return std::ranges::any_of(command.values, [word](const Bytes& v) { return is_word(v, word); });
 }
 
-// One key of a command, before and after.
+// The state of one key before and after a command.
 struct Touched {
-    const Record* before = nullptr;  // null if it was absent, expired or not read
-    const Write* write = nullptr;    // the last one, or null
+    const Record* before = nullptr;  // null if the key was absent, expired or not read
+    const Write* write = nullptr;    // the last write to the key, or null
     bool expired = false;
 
     bool is_gone() const { return write && write->record.empty(); }
@@ -86,7 +86,7 @@ public:
         }
     }
 
-    // The sweep of a sorted set changes nothing that a client can see.
+    // Names the events of an expiry sweep. A sorted set gets none, since clients see no change.
     void name_due() {
         for (const Touched* key : written_) {
             if (!key->has_changed()) continue;
@@ -108,7 +108,7 @@ private:
         if (name == "del") deleted_.insert(&key);
     }
 
-    // Commands that take something from their first key to the second.
+    // Names the events of commands that move or copy data from their first key to their second.
     void name_pair() {
         const CommandView& c = run_.c;
         if (c.op == Op::Rename || (c.op == Op::Copy && c.flags & flag::kTake)) {
@@ -132,7 +132,7 @@ private:
     void name_key(const Touched& key) {
         if (run_.c.op != Op::Call) return name_operation(key);
         const std::string_view name = event_of_call();
-        // An empty result only deletes the destination.
+        // An empty result only deletes the destination, so the command's own event is omitted.
         const bool replaces =
             name.ends_with("store") || name == "bitop" || name.starts_with("georadius");
         if (!key.is_gone() || !replaces) add(key, name);
@@ -165,7 +165,7 @@ private:
         if (name.ends_with("lmpop")) return has_word(c, "left") ? "lpop" : "rpop";
         if (name.ends_with("zmpop")) return has_word(c, "min") ? "zpopmin" : "zpopmax";
         if (name == "hgetex" && has_word(c, "persist")) return "hpersist";
-        // INCR takes one score and one member, which are the last arguments.
+        // With INCR, the last two arguments are the score and the member, and the rest are options.
         if (name == "zadd" &&
             std::any_of(c.values.begin(), c.values.end() - 2,
                         [](const Bytes& v) { return is_word(v, "incr"); }) &&
@@ -192,7 +192,7 @@ private:
 
 void add_notices(const Run& run, std::vector<Notice>& notices) {
     if (!run.context.wants_notices || run.writes.empty()) return;
-    // A plain SET is frequent, and needs none of the tables.
+    // A fast path for a plain SET, which is frequent and needs none of the tables.
     if (run.c.op == Op::Set && !run.c.flags && run.keys.empty() && run.writes.size() == 1)
         return notices.push_back({run.writes[0].key, "set", '$'});
     Namer(run, notices).name_command();
