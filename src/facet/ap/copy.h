@@ -1,5 +1,5 @@
-// facet/ap/copy.h: the records of one copy, while a call is evaluated. They are the elements of one
-// collection, on shelves (docs/internals/formats/rings.md).
+// facet/ap/copy.h: access to one replica's records while a call is evaluated. The records are the
+// elements of one collection, grouped by Shelf (docs/internals/formats/rings.md).
 #pragma once
 
 #include "base/check.h"
@@ -29,9 +29,9 @@ T decoded(const Bytes& bytes) {
 class Copy {
 public:
     struct Head {
-        uint64_t unsynced = 0;  // writes
+        uint64_t unsynced = 0;  // the number of unsynchronised writes
         bool is_sealed = false;
-        uint64_t generation = 0;  // of the newest catalogue by which cells were handed to it
+        uint64_t generation = 0;  // of the newest catalogue that moved cells to this replica
         bool operator==(const Head&) const = default;
         WIRE_FIELDS(unsynced, is_sealed, generation)
     };
@@ -48,17 +48,17 @@ public:
     std::vector<uint64_t> segment_sums();
     static uint64_t sum_in(const Bytes& record) { return wire::Reader(record).u64(); }
 
-    // These give the id and the value of each record to `visit`, until that returns false. They
-    // begin at `from`, and return the id at which they were stopped, or nothing at the end.
+    // each_below() and each_in() pass the ID and value of each record to `visit` until it returns
+    // false. They start at `from`, and return the ID where they stopped, or nothing at the end.
     using Visit = std::function<bool(const Bytes& id, const Bytes& value)>;
     std::optional<Bytes> each_below(Shelf shelf, const Bytes& prefix, const Bytes& from,
                                     const Visit& visit);
     std::optional<Bytes> each_in(Shelf shelf, const Mask& mask, Bytes from, const Visit& visit);
 
-    // Work that may be left for another call ends when the budget is spent.
+    // Charges work to this call's budget. Work that can be deferred stops when it is used up.
     void spend(size_t cells, size_t bytes);
     bool has_budget() const { return cells_ < 2 * kPageCells && bytes_ < 2 * kPageBytes; }
-    // Runs an ordinary command on the ordinary keys.
+    // Runs a normal command on the keys that clients see.
     kv::Reply run(kv::Command command);
     const kv::Context& context() const { return run_.context; }
     uint64_t draw() { return random_.next() | 1; }

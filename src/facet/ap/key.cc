@@ -7,9 +7,9 @@
 namespace asterias::ap {
 namespace {
 
-// A key with more cells keeps a sum for each bucket.
+// A key with more cells than this keeps a digest sum for each bucket.
 constexpr uint64_t kUnbucketedMax = 128;
-constexpr size_t kScannedForCell = 16;  // tombstones that cost as much as one change
+constexpr size_t kScannedForCell = 16;  // scanning this many cells costs as much as one change
 
 Cell cell_in(const Bytes& state) {
     auto cell = decode_cell(state);
@@ -64,7 +64,7 @@ bool Key::has_other_than(Kind kind) const {
 }
 
 kv::Reply Key::version() const {
-    constexpr int kDroppedBits = 12;  // so that JavaScript holds the number
+    constexpr int kDroppedBits = 12;  // so that the number is exact in JavaScript
     const bool exists = kind() != Kind::None && !is_expired();
     kv::Reply reply = kv::Reply::list();
     reply.items.push_back(
@@ -113,7 +113,7 @@ bool Key::save(Open& open, bool is_tracked) {
     }
     count_element(open, now, change);
     if (!has_changed) return false;
-    // An expiry that was interrupted may have passed this place.
+    // Restart an interrupted expiry, because it may already have passed this cell.
     if (value && open.id < record_.expired_to && is_expired() &&
         open.cell.written() <= head_.lapse())
         record_.expired_to = {};
@@ -181,7 +181,7 @@ std::optional<Bytes> Key::remove_all(const Bytes& from, bool is_tracked, HybridT
     return std::nullopt;
 }
 
-// A removal has no dot, so copies that do this by themselves arrive at the same cells.
+// A removal adds no version dot, so replicas that expire a key independently get equal cells.
 bool Key::expire() {
     const auto next =
         is_expired() ? remove_all(record_.expired_to, false, head_.lapse()) : std::nullopt;
@@ -220,7 +220,7 @@ void Key::show_elements(Kind kind) {
     if (!remove.values.empty()) run(std::move(remove));
 }
 
-// A slice of it. Requires: built_to is set.
+// Rebuilds the next slice of the ordinary key from the cells. Requires: built_to is set.
 void Key::rebuild(Kind kind) {
     size_t cells = 0, bytes = 0;
     const auto add = [&](const Bytes& id, const Bytes& value) {

@@ -1,13 +1,13 @@
-// facet/ap/key.h: one key of a copy, while an order works on it.
+// facet/ap/key.h: one key of a replica, while a request works on it.
 //
 // After finish():
 // 1. The sums of its segment and of its buckets, and the indexes of unsynchronised cells,
 //    tombstones and deadlines, agree with its cells.
 // 2. The ordinary key shows the cells that have a value, of the kind that wins. It is absent once
-//    its deadline has passed, unless the key is revived. Sweeps go on with a long rebuild.
-// 3. A deadline only hides the cells, because another copy may have renewed it, or may have more of
-//    them. No merge removes them. They are removed when all owners agree, or for a client's command
-//    after the whole key was read from the other copies.
+//    its deadline has passed, unless the key is revived. Sweeps continue a long rebuild.
+// 3. A deadline only hides the cells, because another replica may have renewed it, or may have more
+//    of them. No merge removes them. They are removed when all owners agree, or for a client's
+//    command after the whole key was read from the other replicas.
 #pragma once
 
 #include <map>
@@ -17,13 +17,13 @@
 
 namespace asterias::ap {
 
-// What a copy remembers of a cell, and sends to no other.
+// The state that a replica keeps for a cell and never sends to other replicas.
 struct Own {
-    // Its name as an actor, or 0 until it writes. A copy that forgets a cell forgets this too, so
-    // it never takes a write of its own for seen that the cell lacks.
+    // The replica's actor ID for this cell, or 0 until it writes. The ID is forgotten with the
+    // cell, so the replica never treats an own write that the cell lacks as already seen.
     uint64_t epoch = 0;
-    uint64_t writes = 0, weight = 0;  // that are not confirmed; the weight is of increments
-    uint64_t mark = 0;                // drawn at the last of these writes
+    uint64_t writes = 0, weight = 0;  // unconfirmed writes, and the weight of their increments
+    uint64_t mark = 0;                // a random number drawn at the last unconfirmed write
     bool operator==(const Own&) const = default;
     WIRE_FIELDS(epoch, writes, weight, mark)
 };
@@ -35,14 +35,14 @@ struct Stored {
 };
 
 struct KeyRecord {
-    uint64_t digest = 0;               // of all its cells
-    uint64_t elements = 0;             // cells, with tombstones
-    std::array<uint64_t, 3> living{};  // of these with a value: fields, members, scores
+    uint64_t digest = 0;               // the digest of all cells of the key
+    uint64_t elements = 0;             // the number of cells, including tombstones
+    std::array<uint64_t, 3> living{};  // cells with a value: fields, members, scores
     bool has_buckets = false;
-    int64_t due_ms = 0;              // as in the index
-    Bytes expired_to{}, built_to{};  // where these go on, if they have begun
+    int64_t due_ms = 0;              // the key's time in the index Shelf::Due
+    Bytes expired_to{}, built_to{};  // where an unfinished expiry or rebuild resumes
     Stored head{};
-    HybridTime written{};  // the latest label that a value has had
+    HybridTime written{};  // the latest timestamp that any value has had
     WIRE_FIELDS(digest, elements, living[0], living[1], living[2], has_buckets, due_ms, expired_to,
                 built_to, head, written)
 };
@@ -50,7 +50,7 @@ struct KeyRecord {
 class Key {
 public:
     static constexpr HybridTime kEver{UINT64_MAX};
-    // A cell while it is changed.
+    // A cell that is being changed.
     struct Open {
         Bytes id;
         Cell cell;
@@ -64,36 +64,36 @@ public:
 
     const Bytes& id() const { return id_; }
     const KeyRecord& record() const { return record_; }
-    // What its cells make of it, also behind its deadline.
+    // Returns the kind that the cells give the key, even after its deadline.
     Kind kind() const;
-    // It has a value of another kind, shown or not.
+    // Returns true if the key has a value of another kind, whether visible or not.
     bool has_other_than(Kind kind) const;
-    // The number of its elements of this kind that have a value. Requires: a kind of collections.
+    // Returns the number of elements of this kind with a value. Requires: a collection kind.
     uint64_t count(Kind kind) const { return record_.living[static_cast<size_t>(kind) - 2]; }
-    // Also one that has passed, or that does not hold for the string.
+    // Also returns true for a deadline that has passed, or that does not apply to the string.
     bool has_deadline() const { return !head_.deadline.siblings.empty(); }
     bool is_expired() const { return deadline_ms_ && deadline_ms_ <= copy_.context().now_ms; }
-    // A copy that did not know the deadline has written it afterwards. The ordinary key then has
-    // the expired values too, and serves only to be listed and counted.
+    // Returns true if a replica that did not know the deadline wrote the key after it. The ordinary
+    // key then includes the expired values, and is used only for listing and counting.
     bool is_revived() const { return is_expired() && record_.written > head_.lapse(); }
     bool is_built() const { return record_.built_to.empty(); }
-    // The ordinary key cannot be read until a sweep has gone on.
+    // Returns true if the ordinary key cannot be read until a sweep has continued the work.
     bool is_unfinished() const { return !is_built() || is_revived(); }
-    // As Op::Version answers, and the same in all copies with the same cells.
+    // Returns the reply to Op::Version, which is equal on all replicas with the same cells.
     kv::Reply version() const;
 
     Stored stored(const Bytes& cell);
     Open open(const Bytes& cell);
-    // True if its state has changed. `is_tracked`: then it counts as an unsynchronised write.
+    // Returns true if the cell changed. With `is_tracked`, the change is an unsynchronised write.
     bool save(Open& open, bool is_tracked = false);
-    // Removes all values behind `from`, and last the head. Returns where to go on, if the budget
-    // has ended first.
+    // Removes all values starting at `from`, and the head last. Returns the position at which to
+    // resume if the budget ran out.
     std::optional<Bytes> remove_all(const Bytes& from, bool is_tracked, HybridTime until = kEver);
     std::optional<Bytes> remove_elements(const Bytes& from, bool is_tracked,
                                          HybridTime until = kEver);
-    // Removes what was written before a passed deadline. False: the budget has ended first.
+    // Removes the values written before an expired deadline. Returns false if the budget ran out.
     bool expire();
-    // The cells that have changed, behind the head.
+    // Returns the head followed by the changed cells, or nothing if the key is unchanged.
     std::vector<Item> changes() const;
 
 private:
@@ -117,14 +117,14 @@ private:
     KeyRecord record_;
     Cell head_;
     int64_t deadline_ms_ = 0;
-    // As the order found them.
+    // The key's state before the current request.
     uint64_t digest_before_ = 0;
     std::array<uint64_t, 3> living_before_{};
     Kind kind_before_ = Kind::None;
     int64_t deadline_before_ = 0;
     bool was_revived_ = false;
-    // Since then.
-    std::map<Bytes, Bytes> changed_;  // the states of elements
+    // The changes that the current request has made.
+    std::map<Bytes, Bytes> changed_;  // the new state of each changed element
     std::map<Bytes, Shown> to_show_;  // by cell
     std::optional<Bytes> string_;
 };
