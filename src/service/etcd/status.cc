@@ -16,7 +16,7 @@ constexpr uint64_t kQuotaNearPercent = 80;
 
 std::string in_mebibytes(uint64_t bytes) { return std::to_string(bytes >> 20) + " MiB"; }
 
-// Answers with the connections and watches of this node, and the size that its replica counts.
+// Returns this node's etcd connections and watches, and the size of its replica.
 port::Task<Result<Bytes>> answer_etcd(ClusterAccess& access, Registry& registry) {
     std::vector<GroupId> groups;
     if (const GroupId group = access.group_of(kv::Facet::Etcd)) groups.push_back(group);

@@ -8,7 +8,7 @@ namespace asterias::node {
 
 // `access` outlives the task. Errors: Unavailable, Closed.
 port::Task<Result<admin::EtcdStatus>> etcd_status(ClusterAccess& access);
-// Pure. The findings name neither a node nor a keyspace.
+// Derives findings from `status`. They name neither a node nor a keyspace.
 std::vector<Finding> judge_etcd(const admin::EtcdStatus& status);
 
 }  // namespace asterias::node

@@ -7,9 +7,9 @@ namespace {
 
 constexpr Duration kProbeInterval = milliseconds(500), kRetryInterval = milliseconds(20);
 constexpr size_t kSubscribeBytesGoal = 1024 * 1024;
-constexpr size_t kReplayingMax = 32;  // of one stream
+constexpr size_t kReplayingMax = 32;  // concurrent replays per stream
 
-// Moves filters until the message is full.
+// Moves filters from `from` to `to` until the subscribe message is full.
 void fill(std::set<Filter>& from, std::vector<Filter>& to, size_t& bytes) {
     while (!from.empty() && bytes < kSubscribeBytesGoal) {
         to.push_back(std::move(from.extract(from.begin()).value()));
@@ -28,14 +28,12 @@ std::set<KeyspaceId> owners_of(const std::vector<Part>& parts) {
     return owners;
 }
 
-// The subscriptions that every node holds all the time say nothing about its clients.
+// The metric leaves out the subscriptions that every node holds permanently for itself.
 bool is_counted(const Selection& selection) {
     return !kv::has_flag(selection.facet, kv::FacetRow::kWatchedByNodes);
 }
 
 }  // namespace
-
-// ------------------------------------------------------------------------------- Subscription
 
 Subscription::Subscription(Channel& channel, Selection selection, Listener& listener, Reach reach)
     : channel_(channel),
@@ -75,8 +73,6 @@ void Subscription::replay(KeyspaceId part, Position from, Position until, Done d
     channel_.streams_.at(part).link.replays.push_back({id_, from, until, std::move(done)});
     channel_.changed_.insert(part);
 }
-
-// ------------------------------------------------------------------------------- interests
 
 Channel::Channel(port::Shard& shard, Outlet& outlet, Registry& registry)
     : shard_(shard),
@@ -164,7 +160,7 @@ void Channel::set_layout(Layout layout, std::vector<NodeId> nodes, bool released
         const Part *was = before.find(part), *now = layout_.find(part);
         if (!was || !now || *was == *now) continue;
         if (now->retired_at) draining_.insert(part);
-        // The answer to a probe tells how far the group is.
+        // Send the next probe at once, because its answer reports the group's position.
         stream.link.sent_at -= kProbeInterval;
         changed_.insert(part);
     }
@@ -191,8 +187,6 @@ void Channel::end_drains() {
     });
     regroup(std::move(concerned));
 }
-
-// ------------------------------------------------------------------------------- sending
 
 void Channel::flush() {
     for (const KeyspaceId part : std::exchange(changed_, {})) {
@@ -268,8 +262,6 @@ void Channel::tick() {
     end_drains();
 }
 
-// ------------------------------------------------------------------------------- receiving
-
 void Channel::receive(Message message) {
     const KeyspaceId part = catalogue::keyspace_of(message.group);
     const auto found = streams_.find(part);
@@ -307,7 +299,7 @@ void Channel::take(KeyspaceId part, Stream& stream, const Update& update) {
         });
         if (wanting.empty()) continue;
         const Event event = sent.compact();
-        stream.next = event.at.next();  // for subscriptions that a listener creates
+        stream.next = event.at.next();  // a listener may subscribe during the call below
         tell(wanting, [&](Listener& one) { one.on_event(part, event); });
     }
     stream.next = update.next;

@@ -1,7 +1,7 @@
-// service/feed/tail.h: the latest events of one selection, which all of its readers share. So an
-// event costs the same however many readers there are, and a reader is only a position. A tail
-// outlives its last reader for a while, which lets a long poll go on without the history.
-// Threading: one shard.
+// service/feed/tail.h: buffers the latest events of one selection for all of its readers. A reader
+// is only a position, so the cost of an event does not grow with their number. A tail outlives its
+// last reader for a while, so that a long poll can resume without reading the history. Threading:
+// one shard.
 #pragma once
 
 #include <list>
@@ -12,19 +12,19 @@
 
 namespace asterias::feed {
 
-inline constexpr Duration kTailTime = seconds(30);  // of an event, and of a tail without readers
+inline constexpr Duration kTailTime = seconds(30);  // how long events and unused tails are kept
 
 class Tails;
 
 class Tail final : private Listener {
 public:
-    // The events of one part.
+    // The buffered events of one keyspace or partition.
     struct Strand {
         Part part;
         bool is_open = false;
-        Position from{};  // while it is open, `events` are all from here on
+        Position from{};  // while is_open, `events` holds every event from this position on
         std::deque<std::pair<Instant, Event>> events{};
-        // There were no events in this range, which ends where the stream was last lost.
+        // A range without events, which ends where the stream was last lost.
         Position quiet_from{}, quiet_until{};
         uint64_t losses = 0;
     };
@@ -34,11 +34,11 @@ public:
 
     Subscription& subscription() { return subscription_; }
     const std::map<KeyspaceId, Strand>& strands() const { return strands_; }
-    // Rises whenever the parts change.
+    // Increases whenever the set of keyspaces or partitions changes.
     uint64_t regroupings() const { return regroupings_; }
-    // Other keyspaces hold its keys now, so it receives nothing more.
+    // Whether the selected keys have moved to other keyspaces, so that no more events arrive.
     bool has_moved() const { return has_moved_; }
-    // Calls `news` once, at the next change of this tail. It must not call the tail.
+    // Calls `news` once, at the next change of this tail. `news` must not call the tail.
     void wake(const std::function<void()>& news) { waking_[&news] = ++wakes_; }
     void forget(const std::function<void()>& news) { waking_.erase(&news); }
 
@@ -51,7 +51,7 @@ private:
     void on_regrouped() override;
 
     void drop_first(Strand& strand);
-    // Drops the oldest events, until it has at most so many bytes and none from before `since`.
+    // Drops the oldest events until at most `bytes_max` remain and none is older than `since`.
     void trim(size_t bytes_max, Instant since = {});
     void tell();
 
@@ -61,7 +61,7 @@ private:
     uint64_t regroupings_ = 0;
     size_t bytes_ = 0;
     bool has_moved_ = false;
-    std::map<const std::function<void()>*, uint64_t> waking_;  // with the order of wake()
+    std::map<const std::function<void()>*, uint64_t> waking_;  // callback -> registration order
     uint64_t wakes_ = 0;
     size_t readers_ = 0;
     Instant unused_since_;
@@ -71,12 +71,12 @@ private:
 
 class Tails {
 public:
-    // Both outlive it, and it outlives what open() returns.
+    // `clock` and `channel` must outlive this object, which must outlive the tails from open().
     Tails(const port::Clock& clock, Channel& channel) : clock_(clock), channel_(channel) {}
 
     std::shared_ptr<Tail> open(const Selection& selection);
     void close(Tail& tail);
-    // Drops what is older than kTailTime. Call it about once a second, until empty().
+    // Drops events and unused tails older than kTailTime. Call about once a second until empty().
     void expire();
     const Layout& layout() const { return channel_.layout(); }
     bool empty() const { return tails_.empty(); }

@@ -91,7 +91,7 @@ private:
     ClusterAccess& access_;
     const ComparePace pace_;
     uint64_t broken_ = 0;
-    std::vector<std::string> paths_;  // of the first broken files, as BUCKET/KEY
+    std::vector<std::string> paths_;  // the first broken files, as BUCKET/KEY
 };
 
 }  // namespace

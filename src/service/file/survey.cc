@@ -1,4 +1,4 @@
-// The findings for chunks that no file can reach, and for garbage and notifications that are late.
+// Reports orphaned chunks, and garbage collection or notifications that are overdue.
 #include "base/text.h"
 #include "facet/chunk/calls.h"
 #include "facet/file/calls.h"

@@ -1,4 +1,4 @@
-// The finding for runs that wait for an operator.
+// Reports the workflow runs that are stuck until an operator acts.
 #include "base/text.h"
 #include "facet/flow/requests.h"
 #include "service/cluster/access.h"

@@ -1,4 +1,4 @@
-// The findings for jobs that fail.
+// Reports the jobs that fail.
 #include "facet/job/requests.h"
 #include "service/cluster/access.h"
 #include "wire/json/json.h"
@@ -8,7 +8,7 @@ namespace {
 
 constexpr uint64_t kJobsNamed = 5;
 
-// The replicas of PostgreSQL are the jobs sql/SERVER/NODE.
+// PostgreSQL replicas run as jobs named sql/SERVER/NODE.
 const char* advice_for(const std::string& job) {
     return job.starts_with("sql/")
                ? ". To give a PostgreSQL server more --disk or --memory, run asterias sql set, "

@@ -41,7 +41,7 @@ admin::Lock lock_in(const kv::Reply& reply) {
             claims("waiters")};
 }
 
-// The candidates of an election have a value, and are meant to wait.
+// Waiters with a value are candidates in an election, and are expected to wait.
 bool is_stuck(const admin::Lock& one) {
     return !one.holders.empty() && !one.waiters.empty() && one.mode != "barrier" &&
            one.waiters[0].value.empty() &&

@@ -8,15 +8,15 @@ namespace asterias::admin {
 
 struct Lock {
     struct Claim {
-        std::string label, mode, value;  // the label is that of its lease
-        std::string token;               // empty while it waits
-        uint64_t age_ms = 0;             // how long it has held the lock, or waited
+        std::string label, mode, value;  // `label` is the label of the claim's lease
+        std::string token;               // empty while the claim waits
+        uint64_t age_ms = 0;             // time spent holding the lock, or waiting for it
         JSON_FIELDS(label, mode, value, token, age_ms)
     };
     std::string name, mode;
-    uint64_t limit = 0;  // of a semaphore or barrier
+    uint64_t limit = 0;  // the size of a semaphore or barrier
     uint64_t holding = 0, waiting = 0;
-    std::vector<Claim> holders{}, waiters{};  // the first ones; in a list only one of each
+    std::vector<Claim> holders{}, waiters{};  // the first few, or one of each in a LockList
     JSON_FIELDS(name, mode, limit, holding, waiting, holders, waiters)
 };
 
@@ -30,14 +30,14 @@ struct LockList {
 
 namespace asterias::node {
 
-// Errors of all: InvalidArgument, Unavailable, Closed.
+// All functions here may fail with InvalidArgument, Unavailable or Closed.
 port::Task<Result<admin::LockList>> list_locks(ClusterAccess& access, std::string prefix,
                                                std::string after);
 // Errors: also NotFound.
 port::Task<Result<admin::Lock>> describe_lock(ClusterAccess& access, std::string name);
 // Ends the leases of the lock's holders, and returns their number. Errors: also Timeout.
 port::Task<Result<uint64_t>> revoke_holders(ClusterAccess& access, std::string name);
-// Ends all leases and tokens, and returns the new era. Errors: also Conflict.
+// Invalidates all leases and fencing tokens, and returns the new era. Errors: also Conflict.
 port::Task<Result<uint64_t>> begin_era(ClusterAccess& access);
 
 }  // namespace asterias::node

@@ -17,7 +17,7 @@ port::Task<Result<kv::Reply>> ask_mqtt(ClusterAccess& access, kv::Command comman
     co_return fail(Errc::Conflict, reply.error().context.substr(sizeof "ERR"));
 }
 
-// The router creates the keyspace for the first command that it is given.
+// Sends a harmless command, because the router creates the keyspace on first use.
 port::Task<Result<>> create_mqtt_keyspace(ClusterAccess& access) {
     const auto reply = std::make_shared<std::optional<kv::Reply>>();
     access.first().router().execute(

@@ -1,6 +1,6 @@
-// service/names/copy.h: the names as this node knows them. A node has one copy for all its shards,
-// because a copy for each would multiply the memory, and a hop for each query would cost more than
-// its answer. Threading: shard 0 writes, a page at a time. Every shard reads.
+// service/names/copy.h: this node's copy of the service directory. All shards share one copy,
+// because a copy per shard would multiply the memory, and forwarding a query to another shard would
+// cost more than answering it. Threading: shard 0 writes a page at a time. Every shard reads.
 #pragma once
 
 #include <atomic>
@@ -13,8 +13,8 @@ namespace asterias::names {
 
 struct Copy {
     enum class State : uint8_t {
-        Missing,  // the node has started, and cannot tell yet what names there are
-        Stale,    // it does not follow a leader now
+        Missing,  // the node has just started and has not loaded the names yet
+        Stale,    // the copy is not receiving updates from a leader
         Current,
     };
     Directory directory{};
@@ -27,14 +27,14 @@ struct Copy {
 
 class SharedCopy {
 public:
-    // `use` is short, and keeps no pointer into the copy other than an InstancePtr.
+    // Calls `use` under the read lock. It must be quick, and may keep no pointer but InstancePtrs.
     template <typename Use>
     auto read(Use use) const {
         if (is_wanted_.load(std::memory_order_relaxed)) const std::lock_guard behind(gate_);
         const std::shared_lock lock(mutex_);
         return use(copy_);
     }
-    // These two only on shard 0, whose own reads need no lock.
+    // Only shard 0 may call the next two functions. Its own reads need no lock.
     template <typename Change>
     void write(Change change) {
         const std::lock_guard gate(gate_);
@@ -47,7 +47,7 @@ public:
 
 private:
     mutable std::shared_mutex mutex_;
-    // That lock prefers readers, so a flood of them would stop shard 0. They wait here instead.
+    // `mutex_` prefers readers and could starve the writer, so new readers wait at this gate.
     mutable std::mutex gate_;
     std::atomic<bool> is_wanted_{false};
     Copy copy_;

@@ -50,7 +50,7 @@ port::Task<std::vector<CopyFile::Frame>> CopyFile::load() {
     wire::Reader in(content.value_or(Bytes()));
     while (auto frame = read_frame(in))
         frames.push_back(std::move(*frame));
-    // The content of a new file ends with an empty frame. A part of it would hide services.
+    // An empty frame ends the initial content. Ignore a partial file, which would hide services.
     if (std::ranges::none_of(frames, [](const Frame& one) { return one.entries.empty(); }))
         frames.clear();
     if (!frames.empty()) saved_revision_.set(static_cast<int64_t>(frames.back().position.revision));
@@ -68,7 +68,7 @@ void CopyFile::add(const Frame& frame) {
 
 void CopyFile::close() { is_closed_ = true; }
 
-// A node that stops writes what is left, once.
+// Writes the queued changes. After close(), it makes one last write.
 port::Task<> CopyFile::run() {
     for (bool is_last = false; !is_last && (needs_rewrite_ || !queued_.empty());) {
         is_last = is_closed_;
@@ -93,7 +93,7 @@ port::Task<Result<void>> CopyFile::append() {
     co_return co_await file_->write(at, std::move(frames), port::Durability::Synced);
 }
 
-// The copy changes meanwhile. Those changes are queued, and follow in the new file.
+// Changes that arrive during the rewrite are queued, and appended to the new file afterwards.
 port::Task<Result<void>> CopyFile::rewrite() {
     port::Disk& disk = parts_.shard.disk();
     const std::string aside = path_ + ".new";

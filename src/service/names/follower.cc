@@ -10,7 +10,7 @@ namespace {
 constexpr Duration kFetchTime = seconds(2), kFetchAgain = milliseconds(200);
 constexpr Duration kNextTurn = microseconds(1);
 constexpr size_t kRemovedPerTurn = 512;
-const execute::StreamId kOwnStream(UINT64_MAX);  // those of clients count from 1
+const execute::StreamId kOwnStream(UINT64_MAX);  // client streams count up from 1
 
 }  // namespace
 
@@ -91,7 +91,7 @@ void Follower::want() {
     if (!is_closed_ && !std::exchange(is_busy_, true)) parts_.shard.post([this] { fetch(); });
 }
 
-// Only the request of a client may create the keyspace. Else a drop would be undone at once.
+// Only a client's request may create the keyspace. Otherwise a drop would be undone at once.
 void Follower::fetch() {
     if (is_closed_) return;
     is_wanted_ = false;
@@ -125,7 +125,7 @@ void Follower::take(const execute::Outcome& outcome) {
     take_page(*page);
 }
 
-// While all is read again, only the removals since the beginning of that round matter.
+// During a full reload, only the removals since the start of the reload matter.
 void Follower::take_page(const Page& page) {
     const uint64_t known = std::max(position_.revision, round_began_at_.value_or(0));
     const bool has_gap = page.horizon > known && !MUTANT(names_missed_removals_ignored);

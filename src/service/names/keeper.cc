@@ -11,7 +11,7 @@ using admin::FindingCode;
 
 constexpr Duration kLongStale = seconds(10), kLongDelay = seconds(5);
 
-// The first of several things, and their number.
+// Counts names and remembers the first one.
 struct Tally {
     std::string first;
     size_t count = 0;

@@ -1,5 +1,5 @@
-// service/names/keeper.h: the names on one node: its copy, the views of its shards, and the health
-// checks. Until the keyspace @names exists, it has no timer, subscription or file.
+// service/names/keeper.h: owns a node's copy of the service directory, the shards' views of it, and
+// the health checks. It has no timer, subscription or file until the keyspace @names exists.
 // Threading: shard 0, except for view().
 #pragma once
 
@@ -10,16 +10,15 @@ namespace asterias::names {
 
 class Keeper {
 public:
-    // `shards` are all of the node, and outlive it.
+    // `shards` lists all shards of the node. They must outlive the keeper.
     Keeper(Parts parts, const std::vector<port::Shard*>& shards);
 
-    // Use the result only on that shard.
+    // The returned view may only be used on `shard`.
     View& view(ShardId shard) { return views_[shard.value]; }
-    // As Follower::follow().
     void follow(GroupId group, uint64_t recoveries) { follower_.follow(group, recoveries); }
     void allow(Networks check_networks, Owners address_owners);
     std::vector<admin::Finding> findings() const;
-    // Its tasks end within a second.
+    // The keeper's tasks end within a second of this call.
     void close();
 
 private:

@@ -12,13 +12,13 @@
 namespace asterias::node {
 namespace {
 
-// Has the address of the last move, because the sign of it may vanish before the entry is updated.
+// Stores the new address, as the evidence of a move may vanish before the catalogue is updated.
 constexpr const char* kMovedFile = "moved";
 constexpr Duration kJoinInterval = milliseconds(100);
 constexpr Duration kJoinTimeout = seconds(2);
-constexpr Duration kJoinTimeoutMax = seconds(15);  // a leader is looked for, or all are asked
+constexpr Duration kJoinTimeoutMax = seconds(15);  // allows for a leader search or asking all nodes
 
-// What a node keeps beside its identity must not be taken over by one that is born there.
+// A new node must not adopt the engine or journals of a node whose identity file is lost.
 port::Task<Result<void>> expect_empty(port::Disk& disk, std::string directory) {
     auto names = co_await disk.list(directory);
     if (!names) co_return std::unexpected(names.error());
@@ -40,7 +40,7 @@ bool has_place(const Identity& identity, NodeId replace) {
     return member && (replace ? member->node == replace : member->nonce == identity.nonce);
 }
 
-// A node that got a place and then failed to read the answer would stay in the address book.
+// Refuses an older node early. If admitted, it could not read the answer but would stay listed.
 Result<void> check_joiner(uint64_t knows, kv::Level level) {
     if (knows >= std::to_underlying(level)) return {};
     return fail(Errc::Conflict,
@@ -48,9 +48,9 @@ Result<void> check_joiner(uint64_t knows, kv::Level level) {
                 "cluster stores. Start it with the version that the cluster runs.");
 }
 
-// A copy of a directory that is started elsewhere with the settings of the original must not pass
-// for a node that has moved. So a move needs a sign that addresses have changed: --join names one
-// that the cluster does not list, or the node has the listed address of another one.
+// A copied directory that is started elsewhere with the original's settings must not be mistaken
+// for a moved node. So a move needs evidence that addresses have changed: either --join names an
+// address that the cluster does not list, or this node has the listed address of another node.
 bool shows_new_addresses(const catalogue::Catalogue& known, const Options& options) {
     const auto is_listed = [&known](const port::Address& address) {
         return std::ranges::count(known.nodes, address_of(address), &catalogue::Member::peer) > 0;
@@ -58,7 +58,7 @@ bool shows_new_addresses(const catalogue::Catalogue& known, const Options& optio
     return is_listed(options.peer_address) || !std::ranges::all_of(options.joins(), is_listed);
 }
 
-// Could the other members reach one more of them there?
+// Checks that the founding members could reach a new member at `address`.
 Result<void> reachable_at(const port::Address& address, const Founding& founding) {
     for (const auto& m : founding.members)
         if (m.peer_address == address)
@@ -77,7 +77,7 @@ Result<void> reachable_at(const port::Address& address, const Founding& founding
 
 }  // namespace
 
-// While a founder waits for its members it answers Calls and nothing else.
+// Answers only Call frames while a founder waits for the other members to join.
 class Bootstrap::FoundingReceiver : public rpc::Receiver {
 public:
     explicit FoundingReceiver(Bootstrap& founder) : founder_(founder) {}
@@ -97,7 +97,7 @@ public:
         const auto header = endpoint->header(rpc::FrameType::CallReply, frame.header.request);
         endpoint->reply(from.link, rpc::FrameType::CallReply, rpc::reply_frame(header, answer));
     }
-    // Who has a number got it with the founding record, and that is not there yet.
+    // Node ids come from the finished founding record, so no peer can have a valid id yet.
     Result<void> admit(const rpc::Peer& peer) override {
         return fail(Errc::Conflict, "node " + to_string(peer.node) +
                                         " has no place in a cluster that is still being founded");
@@ -116,7 +116,7 @@ port::Task<Result<void>> init(port::Shard& shard, std::string directory, uint32_
     if (expected_nodes == 0 || expected_nodes > 7)
         co_return fail(Errc::InvalidArgument, "--nodes takes 1 to 7");
     for (const auto& k : keyspaces) {
-        // Orders name a group by its keyspace: no name may mean two.
+        // Admin requests identify a group by its keyspace name, so the names must be unique.
         if (auto fine = catalogue::check_name(k); !fine) co_return fine;
         if (std::count(keyspaces.begin(), keyspaces.end(), k) != 1)
             co_return fail(Errc::InvalidArgument, "keyspace '" + k + "' is given more than once");
@@ -175,13 +175,13 @@ port::Task<Result<void>> Bootstrap::run() {
         co_return fail(Errc::NotFound, nobody_lives_in(options_.directory));
     identity_.nonce = draw_nonzero(shard_);
     identity_.shards = shards_;
-    // The nonce is kept before it is used: a joiner that crashes asks again as the same one.
+    // Store the nonce before using it, so that a node that crashes rejoins with the same identity.
     if (auto stored = co_await store_.write(); !stored) co_return stored;
     co_return co_await join();
 }
 
-// Whoever was told to join and serves a cluster of its own would have two where one was wanted.
-// Of a whole cluster of several the address may be another name of a node of it.
+// Refuses --join if the directory holds its own new cluster, which would leave two clusters. In an
+// established cluster of several nodes, the address may be another name of a member.
 Result<void> Bootstrap::check_join() {
     catalogue::Catalogue known;
     if (identity_.founding.complete()) known = TRY(catalogue_in(identity_));
@@ -203,7 +203,7 @@ Result<void> Bootstrap::check_join() {
                         "with another directory, which need not exist. To continue with this one, "
                         "start without --join (the address of this node is " +
                         options_.peer_address.describe() + ").");
-    if (known.level >= kv::Level::Sections) return {};  // the Locator asks there
+    if (known.level >= kv::Level::Sections) return {};  // the Locator will try this address
     log_.warn("--join " + to.describe() + " has no effect: " + options_.directory +
               " already holds node " + to_string(identity_.node) +
               " of a cluster, and no node of that cluster has this address");
@@ -214,7 +214,7 @@ Result<void> Bootstrap::use_own_key() {
     const trust::Trust trust = trust_in(identity_);
     if (trust.stage == trust::Stage::Open) return {};
     port::Keyring* keyring = options_.keyring;
-    // A directory that was removed has no key in the catalogue. check_address() refuses it.
+    // A removed node has no key in the catalogue. check_address() refuses such a node.
     const auto pinned = trust.keys.find(identity_.node);
     if (pinned == trust.keys.end()) return {};
     if (!keyring || keyring->node_key() != pinned->second)
@@ -253,7 +253,7 @@ port::Task<Result<void>> Bootstrap::found() {
                   " more at " + options_.peer_address.describe());
         while (!identity_.founding.complete())
             co_await founding_changed_.wait();
-        // None of them has heard a number yet.
+        // The members can still be renumbered, because none has received its id yet.
         number_members(identity_.founding.members);
         pin_founders();
         if (auto usable = use_own_key(); !usable) log_.error(usable.error().context);
@@ -316,7 +316,7 @@ port::Task<Result<void>> Bootstrap::join() {
             code == Errc::Closed)
             why += "; check that " + to.describe() + " is the --peer-port of a node";
         if (code == Errc::Timeout) timeout = timeouts.next();
-        // Once, not at every attempt.
+        // Log each reason once, not at every attempt.
         if (std::exchange(told[turn], why) != why)
             log_.warn("not joined yet, still trying: " + why);
         co_await port::sleep(shard_, kJoinInterval);
@@ -336,7 +336,7 @@ port::Task<Result<CataloguePtr>> Bootstrap::check_address() {
         const catalogue::Member* member = c.find(identity_.node);
         return member && address_of(member->peer) == options_.peer_address;
     };
-    // No other node knows the only one, so that one may move.
+    // A single node may change its address freely, because no other node has to reach it.
     if (own->nodes.size() == 1 || is_here(*own)) co_return own;
     const std::string here = options_.peer_address.describe();
     const bool may_move = own->level >= kv::Level::Sections;
@@ -349,7 +349,7 @@ port::Task<Result<CataloguePtr>> Bootstrap::check_address() {
         if (!noted) co_return std::unexpected(noted.error());
         co_return own;
     }
-    // The order to move it came while it was down. Gossip brings that catalogue again.
+    // The node may have been moved while it was down. If so, gossip delivers that catalogue later.
     for (const catalogue::Member& other : own->nodes) {
         if (other.node == identity_.node) continue;
         const auto newer =
@@ -371,8 +371,8 @@ port::Task<Result<CataloguePtr>> Bootstrap::check_address() {
             to_string(identity_.node) + " " + here + (may_move ? other_way : ""));
 }
 
-// That the request comes from the key that it names, and that the holder of a token has signed it.
-// Whether that token is open is decided where it is spent.
+// Checks that the request comes from the key that it names, and is signed with a join token.
+// Whether the token is still valid is checked later, when the token is spent.
 Result<void> Bootstrap::check_proof(const rpc::CallBody& call, const trust::Trust& trust) const {
     const trust::Applicant applicant = TRY(decode_join(call.payload)).applicant;
     if (applicant.key.empty() && trust.stage == trust::Stage::Open) return {};
@@ -383,8 +383,8 @@ Result<void> Bootstrap::check_proof(const rpc::CallBody& call, const trust::Trus
     return fail(Errc::Conflict, "the join token was not signed for the key of this connection");
 }
 
-// The Locator tells the others of a move. Two mistakes are refused: a copy of the directory of a
-// node that runs, and a forgotten --host.
+// Refuses two mistakes that look like a move: a copy of a running node's directory, and a forgotten
+// --host. The Locator announces a real move to the other nodes.
 port::Task<Result<void>> Bootstrap::check_move(const catalogue::Catalogue& known) {
     const auto entry = member_named(known, identity_.node);
     if (!entry) co_return std::unexpected(entry.error());
@@ -439,7 +439,7 @@ Result<Bytes> Bootstrap::admit_founder(const Bytes& payload) {
         return fail(Errc::Unavailable, "waiting for the other founding members");
     }
     if (founding.complete()) return fail(Errc::Unavailable, "this cluster is still being founded");
-    // What is written into the founding record stays.
+    // Check the address first, because the founding record cannot be corrected later.
     if (auto fine = reachable_at(request->peer_address, founding); !fine)
         return std::unexpected(fine.error());
     if (founding_trust_.stage != trust::Stage::Open) {

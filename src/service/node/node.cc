@@ -22,7 +22,7 @@ std::vector<std::unique_ptr<port::Scope>> scopes_of(const std::vector<port::Shar
     return scopes;
 }
 
-// The last start of a version that keeps the indexes up to date.
+// This key stores the last start of the node with a version that maintains the indexes.
 Bytes indexed_key() { return kv::meta_key(GroupId(0), "indexed"); }
 
 }  // namespace
@@ -51,7 +51,7 @@ Node::Node(std::vector<port::Shard*> shards, Options options, EngineFactory engi
 }
 
 Node::~Node() {
-    // Members before their scopes and the engine under them.
+    // Destroy the scopes and the shards explicitly, before the engine that they use.
     scopes_.clear();
     names_.reset();
     members_.clear();
@@ -62,18 +62,18 @@ port::Task<Result<catalogue::ClusterSettings>> Node::enter() {
     if (auto made = co_await disk.create_directories(options_.directory); !made)
         co_return std::unexpected(made.error());
     auto lock = disk.lock(options_.directory + "/lock");
-    const bool taken = !lock && lock.error().code == Errc::Conflict;  // which may pass
+    const bool taken = !lock && lock.error().code == Errc::Conflict;  // the holder may exit soon
     if (!lock)
         co_return fail(
             taken ? Errc::Unavailable : lock.error().code,
             "cannot use the directory " + options_.directory + ": " + lock.error().context);
     lock_ = std::move(*lock);
-    // Before this start takes a place in a cluster, or counts as one: it could never be reached.
+    // Test the peer port first, so that an unreachable node neither joins nor records a start.
     if (auto probe = shards_[0]->net().listen(options_.listen_address(), [](const auto&) {});
         !probe)
         co_return std::unexpected(probe.error());
     if (auto known = co_await bootstrap_.run(); !known) co_return std::unexpected(known.error());
-    // A directory that may not start at this address must not get a new life either.
+    // Do not renew a damaged directory that is not allowed to start at this address.
     if (!options_.damage.empty())
         if (auto here = co_await bootstrap_.check_address(); !here)
             co_return std::unexpected(here.error());
@@ -96,8 +96,8 @@ port::Task<Result<void>> Node::start() {
     if (count_of(own.incarnation) == kStartsMax)
         co_return fail(Errc::Limit, "the node in " + options_.directory +
                                         " has been started too often, and cannot start again");
-    // Who may have seen the start before this one asks whether this directory knows of it.
-    // Of a later life that is first the moment at which it was given out (Replacer).
+    // Record the previous start, because peers that saw it check that this directory knows it.
+    // After a replacement, the first record is the moment at which the Replacer granted it.
     if (own.incarnation) own.earlier.push_back(own.incarnation);
     if (own.earlier.size() > kEarlierStarts) own.earlier.erase(own.earlier.begin());
     own.incarnation = next_start(own.incarnation, draw_nonzero(*shards_[0]));
@@ -110,8 +110,8 @@ port::Task<Result<void>> Node::start() {
             std::make_unique<NodeShard>(*shards_[i], own, *known, options_, *engines_->main(),
                                         engines_->bulk(), members_, *this, registry_, log_);
     if (auto opened = co_await on_every_shard(Step::Open); !opened) co_return opened;
-    // Here, and not before: a start that fails is seen by nobody, and many of them must not push
-    // those that were seen out of `earlier`, or an old copy could pass for one that was long away.
+    // Store the identity only now. Peers never see failed starts, and many of them would push the
+    // starts that peers saw out of `earlier`. An old copy could then pass for a long absent node.
     own.born = true;
     if (auto stored = co_await identity_.write(); !stored) co_return stored;
     if (auto started = co_await on_every_shard(Step::Start); !started) co_return started;
@@ -141,8 +141,8 @@ port::Task<Result<void>> Node::fit_journals(kv::Level level) {
     co_return Result<void>{};
 }
 
-// Replicas keep counts and samples of their keys beside the records. The first release does not
-// know them: if it ran here since, they are outdated, and a walk over all keys makes them anew.
+// Replicas keep counts and samples of their keys, which the first release does not update. If that
+// release has run here in between, they are outdated, and a scan of all keys rebuilds them.
 port::Task<Result<void>> Node::check_indexes() {
     if (identity().founding.level > kv::Level::Strings) co_return Result<void>{};
     const auto last = co_await engines_->main()->get(*shards_[0], indexed_key());
@@ -156,7 +156,7 @@ port::Task<Result<void>> Node::check_indexes() {
         batch.del_range(Bytes::copy({&all, 1}), kv::after_prefix(Bytes::copy({&all, 1})));
     }
     batch.put(indexed_key(), now.take());
-    // On a full disk the next start does it.
+    // If the disk is full, the next start repeats this write.
     if (const auto written = engines_->main()->write(batch);
         !written && written.error().code != Errc::NoSpace)
         co_return std::unexpected(written.error());
@@ -219,8 +219,6 @@ void Node::set_certificate(Certificate certificate) {
     cluster_->diagnoser().set_certificate(std::move(certificate));
 }
 
-// ------------------------------------------------------------------------------- steps on shards
-
 port::Task<Result<void>> Node::on_every_shard(Step step) {
     steps_left_ = shards_.size();
     steps_result_ = {};
@@ -263,8 +261,6 @@ void Node::step_done(Result<void> result) {
     steps_changed_.notify();
 }
 
-// ------------------------------------------------------------------------------- events of shards
-
 void Node::on_call(rpc::CallBody call, std::function<void(Result<Bytes>)> answer) {
     if (const auto allowed = check_standing(call); !allowed)
         return answer(std::unexpected(allowed.error()));
@@ -304,7 +300,7 @@ void Node::keep_catalogue(Bytes catalogue, std::function<void(Result<void>)> not
     identity_.save(std::move(noted));
 }
 
-// Also while the node closes: a shard waits for it.
+// Must work even while the node closes, because a shard waits for `noted`.
 void Node::on_held(GroupId group, ReplicaId replica, std::function<void(Result<void>)> noted) {
     ReplicaId& held = identity_.edit().held[group];
     held = std::max(held, replica);
@@ -324,8 +320,6 @@ void Node::on_peer_start(NodeId node, Incarnation start) {
 void Node::on_disowned(NodeId by, std::string why) {
     if (!access_.closing()) identity_.fence(by, why);
 }
-
-// ------------------------------------------------------------------------------- cursors
 
 port::Task<Result<Bytes>> Node::fetch_cursor(uint64_t node, int bits, uint64_t cursor) {
     const catalogue::Member* keeper = nullptr;

@@ -1,6 +1,6 @@
-// service/node/node.h: a whole node: it finds its identity, and starts and stops its shards and its
-// cluster services. The composition root (app, or the simulator's world) gives it its shards and
-// its engine; everything else is the same code in both.
+// service/node/node.h: a whole node. It loads its identity, and starts and stops its shards and
+// cluster services. The application or the simulator supplies the shards and the engine. All other
+// code is the same in both.
 #pragma once
 
 #include <functional>
@@ -30,59 +30,58 @@ public:
          Registry& registry, Log log);
     ~Node() override;
 
-    // On shard 0. Loads or makes the identity (founding, joining: waits for the others), opens
-    // every shard and starts. After success router(i) may be used on shard i. Errors: NotFound (an
-    // empty directory without `join`), Unavailable (another process holds the directory), Corrupt,
-    // Conflict, Unsupported, Io (this directory cannot take part as it is: starting it again does
-    // not help), or what listening says.
+    // Call on shard 0. Loads or creates the identity, which may wait for other nodes, and starts
+    // every shard. Errors: NotFound (an empty directory without `join`), Unavailable (another
+    // process holds the directory), an error from listening, or Corrupt, Conflict, Unsupported and
+    // Io (the directory is unusable as it is, so a restart does not help).
     port::Task<Result<void>> start();
-    // The first part of start(), for a caller that needs the settings of the cluster before the
-    // rest: loads or makes the identity. The node may be destroyed after it. Errors: as start().
+    // Runs only the first part of start(), which loads or creates the identity, and returns the
+    // cluster's settings. The node may be destroyed afterwards. Errors: as for start().
     port::Task<Result<catalogue::ClusterSettings>> enter();
-    // On shard 0. Orders that still look for a leader end soon, as Unavailable; none is carried any
-    // more. Whoever waits for them before close() says this first.
+    // Call on shard 0, before waiting for admin requests to finish ahead of close(). Requests that
+    // still look for a leader soon fail with Unavailable, and no more are forwarded.
     void give_up_orders();
-    // On shard 0. Orderly stop. Destroy the node when the loops of its shards have ended: the last
-    // instructions of a step may still run on another thread when this completes.
+    // Stops the node in order. Call on shard 0. Destroy the node only after the shards' loops have
+    // ended, because a step may still be finishing on another thread when this task completes.
     port::Task<> close();
 
-    // What a door needs; on that shard.
+    // These accessors serve the protocol ports. Use each result only on `shard`.
     execute::Strategy& strategy(ShardId shard) { return members_[shard.value]->router(); }
     names::View& names(ShardId shard);
     NodeShard& member(ShardId shard) { return *members_[shard.value]; }
     const Identity& identity() const { return identity_.get(); }
     bool started() const { return started_; }
 
-    // On shard 0, before start(). `end` is called once, on shard 0, when this node must not go on,
-    // with the reason for the operator; without it the reason goes to Shard::fatal. Errc::Closed
-    // means that the node was removed from its cluster.
+    // Call on shard 0, before start(). If the node must stop, `end` is called once on shard 0 with
+    // the reason for the operator. Without a callback, the reason goes to Shard::fatal.
+    // Errc::Closed means that the node was removed from its cluster.
     void on_end(std::function<void(const Error&)> end) { identity_.on_end(std::move(end)); }
 
-    // On shard 0, before start(). Called on shard 0 with each catalogue, from the start on.
+    // Call on shard 0, before start(). `take` runs there with the settings of each catalogue.
     void on_settings(std::function<void(const catalogue::ClusterSettings&)> take) {
         take_settings_ = std::move(take);
     }
-    // These three on shard 0, after a successful start().
+    // Call the next three functions on shard 0, after a successful start().
     void tune(BalanceOptions balance);
     void set_networks(const Options& now);
     ClusterServices& cluster() { return *cluster_; }
 
-    // On shard 0, before start(): who answers for the cursors that doors of this node gave.
-    // NotFound: it is lost. What a cursor stands for is the doors' business.
+    // Call on shard 0, before start(). `source` looks up a cursor that this node gave to a client.
+    // It passes the cursor's opaque state to `found`, or NotFound if the cursor is lost.
     using CursorFound = std::move_only_function<void(Result<Bytes>)>;
     void on_cursor(std::function<void(uint64_t cursor, CursorFound found)> source) {
         cursors_ = std::move(source);
     }
-    // On shard 0: for a part above the node that answers a call of its own.
+    // Lets higher layers register handlers for calls between nodes. Use on shard 0.
     CallTable& calls() { return calls_; }
-    // On shard 0, at any time: what the Redis port presents from now on.
+    // Sets the certificate that the Redis port presents. Call on shard 0, at any time.
     void set_certificate(Certificate certificate);
-    // On shard 0: of a cursor that another node gave, one whose number ends in these `bits` bits.
-    // Errors: NotFound (it is lost, or there is no such node), Unavailable.
+    // Fetches a cursor's state from the node whose id matches `node` in its low `bits` bits. Call
+    // on shard 0. Errors: NotFound (the cursor is lost, or there is no such node), Unavailable.
     port::Task<Result<Bytes>> fetch_cursor(uint64_t node, int bits, uint64_t cursor);
 
-    // Of the node's engine. On any shard, after a successful start().
-    port::CacheUse cache_use() const;  // of the engine and the leaders together
+    // Returns the cache use of the engine plus the leaders. Call on any shard, after start().
+    port::CacheUse cache_use() const;
 
 private:
     void on_call(rpc::CallBody call, std::function<void(Result<Bytes>)> answer) override;
@@ -101,7 +100,7 @@ private:
     port::Task<Result<void>> fit_journals(kv::Level level);
     port::Task<Result<void>> check_indexes();
     port::Task<Result<Bytes>> answer_cursor(Bytes payload);
-    // Runs `step` for every shard, each on its own; the first error wins.
+    // on_every_shard() runs a step on each shard's own thread, and returns the first error.
     enum class Step : uint8_t { Open, Start, Close };
     port::Task<Result<void>> on_every_shard(Step step);
     port::Task<> run_step(size_t i, Step step);

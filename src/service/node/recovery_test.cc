@@ -1,4 +1,4 @@
-// Recovery after a lost majority, and nodes at new addresses, on whole nodes in virtual time.
+// Tests recovery from a lost majority and changes of address, with whole nodes in virtual time.
 #include "service/node/growing_test_cluster.h"
 
 namespace asterias::node::recovery_test {
@@ -8,7 +8,7 @@ class Stricken : public Growing {
 public:
     using Growing::Growing;
 
-    // Node `i + 1` is asked. Returns the reply, or the reason.
+    // Sends the request to node `i + 1`. Returns the reply, or the error text.
     std::string recover(size_t i, RecoveryOrder what) {
         const auto reply = await(i, ordering(i, std::move(what)));
         return reply ? *reply : reply.error().context;
@@ -110,8 +110,8 @@ TEST(Recovery, SurvivesAPowerCutAtAnyMoment) {
     }
 }
 
-// Node 1 has the last copy of q, and neither survivor one of `default`. Node 2 has the better copy
-// of `system`, unless it still leads when node 1 returns.
+// Node 1 has the last replica of q, and neither survivor has a replica of `default`. Node 2 has the
+// better replica of `system`, unless node 2 still leads when node 1 returns.
 TEST(Recovery, TwoSurvivorsShareTheWorkWhicheverRestartsMeanwhile) {
     for (uint64_t seed = 1; seed <= 8; ++seed) {
         SCOPED_TRACE(seed);
@@ -145,7 +145,7 @@ TEST(Recovery, TwoSurvivorsShareTheWorkWhicheverRestartsMeanwhile) {
     }
 }
 
-// Of five founders, nodes 3, 4 and 5 have `default`.
+// With five founders, the replicas of `default` are on nodes 3, 4 and 5.
 TEST(Recovery, OneKeyspaceIsRecoveredWhileSystemKeepsItsMajority) {
     Stricken c(5);
     c.found();
@@ -165,7 +165,7 @@ TEST(Recovery, OldNodesThatWentOnTogetherAreRefusedAndTheirIndexesAreNotUsedAgai
     c.found();
     c.world.run_for(seconds(1));
     c.crash(2);
-    ASSERT_EQ(c.start(3), "");  // node 4 of the old side
+    ASSERT_EQ(c.start(3), "");  // becomes node 4 of the old cluster
     for (int64_t n = 2; n < 10; ++n)
         EXPECT_EQ(c.count(0), n);
     const LogIndex old_end = c.replica_on(0, kDefaultGroup).raft.last;
@@ -175,7 +175,7 @@ TEST(Recovery, OldNodesThatWentOnTogetherAreRefusedAndTheirIndexesAreNotUsedAgai
     ASSERT_TRUE(c.recovers(2, without({1, 2})));
     EXPECT_GT(c.replica_on(2, kDefaultGroup).raft.first, old_end);
     c.join_at = {"n2", 7};
-    ASSERT_EQ(c.start(4), "");  // node 4 of the new side
+    ASSERT_EQ(c.start(4), "");  // becomes node 4 of the recovered cluster
     for (const size_t i : {0u, 1u, 3u})
         c.boot(i);
     for (const size_t i : {0u, 1u, 3u}) {
@@ -223,7 +223,7 @@ TEST(Recovery, FinalizesAnUpgradeThatNoMajorityCanFinalize) {
     EXPECT_EQ(c.count(2), 2);
 }
 
-// Whether every node lists every node at the port that it runs on.
+// Whether every node's catalogue lists the current address of every node.
 bool lists_new_addresses(Stricken& c) {
     const auto listed = [&c] {
         for (size_t i = 0; i < c.size; ++i)

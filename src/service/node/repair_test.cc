@@ -1,4 +1,4 @@
-// Faulty copies and damaged directories are made anew from the other nodes (ADR 0036).
+// Tests that faulty replicas and damaged directories are rebuilt from other nodes (ADR 0036).
 #include "service/cluster/repair/renewal.h"
 #include "service/node/node_test_cluster.h"
 
@@ -56,7 +56,7 @@ Report verify(Cluster& c, size_t i) {
     return out->value_or(Report{});
 }
 
-// The node has another voter than `before`, and no repair is open.
+// Waits until the node has a voting replica other than `before`, and all repairs are done.
 bool gets_new_copy(Cluster& c, size_t i, ReplicaId before) {
     return c.world.run_until(
         [&] {
@@ -103,7 +103,7 @@ TEST(Repair, ACopyThatCannotApplyAnEntryIsReplaced) {
     start(c);
     const size_t victim = (leader(c) + 1) % 3, gateway = leader(c);
     const auto before = copy_on(c, victim);
-    // Its window already has the next number of this session, which fails a CHECK.
+    // Plant the session's next sequence number in the victim, so that the next write fails a CHECK.
     const Identity& own = c.processes[gateway]->node->identity();
     const session::SessionId id{own.node, own.incarnation, ShardId(0)};
     session::Table table;
@@ -164,7 +164,7 @@ void boot_damaged(Cluster& c, size_t i) {
 
 TEST(Renewal, ADamagedDirectoryComesBackInANewLifeWhereverThePowerFails) {
     bool renewed = false;
-    // The first cuts come before the decision, and the last ones after the new identity.
+    // The first power cuts come before the decision to renew, and the last after the new identity.
     for (int cut = 0; !renewed; ++cut) {
         Cluster c(3, 1 + cut);
         start(c);
@@ -178,7 +178,7 @@ TEST(Renewal, ADamagedDirectoryComesBackInANewLifeWhereverThePowerFails) {
         renewed = c.up(2);
         const bool decided = cut > 0;
         c.crash(2);
-        c.machines[2]->engine = engine::MemImage();  // it is not among the files that move
+        c.machines[2]->engine = engine::MemImage();  // the test's engine is not in the directory
         decided ? c.boot(2) : boot_damaged(c, 2);
         ASSERT_TRUE(gets_new_copy(c, 2, before)) << cut;
         EXPECT_GE(life(), 1u);

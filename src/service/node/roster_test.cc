@@ -1,4 +1,4 @@
-// Nodes that join, drain, leave and move, and the balancer, on whole nodes in virtual time.
+// Tests joining, draining, leaving, moving and balancing, with whole nodes in virtual time.
 #include "service/cluster/membership/upgrade.h"
 #include "service/node/growing_test_cluster.h"
 #include "service/node/shard/reshard.h"
@@ -32,7 +32,7 @@ TEST(Roster, OneNodeGrowsToFiveAndLosesItsFounder) {
     EXPECT_EQ(c.count(4), 2);
 }
 
-// The founder may come back with a log that names nodes of which it has no address.
+// The founder may restart with a log that names nodes whose addresses it does not know.
 TEST(Roster, GrowthSurvivesAPowerCutAtAnyMoment) {
     for (uint64_t seed = 1; seed <= 40; ++seed) {
         SCOPED_TRACE(seed);
@@ -83,7 +83,7 @@ TEST(Roster, ALostDiskDoesNotBecomeANewNodeButOneCommandReplacesIt) {
     EXPECT_EQ(c.count(2), 2);
 }
 
-// As if the keyspace had been created after the copies of that node were looked for.
+// Simulates a keyspace that was created just after the lost node's replicas were listed.
 TEST(Roster, ACopyThatStillNamesALostDirectoryIsRemoved) {
     Growing c(3);
     c.found();
@@ -199,7 +199,7 @@ port::Task<> change_shards(port::Shard* shard, Options options, Log log) {
     EXPECT_TRUE(co_await reshard(*shard, options, identity.value(), 3, log));
 }
 
-// The start after it changes the number back.
+// The start after each power cut changes the number of shards back.
 TEST(Reshard, KeepsEveryLogThroughAPowerCutAtAnyMoment) {
     Growing c(1);
     c.compact_entries = 5;

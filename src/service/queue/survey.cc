@@ -10,10 +10,10 @@
 namespace asterias::node {
 namespace {
 
-// The findings are reused for this time per queue, so surveys take a constant share of the leader.
+// Findings are cached for this time per queue, so surveys use a constant share of the leader.
 constexpr Duration kKeptPerQueue = milliseconds(5);
 constexpr uint64_t kOldBacklogMs = uint64_t{15} * 60 * 1000;
-constexpr size_t kQueuesNamed = 3;  // in one finding
+constexpr size_t kQueuesNamed = 3;  // the most queues that one finding names
 
 struct QueueColumn {
     std::string_view field;
@@ -48,7 +48,7 @@ QueueFigures figures_in(const kv::Reply& row) {
     return figures;
 }
 
-// "queue 'a' (7 messages), queue 'b' (1 message)", with the longest queues first.
+// Returns a text such as "queue 'a' (7 messages), queue 'b' (1 message)", longest queue first.
 std::string queues_with(const std::vector<QueueFigures>& queues,
                         bool (*is_meant)(const QueueFigures&), std::vector<std::string>& names) {
     std::vector<const QueueFigures*> meant;

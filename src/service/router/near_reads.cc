@@ -5,7 +5,7 @@
 namespace asterias::router {
 namespace {
 constexpr Duration kNearPatience = milliseconds(250);
-// A node is not asked for so long after it had no copy, and after it was silent.
+// How long a node is skipped after it had no replica, and after it failed to answer.
 constexpr Duration kWithoutCopy = seconds(10), kAfterSilence = seconds(1);
 }  // namespace
 
@@ -30,7 +30,7 @@ void NearReads::set_zones(const std::map<NodeId, std::string>& zones) {
         if (own != zones.end() && node != self_ && zone == own->second) neighbours_.push_back(node);
 }
 
-// Gateways begin at different founders, so that they share the work.
+// Each gateway starts its search at a different founding node, which spreads the reads.
 NodeId NearReads::nearest(GroupId group, const std::vector<NodeId>& members) const {
     if (!passed_over_.contains({group, self_})) return self_;
     const size_t founders = std::min<size_t>(members.size(), 3);

@@ -1,4 +1,4 @@
-// service/sharing/dht.h: the agent's member of the DHT, with the commands
+// service/sharing/dht.h: the agent's part in the distributed hash table (DHT). Its commands are
 //   put KEY VALUE LIFE_MS     and     get KEY
 // Threading: one shard.
 #pragma once
@@ -15,7 +15,7 @@ namespace asterias::sharing {
 
 class Dht final : public agent::Part {
 public:
-    // It may run inside the call that takes it, and never runs after close().
+    // The callback may run before the call returns, and never runs after close().
     using Done = std::function<void(const dht::Outcome&)>;
 
     explicit Dht(agent::Host& host);

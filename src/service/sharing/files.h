@@ -3,8 +3,8 @@
 //   fetch PATH RATE ID WAIT_MS new|keep|replace     (`keep` and `replace` if PATH exists)
 //   shares [PATH]
 //   unshare PATH|ID
-// The first two return at once, and `shares PATH` shows how they go on. A whole file has a record
-// in the agent's directory, and is shared again after a restart. Threading: one shard.
+// `share` and `fetch` return at once, and `shares PATH` shows their progress. A complete file is
+// recorded in the agent's directory, and is shared again after a restart. Threading: one shard.
 #pragma once
 
 #include <map>
@@ -21,7 +21,7 @@ namespace asterias::sharing {
 
 class Files final : public agent::Part, Link::Owner {
 public:
-    // `dht` outlives close().
+    // `dht` must stay alive until close() has finished.
     Files(agent::Host& host, Dht& dht, swarm::Hash hash, IsOwnFile is_own_file);
 
     void on_stream(NodeId from, std::unique_ptr<agent::Stream> stream) override;
@@ -30,7 +30,7 @@ public:
     port::Task<> close() override;
 
 private:
-    // A link that has not joined a file.
+    // A connection that is not yet assigned to a file transfer.
     struct Guest {
         std::unique_ptr<Link> link;
         Instant deadline;
@@ -43,7 +43,7 @@ private:
 
     Result<std::string> start(Order order);
     void remove(const std::string& path);
-    // The transfer that has the most of this file, or null.
+    // Returns the most complete transfer of the file `id`, or null.
     Transfer* holder_of(const std::string& id) const;
     void on_change(const Order& order);
     json::Object describe(const Transfer& transfer) const;
@@ -55,7 +55,7 @@ private:
     port::Scope scope_;
     Shelf shelf_;
     std::map<std::string, std::shared_ptr<Transfer>> transfers_;  // by path
-    std::multiset<std::string> announcing_;                       // ids
+    std::multiset<std::string> announcing_;                       // ids being announced
     std::map<Link*, Guest> guests_;
 };
 

@@ -1,5 +1,5 @@
-// service/sharing/providers.h: the members that a download may try next. When it has none left, it
-// asks the DHT, at growing intervals. Threading: one shard.
+// service/sharing/providers.h: the peers that a download may try next. When no peer is left, more
+// are looked up in the DHT, with backoff. Threading: one shard.
 #pragma once
 
 #include <memory>
@@ -16,9 +16,9 @@ public:
         : context_(context), position_(position_of(id)) {}
 
     void add(const peer::Members& members) { found_->add(members); }
-    // A random living one. It comes again only after another look-up or add().
+    // Removes and returns a random live peer. Only another look-up or add() brings the peer back.
     std::optional<NodeId> next();
-    // True if the first look-up has ended, and all that it found were tried.
+    // Whether the first look-up has ended and every peer that it found was tried.
     bool has_tried_all() const { return has_tried_all_; }
 
 private:

@@ -10,16 +10,16 @@
 namespace asterias::node {
 namespace {
 
-// The findings are reused for a multiple of the time that their survey took, so surveys take a
-// constant share of the leaders.
+// Findings are cached for this multiple of their survey's duration, so surveys use a constant share
+// of the leaders' time.
 constexpr int kKeptPerSurveyTime = 20;
 constexpr Duration kKeptLongest = seconds(30);
-constexpr size_t kGroupsNamed = 3;  // in one finding
+constexpr size_t kGroupsNamed = 3;  // the most groups that one finding names
 
 struct TopicFigures {
     std::string name;
     uint64_t partitions = 0, records = 0, bytes = 0, appended = 0;
-    bool lacks_partitions = false;  // a keyspace of partitions does not know the topic
+    bool lacks_partitions = false;  // the topic is missing from one of the partition keyspaces
 };
 struct GroupLag {
     std::string group, topic;
@@ -40,7 +40,7 @@ public:
     port::Task<Result<>> read_partitions(kv::Facet group);
     port::Task<Result<>> read_groups();
     TopicSurvey take();
-    // Returns the topics that have partitions but are not in the list, or none without a leader.
+    // Returns the topics that have partitions but are unlisted, or none if a leader is missing.
     port::Task<std::set<std::string>> find_unlisted();
 
 private:
@@ -128,7 +128,7 @@ port::Task<Result<>> TopicSurveyor::read_groups() {
     co_return Result<>();
 }
 
-// The offsets of a group come in the order of their topics.
+// A group's offsets are returned sorted by topic.
 port::Task<Result<>> TopicSurveyor::read_lags(consumer::GroupView group) {
     CO_TRY(count(1));
     ++uses_["consumer-groups-max"];
@@ -190,7 +190,7 @@ TopicSurvey TopicSurveyor::take() {
     return survey;
 }
 
-// "group 'a' in orders (7 records), ...", with the largest loss first.
+// Returns a text such as "group 'a' in orders (7 records), ...", with the largest loss first.
 std::string groups_that_missed(std::vector<GroupLag> lags, std::vector<std::string>& names) {
     std::erase_if(lags, [](const GroupLag& one) { return one.missed == 0; });
     std::ranges::sort(lags, [](const GroupLag& one, const GroupLag& other) {

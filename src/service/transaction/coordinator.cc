@@ -7,7 +7,7 @@ namespace asterias::txn {
 namespace {
 
 constexpr int kReadTries = 2;
-// Between the later tries, which a backup may turn away for a moment.
+// The backoff between later attempts, which a running backup may refuse briefly.
 constexpr Duration kRetryPauseStep = milliseconds(2), kRetryPauseMax = milliseconds(20);
 
 across::Places places_in(const std::shared_ptr<const router::Catalogue>& routes) {
@@ -98,8 +98,8 @@ port::Task<execute::Outcome> Coordinator::decide(const Transaction& transaction)
     co_return execute::Outcome{kv::Reply::error(execute::kContended), {}};
 }
 
-// A read waits at a lock, so it sees all of a transaction that was committed before it. If no key
-// has changed between the two rounds, all values were there at one moment.
+// A read waits for locks, so it sees the whole of every transaction committed before it. If no key
+// has changed between the two rounds, the values form a consistent snapshot.
 port::Task<std::optional<execute::Outcome>> Coordinator::read_twice(
     const Transaction& transaction) {
     std::vector<Question> reads, checks;

@@ -9,7 +9,7 @@ namespace asterias::node {
 namespace {
 
 constexpr Duration kWatchPause = seconds(1);
-constexpr int kHealingPart = 5;  // of the time, at most, is spent on attempts that fail
+constexpr int kHealingPart = 5;  // after a failed repair, wait this many times its duration
 
 Finding finding_of(const Repair& repair, const catalogue::Catalogue& known, WallTime now) {
     const GroupId group = repair.life ? GroupId() : repair.copies.at(0).group;
@@ -31,7 +31,7 @@ Finding finding_of(const Repair& repair, const catalogue::Catalogue& known, Wall
 
 Finding finding_of(const Doubt& doubt, const ClusterAccess& access) {
     const std::string keyspace = keyspace_name(*access.catalogue(), doubt.group);
-    // Only the check of a feature blames no replica.
+    // A doubt that names no replica comes from a feature's content check.
     const Feature* feature = doubt.replicas.empty() ? access.features().of(keyspace) : nullptr;
     const FindingCode code = feature ? feature->fault : FindingCode::DamageNotRepaired;
     return {code, doubt.node, doubt.group, keyspace, doubt.what, doubt.next};
@@ -74,7 +74,7 @@ port::Task<> Repairs::watch() {
             const auto has_doubt = [this, group = copy.first] {
                 return ledger_of(*access_.catalogue()).doubt_about(group) != nullptr;
             };
-            // A verification that finds a healthy quorum takes the doubt away.
+            // Retry at once if a verification has found a healthy quorum and cleared the doubt.
             const bool due = attempt.next <= access_.now() || (attempt.doubted && !has_doubt());
             if (!due || access_.closing() || renewing_) continue;
             const Instant began = access_.now();
@@ -94,7 +94,7 @@ port::Task<> Repairs::heal(GroupId group) {
             if (read.error().code != Errc::Corrupt) co_return;
             engine_damage_ = access_.options().directory + "/engine: " + read.error().context;
         }
-    // The copy of a ring has no equal to compare with. It is made anew only with its directory.
+    // A ring replica has no identical peer to compare with. Only a directory renewal rebuilds it.
     if (access_.catalogue()->ring_copy(group)) {
         if (engine_damage_.empty() || access_.closing()) co_return;
         if (const auto renewed = co_await renew(engine_damage_); !renewed)
@@ -143,7 +143,7 @@ port::Task<Result<void>> Repairs::renew(std::string damage) {
     co_return Result<void>{};
 }
 
-// The leader of the system group reports the ledger, so that each entry is shown once.
+// Only the leader of the system group reports the repair ledger, so each entry is shown once.
 port::Task<std::vector<admin::Finding>> Repairs::findings() {
     std::vector<Finding> found;
     const CataloguePtr known = access_.catalogue();

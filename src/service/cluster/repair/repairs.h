@@ -1,9 +1,8 @@
-// service/cluster/repair/repairs.h: the parts with which a node finds and repairs damage
-// (ADR 0036). This class also watches the copies on its own node. If one is stopped or damaged, it
-// reads that copy:
-// 1. If the engine can read it, only this copy is made anew.
-// 2. If a checksum fails, the table may hold other groups, too, and the next compaction would end
-//    the node. So the whole directory is renewed, for which the process has to start again.
+// service/cluster/repair/repairs.h: owns the components that find and repair damage (ADR 0036).
+// This class also watches the local replicas. If a replica is stopped or damaged, it is read:
+// 1. If the engine can read the replica, only this replica is rebuilt.
+// 2. If a checksum fails, the table may hold other groups too, and the next compaction would stop
+//    the node. So the whole directory is renewed, which requires a restart of the process.
 // Threading: shard 0.
 #pragma once
 
@@ -26,13 +25,13 @@ public:
         Replacer& replacer;
         const BalanceOptions& balance;
     };
-    // Adds its handlers to `calls`. The referenced objects outlive this one.
+    // Registers its handlers in `calls`. The referenced objects must outlive this object.
     Repairs(Parts parts, CallTable& calls, Registry& registry, Log log);
 
     // Spawns the background tasks. Requires: the shards are open.
     void start();
     void tune(RepairOptions options) { options_ = std::move(options); }
-    // `restart` closes the node and starts it again. Without it, Shard::fatal ends the node.
+    // Sets the callback that restarts the node. Without one, a renewal calls Shard::fatal.
     void on_renewal(std::function<void()> restart) { restart_ = std::move(restart); }
 
     Comparer& comparer() { return comparer_; }
@@ -43,7 +42,7 @@ private:
     struct Attempt {
         Instant next;
         Backoff backoff{seconds(1), seconds(60)};
-        bool doubted = false;  // the ledger had a doubt about the group after the last one
+        bool doubted = false;  // the last attempt left a doubt about the group in the ledger
     };
     port::Task<> watch();
     port::Task<> heal(GroupId group);
@@ -61,7 +60,7 @@ private:
     Sponsor sponsor_;
     std::function<void()> restart_;
     std::map<std::pair<GroupId, ReplicaId>, Attempt> attempts_;
-    std::string engine_damage_;  // or empty
+    std::string engine_damage_;  // describes the damage, or is empty if none was found
     bool renewing_ = false;
 };
 

@@ -7,7 +7,7 @@ namespace {
 
 constexpr Duration kApprovalValid = seconds(600);
 
-// Every key needs another owner, and the new ring needs all other copies.
+// The ring can spare a replica only if every key has another owner and all other replicas are up.
 bool needs_copy_on(const catalogue::Ring& ring, NodeId node, const ap::Links& links) {
     if (std::ranges::count(ring.copies, node, &catalogue::RingCopy::node) == 0) return false;
     return ring.owners < 2 || ring.copies.size() < 2 ||
@@ -33,7 +33,7 @@ Result<void> Sponsor::check(const RenewRequest& request) const {
     if (!options_.repairs())
         return fail(Errc::Conflict,
                     "the setting repair is off on node " + to_string(access_.self()));
-    // The directory that the node used last may be whole. A life that has not started yet has none.
+    // A newer directory of this node may be intact, unless the node never started on it.
     const Incarnation last = store_.last_start(request.node);
     if (last > request.start && count_of(last) > 0)
         return fail(Errc::Conflict,
@@ -54,7 +54,7 @@ port::Task<Result<Bytes>> Sponsor::answer(Bytes payload) {
         join.replace = request.node;
         // A node that has moved corrects its own entry once it runs.
         join.peer_address = address_of(access_.catalogue()->find(request.node)->peer);
-        // The node keeps its key, so it needs no token, and no other key can get the place.
+        // The node keeps its key, so it needs no join token, and no other key can take its place.
         join.applicant = {trust::trust_of(*access_.catalogue()).keys[request.node], {}, {}};
         const auto joined = CO_TRY(co_await replacer_.give_place(std::move(join)));
         co_return encode(joined);

@@ -153,10 +153,10 @@ RepairStep next_step(const FaultyCopy& copy, NodeId node, const admin::GroupMemb
         if (!heir || m.match > members.on(heir.value)->match) heir = NodeId(m.node);
     }
     if (!is_old && (held || voters >= copy.voters)) return {Kind::Done};
-    // The members have changed so much that the comparison proves nothing any more.
+    // Too few of the replicas that were found sound are still voters to justify the repair.
     if (is_old && 2 * sound <= voters) return {Kind::GiveUp};
     if (is_old && (2 * heard <= voters || !heir)) return {Kind::Wait};
-    // The leader fills the new copy.
+    // A sound replica must lead, because the new replica gets its data from the leader.
     if (!led_well && heir) return {Kind::Transfer, heir};
     return {is_old ? Kind::Remove : Kind::Add};
 }

@@ -17,7 +17,7 @@ admin::GroupMembers group_of(uint64_t voters) {
     return group;
 }
 
-// One letter for the content of each node, or '-' for a node that is not asked.
+// Each letter stands for the content of one node, and '-' for a node that is not asked.
 Digests digests_of(std::string_view letters) {
     Digests digests;
     for (size_t i = 0; i < letters.size(); ++i)

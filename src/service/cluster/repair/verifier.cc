@@ -11,10 +11,10 @@ using Report = admin::VerifiedKeyspace;
 using Seen = ComparedCopy::State;
 
 constexpr size_t kRunsRemembered = 16;
-constexpr int kComparisonsMax = 3;  // of a group whose leader or members change meanwhile
+constexpr int kComparisonsMax = 3;  // attempts, if a group's leader or members keep changing
 constexpr Duration kScrubLook = seconds(1);
-constexpr Duration kFirstScrub = seconds(3600);    // after the start, if there never was a pass
-constexpr Duration kScrubBookmark = seconds(300);  // between two notes of how far a pass is
+constexpr Duration kFirstScrub = seconds(3600);    // delay after startup, if no scrub ever ran
+constexpr Duration kScrubBookmark = seconds(300);  // how often a pass saves its progress
 
 Report report_about(std::string keyspace, const Comparison& found) {
     Report report{.keyspace = std::move(keyspace),
@@ -41,7 +41,7 @@ Result<void> check_allowed(const Comparison& found, const RepairOptions& options
     return {};
 }
 
-// A copy that is missing because it is being made anew belongs to the result.
+// Adds to the result the replicas that are missing because they are being rebuilt.
 void await_open_repairs(const Ledger& ledger, Comparison& found, Verifier::Verified& out) {
     for (const Repair& repair : ledger.repairs) {
         const auto copy = std::ranges::find(repair.copies, found.group, &FaultyCopy::group);
@@ -81,8 +81,6 @@ port::Task<bool> edit_ledger(ClusterAccess& access, std::function<void(Ledger&)>
     });
     co_return stored.has_value();
 }
-
-// ------------------------------------------------------------------------------- one group
 
 port::Task<Verifier::Verified> Verifier::verify(GroupId group, ComparePlan plan, bool own_copy) {
     const std::string name = keyspace_name(*access_.catalogue(), group);
@@ -155,8 +153,8 @@ port::Task<Report> Verifier::check_content(const Feature& feature, GroupId group
     co_return report;
 }
 
-// A change of the catalogue begins with what the leader of the system group reads. A leader that
-// differs would so write its version into all copies.
+// Moves the system group's leadership to a sound replica. A catalogue change starts from the
+// leader's data, so a faulty leader would write its version to all replicas.
 port::Task<Result<void>> Verifier::move_system_lead(Comparison found) {
     const auto members = CO_TRY(co_await replicas_.members("system"));
     const auto sound = found.nodes(Seen::Sound);
@@ -181,7 +179,7 @@ port::Task<Result<void>> Verifier::order_repairs(Comparison found, bool own_copy
         CO_TRY(co_await change_ledger(access_,
                                       [repair](Ledger& ledger) { return ledger.add(repair); }));
     }
-    // An earlier report may have left a doubt, and the nodes of damaged copies now try again.
+    // Clear any doubt from an earlier report, so that nodes with damaged replicas retry the repair.
     co_return co_await change_ledger(access_,
                                      [group = found.group](Ledger& ledger) -> Result<void> {
                                          ledger.clear_doubt(group);
@@ -210,8 +208,6 @@ const Doubt* Verifier::own_doubt() const {
     return stands ? &*own_doubt_ : nullptr;
 }
 
-// ------------------------------------------------------------------------------- asterias verify
-
 Result<admin::Verification> Verifier::start(VerifyOrder order) {
     const CataloguePtr known = access_.catalogue();
     TRY(check_repairable(*known));
@@ -234,7 +230,7 @@ Result<admin::Verification> Verifier::start(VerifyOrder order) {
                                      " verifications. Wait, or run asterias verify cancel");
     if (runs_.size() >= kRunsRemembered)
         runs_.erase(std::ranges::find_if(runs_, [](const auto& run) { return !run->running; }));
-    // Drawn, so that no run is taken for one of another node, or of an earlier start.
+    // The id is random, so that it differs from the ids of other nodes and of earlier starts.
     const uint64_t id = access_.shard().entropy().next() % 999'999'999 + 1;
     const auto run = runs_.emplace_back(std::make_shared<Run>(Run{id, std::move(order)}));
     for (const GroupId group : groups)
@@ -271,7 +267,7 @@ port::Task<> Verifier::carry_out(std::shared_ptr<Run> run) {
                                    report.bytes = found.bytes;
                                }};
         Verified result = co_await verify(group, plan);
-        if (access_.closing()) break;  // another node runs it again
+        if (access_.closing()) break;  // another node will rerun the verification
         result.report.keyspace = report.keyspace;
         verified = std::move(result);
     }
@@ -297,7 +293,7 @@ port::Task<> Verifier::look_at_repair(GroupId group, Verified* verified) {
     const Ledger ledger = ledger_of(*access_.catalogue());
     const Doubt* doubt = ledger.doubt_about(group);
     const bool dropped = std::ranges::any_of(verified->awaited, [&](const ComparedCopy& copy) {
-        // Of several repairs, one may be finished while the others go on.
+        // One repair of a group may have finished while the others continue.
         return copy.state == Seen::Differs &&
                std::ranges::none_of(ledger.repairs, [&](const Repair& repair) {
                    return repair.is_of(group) && repair.copies[0].replica == copy.replica;
@@ -327,8 +323,6 @@ port::Task<admin::Verification> Verifier::progress(uint64_t id) {
     co_return report_of(*run);
 }
 
-// ------------------------------------------------------------------------------- the scrub
-
 bool Verifier::is_due(Instant started) const {
     const Duration interval = options_.scrub_interval;
     if (interval == Duration() || !check_repairable(*access_.catalogue())) return false;
@@ -341,14 +335,14 @@ bool Verifier::is_due(Instant started) const {
 port::Task<> Verifier::scrub() {
     const Instant started = access_.now();
     for (std::optional<Instant> ended; !access_.closing(); co_await access_.pause(kScrubLook)) {
-        // The end of a pass may not have been stored.
+        // Keep the interval even if the end of the last pass could not be stored.
         if (ended && access_.now() - *ended < options_.scrub_interval) continue;
         if (!is_due(started) || !co_await access_.leads_system()) continue;
         if (co_await scrub_pass()) ended = access_.now();
     }
 }
 
-// False if the pass is left to another node, or to a later time.
+// Returns false if the pass was interrupted. Another node or a later call resumes it.
 port::Task<bool> Verifier::scrub_pass() {
     const GroupId first = ledger_of(*access_.catalogue()).resume_at;
     const auto groups = groups_of(*access_.catalogue());
@@ -367,7 +361,7 @@ port::Task<bool> Verifier::scrub_pass() {
         const ComparePlan plan{.pace = pace, .notes_damage = true};
         const Instant began = access_.now();
         const Verified verified = co_await verify(group, plan);
-        // Many small keyspaces keep to the rate, too.
+        // Pause between keyspaces, so that the rate limit also holds for many small ones.
         if (!co_await comparer_.keep_pace(pace, began, verified.report.bytes)) co_return false;
         if (verified.report.state == Report::kIncomplete)
             log_.warn("keyspace " + verified.report.keyspace + ": " + verified.report.what);

@@ -1,6 +1,6 @@
-// service/cluster/repair/verifier.h: compares the copies of a group and draws the conclusion: it
-// stores a repair, which the Mender carries out, or a doubt, which `asterias why` shows. It also
-// runs `asterias verify` and the scrub. Threading: shard 0.
+// service/cluster/repair/verifier.h: compares the replicas of a group. For a fault it stores either
+// a repair, which the Mender carries out, or a doubt (an unrepaired fault), which `asterias why`
+// shows. It also runs `asterias verify` and the scrub. Threading: shard 0.
 #pragma once
 
 #include <deque>
@@ -11,23 +11,23 @@
 
 namespace asterias::node {
 
-// Stores what `change` makes of the newest ledger. `access` outlives the task. Errors: those of
-// `change` and of ClusterAccess::change_catalogue().
+// Applies `change` to the newest ledger and stores the result. `access` outlives the task. Errors:
+// any error of `change` or of ClusterAccess::change_catalogue().
 port::Task<Result<void>> change_ledger(ClusterAccess& access,
                                        std::function<Result<void>(Ledger&)> change);
-// The same for a change that cannot be refused. Returns whether the change was stored.
+// Like change_ledger(), for an edit that cannot fail. Returns whether the edit was stored.
 port::Task<bool> edit_ledger(ClusterAccess& access, std::function<void(Ledger&)> edit);
 
 struct VerifyOrder {
-    std::string keyspace;  // or empty for all
+    std::string keyspace;  // empty for all keyspaces
     bool report_only = false;
-    std::optional<uint64_t> rate{};  // in the place of scrub-rate
+    std::optional<uint64_t> rate{};  // overrides the setting scrub-rate
     bool operator==(const VerifyOrder&) const = default;
 };
 
 class Verifier {
 public:
-    // The referenced objects outlive this one.
+    // The referenced objects must outlive this object.
     Verifier(ClusterAccess& access, Comparer& comparer, ReplicaChanger& replicas,
              const RepairOptions& options, Log log)
         : access_(access),
@@ -38,24 +38,24 @@ public:
 
     struct Verified {
         admin::VerifiedKeyspace report;
-        std::vector<ComparedCopy> awaited{};  // the copies that are being made anew
-        uint64_t voters = 0;                  // that the group has afterwards
+        std::vector<ComparedCopy> awaited{};  // the replicas that are being rebuilt
+        uint64_t voters = 0;                  // the group's voter count after the repairs
     };
-    // With plan.notes_damage, faulty copies are repaired if the setting allows that. A damaged copy
-    // is left to its node, which first reads it to see whether the whole engine is affected. With
-    // `own_copy`, this node has done that.
+    // With plan.notes_damage, faulty replicas are repaired if the setting allows it. A damaged
+    // replica is left to its own node, which first reads it to see whether the whole engine is
+    // affected. `own_copy` means that this node has already made that check.
     port::Task<Verified> verify(GroupId group, ComparePlan plan, bool own_copy = false);
 
-    // The same order twice is one verification. Errors: NotFound, Conflict (not finalized), Limit.
+    // A duplicate request joins the first. Errors: NotFound, Conflict (not finalized), Limit.
     Result<admin::Verification> start(VerifyOrder order);
     // Ends the verifications that this node runs, and returns their number. Repairs continue.
     size_t cancel();
-    // Of the verification with this id, or with 0 of the last one.
+    // Returns the progress of the verification `id`, or of the latest one if `id` is 0.
     port::Task<admin::Verification> progress(uint64_t id);
 
-    // Until the node closes: the passes of the scrub, while this node leads the system group.
+    // Runs scrub passes whenever this node leads the system group, until the node closes.
     port::Task<> scrub();
-    // A doubt about the system group that could not be stored, because its leader may be wrong.
+    // Returns a doubt about the system group that is not stored because its leader may be faulty.
     const Doubt* own_doubt() const;
 
 private:

@@ -67,7 +67,7 @@ port::Task<> TrustKeeper::fetch_authority() {
     }
 }
 
-// The other node may still follow an earlier authority, or already a later one.
+// Fetches the CA key from `member`, which may still have an older CA or already a newer one.
 port::Task<Result<void>> TrustKeeper::fetch_from(catalogue::Member member, std::string authority) {
     const auto key = CO_TRY(co_await access_.call(member, kAuthority, {}, kTrustAnswerTime));
     CO_TRY(keyring().keep_authority(authority, key.str()));
@@ -86,7 +86,7 @@ port::Task<Result<Bytes>> TrustKeeper::answer_report(Bytes payload) {
         CO_TRY(keyring().make_node_key());
     const auto shards = co_await access_.status();
     const port::Keyring::State state = keyring().state();
-    // A restart begins with the stage in the identity file.
+    // Report the stage from the identity file, because a restart would begin with that stage.
     admin::NodeSecurity report{
         .node = access_.self().value,
         .stage = std::string(word_of(trust_in(access_.identity()).stage)),
@@ -219,7 +219,7 @@ port::Task<Result<void>> TrustKeeper::revoke_tokens() {
     });
 }
 
-// The newest catalogue decides, because another node may have made the token a moment ago.
+// Reads the newest catalogue, because another node may have created the token a moment ago.
 port::Task<Result<void>> TrustKeeper::check_token(JoinRequest request) {
     const trust::Applicant& applicant = request.applicant;
     if (trust::trust_of(*access_.catalogue()).stage == Stage::Open) co_return Result<void>{};
@@ -230,7 +230,7 @@ port::Task<Result<void>> TrustKeeper::check_token(JoinRequest request) {
     --checking_;
     if (!newest) co_return fail(Errc::Unavailable, newest.error().context);
     const Trust trust = trust::trust_of(newest->catalogue);
-    // A machine that did not receive the answer asks again, after its token is spent.
+    // A joining node that missed the answer asks again, although its token is already spent.
     for (const catalogue::Member& member : newest->catalogue.nodes)
         if (member.nonce == request.nonce && trust.is_key_of(member.node, applicant.key) &&
             (!request.replace || request.replace == member.node))

@@ -1,9 +1,9 @@
-// service/cluster/trust/trust_keeper.h: takes the orders of `asterias secure`, and keeps the
-// keyring of this node in step with the section Trust of the catalogue (core/trust/trust.h).
-// 1. The key of the authority is never in the catalogue, which travels plain while a cluster is
-//    being closed. Each node fetches the key from a member, over TLS.
-// 2. A cluster closes only when every node dials with TLS and has that key.
-// Errors of all orders: Conflict (refused, with the way out), and those of
+// service/cluster/trust/trust_keeper.h: executes `asterias secure`, and keeps this node's keyring
+// in step with the Trust section of the catalogue (core/trust/trust.h).
+// 1. The CA key is never in the catalogue, which is sent unencrypted while a cluster is being
+//    secured. Each node fetches the key from a member over TLS.
+// 2. A cluster becomes secured only when every node connects with TLS and has the CA key.
+// Errors of all operations: Conflict (the text says what to do), and any error of
 // ClusterAccess::change_catalogue(). Threading: shard 0.
 #pragma once
 
@@ -24,24 +24,24 @@ public:
     TrustKeeper(ClusterAccess& access, Log log) : access_(access), log_(log) {}
 
     void follow_catalogue();
-    // Until the node closes. Requires: the node has a keyring, as do the orders.
+    // Runs until the node closes. Requires, as do the operations below: the node has a keyring.
     port::Task<> fetch_authority();
 
     port::Task<admin::Security> survey();
-    // From Stage::Open to Mixed, with a new authority. Does nothing at a later stage.
+    // Moves from Stage::Open to Mixed and creates a CA. Does nothing at a later stage.
     port::Task<Result<void>> begin();
-    // To Stage::Closed. `also` is made in the same change of the catalogue.
+    // Moves to Stage::Closed, and applies `also` in the same catalogue change.
     port::Task<Result<void>> finish(ClusterAccess::Change also);
-    // `pem` has the certificates and the key. If it is empty, a new authority is made. Revokes the
-    // open tokens, which name the earlier authority. More errors: InvalidArgument.
+    // `pem` holds the CA's certificates and key, or is empty to create a new CA. Revokes the unused
+    // join tokens, which name the old CA. Errors: also InvalidArgument.
     port::Task<Result<void>> replace_authority(std::string pem);
     port::Task<Result<admin::NewJoinToken>> make_token(Duration lifetime);
     port::Task<Result<void>> revoke_tokens();
 
-    // Before a request to join has any effect. Errors: Conflict, Unavailable.
+    // Checks a join request's token before the request takes effect. Errors: Conflict, Unavailable.
     port::Task<Result<void>> check_token(JoinRequest request);
 
-    // The calls `trust` and `authority`.
+    // These two functions answer the calls `trust` and `authority` from other nodes.
     port::Task<Result<Bytes>> answer_report(Bytes payload);
     port::Task<Result<Bytes>> answer_authority(Bytes payload);
 
@@ -56,7 +56,7 @@ private:
 
     ClusterAccess& access_;
     Log log_;
-    size_t checking_ = 0;  // tokens
+    size_t checking_ = 0;  // token checks in progress
 };
 
 }  // namespace asterias::node

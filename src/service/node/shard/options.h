@@ -15,22 +15,22 @@
 
 namespace asterias::node {
 
-// These may change while the node runs (Node::tune).
+// These options may change while the node runs (Node::tune).
 struct BalanceOptions {
     std::string mode = "on";                    // or "repair" for necessary moves only, or "off"
-    Duration after = seconds(30);               // all nodes are up for so long before others begin
-    Duration replace_after = seconds(15 * 60);  // or 0 for never
-    uint64_t rate = 32 * 1024 * 1024;  // bytes per second into a new copy, or 0 for no limit
-    uint64_t moves_max = 4;            // copies that are being moved at a time
-    uint64_t split_bytes = uint64_t{1} << 30, split_load = 20'000;  // of a partition
+    Duration after = seconds(30);               // uptime of all nodes before optional moves begin
+    Duration replace_after = seconds(15 * 60);  // a node's allowed downtime, or 0 for no limit
+    uint64_t rate = 32 * 1024 * 1024;  // bytes per second into a new replica, or 0 for no limit
+    uint64_t moves_max = 4;            // replicas that may move at the same time
+    uint64_t split_bytes = uint64_t{1} << 30, split_load = 20'000;  // split a partition above these
     bool repairs() const { return mode != "off"; }
     bool spreads() const { return mode == "on"; }
 };
 
-// These, too, may change while the node runs.
+// These options may also change while the node runs.
 struct RepairOptions {
-    std::string mode = "on";                       // or "off": faults are only reported
-    Duration wait = seconds(30);                   // of a damaged directory, for healthy peers
+    std::string mode = "on";                       // or "off" to only report faults
+    Duration wait = seconds(30);                   // a damaged node's wait for healthy peers
     Duration scrub_interval = seconds(24 * 3600);  // between two passes, or 0 for no scrub
     uint64_t scrub_rate = 8 * 1024 * 1024;         // bytes per second, or 0 for no limit
     bool repairs() const { return mode != "off"; }
@@ -38,52 +38,52 @@ struct RepairOptions {
 
 struct Options {
     std::string directory;
-    port::Address peer_address;             // where other nodes reach this one
-    port::Address door_address;             // where clients do
-    port::Address http_address;             // where its operator does; empty host: nowhere
-    port::Address join;                     // a node of the cluster to join; empty host: none
+    port::Address peer_address;             // the address for other nodes
+    port::Address door_address;             // the address for clients
+    port::Address http_address;             // the address for operators, or an empty host for none
+    port::Address join;                     // a node of the cluster to join, or an empty host
     std::vector<port::Address> more_joins;  // other nodes, which are asked in turn with `join`
-    std::string listen_host;                // of the peer port, if not that of peer_address
-    NodeId replace;  // joining: in the place of this one, whose directory is lost; 0: no
+    std::string listen_host;                // the peer port's bind host, if peer_address differs
+    NodeId replace;  // the node with a lost directory that this joining node replaces, or 0
     std::string zone;
     std::string join_token;
-    port::Keyring* keyring = nullptr;    // outlives the node; without one, no cluster can be secure
-    kv::Level knows = kv::kNewestLevel;  // tests lower it to play an earlier version
+    port::Keyring* keyring = nullptr;    // outlives the node; required for a secured cluster
+    kv::Level knows = kv::kNewestLevel;  // tests lower this to simulate an earlier version
     BalanceOptions balance;
     RepairOptions repair;
-    std::string check_networks = "auto";  // as names::Networks reads it
-    std::string address_owners = "none";  // as names::Owners reads it
+    std::string check_networks = "auto";  // parsed by names::Networks
+    std::string address_owners = "none";  // parsed by names::Owners
     size_t checks_running_max = kChecksRunningMax;
-    std::string damage;  // that the last start found in the journal or the engine, or empty
+    std::string damage;  // the journal or engine damage that the last start found, or empty
     Duration tick = milliseconds(20);
-    // What an operator has set, or 0 if the failure detector adapts. See follow_election_timeout().
+    // The operator's setting, or 0 for an adaptive timeout. See follow_election_timeout().
     Duration election_timeout{};
-    Duration suspicion_timeout_min = milliseconds(250);  // the longest is election_timeout_min
-    Duration quiet_after = seconds(1);  // an idle group stops its heartbeats; 0: never
+    Duration suspicion_timeout_min = milliseconds(250);  // the maximum is election_timeout_min
+    Duration quiet_after = seconds(1);  // idle time until heartbeats stop, or 0 for never
     Duration election_timeout_min = milliseconds(600);
     Duration election_timeout_max = milliseconds(900);
     Duration heartbeat_interval = milliseconds(100);
     uint64_t journal_segment_bytes = 64 * 1024 * 1024;
     uint64_t journal_slice_bytes = 1024 * 1024;        // at most half a segment
-    uint64_t journal_flush_bytes = 256 * 1024 * 1024;  // beyond it the engine is asked to flush
-    uint64_t compact_entries = 1000;                   // of a group's log, at least, at a time
-    size_t replica_queue_max = 100'000;  // commands that wait for evaluation, of each group
+    uint64_t journal_flush_bytes = 256 * 1024 * 1024;  // a larger journal triggers an engine flush
+    uint64_t compact_entries = 1000;                   // minimum entries per log compaction
+    size_t replica_queue_max = 100'000;  // commands per group that wait for evaluation
     size_t replica_queue_bytes_max = 64 * 1024 * 1024;
-    size_t replica_held_replies_max = 16 * 1024 * 1024;     // bytes evaluated and not yet answered
-    size_t replica_unwritten_bytes_max = 64 * 1024 * 1024;  // applied, while the engine stalls
-    uint64_t log_retained_bytes_max = 64 * 1024 * 1024;     // of each group, for who is behind
-    uint64_t log_memory_bytes = 2 * 1024 * 1024;            // of these, in memory
-    // Of all shards: memory in which leaders keep records that the engine has, too.
+    size_t replica_held_replies_max = 16 * 1024 * 1024;     // bytes of replies not yet sent
+    size_t replica_unwritten_bytes_max = 64 * 1024 * 1024;  // applied bytes that the engine lacks
+    uint64_t log_retained_bytes_max = 64 * 1024 * 1024;     // log kept per group for lagging peers
+    uint64_t log_memory_bytes = 2 * 1024 * 1024;            // the part of that log kept in memory
+    // The memory, summed over all shards, in which leaders cache records from the engine.
     uint64_t leader_cache_bytes = 16 * 1024 * 1024;
-    size_t snapshots_sending_max = 2;  // of a shard, at a time
+    size_t snapshots_sending_max = 2;  // concurrent snapshots per shard
     size_t snapshots_receiving_max = 2;
     replica::SnapshotPace snapshot_pace;
-    Duration change_timeout = seconds(60);  // of membership changes; they go on behind it
+    Duration change_timeout = seconds(60);  // the wait for a membership change, which continues
     router::Options router;
     rpc::Options rpc;
 
-    // Sets the time-outs that follow from `election_timeout`. A connection that is closed for its
-    // silence starts an election, too, so connections wait longer than that.
+    // Derives the other timeouts from `election_timeout`. Closing a silent connection also starts
+    // an election, so the connection timeouts must be longer than the election timeout.
     void follow_election_timeout() {
         if (election_timeout == Duration()) return;
         suspicion_timeout_min = election_timeout_min = election_timeout;

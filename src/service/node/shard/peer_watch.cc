@@ -25,7 +25,7 @@ PeerWatch::PeerWatch(ShardContext& context, const CatalogueFollower& catalogue,
       shard_(context.shard),
       catalogue_(catalogue),
       replicas_(replicas),
-      // Shard 0 constructs all of them, and must not read the clock of another thread.
+      // Shard 0 constructs every PeerWatch, and must not read the clock of another shard.
       detector_(timing_of(context.options), is_first() ? shard_.clock().now() : Instant()),
       beats_missed_(shard_.shard_count()),
       suspicions_(context.registry.counter(
@@ -78,7 +78,7 @@ void PeerWatch::send_beats() {
     for (const NodeId node : others_)
         timeouts_.record_micros(
             static_cast<uint64_t>(detector_.timeout_of(node) / microseconds(1)));
-    // An earlier version would close the connection. Without beats no group goes quiet.
+    // Earlier versions disconnect on a Beat frame. Without beats, groups keep their own heartbeats.
     if (catalogue_.known()->level < kv::Level::Sections) return;
     rpc::Endpoint& endpoint = context_.endpoint;
     rpc::FrameBuilder builder(16);

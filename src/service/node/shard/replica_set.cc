@@ -15,27 +15,27 @@ namespace asterias::node {
 namespace {
 
 constexpr Duration kSoon = milliseconds(2);
-constexpr int kFirstElections = 20;  // with pauses that grow by kSoon
-// A look at all replicas takes a microsecond or two for each, which is a hundredth of this.
+constexpr int kFirstElections = 20;  // attempts, with pauses that grow by kSoon
+// The pause between scans, per replica. Checking a replica takes about 1% of this time.
 constexpr Duration kLookPauseEach = microseconds(200);
 
-// Their entries are large. The journal recycles its segments only if they are purged soon.
+// Bulk groups have large entries, which must be purged soon so that the journal can reuse segments.
 constexpr uint64_t kBulkCompactEntries = 2;
-// Bulk groups are many, and wait for their engine as a matter of course.
+// Bulk groups get a smaller buffer and a longer timeout, since they are many and often stall.
 constexpr size_t kBulkUnwrittenBytesMax = size_t{8} * 1024 * 1024;
 constexpr Duration kBulkStallPatience = seconds(10);
-// From this duration of a sync on, the tables of bulk groups give way to their neighbours.
+// If a journal sync takes this long, the table writes of bulk groups are throttled.
 constexpr Duration kDelayedSync = milliseconds(3);
-// With less room in the journal, its next segment must not give way: all groups would wait for it.
+// With less journal space, throttling is off, since all groups would wait for the next segment.
 constexpr uint64_t kJournalRoomLeast = uint64_t{4} * 1024 * 1024;
 
-// The lists of files and topics are at work whenever bulk groups are, and for the same clients.
+// Excludes the metadata groups of files and topics, which serve the same clients as bulk groups.
 bool is_neighbour_of_bulk(const catalogue::Keyspace* keyspace) {
     const kv::Facet facet = keyspace ? keyspace->facet() : kv::Facet::None;
     return kv::row_of(facet).unit == kv::Facet::None || kv::is_bulk(facet);
 }
 
-// The low bits of a high replica number are a life, so high node numbers stand above them.
+// The low bits of a large replica id hold the node's life, so large node ids are shifted past them.
 ReplicaId first_replica(NodeId node) {
     return ReplicaId(node.value >> raft::kLifeBits ? node.value << raft::kLifeBits : node.value);
 }
@@ -59,8 +59,6 @@ ReplicaSet::ReplicaSet(ShardContext& context, const CatalogueFollower& catalogue
       held_(context.identity.held),
       persisted_changed_(shard_),
       flush_pace_(context.options.journal_flush_bytes, context.options.compact_entries) {}
-
-// ------------------------------------------------------------------------------- start and stop
 
 port::Task<Result<journal::Recovered>> ReplicaSet::open_journal() {
     const journal::Options options =
@@ -98,9 +96,9 @@ port::Task<Result<void>> ReplicaSet::write_first_votes(std::map<GroupId, Replica
         const bool known = in_journal != found.end();
         const bool behind = held != held_.end() && (!known || in_journal->second < held->second);
         if (!behind && (known || !founding_replica(group))) continue;
-        // Its birth was not finished; until it is, it says nothing.
+        // The replica's creation was interrupted, so it has not sent any message yet.
         if (!behind && !is_founding_group(context_.identity.founding, group)) continue;
-        // Who forgot its votes and entries could elect a leader that lacks what it acknowledged.
+        // A replica that lost its log could elect a leader that lacks acknowledged writes.
         if (context_.identity.born || behind)
             co_return fail(
                 Errc::Corrupt,
@@ -117,8 +115,8 @@ port::Task<Result<void>> ReplicaSet::write_first_votes(std::map<GroupId, Replica
     co_return Result<void>{};
 }
 
-// At birth a replica is numbered like its node; later ones get fresh numbers. 0: none here. Who
-// took the place of another has none of its replicas: it is in a later life.
+// Returns the id of this node's initial replica in `group`, or 0 if it has none. The id derives
+// from the node id. A node that replaced another does not inherit its initial replicas.
 ReplicaId ReplicaSet::founding_replica(GroupId group) const {
     const uint64_t life = life_of(context_.identity.incarnation);
     for (const auto& birth : births_of(context_.identity.founding, catalogue_.durable(), group))
@@ -135,7 +133,7 @@ raft::Config ReplicaSet::config_of(GroupId group, ReplicaId self) const {
     config.election_timeout_max = context_.options.election_timeout_max;
     config.heartbeat_interval = context_.options.heartbeat_interval;
     config.quiesce_after = context_.options.quiet_after;
-    // Who came later hears of the membership with the log or a snapshot.
+    // A replica that was added later learns the membership from the log or a snapshot.
     if (self != founding_replica(group)) return config;
     for (const auto& birth : births_of(context_.identity.founding, catalogue_.durable(), group))
         config.membership.voters.push_back({first_replica(birth.node), birth.node});
@@ -182,12 +180,12 @@ port::Task<T> ReplicaSet::ask_node(std::function<void(std::function<void(T)>)> a
     co_return co_await done;
 }
 
-// A group stays in the engine that has its state. Only one without state goes by its keyspace.
+// A group stays in the engine that has its state. For a new group, the keyspace picks the engine.
 port::Task<Result<void>> ReplicaSet::choose_engine(GroupId group) {
     const catalogue::Keyspace* keyspace = catalogue_.durable().of(group);
     if (!keyspace || !kv::is_bulk(keyspace->facet())) co_return Result<void>{};
     const auto in_main = co_await context_.engine.get(shard_, replica::applied_key(group));
-    // Damage that hides the key is no reason to leave a bulk engine that exists.
+    // If the read fails because of damage, use the bulk engine if one exists.
     if (in_main ? in_main->has_value() : !context_.bulk_engine) co_return Result<void>{};
     if (!context_.bulk_engine) {
         const auto opened = co_await ask_node<Result<port::Engine*>>(
@@ -199,7 +197,7 @@ port::Task<Result<void>> ReplicaSet::choose_engine(GroupId group) {
     co_return Result<void>{};
 }
 
-// erase() marks the bulk engine first, so a crash may have left only that mark.
+// erase() writes the removal marker to the bulk engine first, so a crash may leave only that one.
 port::Task<Result<ReplicaId>> ReplicaSet::load_removed(GroupId group) {
     const auto in_main = co_await replica::load_removed(context_.engine, shard_, group);
     if (!in_main || !in_bulk_.contains(group)) co_return in_main;
@@ -215,12 +213,12 @@ port::Task<Result<void>> ReplicaSet::open_group(GroupId group, journal::Recovere
     const auto removed = co_await load_removed(group);
     if (!removed && removed.error().code != Errc::Corrupt)
         co_return std::unexpected(removed.error());
-    // The catalogue names it, and its birth was not finished: it is begun again (follow_catalogue).
+    // The creation of this replica was interrupted. follow_catalogue() will start it again.
     const bool unborn =
         !recovered.vote.self && !is_founding_group(context_.identity.founding, group);
     if (unborn && removed && *removed < self) co_return Result<void>{};
     highest_[group] = self;
-    // A crash may have come between its birth in the journal and this.
+    // A crash may have left the replica in the journal but not in the identity file.
     if (auto noted = co_await note_held(group, self); !noted) co_return noted;
     if (!removed) {
         unopened_[group] = "its state on this node is damaged: " + removed.error().describe();
@@ -229,7 +227,7 @@ port::Task<Result<void>> ReplicaSet::open_group(GroupId group, journal::Recovere
         co_return Result<void>{};
     }
     if (*removed >= self && !MUTANT(replica_old_life_revived)) {
-        // A crash may have come before the journal heard of it.
+        // The replica was removed, but a crash may have left its log in the journal.
         if (!recovered.entries.empty()) journal_->remove(group);
         co_return Result<void>{};
     }
@@ -265,7 +263,7 @@ port::Task<Result<void>> ReplicaSet::open_replica(GroupId group, raft::Config co
     co_return Result<void>{};
 }
 
-// What the journal has of keyspaces that are gone: a crash came before all of it was deleted.
+// Erases dropped keyspaces that are still in the journal because a crash interrupted the deletion.
 port::Task<Result<void>> ReplicaSet::erase_dropped(journal::Recovered& left) {
     for (auto& [group, recovered] : left.groups) {
         const ReplicaId self = recovered.vote.self;
@@ -279,11 +277,11 @@ port::Task<Result<void>> ReplicaSet::erase_dropped(journal::Recovered& left) {
         highest_[group] = self;
         const auto removed = co_await replica::load_removed(context_.engine, shard_, group);
         if (removed && *removed >= self) {
-            // A crash may have come before the journal heard of it: it would keep its log for good.
+            // A crash may have left the log in the journal, where it would otherwise stay forever.
             if (!recovered.entries.empty()) journal_->remove(group);
             continue;
         }
-        // Nothing tells any more which engine had it.
+        // It is no longer known which engine held the group, so erase it from both.
         if (context_.bulk_engine) in_bulk_.insert(group);
         if (auto erased = co_await erase(group, self); !erased) co_return erased;
     }
@@ -296,12 +294,9 @@ port::Task<> ReplicaSet::close() {
     if (journal_) co_await journal_->close();
 }
 
-// ------------------------------------------------------------------------------- running
-
 void ReplicaSet::run_woken() {
-    // A replica may wake itself or another while it runs; that is another round, on a fresh list.
-    // What asks for a third round waits for the next turn, so that one hot group cannot hold up the
-    // rest.
+    // A running replica may wake itself or another one, which causes a second round. A third round
+    // waits for the next turn of the loop, so that one busy group cannot hold up the rest.
     for (int round = 0; round < 2 && !woken_.empty(); ++round) {
         std::vector<replica::Replica*> woken;
         woken.swap(woken_);
@@ -367,7 +362,7 @@ void ReplicaSet::pace_flushes() {
 void ReplicaSet::on_persisted(journal::BatchId through) {
     persisted_ = through;
     persisted_changed_.notify();
-    // A replica that was woken and has not run yet may have staged something, too.
+    // A replica that was woken but has not run yet may also have staged journal writes.
     for (const replica::Replica* replica : woken_)
         ticks_.rouse(replica->group());
     bool has_bulk = false, has_other = false, has_neighbour = false;
@@ -387,11 +382,11 @@ void ReplicaSet::on_persisted(journal::BatchId through) {
             usage.bytes_left >= kJournalRoomLeast)
             port::DiskPace::report_delayed_sync();
     }
-    // This comes behind the turn's Work phase: what it woke must not wait for the next event.
+    // The Work phase of this turn is over, so request another turn to run the woken replicas.
     if (!woken_.empty()) shard_.post([] {});
 }
 
-// The best one is up, and has the most of the log.
+// Transfers each leadership to the reachable voter on `nodes` that has the longest log.
 void ReplicaSet::hand_over(const std::vector<NodeId>& nodes) {
     for (auto& [group, replica] : replicas_) {
         if (replica->leader() != context_.identity.node) continue;
@@ -427,8 +422,6 @@ void ReplicaSet::report(ShardStatus& status, Listed listed) const {
     if (journal_) status.journal = journal_->usage();
 }
 
-// ------------------------------------------------------------------------------- recovering
-
 void ReplicaSet::report(recovery::Holdings& holdings) {
     for (const auto& [group, replica] : replicas_)
         holdings.copies.push_back(replica->describe_copy());
@@ -448,7 +441,7 @@ const recovery::Record& ReplicaSet::recoveries() {
     return recoveries_;
 }
 
-// The seed is a replica here that has not jumped yet, or one that has to be created.
+// Whether this node still has to create the seed replica, or advance it to the seed's index.
 bool ReplicaSet::is_due(const recovery::Seed& seed) const {
     if (seed.node != context_.identity.node) return false;
     const replica::Replica* replica = find(seed.group);
@@ -491,15 +484,13 @@ port::Task<> ReplicaSet::refound(std::unique_ptr<replica::Replica> replica,
     changing_.erase(group);
 }
 
-// Requires: something is staged. Several groups may wait at once.
+// Waits until the current journal batch is durable. Requires: the batch is not empty.
 port::Task<> ReplicaSet::wait_for_journal() {
     for (const journal::BatchId batch = journal_->current_batch(); persisted_ < batch;)
         co_await port::sleep(shard_, kSoon);
 }
 
-// ------------------------------------------------------------------------------- creating
-
-// Runs with each catalogue, at each tick while replicas come or go, and else now and then.
+// Runs for each new catalogue, at each tick while replicas change, and otherwise periodically.
 void ReplicaSet::follow_catalogue() {
     if (context_.closing || catalogue_.durable().generation == 1) return;
     const bool is_settled = !follow_seeds() && changing_.empty() && unopened_.empty();
@@ -509,7 +500,7 @@ void ReplicaSet::follow_catalogue() {
         if (group == kSystemGroup) continue;
         if (!context_.is_home_of(group) || highest_.contains(group) || changing_.contains(group))
             continue;
-        if (recoveries().seed_of(group)) continue;  // its founders are void
+        if (recoveries().seed_of(group)) continue;  // a recovery replaced the initial members
         const ReplicaId self = founding_replica(group);
         if (self && !is_founding_group(context_.identity.founding, group))
             context_.scope.spawn("node.create", create(group, self));
@@ -521,7 +512,7 @@ void ReplicaSet::follow_catalogue() {
     for (const auto& [group, why] : unopened_) {
         if (is_listed(catalogue_.durable(), group) || !changing_.insert(group).second) continue;
         context_.scope.spawn("node.destroy_unopened", destroy_unopened(group));
-        break;  // it may be done; the next tick looks at the rest
+        break;  // the task may have changed unopened_, so the next tick handles the rest
     }
 }
 
@@ -529,8 +520,8 @@ void ReplicaSet::create_if_new(GroupId group, ReplicaId replica) {
     if (may_create(group, replica)) context_.scope.spawn("node.create", create(group, replica));
 }
 
-// A number that was here once never comes back (rule 47), and one that was given to another life of
-// this node may have been there (ADR 0015).
+// A replica id that was used on this node is never reused (Raft rule 47). An id that was given to
+// another life of this node is refused too, because it may have been used there (ADR 0015).
 bool ReplicaSet::may_create(GroupId group, ReplicaId replica) const {
     if (context_.closing || changing_.contains(group)) return false;
     if (!is_listed(catalogue_.durable(), group)) return false;
@@ -540,22 +531,22 @@ bool ReplicaSet::may_create(GroupId group, ReplicaId replica) const {
     return it == highest_.end() || replica > it->second || MUTANT(replica_old_life_revived);
 }
 
-// Birth in the journal, then in the identity, and only then is a word of it heard: so whatever a
-// crash takes, nobody has heard of a replica that this node does not know of, nor is one missed
-// that never spoke.
+// Records the replica in the journal, then in the identity file, and only then opens it. So after a
+// crash, no peer knows a replica that this node has forgotten, and the node does not report the
+// loss of a replica that never sent a message.
 port::Task<Result<void>> ReplicaSet::record_and_open(GroupId group, ReplicaId self) {
-    // A leader gives this node another one only once no member is on it: what could not be opened
-    // was removed, and is in nobody's way.
+    // A leader gives this node a new replica only after the old one has left the group. So an old
+    // replica that could not be opened is safe to erase.
     if (unopened_.contains(group)) {
         if (auto erased = co_await erase(group, highest_[group]); !erased) co_return erased;
         unopened_.erase(group);
     }
-    // Who was erased may have left them, if the node ended in between.
+    // A crash while an earlier replica was being erased may have left its files behind.
     auto done = co_await replica::Replica::forget(shard_.disk(), context_.options.directory, group);
     if (done) done = co_await choose_engine(group);
     if (!done) {
         co_await port::sleep(shard_,
-                             context_.options.election_timeout_max);  // the leader asks again
+                             context_.options.election_timeout_max);  // the leader will retry
         co_return done;
     }
     auto recovered = replica::Replica::born(*journal_, group, self);
@@ -566,7 +557,7 @@ port::Task<Result<void>> ReplicaSet::record_and_open(GroupId group, ReplicaId se
     }
     if (auto noted = co_await note_held(group, self); !noted) {
         co_await port::sleep(shard_,
-                             context_.options.election_timeout_max);  // the leader asks again
+                             context_.options.election_timeout_max);  // the leader will retry
         co_return noted;
     }
     highest_[group] = self;
@@ -587,7 +578,7 @@ port::Task<> ReplicaSet::create(GroupId group, ReplicaId self) {
     if (done && self == founding_replica(group)) co_await open_first_election(group);
 }
 
-// One founder does not wait for its election timeout. It asks until the others are there.
+// One initial member campaigns without waiting for its timeout, and retries until the others exist.
 port::Task<> ReplicaSet::open_first_election(GroupId group) {
     const auto births = births_of(context_.identity.founding, catalogue_.durable(), group);
     if (births[group.value % births.size()].node != context_.identity.node) co_return;
@@ -601,7 +592,7 @@ port::Task<> ReplicaSet::open_first_election(GroupId group) {
 }
 
 port::Task<Result<void>> ReplicaSet::note_held(GroupId group, ReplicaId self) {
-    // What was born with the cluster is known without.
+    // A replica that was created with the cluster is already known from the founding record.
     const bool known =
         self == founding_replica(group) && is_founding_group(context_.identity.founding, group);
     if (known) co_return Result<void>{};
@@ -614,10 +605,8 @@ port::Task<Result<void>> ReplicaSet::note_held(GroupId group, ReplicaId self) {
     co_return noted;
 }
 
-// ------------------------------------------------------------------------------- destroying
-
 void ReplicaSet::remove(GroupId group) {
-    // Not while the replica runs.
+    // Defer the removal, because the replica may be running right now.
     shard_.post([this, group] {
         if (context_.closing || !changing_.insert(group).second) return;
         context_.scope.spawn("node.destroy", destroy(group));
@@ -631,14 +620,14 @@ port::Task<> ReplicaSet::destroy(GroupId group) {
     const ReplicaId self = replica->self();
     replica.reset();
     context_.router.on_leader(group, {});
-    // Closed: the next start finds it removed in its log, or in the engine, and goes on.
+    // If the node is closing, the next start finds the removal in the log or engine and resumes.
     if (auto erased = co_await erase(group, self); !erased) co_return;
     context_.log.info("group " + to_string(group) + ": replica " + to_string(self) +
                       " was removed, and its data on this node was deleted");
     changing_.erase(group);
 }
 
-// What could not be opened here goes with its keyspace like the rest.
+// Erases a replica that could not be opened, after its keyspace was dropped.
 port::Task<> ReplicaSet::destroy_unopened(GroupId group) {
     if (auto erased = co_await erase(group, highest_[group]); !erased) co_return;
     unopened_.erase(group);
@@ -648,7 +637,7 @@ port::Task<> ReplicaSet::destroy_unopened(GroupId group) {
 port::Task<Result<void>> ReplicaSet::erase(GroupId group, ReplicaId self) {
     const KeyspaceId keyspace = catalogue::keyspace_of(group);
     Result<void> erased;
-    // The main engine comes last: a start looks only there for the mark of a dropped keyspace.
+    // Erase the main engine last, because startup looks only there for a dropped keyspace's marker.
     if (in_bulk_.contains(group))
         erased = co_await replica::erase_state(*context_.bulk_engine, shard_, group, keyspace, self,
                                                context_.scope);

@@ -9,9 +9,9 @@ namespace {
 
 constexpr port::ScanLimit kTimersStep{.entries = 2048, .bytes = 256 * 1024};
 constexpr Duration kRevokeAgain = seconds(1);
-constexpr Duration kRestMost = seconds(1);  // between two ticks, while no lease is about to end
+constexpr Duration kRestMost = seconds(1);  // the tick interval while no lease is about to expire
 constexpr size_t kLooksPerTick = 2048;
-constexpr int64_t kByLeader = -1;  // Command::number2 of a revocation
+constexpr int64_t kByLeader = -1;  // marks the leader's own revocation in Command::number2
 
 Bytes lease_id_in(const Bytes& key) { return Bytes::copy(key.view().substr(kv::kDataPrefixBytes)); }
 
@@ -37,7 +37,7 @@ void Leases::look_at(const Bytes& id, Timed& lease, Instant when) {
     looks_.emplace(lease.next_look = when, id);
 }
 
-// Clients renew after a third of the time, so the first note comes later than that.
+// Clients renew after a third of the TTL, so the remaining time is first persisted later than that.
 void Leases::start_anew(const Bytes& id, Timed& lease) {
     const Instant now = this->now();
     const Duration whole = milliseconds(lease.timer.ttl_ms);
@@ -103,7 +103,7 @@ kv::Evaluation Leases::evaluate(const kv::Command& command, const kv::Record* st
     if (step == kv::LeaseStep::Note && left_ms < timer.ttl_ms) timer.left_ms = left_ms;
     if (step == kv::LeaseStep::Renew) {
         left_ms = timer.ttl_ms;
-        // Otherwise it starts anew with the write below.
+        // If a remaining time was stored, the write below restarts the timer instead.
         if (!std::exchange(timer.left_ms, 0) && !MUTANT(replica_renewal_forgotten))
             start_anew(leases_.find(id)->first, *lease);
     }
@@ -139,7 +139,7 @@ void Leases::tick() {
         group_.scope.spawn("replica.leases", read_timers(lead_));
     }
     const Instant now = this->now();
-    // A standstill is seen only if it is longer than the interval.
+    // The clock detects a pause of the process only if the pause is longer than its interval.
     const bool is_calm = looks_.empty() || looks_.begin()->first > now + 2 * kRestMost;
     clock_.set_interval(is_calm ? kRestMost : Duration::zero());
     for (size_t n = 0; n < kLooksPerTick && !looks_.empty() && looks_.begin()->first <= now; ++n) {

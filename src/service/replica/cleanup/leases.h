@@ -1,11 +1,10 @@
-// service/replica/cleanup/leases.h: times the leases of a facet while this replica leads
-// (core/store/lease.h).
-// 1. Deadlines are in memory, in the time that this node is awake (base/awake.h). A renewal is a
-//    read: its round of heartbeats proves that no later leader had begun to count.
-// 2. A new leader reads all timers, and gives each its whole time, or what was written down.
-// 3. A long lease that is not renewed writes down what is left, once in a third of its time. The
-//    next renewal takes that back in the log, before it is answered.
-// 4. A lease whose time is up is not renewed by this leader any more.
+// service/replica/cleanup/leases.h: expires a facet's leases on the leader (core/store/lease.h).
+// 1. Deadlines are kept in memory, and count only time in which this node runs (base/awake.h). A
+//    renewal is a read, whose heartbeat round proves that no newer leader has started its timers.
+// 2. A new leader reads all timers, and gives each lease its full TTL or its stored remaining time.
+// 3. If a long lease is not renewed, its remaining time is stored once per third of its TTL. The
+//    next renewal clears the stored time through the log before it is answered.
+// 4. A leader never renews a lease that has expired.
 #pragma once
 
 #include <set>
@@ -29,18 +28,18 @@ public:
     // Requires: the replica is ready to lead.
     void follow_catalogue();
     void tick();
-    // Nothing is to be done for so long.
+    // Whether the next tick() can be delayed by `time`.
     bool may_rest(Duration time) const;
     uint64_t era() const { return era_; }
 
-    // The leader proposes this write of a key.
+    // Call this for each write that the leader proposes.
     void note(const kv::Write& write) {
         if (facet_ != kv::Facet::None) note_in_facet(write);
     }
-    // Requires: kv::is_lease_step(). `stored` is the timer, or null.
+    // Requires: kv::is_lease_step(). `stored` is the lease's timer record, or null.
     kv::Evaluation evaluate(const kv::Command& command, const kv::Record* stored,
                             const kv::Context& context);
-    // A revocation of this leader, whose lease has ended or was granted anew since it was queued.
+    // Whether `command` is this leader's revocation of a lease that has since ended or restarted.
     bool is_outdated(const kv::Command& command) const;
     void lose();
 
@@ -52,7 +51,7 @@ private:
 
     Instant now() { return clock_.look(group_.now()); }
     void note_in_facet(const kv::Write& write);
-    // Begins to time a lease, by its record. Null if that is no timer.
+    // Starts timing the lease in `record`. Returns null if the record is not a timer.
     Timed* begin(const Bytes& id, const kv::Record& record);
     void start_anew(const Bytes& id, Timed& lease);
     void look_at(const Bytes& id, Timed& lease, Instant when);
@@ -65,15 +64,15 @@ private:
     Group& group_;
     const Applier& applier_;
     Queue& queue_;
-    kv::Facet facet_ = kv::Facet::None;  // None while it does not lead
-    uint64_t generation_ = 0, era_ = 0;  // of the catalogue that was followed
+    kv::Facet facet_ = kv::Facet::None;  // None while this replica is not the leader
+    uint64_t generation_ = 0, era_ = 0;  // from the last catalogue that was applied
     AwakeClock clock_;
     std::unordered_map<Bytes, Timed> leases_;
     std::set<std::pair<Instant, Bytes>> looks_;
-    // The timers are read when the engine has the entries before those that note() has seen.
+    // The stored timers are read once the engine has every entry that note() has not seen.
     enum class Reading : uint8_t { Waits, Runs, Done } reading_ = Reading::Waits;
     LogIndex noted_behind_;
-    std::unordered_set<Bytes> ended_;  // since then, while the reading may still find them
+    std::unordered_set<Bytes> ended_;  // ended leases that the timer scan must ignore
     uint64_t lead_ = 0;
     Gauge& timed_ = group_.parts.registry.gauge("asterias_leases",
                                                 "Leases that the leaders on this node are timing.");

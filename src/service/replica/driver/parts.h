@@ -1,4 +1,4 @@
-// service/replica/driver/parts.h: what a replica is given: its ports, its limits, and commands.
+// service/replica/driver/parts.h: the inputs of a replica, namely its host, limits and requests.
 #pragma once
 
 #include <memory>
@@ -27,11 +27,11 @@ class Replica;
 struct Lane;
 struct Work;
 
-// Whom to answer.
+// The address to which a reply is sent.
 struct Origin {
-    ShardId shard;        // of this node, where `link` lives or the router asked
-    uint64_t link = 0;    // rpc link, or 0: this node's own router
-    uint64_t ticket = 0;  // of a subscription: the shard of its gateway
+    ShardId shard;        // the local shard that owns `link` or the asking router
+    uint64_t link = 0;    // the RPC link, or 0 for this node's own router
+    uint64_t ticket = 0;  // for a subscription, the shard of its gateway
     uint64_t epoch = 0;
 };
 
@@ -39,84 +39,83 @@ struct Incoming {
     Origin origin;
     session::SessionId session;
     uint64_t low_water = 0;
-    uint64_t sequence = 0;  // 0: a read
+    uint64_t sequence = 0;  // 0 for a read
     Instant deadline;
     kv::Command command;
-    // There is no room for it or its answer: refused when its turn comes, so that what is said of
-    // it holds for every copy of it. Set by turn_away(), which also frees the command's bytes.
+    // Set by turn_away() if the request or its reply does not fit, which frees the command's bytes.
+    // The request is refused only in its turn, so that the refusal holds for all its duplicates.
     bool turned_away = false;
-    size_t bytes = 0;  // held while it waits; filled in by submit()
-    // Its command deletes what a long read took for expired at now_ms, and then that read is
-    // answered so. Filled in by the replica.
+    size_t bytes = 0;  // memory held while queued, set by submit()
+    // Set by the replica if the command deletes keys that a long read found expired at `now_ms`.
+    // The read is then answered with `reply`.
     struct Concluded {
         int64_t now_ms;
         kv::Reply reply;
     };
     std::optional<Concluded> concluded{};
-    uint64_t given_up = 0;  // of the session: the highest number that its gateway knows nothing of
-    uint64_t stream = 0;    // as in Forwarded
-    // Filled in by the replica: the lane that it has waited in, and its evaluation on another
-    // thread.
+    uint64_t given_up = 0;  // the session's highest sequence number with an unknown outcome
+    uint64_t stream = 0;    // see Forwarded::stream
+    // Set by the replica: the lane where the request waited, and its evaluation on another thread.
     Lane* lane = nullptr;
     std::shared_ptr<Work> work{};
-    uint8_t spoiled = 0;  // evaluations there whose keys had changed afterwards
-    // Filled in by the replica when the command meets a lock (locks.h).
+    uint8_t spoiled = 0;  // off-thread evaluations discarded because their keys changed
+    // Set by the replica when the command has to wait for a lock (locks.h).
     struct Awaited {
-        Bytes key{};                // that was locked
-        uint64_t up_to_serial = 0;  // of a read of all keys: the intents that were there
+        Bytes key{};                // the locked key
+        uint64_t up_to_serial = 0;  // a read of all keys waits for the intents up to this serial
         bool has_key = false, has_waited = false;
     };
     std::shared_ptr<Awaited> awaited{};
-    Instant arrived{};      // filled in by the replica
-    Freshness freshness{};  // of a read in kNearEpoch
+    Instant arrived{};      // set by the replica
+    Freshness freshness{};  // applies to a read in kNearEpoch
     void turn_away();
-    size_t held() const;  // what `bytes` should be
+    size_t held() const;  // computes the value for `bytes`
 };
 
-// What a replica needs of its host, beside the ports.
+// The services that a replica needs from the node that hosts it.
 class Host {
 public:
     virtual ~Host() = default;
-    // May be lost. `message` is the caller's: encode or copy it. `to` 0: every other node, and
-    // there whoever holds the group, for `message` names no replica.
+    // Sends a message, which may be lost. The host must encode or copy `message`. If `to` is 0, the
+    // message names no replica and goes to the group's replica on every other node.
     virtual void send(NodeId to, GroupId group, const raft::Message& message) = 0;
-    // Exactly once for each request submitted, except for one whose retry arrived meanwhile (the
-    // newest origin is answered) and those open at close(). Also from inside submit(). Must not
-    // call the replica.
+    // Called exactly once per submitted request, possibly from inside submit(). A retried request
+    // is answered only at its newest origin, and requests open at close() are not answered. Must
+    // not call the replica.
     virtual void answer(GroupId group, const Origin& origin, Answer answer) = 0;
-    // False: what was answered there lately has not been taken yet, and no more should be made.
+    // Returns false if earlier replies to `origin` are still unsent, so no more should be produced.
     virtual bool has_room(const Origin& origin) const = 0;
-    // To a gateway's subscription channel. May be lost. Must not call the replica.
+    // Sends to a gateway's subscription channel. Messages may be lost. Must not call the replica.
     virtual void send_feed(const Origin& /*to*/, const feed::Message& /*message*/) {}
-    // False: no way there now; nothing was sent. May be lost anyway.
+    // Returns false if `to` is unreachable and nothing was sent. A sent message may still be lost.
     virtual bool send_snapshot(NodeId to, const SnapshotMessage& message) = 0;
     virtual void send_snapshot_reply(NodeId to, const SnapshotReply& reply) = 0;
-    // This replica was removed from its group for good (rule 19): close() it, then erase().
+    // The replica was removed from its group (Raft rule 19). The host must close() and erase() it.
     virtual void on_removed(GroupId group) = 0;
-    // This replica has stopped for another reason. Its peers may be quiet, and rely on it.
+    // The replica has stopped without being removed. Its idle peers may still assume that it runs.
     virtual void on_stopped(GroupId) {}
-    // At each change of role, leader or term as this replica sees it; leader 0: nobody.
+    // Called when the replica's role, leader or term changes. `leader` is 0 if there is none.
     virtual void on_leader(GroupId group, NodeId leader, Term term) = 0;
-    // The record under Parts::watched is this as of entry `at` (as far as it is applied here).
+    // Reports the value of the key Parts::watched as of the applied entry `at`.
     virtual void on_watched(GroupId, const Bytes& /*record*/, LogIndex /*at*/) {}
-    // Asks for run() at the end of this turn; once until that run() begins.
+    // Requests a call of run() at the end of this turn. Not called again until that run() begins.
     virtual void wake(GroupId group) = 0;
     virtual NodeId self() const = 0;
-    // The messages of scripts. Must not call the replica.
+    // Delivers a message that a script has published. Must not call the replica.
     virtual void publish(const kv::Published&) {}
     virtual uint64_t count_listeners(const kv::Published&) const { return 0; }
-    // The coordinator of a transaction is silent. Repeated until it is finished. Must not call the
-    // replica.
+    // Called repeatedly while a transaction is unfinished and its coordinator is silent. Must not
+    // call the replica.
     virtual void on_doubt(GroupId, const txn::Unfinished&) {}
-    // Sends a read to the leader of the group. `done` gets the replica that is here by then, if
-    // any, and is never called inside this call.
+    // Sends a read to the group's leader. `done` gets the local replica, if one still exists, and
+    // is never called from inside this call.
     virtual void ask_leader(GroupId, kv::Command /*command*/,
                             std::function<void(Replica&, const execute::Outcome&)> /*done*/) {}
-    // A partition claims more of the size limit. Must not call the replica.
+    // Called when a partition claims a larger share of the size limit. Must not call the replica.
     virtual void on_claim(GroupId) {}
-    // Bytes per second at which a new copy is filled, or 0 for no limit.
+    // Bytes per second at which a new replica is filled, or 0 for no limit.
     virtual uint64_t copy_rate() const { return 0; }
-    // What the catalogue says, as far as it is known here.
+    // These functions read this node's latest catalogue.
     virtual kv::Level level() const { return kv::kNewestLevel; }
     virtual catalogue::Settings settings(GroupId) const { return {}; }
     virtual std::shared_ptr<const catalogue::Catalogue> known_catalogue() const { return {}; }
@@ -130,35 +129,34 @@ struct Parts {
     Registry& registry;
     Log log;
     OverlayMemory& memory;
-    uint64_t compact_entries = 1000;  // the log is shortened in steps of at least so many
-    // Commands that wait for evaluation; what comes beyond either limit is turned away (Busy).
+    uint64_t compact_entries = 1000;  // minimum entries per log compaction
+    // Limits on the commands that wait for evaluation. Further commands are refused with Busy.
     size_t queue_max = 100'000;                 // replica-queue-max
     size_t queue_bytes_max = 64 * 1024 * 1024;  // replica-queue-bytes-max
-    // Replies that wait for a commit or a heartbeat round; beyond it nothing is evaluated.
+    // Evaluation pauses while this many bytes of replies wait for a commit or a heartbeat round.
     size_t held_replies_max = 16 * 1024 * 1024;  // replica-held-replies-max
-    size_t engine_bytes = 1024 * 1024;  // applied effects go to the engine when they are so many
-    // And nothing is applied any more when an engine that takes no writes lacks so many.
+    size_t engine_bytes = 1024 * 1024;           // applied writes go to the engine at this size
+    // Applying pauses while this many bytes wait for a stalled engine.
     size_t unwritten_bytes_max = kUnwrittenBytesMax;
-    // Of replies that are kept for a session's second deliveries.
+    // The limit on the replies that a session keeps to answer retries.
     size_t window_bytes_max = kSessionWindowBytesMax;
-    // The payload that a log keeps for peers who are behind (log-retained-bytes-max); half of it is
-    // kept in any case. A copy that is being made gets more (new_copies.h).
+    // The payload that a log keeps for lagging peers (log-retained-bytes-max). Half of it is always
+    // kept. More is kept for a replica that is being built (new_copies.h).
     uint64_t log_retained_bytes_max = 64 * 1024 * 1024;
-    // Of these, so much stays in memory while the group is in use. The journal has the rest.
+    // This much of the retained log stays in memory while the group is active. The rest is on disk.
     uint64_t log_memory_bytes = 2 * 1024 * 1024;
-    // If the journal is longer, logs are shortened in small steps: its groups may be many.
+    // Above this journal size, logs are compacted in small steps, since there may be many groups.
     uint64_t long_journal_bytes = 256 * 1024 * 1024;
     SnapshotPace snapshot_pace{};
-    // Shared by the replicas of a shard (snapshots-sending-max, snapshots-receiving-max); nullptr:
-    // no limit.
+    // Limits on concurrent snapshots, shared by the replicas of a shard, or nullptr for no limit.
     SnapshotSlots* sending = nullptr;
     SnapshotSlots* receiving = nullptr;
-    // Shared by the groups of a shard that lie in the bulk engine; nullptr for any other group.
+    // Shared by the shard's groups in the bulk engine, and nullptr for any other group.
     BulkWindow* bulk_window = nullptr;
-    // The engine that takes no writes for so long is full, not busy.
+    // An engine that accepts no writes for this long is treated as full rather than busy.
     Duration stall_patience = milliseconds(1000);
-    std::string directory{};  // for Poison; empty: nothing is remembered over restarts
-    Bytes watched{};          // an engine key that the host hears of; empty: none
+    std::string directory{};  // for the files of Poison, or empty to keep none
+    Bytes watched{};          // the engine key for Host::on_watched(), or empty
 };
 
 }  // namespace asterias::replica

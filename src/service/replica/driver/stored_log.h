@@ -1,6 +1,6 @@
-// service/replica/driver/stored_log.h: the log of a replica in the journal: what is on its way to
-// the disk, and how long entries are kept. A slow peer gets Parts::log_retained_bytes_max of them.
-// Only the newest ones stay in memory, and the others are read from the journal when it needs them.
+// service/replica/driver/stored_log.h: writes a replica's log to the journal, and compacts it. Up
+// to Parts::log_retained_bytes_max of entries are kept for slow peers. Only the newest entries stay
+// in memory. Older entries are read from the journal when a peer needs them.
 #pragma once
 
 #include <deque>
@@ -21,15 +21,15 @@ public:
     void persist(const raft::Output& output);
     void on_persisted(journal::BatchId through);
     bool is_writing() const { return !persisting_.empty(); }
-    // The entries behind `kept` stay beyond all bounds, until this process ends.
+    // Entries after `kept` are retained regardless of the size limits, but not across a restart.
     void compact(std::optional<LogIndex> kept, bool disk_full);
     void unload();
-    // Answers the core with EntriesRead, in a later turn.
+    // Reads entries from the journal, and passes them to Raft as EntriesRead in a later turn.
     void read(const raft::EntriesWanted& wanted);
-    // The replica takes no part any more.
+    // Call this when the replica stops taking part in its group.
     void halt();
 
-    // The two records around the install of a snapshot.
+    // These two functions write the journal records before and after a snapshot is installed.
     port::Task<> begin_durably(raft::SnapshotMeta meta);
     void installed(const raft::SnapshotMeta& meta);
 
@@ -47,10 +47,10 @@ private:
     std::deque<std::pair<journal::BatchId, raft::PersistId>> persisting_;
     journal::BatchId persisted_;
     port::Signal persisted_changed_;
-    // The log begins behind `compacted_`, and after a restart behind `purged_`, which is no lower.
+    // The log starts after `compacted_`. After a restart it starts after `purged_`, never earlier.
     LogIndex compacted_, purged_;
     LogIndex unreadable_;  // the journal is damaged at this entry
-    LogIndex dropped_;     // a witness has the log from here on; a data replica may lack more
+    LogIndex dropped_;     // a witness dropped entries up to here that a replica may still lack
     LogSizes log_sizes_;
     Instant next_flush_request_;
     Counter& entries_read_ = group_.parts.registry.counter(

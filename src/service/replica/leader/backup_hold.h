@@ -1,10 +1,10 @@
-// service/replica/leader/backup_hold.h: how a leader stands still while a backup opens its views in
+// service/replica/leader/backup_hold.h: pauses a leader's writes while a backup opens its views in
 // all groups (core/store/items.h).
 //
-// 1. One backup holds a group at a time, so that two cannot wait for each other.
-// 2. A hold ends with Release or Close, with its lease, or with the leadership.
-// 3. Release tells whether it has lasted. So the lease limits how long writers wait, and the
-//    correctness of a backup depends on no clock.
+// 1. Only one backup holds a group at a time, so that two backups cannot wait for each other.
+// 2. A hold ends on Release or Close, when its lease expires, or when the leadership is lost.
+// 3. Release reports whether the hold was unbroken. So the lease only limits how long writers wait,
+//    and the correctness of a backup does not depend on clocks.
 // Threading: one shard.
 #pragma once
 
@@ -24,7 +24,7 @@ public:
     bool is_of(int64_t view) const { return view == view_ && stops_transactions(); }
     bool has_lasted(int64_t view) const { return view == view_ && state_ == State::Released; }
 
-    // A late copy of the command does not begin the same hold again.
+    // A delayed duplicate of the command does not restart the hold.
     void begin(const kv::Command& hold) {
         if (hold.number2 == view_ || stops_transactions()) return;
         const std::string_view text = hold.values[0].view();

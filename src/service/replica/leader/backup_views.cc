@@ -6,15 +6,15 @@
 namespace asterias::replica {
 namespace {
 
-// A slice takes about a millisecond. Items and seeks count as so many bytes more.
+// Reading a slice takes about a millisecond. Each item and each scan adds a fixed cost in bytes.
 constexpr size_t kBackupViewsSliceBytes = 256 * 1024, kItemCost = 96, kScanCost = 2048;
 constexpr port::ScanLimit kBackupViewsStep{.entries = 128, .bytes = 64 * 1024};
 constexpr std::string_view kTooManyViews =
     "TRYAGAIN nothing was done: 16 backups are reading this keyspace (backup-views-max)";
 constexpr std::string_view kViewInUse = "TRYAGAIN nothing was done: this view is being read";
 
-// The next items of a keyspace. Elements are reached through their key, so those of deleted
-// collections are left out.
+// Reads the next items of a keyspace. Elements are found through their collection's key, so the
+// elements of deleted collections are skipped.
 class Slice {
 public:
     Slice(KeyspaceId keyspace, bool only_scripts)
@@ -128,7 +128,7 @@ void BackupViews::serve(const Incoming& request) {
     group_.scope.spawn("replica.backup", read(request.origin, found->second, command.values[0]));
 }
 
-// The evaluator has changed the hold, at the place of the command in its queue or earlier.
+// The evaluator has already applied this command to the hold, so only the result is reported here.
 kv::Reply BackupViews::take_cut_step(const kv::Command& command) {
     const int64_t view = command.number2;
     if (kv::is_backup_step(command, kv::CutStep::Freeze))
@@ -139,7 +139,7 @@ kv::Reply BackupViews::take_cut_step(const kv::Command& command) {
     return is_kept ? kv::Reply::ok() : kv::Reply::error(kv::kNoView);
 }
 
-// A late copy of the command must not replace a view that is being read.
+// A delayed duplicate of the command must not replace a view that is being read.
 kv::Reply BackupViews::open(int64_t number) {
     if (const auto found = views_.find(number); found != views_.end()) return found->second->opened;
     if (views_.size() >= kViewsMax) return kv::Reply::error(kTooManyViews);

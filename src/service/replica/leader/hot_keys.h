@@ -15,20 +15,20 @@ namespace asterias::replica {
 struct HotKey {
     static constexpr size_t kNameBytesMax = 128;
 
-    std::string name;  // its first bytes
+    std::string name;  // truncated to kNameBytesMax
     bool is_tag = false;
-    uint64_t percent = 0;  // of the commands, at least
+    uint64_t percent = 0;  // a lower bound on the key's share of the commands
     bool operator==(const HotKey&) const = default;
     auto fields(this auto& self) { return std::tie(self.name, self.is_tag, self.percent); }
 };
 
 class HotKeys {
 public:
-    // Ask once for each command, and note() that one if the answer is true.
+    // Call once per command. If the result is true, pass the command to note().
     bool is_due() { return ++passed_ >= stride_; }
     void note(const kv::Command& command, Instant now);
 
-    // The hottest first. Empty if there were too few commands lately.
+    // Returns the hottest keys first, or nothing if there were too few recent commands.
     std::vector<HotKey> list(Instant now) const;
     uint64_t highest_percent(Instant now) const;
 
@@ -37,8 +37,8 @@ private:
         uint64_t hash = 0;
         std::string name{};
         bool is_tag = false;
-        uint64_t count = 0, error = 0;  // the error is what it took over from another
-        uint64_t sample = 0;            // the last one that named it
+        uint64_t count = 0, error = 0;  // `error` is the count inherited from an evicted key
+        uint64_t sample = 0;            // the last sample that contained this key
     };
     void count(std::string_view name, bool is_tag, uint64_t weight);
     int halvings_until(Instant now) const;

@@ -12,16 +12,16 @@ namespace asterias::replica {
 namespace {
 
 constexpr Duration kLookInterval = milliseconds(40), kDoubtInterval = milliseconds(200);
-// The waiting steps of a dead coordinator take their locks one after the other.
+// A suspect coordinator gets a short timeout, because its queued steps take their locks one by one.
 constexpr Duration kSuspectedFor = seconds(3), kSuspectedPatience = kLookInterval;
 
-// A command alone finds out while it runs whether it meets a lock (PagedView::mind).
+// A command outside a transaction detects locks on unnamed keys while it runs (PagedView::mind).
 bool touches_any_key(const kv::Command& command) {
     return command.flushes() || catalogue::withdraws_keys(command) ||
            (Locks::is_first_step(command) && kv::reads_unnamed_keys(command));
 }
 
-// A backup view is frozen when it is opened. A hold waits for the same.
+// Opening a backup view or starting a hold waits for locks like a read of all keys.
 bool reads_all_keys(const kv::Command& command) {
     return command.op == kv::Op::Backup ? kv::is_backup_step(command, kv::ViewStep::Open) ||
                                               kv::is_backup_step(command, kv::CutStep::Hold)
@@ -64,7 +64,7 @@ Need Locks::need_of(Incoming& request, bool is_drained) const {
     return Need::Lock;
 }
 
-// A command that is past its deadline goes on to be refused.
+// A command that is past its deadline stops waiting, so that it can be refused.
 bool Locks::may_go_on(Need need, const Incoming& request, bool is_drained) const {
     const txn::Ledger& now = ledger();
     if (group_.now() > request.deadline) return true;
@@ -96,7 +96,7 @@ std::optional<kv::Evaluation> Locks::evaluate(const kv::Command& command,
         all.resize(std::min(all.size(), kListedMax));
         return answer(kv::Reply::bulk(txn::encode(all)));
     }
-    // The result of a named request belongs where its first key is.
+    // The result of a request with an id must be stored in the group that owns its first key.
     const bool has_left = boundary.closed || boundary.retired_at ||
                           (!step->first_key.empty() && boundary.fences(step->first_key[0].view()));
     if (step->what == Commit && has_left && !ledger().intent(step->id))
@@ -149,11 +149,11 @@ void Locks::tick() {
         if (now < times.last + (is_suspected ? kSuspectedPatience : kPatience) ||
             now < times.next_doubt)
             continue;
-        // A decision that is only proposed may yet be lost, so no participant may learn of it.
+        // An uncommitted decision may still be lost, so no participant may learn of it.
         if (!one.anchor && !applier_.ledger().is_committed(one.id) &&
             !MUTANT(transaction_proposed_decision_told))
             continue;
-        // Only once: the transaction may stay because its anchor is away.
+        // Suspect the coordinator only once, since the delay may be due to the anchor group.
         if (!is_suspected && one.anchor && times.next_doubt == Instant()) suspect(one.id.node);
         times.next_doubt = now + kDoubtInterval;
         group_.parts.host.on_doubt(group_.id(), one);

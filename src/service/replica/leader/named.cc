@@ -14,7 +14,7 @@ constexpr std::string_view kLaterRequestDone =
     "UNKNOWN a later request with this client id has already taken effect, and the result of this "
     "one is no longer known. Send only one request at a time with a client id";
 
-// A numbered request replaces the result before it, but each Idempotency-Key leaves its own.
+// Only results of an Idempotency-Key expire. A numbered request overwrites the previous result.
 int64_t result_deadline(const kv::Command& command, const kv::Context& context) {
     const bool keyed = command.request.sequence & execute::kFingerprint;
     return keyed && context.level != kv::Level::Strings ? context.now_ms + execute::kKeyLifeMs : 0;

@@ -16,14 +16,14 @@ struct PendingWrite {
     session::SessionId session;
     uint64_t sequence;
     kv::Reply reply;
-    bool overtaken = false;  // higher numbers of its session may stand before it
+    bool overtaken = false;  // later requests of the session may precede this one in the log
     std::vector<kv::Published> published{};
 };
 struct PendingRead {
     Origin origin;
     LogIndex depends_on;
     kv::Reply reply;
-    bool needs_quorum = true;  // also in the mode `async`
+    bool needs_quorum = true;  // the read waits for a quorum even in the mode `async`
 };
 struct PendingSpan {  // a read of all keys
     Incoming request;
@@ -31,27 +31,27 @@ struct PendingSpan {  // a read of all keys
     Instant began;
     int64_t asked_ms = 0;
 };
-struct Round {  // one evaluation of the queue; becomes one entry
+struct Round {
     session::Effects effects;
     std::vector<PendingWrite> writes;
     std::vector<PendingRead> reads;
     std::vector<PendingSpan> spans;
     feed::Events events;
-    LogIndex index;                          // of the entry
-    uint64_t commands = 0;                   // that write
-    size_t bytes = 0;                        // the entry is no larger
-    size_t read_bytes = 0, write_bytes = 0;  // of the replies
-    uint64_t work = 0;                       // bytes touched, or what takes as long
-    bool has_overtaken = false;              // among its writes
-    bool needs_quorum = false;               // one of its writes, also in the mode `async`
+    LogIndex index;                          // the index of the round's log entry
+    uint64_t commands = 0;                   // the number of write commands
+    size_t bytes = 0;                        // an upper bound on the entry's size
+    size_t read_bytes = 0, write_bytes = 0;  // the sizes of the replies
+    uint64_t work = 0;                       // the cost of evaluation, in bytes touched
+    bool has_overtaken = false;              // some write is marked `overtaken`
+    bool needs_quorum = false;               // some write needs a quorum even in the mode `async`
     bool full = false;  // the next command has to wait until proposals are applied
     kv::Revision revision() const { return kv::revision_of(index, commands); }
 };
-// What a write takes in an entry beside its key and record, at most.
+// The most bytes that a write takes in an entry, in addition to its key and record.
 inline constexpr size_t kWriteBytes = 12;
 
-// A read has taken these engine keys for expired at `now_ms`. It is answered
-// with `reply` when their deletion is in the log.
+// Called when a read has found the engine keys `expired` to be expired at `now_ms`. The read is
+// answered with `reply` once their deletion is in the log.
 using AnswerExpired = std::function<void(Incoming request, const std::vector<Bytes>& expired,
                                          int64_t now_ms, kv::Reply reply)>;
 

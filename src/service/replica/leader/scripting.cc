@@ -6,11 +6,11 @@
 namespace asterias::replica {
 namespace {
 
-constexpr size_t kIdleInterpretersMost = 3;  // one for the loop, and one for each long command
+constexpr size_t kIdleInterpretersMost = 3;  // one for the shard and one per long command
 constexpr size_t kCountedChannelsMost = 64;
 constexpr Duration kTimeoutRemembered = seconds(300);
 
-// The boundary may name a new keyspace that the catalogue of this node does not have yet.
+// `bounds` may name a new keyspace that is not yet in this node's catalogue.
 bool has_all_keys_with(std::string_view prefix, KeyspaceId own, const catalogue::Boundary& bounds,
                        const catalogue::Catalogue* known) {
     const bool decides_keyspace = catalogue::prefix_of(prefix).has_value();
@@ -91,7 +91,7 @@ void Scripting::write_log(const kv::ScriptHost& host) {
     }
 }
 
-// Evaluations on other threads may be reading the present map.
+// Copies the map, because evaluations on other threads may be reading the current one.
 void Scripting::remember_places(const kv::ScanPlaces& places) {
     kv::ScanPlaces next = places_ ? *places_ : kv::ScanPlaces();
     for (const auto& place : places)

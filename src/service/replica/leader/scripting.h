@@ -1,6 +1,6 @@
-// service/replica/leader/scripting.h: what a leader keeps for the scripts of its group: the Lua
-// states, the places of their scans, and the record of those that timed out. Threading: one shard.
-// A kv::ScriptHost that it has lent belongs to the thread of its evaluation until it is taken back.
+// service/replica/leader/scripting.h: a leader's state for scripts, namely the Lua interpreters,
+// the positions of scan cursors, and the time of the last script timeout. Threading: one shard. A
+// lent kv::ScriptHost belongs to the evaluating thread until take_back().
 #pragma once
 
 #include <deque>
@@ -16,7 +16,7 @@ class Scripting {
 public:
     explicit Scripting(Group& group) : group_(group) {}
 
-    // Lends a host for as long as it lives. Its time is added to `work`.
+    // Borrows a ScriptHost for the lifetime of this object, and adds the time used to `work`.
     class OnLoop {
     public:
         OnLoop(Scripting& lender, const kv::Command& command, const catalogue::Boundary& bounds,
@@ -36,14 +36,14 @@ public:
         uint64_t& work_;
     };
 
-    // Null if the command has no scripts.
+    // Returns null if the command has no scripts.
     std::unique_ptr<kv::ScriptHost> lend(const kv::Command& command,
                                          const catalogue::Boundary& bounds, bool on_loop);
-    // `is_done`: the evaluation has come to its end, and is not made again elsewhere.
+    // `is_done` means that the evaluation has finished and will not be repeated on another thread.
     void take_back(kv::ScriptHost& host, bool is_done);
     void lose();
 
-    // In the last minutes.
+    // Whether a script has timed out in the last five minutes.
     bool has_timed_out() const;
 
 private:
@@ -53,9 +53,9 @@ private:
     Group& group_;
     std::vector<std::shared_ptr<kv::Interpreters>> idle_;
     std::shared_ptr<const kv::ScanPlaces> places_;
-    std::deque<uint64_t> cursors_;  // of the places, the oldest first
-    // The subscribers of the channels that the last script on the loop has published to. Another
-    // thread cannot count them.
+    std::deque<uint64_t> cursors_;  // the keys of places_, oldest first
+    // The subscriber counts of the channels to which the last script on the shard published. They
+    // are cached because other threads cannot count subscribers.
     std::map<Bytes, uint64_t> listeners_;
     std::optional<Instant> timed_out_at_;
     Instant logged_since_;

@@ -7,12 +7,12 @@
 namespace asterias::replica {
 namespace {
 
-constexpr uint64_t kFindWork = 512, kPairWork = 64;           // in the overlay
-constexpr uint64_t kReadWork = 2048, kScannedPairWork = 256;  // in the engine
-// Of one read of the engine. It reads ahead, because the next command often goes on from there.
+constexpr uint64_t kFindWork = 512, kPairWork = 64;           // costs in the overlay
+constexpr uint64_t kReadWork = 2048, kScannedPairWork = 256;  // costs in the engine
+// Bounds on one engine scan. A scan reads ahead, because the next command often continues there.
 constexpr size_t kScannedLeast = 32, kScannedMost = 1024, kScannedBytesMost = 256 * 1024;
-// To leave the shard costs a copy of all unwritten changes. So a command that reads at least so
-// many records in a row, as the consumers of a backlog do, fetches for the next commands, too.
+// Leaving the shard means copying all unwritten changes. So a command that reads at least kRunLeast
+// consecutive records, as consumers of a backlog do, also prefetches for the next commands.
 constexpr size_t kRunLeast = 16, kRunFactor = 32;
 constexpr port::ScanLimit kRunMost{.entries = 4096, .bytes = 1024 * 1024};
 
@@ -74,8 +74,6 @@ std::vector<kv::Pair> PagedView::range(const Bytes& from, const Bytes& to, size_
     return std::move(reading.found);
 }
 
-// --- on the shard --------------------------------------------------------------------------------
-
 void LiveView::expect(uint64_t bytes) {
     if (work_ + bytes > kWorkMax) throw kv::MustWait{.is_long = true};
     work_ += bytes;
@@ -95,7 +93,7 @@ std::optional<Bytes> LiveView::get(const Bytes& key) {
         return std::nullopt;
     }
     auto* value = std::get_if<Bytes>(&got);
-    if (!value) throw kv::MustWait{};  // damage is reported where it may wait
+    if (!value) throw kv::MustWait{};  // the retry, which may block, reports the damage
     if (value->size() > kRememberedBytesMax) expect(value->size());
     return std::move(*value);
 }
@@ -111,14 +109,12 @@ std::vector<port::KeyValue> LiveView::scan(const Pages::Reading& reading, port::
     return std::move(*pairs);
 }
 
-// --- on another thread ---------------------------------------------------------------------------
-
 std::optional<Bytes> FrozenView::get(const Bytes& key) {
     if (is_new(key)) return std::nullopt;
     if (auto known = frozen_.pages.find(key.view())) return shown(std::move(*known));
     auto got = engine_.get(key.view());
     if (!got) throw Damaged{got.error()};
-    // The first are kept: a command that reads more single records would not meet them again.
+    // Cache only the first records. A command that reads more is unlikely to read them again.
     constexpr size_t kKeptMost = 256 * 1024;
     const kv::Write write{key, got->value_or(Bytes())};
     if (frozen_.pages.bytes() + write.record.size() < kKeptMost) {

@@ -13,13 +13,13 @@ Counter& lost_writes_of(Group& group) {
 
 void FailoverWatch::on_role(const raft::RoleChange& change,
                             const std::vector<Acknowledged>& uncommitted) {
-    lost_writes_of(group_);  // an alert sees a rise only if the counter was there before
+    lost_writes_of(group_);  // create the counter early, so that an alert sees its first increase
     in_doubt_.insert(in_doubt_.end(), uncommitted.begin(), uncommitted.end());
     if (change.leader) leader_before_ = std::exchange(leader_, change.leader);
 }
 
-// Terms never fall along a log, so an entry of a later term ends all of earlier terms behind it.
-// Those that a snapshot has covered are not counted: they may have survived.
+// Terms never decrease along a log, so a committed entry rules out older terms at or after its
+// index. Writes that a snapshot covers are not counted as lost, since they may have survived.
 void FailoverWatch::on_committed(const wire::Entry& entry) {
     uint64_t lost = 0;
     for (; !in_doubt_.empty(); in_doubt_.pop_front()) {
@@ -35,8 +35,8 @@ void FailoverWatch::on_committed(const wire::Entry& entry) {
                     std::to_string(lost) + " writes that this node had acknowledged alone");
 }
 
-// A leader whose disk stalls may hand over before it is ready, and its heir reports nothing. So the
-// report stands from the election on, and becomes exact once the earlier terms are applied.
+// A leader with a stalled disk may hand over before it is ready, and its successor reports nothing.
+// So the failover is reported at the election, and corrected once the earlier terms are applied.
 void FailoverWatch::on_lead(HybridTime last_label) {
     const Term term = group_.core->term();
     if (reported_in_ == term) return;

@@ -1,5 +1,5 @@
-// service/replica/modes/position.h: the question by which a replica learns how far behind it is. It
-// is a linearizable read, so its answer stands on an entry that has every acknowledged write.
+// service/replica/modes/position.h: the request with which a replica measures its lag. It is a
+// linearizable read, so its reply refers to an entry that includes every acknowledged write.
 #pragma once
 
 #include <deque>
@@ -19,13 +19,12 @@ inline bool asks_position(const kv::Command& command) {
     return command.op == kv::Op::Call && command.number == kv::kPositionCall;
 }
 
-// The writes of clients in the latest entries of one leadership.
+// Counts the client writes in the latest entries of the current leader's term.
 class WriteTally {
 public:
-    // Requires: the indexes rise.
+    // Requires: `entry` increases from call to call.
     void note(LogIndex entry, uint64_t writes);
-    // The reply to the question: the writes in all entries behind the asker's, or nil if they are
-    // not known.
+    // Returns the number of writes after the asking replica's index, or nil if it is not known.
     kv::Reply answer(const kv::Command& question) const;
 
 private:

@@ -1,13 +1,12 @@
-// service/replica/snapshot/new_copies.h: sees to it that the making of a copy ends, however large
-// and busy the group is. A copy is being made on a learner, and on a peer that gets a snapshot.
+// service/replica/snapshot/new_copies.h: ensures that a new replica catches up, however large and
+// busy the group is. A replica counts as new if it is a learner or is receiving a snapshot.
 //
-// 1. The log behind the copy's place is kept on disk for as long as the copy advances.
-// 2. A learner that does not gain on the leader, or for which the log has grown to kPacedLogs times
-//    its bound, paces the writers: the log grows by half of what the copy takes in. Commands
+// 1. The log after the new replica's position is kept on disk for as long as the replica advances.
+// 2. Writes are throttled if a learner does not gain on the leader, or if its log reaches
+//    kPacedLogs times the limit. The log then grows by half of what the learner receives. Commands
 //    are still evaluated three times a second.
-// 3. A copy that stands still paces nothing. After SnapshotPace::give_up_after it keeps nothing.
-// 4. A voter paces nothing. If it falls further behind after its snapshot, it is a peer like
-//    others.
+// 3. A stalled replica throttles nothing. After SnapshotPace::give_up_after, no log is kept for it.
+// 4. A voter never throttles writes. If its lag grows after a snapshot, it becomes a normal peer.
 // Threading: one shard.
 #pragma once
 
@@ -26,20 +25,20 @@ public:
         : group_(group), log_(log), snapshots_(snapshots) {}
 
     void tick();
-    // The entries behind this one are needed.
+    // Returns the index after which the log must be kept for new replicas.
     std::optional<LogIndex> kept() const;
-    // No command is to be evaluated now. Only a tick ends that.
+    // Whether evaluation must pause for a new replica. Only tick() ends the pause.
     bool holds_writers() const { return log_.total() > allowed_total_; }
 
 private:
     struct Copy {
-        LogIndex place;       // it has, or is being sent, all up to here
-        uint64_t staged = 0;  // bytes of its snapshot
+        LogIndex place;       // the replica has, or is being sent, everything up to this index
+        uint64_t staged = 0;  // snapshot bytes received so far
         Instant advanced, next_look;
         uint64_t lag_at_look = UINT64_MAX, least_lag = UINT64_MAX;  // in bytes
-        std::optional<uint64_t> allowed_total{};                    // of the log, if it paces
+        std::optional<uint64_t> allowed_total{};                    // the log's cap while throttled
     };
-    // False: no copy is being made there.
+    // Returns false if the peer is not a new replica.
     bool follow(Copy& copy, const raft::Status::Peer& peer);
     void advance(Copy& copy, uint64_t bytes);
     void pace(Copy& copy, const raft::Status::Peer& peer, bool has_snapshot);
