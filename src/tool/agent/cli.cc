@@ -1,4 +1,3 @@
-// The options of asterias agent and asterias peers.
 #include "client/options.h"
 #include "tool/agent/options.h"
 

@@ -12,7 +12,7 @@
 namespace asterias::agent {
 namespace {
 
-// In a process group of its own, and with its output in the agent's log.
+// Starts the command in its own process group, with its output going to the agent's log.
 Result<pid_t> spawn_shell(std::string command, Words variables, int input) {
     std::vector<char*> environment;
     for (char** each = environ; *each; ++each)

@@ -34,8 +34,8 @@ names::Ip ip_of(const port::Address& address) {
     return names::Ip::parse(address.host).value_or(names::Ip{});
 }
 
-// The address from which the first reachable seed is reached. Loopback comes last, since a machine
-// often has its own name there.
+// Returns the local address that routes to the first reachable seed. Loopback seeds are tried last,
+// since a machine's own name often resolves to loopback.
 Result<std::string> own_host(std::vector<port::Address> seeds) {
     std::ranges::partition(seeds, [](auto& seed) { return !ip_of(seed).is_loopback(); });
     for (const port::Address& seed : seeds)
@@ -110,7 +110,7 @@ bool is_own_file(const std::string& path) {
     if (::lstat(path.c_str(), &file) != 0 ||
         ::stat(path.substr(0, path.rfind('/') + 1).c_str(), &folder) != 0)
         return false;
-    // Elsewhere the owner proves nothing, and some file systems give all files the same one.
+    // Check the owner only in sticky directories, since some file systems give all files one owner.
     const bool is_foreign = (folder.st_mode & S_ISVTX) != 0 && file.st_uid != ::geteuid();
     return S_ISREG(file.st_mode) && file.st_nlink == 1 && !is_foreign;
 }

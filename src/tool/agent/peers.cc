@@ -14,9 +14,9 @@
 namespace asterias::agent {
 namespace {
 
-// An event or a walker goes on after the reply, and its cost is only known then.
+// An event or a walker keeps spreading after the reply, so its cost is read after this delay.
 constexpr Duration kSettleTime = seconds(2);
-constexpr size_t kInputBytesMost = 32 * 1024 * 1024;  // the agent names the real limit
+constexpr size_t kInputBytesMost = 32 * 1024 * 1024;  // the agent enforces the real limit
 
 using Rows = std::vector<std::vector<std::string>>;
 

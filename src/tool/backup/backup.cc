@@ -25,12 +25,12 @@ namespace asterias::app {
 namespace {
 
 constexpr Duration kBetweenRenewals = seconds(3);
-// A leader that is slow to read gets so many times as long for its clients.
+// After each read, the backup pauses for this multiple of the leader's time, to let clients run.
 constexpr int kRestFactor = 2;
-// Each try that fails doubles it, up to kv::kHoldMillisMax.
+// How long writes may be paused. Each failed attempt doubles this time, up to kv::kHoldMillisMax.
 constexpr Duration kFirstHold = milliseconds(500);
 
-// Renews the leases of views from a thread of its own, however long a disk or an upload takes.
+// Renews the leases of views on its own thread, so that a slow disk or upload cannot delay them.
 class Leases {
 public:
     explicit Leases(Link link) : link_(std::move(link)) {}
@@ -75,8 +75,8 @@ struct FrozenKeyspace {
 struct Unsaved {
     const FrozenView* view;
     std::deque<kv::Item> items{};
-    std::optional<std::string> cursor = "";  // none at the end
-    std::string away{};                      // as in the last slice
+    std::optional<std::string> cursor = "";  // nullopt after the last slice
+    std::string away{};                      // Slice::away of the last slice
 };
 
 uint64_t sequence_of(const kv::Item& result) {
@@ -122,7 +122,7 @@ public:
 private:
     Result<> leave_out(const LiveKeyspace& keyspace, const Error& why) {
         const std::string& name = keyspace.settings.name;
-        // The others are needed most when one keyspace has lost its majority.
+        // If one keyspace has lost its majority, the backup must still save the others.
         const bool own =
             why.code == Errc::NotFound || why.code == Errc::AlreadyExists ||
             (why.code == Errc::Timeout && errors::is(why.context, errors::ClusterDown));
@@ -139,7 +139,7 @@ private:
             leases_.drop(view);
             commands.push_back(view.command(kv::ViewStep::Close));
         }
-        if (!commands.empty()) std::ignore = closer_.ask_all(std::move(commands));  // or they end
+        if (!commands.empty()) std::ignore = closer_.ask_all(std::move(commands));  // best effort
     }
 
     void close_all() {
@@ -154,8 +154,8 @@ private:
         return fail(Errc::AlreadyExists, "the restore of " + view.restoring + " is not finished");
     }
 
-    // A ring has no moment and no view. It is saved even if its own group has no majority, which
-    // alone knows of an unfinished restore.
+    // A ring keyspace has no consistent view, so this only checks for an unfinished restore. Only
+    // the ring's own group knows of a restore, and the ring is saved even if that group is down.
     Result<> check_ring(const LiveKeyspace& ring) {
         FrozenView view = FrozenView::of(ring.groups.front());
         const auto reply = closer_.ask(view.command(kv::ViewStep::Open));
@@ -164,7 +164,7 @@ private:
         return check(view);
     }
 
-    // Each group at a moment of its own.
+    // Opens a view of each group separately, so the views may be from different moments.
     Result<> freeze(FrozenKeyspace& keyspace) {
         if (keyspace.live.settings.is_ring()) return check_ring(keyspace.live);
         for (const LiveGroup& group : keyspace.live.groups) {
@@ -178,8 +178,8 @@ private:
         return {};
     }
 
-    // Replaces the views by those of one moment. All groups have just answered, so writers do not
-    // wait for one that is down. Errors: Cancelled.
+    // Replaces the views by views from a single moment. All groups have just answered, so writers
+    // will not wait for a group that is down. Errors: Cancelled.
     Result<> cut() {
         std::vector<FrozenView> views;
         for (const FrozenKeyspace& keyspace : frozen_)
@@ -190,7 +190,7 @@ private:
         const auto mark = [this] { return wal_.mark(hold_ / 2); };
         if (auto opened = open_at_one_moment(cluster_.link(), views, hold_, mark); !opened) {
             hold_ = std::min<Duration>(2 * hold_, milliseconds(kv::kHoldMillisMax));
-            // Two backups that have met must not meet again.
+            // A random pause keeps two concurrent backups from colliding again.
             std::this_thread::sleep_for(milliseconds(std::random_device()() % 100));
             return opened;
         }
@@ -204,8 +204,8 @@ private:
         return {};
     }
 
-    // Each key is in exactly one view if no keyspace is on its way, the catalogue stays the same,
-    // and no group has handed its slots over. Errors: Cancelled if another try may succeed.
+    // Each key is in exactly one view if no keyspace is being created or dropped, and neither the
+    // catalogue nor a group's slots change. Errors: Cancelled if a retry may succeed.
     Result<> try_to_freeze_all() {
         const auto all = TRY(cluster_.keyspaces());
         if (const auto busy = std::ranges::find(all, false, &LiveKeyspace::serves);
@@ -240,7 +240,7 @@ private:
             const std::string& why = frozen.error().context;
             if (attempt > 1 && std::exchange(told, why) != why)
                 caller_.tell("waiting, because " + why);
-            // A keyspace that is down has used up the time, but must not cost the others a try.
+            // A keyspace that is down may use up the timeout, so always allow kAttemptsMax tries.
             if (!patience.pause() && attempt >= kAttemptsMax)
                 return fail(
                     Errc::Timeout,
@@ -255,7 +255,7 @@ private:
         return {};
     }
 
-    // Returns the name of a keyspace that has lost a view. A new view would be of another moment.
+    // Returns the name of a keyspace that lost a view, if any. A new view would be inconsistent.
     Result<std::optional<std::string>> save_all() {
         manifest_.keyspaces.clear();
         for (FrozenKeyspace& keyspace : frozen_) {
@@ -282,7 +282,7 @@ private:
         return {};
     }
 
-    // A key whose elements go on in the next slice comes again there.
+    // If a key's elements continue in the next slice, that slice repeats the key.
     Result<> save_ring(const LiveKeyspace& ring) {
         const FrozenView view = FrozenView::of(ring.groups.front());
         Bytes key;
@@ -298,7 +298,7 @@ private:
         return {};
     }
 
-    // The groups give one sequence of items, as a single group would.
+    // Merges the items of all groups into one sequence, as if they came from a single group.
     Result<> save_views(const FrozenKeyspace& keyspace) {
         std::vector<Unsaved> groups;
         groups.reserve(keyspace.views.size());
@@ -315,7 +315,7 @@ private:
         return {};
     }
 
-    // Of each client, the result with the highest sequence number in any group.
+    // Saves, for each client, the result with the highest sequence number in any group.
     Result<> save_results(std::vector<Unsaved>& groups) {
         std::multimap<Bytes, Unsaved*> by_client;
         const auto enter = [&](Unsaved& group) -> Result<> {
@@ -338,7 +338,7 @@ private:
         return {};
     }
 
-    // Reads the next slice if it is needed.
+    // Returns whether the group has another item, and reads the next slice if necessary.
     Result<bool> has_item(Unsaved& group) {
         while (group.items.empty() && group.cursor) {
             auto slice = TRY(cluster_.read(*group.view, *group.cursor));
@@ -382,7 +382,7 @@ private:
     Link closer_{cluster_.link().impatient_twin()};
     Duration hold_ = kFirstHold;
     std::vector<FrozenKeyspace> frozen_;  // the first one is `default`
-    archive::Keyspace saved_;             // the one that is being read
+    archive::Keyspace saved_;             // the keyspace that is being read
     archive::Chunker chunker_;
     uint64_t keys_before_ = 0;
     std::optional<Progress> progress_;
@@ -392,7 +392,7 @@ private:
 }  // namespace
 
 Result<int> take_backup(const BackupOptions& options, const Caller& caller) {
-    // A wrong name is reported without a cluster, too.
+    // Check the target first, so that a wrong name is reported even if the cluster is down.
     TRY(open_store(options.target, seconds(options.store_timeout_s)));
     auto link = Link::open(options.link, caller);
     if (!link) return link.error();

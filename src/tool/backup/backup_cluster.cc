@@ -8,7 +8,7 @@
 namespace asterias::app {
 namespace {
 using Clock = std::chrono::steady_clock;
-constexpr int kHttpAttempts = 5;  // while the Redis port of the same node answers
+constexpr int kHttpAttempts = 5;  // the HTTP tries on a node whose Redis port answers
 
 uint64_t number_of(const std::string& text) { return std::strtoull(text.c_str(), nullptr, 10); }
 
@@ -25,7 +25,7 @@ std::vector<LiveGroup> groups_of(const LiveKeyspace& keyspace, const json::Value
     return groups;
 }
 
-// Earlier versions list no mode. Excused nodes belong to this cluster, and are left out.
+// Earlier versions list no mode. Excused nodes are not saved, as they are specific to this cluster.
 void take_mode(const json::Value& listed, archive::Keyspace& saved) {
     if (listed.has("mode")) saved.mode = listed.string("mode");
     if (listed.has("consistency") && listed.string("consistency") != "default")
@@ -71,13 +71,13 @@ Result<port::Address> BackupCluster::named_http_port() {
     const port::Address given = TRY(port::Address::parse(options_.http));
     const auto found = http_port_at(given);
     if (found) named_http_port_ = *found;
-    return found.value_or(given);  // the request to a silent port reports why
+    return found.value_or(given);  // a request to a dead port reports the error later
 }
 
 Result<HttpAnswer> BackupCluster::ask_http(const char* method, const std::string& path) {
     int failures = 0;
     for (const Patience patience(options_);;) {
-        // This also moves the link to a node that is up.
+        // This request also moves the link to a node that is up.
         const auto port = TRY(demand({"CONFIG", "GET", "http-port"}, 2));
         port::Address address = link_.address();
         address.port = static_cast<uint16_t>(number_of(port.items[1].text.str()));
@@ -130,7 +130,7 @@ Result<uint64_t> BackupCluster::nodes() {
 }
 
 Result<std::vector<LiveKeyspace>> BackupCluster::keyspaces() {
-    TRY(nodes());  // checks that it is the right cluster
+    TRY(nodes());  // checks that the HTTP port belongs to the same cluster
     const json::Value page = TRY(get("/v1/keyspace"));
     std::vector<LiveKeyspace> all;
     for (const json::Value& one : page.array("keyspaces")) {
@@ -167,7 +167,7 @@ Result<std::map<std::string, std::string>> BackupCluster::settings() {
 }
 
 Result<resp::Value> BackupCluster::demand(Link::Command command, size_t items) {
-    // The last word may be longer than the port takes one.
+    // Split the last argument if it is longer than the port accepts.
     const size_t most = std::max(link_.cluster().value_bytes_max, link_.cluster().key_bytes_max);
     if (command.back().size() > most) {
         const std::string whole = std::move(command.back());
@@ -192,7 +192,7 @@ Result<FrozenView> BackupCluster::freeze(const LiveGroup& group) {
 Result<BackupCluster::Slice> BackupCluster::read(const FrozenView& view,
                                                  const std::string& cursor) {
     const auto reply = TRY(demand(view.command(kv::ViewStep::Read, cursor), 4));
-    // A late copy of the command may have opened a view with this number at a later leader.
+    // A delayed duplicate of Open may have created a view with this number on a newer leader.
     if (static_cast<uint64_t>(reply.items[3].integer) != view.index)
         return fail(Errc::Cancelled, std::string(kv::kNoView));
     auto items = kv::decode_items(reply.items[1].text);

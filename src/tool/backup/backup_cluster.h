@@ -1,5 +1,5 @@
-// tool/backup/backup_cluster.h: a cluster, as backup and restore see it. Data goes through the
-// Redis port, and keyspaces and settings through the HTTP port of the same node. Errors: those of
+// tool/backup/backup_cluster.h: the cluster client for backup and restore. Data goes through the
+// Redis port, and keyspaces and settings through the HTTP port of the same node. Errors: as for
 // Link. Threading: one thread.
 #pragma once
 
@@ -18,17 +18,17 @@ namespace asterias::app {
 // The group of a keyspace or of a partition.
 struct LiveGroup {
     std::string id, generation;
-    kv::Slots slots{};  // none: it is that of a divided `default`, which keeps the scripts
+    kv::Slots slots{};  // empty for the group that keeps the scripts of a partitioned `default`
 };
 
 struct LiveKeyspace {
-    archive::Keyspace settings;  // with its name, and without content
+    archive::Keyspace settings;  // the name and settings, without content
     std::string id, generation, state;
     bool settled = false;
-    bool knows_cuts = false;          // the cluster does (core/store/items.h)
+    bool knows_cuts = false;          // the cluster supports cuts (core/store/items.h)
     std::vector<LiveGroup> groups{};  // ascending by slot
 
-    // Also while its partitions change.
+    // A keyspace also serves requests while its partitions change.
     bool serves() const { return settled || state.starts_with("serving, "); }
 };
 
@@ -36,11 +36,11 @@ struct LiveKeyspace {
 struct FrozenView {
     LiveGroup group;
     std::string number;
-    uint64_t index = 0, keys = 0;  // the keys are estimated
+    uint64_t index = 0, keys = 0;  // `keys` is an estimate
     std::string restoring{};       // the label of an unfinished restore
-    bool has_moved = false;        // other groups serve the slots of this one
+    bool has_moved = false;        // this group's slots have moved to other groups
 
-    // With a new number, and not yet open.
+    // Returns a view with a new number, which is not open yet.
     static FrozenView of(const LiveGroup& group);
     Result<> note_opened(const resp::Value& reply);
     template <typename Step>
@@ -61,32 +61,32 @@ public:
     Link& link() { return link_; }
     std::string id() const { return link_.cluster().id.substr(link_.cluster().id.find(':') + 1); }
 
-    // The first one is `default`.
+    // Returns all keyspaces, with `default` first.
     Result<std::vector<LiveKeyspace>> keyspaces();
     Result<uint64_t> nodes();
     Result<std::map<std::string, std::string>> settings();
-    // A POST that may be repeated. Returns why it was refused, or an empty text.
+    // Sends an idempotent POST. Returns the reason if it was refused, or an empty string.
     Result<std::string> order(const std::string& path);
-    // Of fencing tokens, or 0 if none has begun or the node is of an earlier version.
+    // Returns the era of fencing tokens, or 0 if none has begun or the node is too old.
     Result<uint64_t> era();
-    // Ends all leases and fencing tokens, and returns the new era. It is later than `after`, unless
-    // the node is of an earlier version.
+    // Invalidates all leases and fencing tokens, and returns the new era. The era is greater than
+    // `after`, unless the node runs an earlier version.
     Result<uint64_t> begin_era(uint64_t after);
 
     struct Slice {
-        std::string next;  // empty at the end
+        std::string next;  // the next cursor, or empty at the end
         std::vector<kv::Item> items;
         uint64_t bytes = 0;
-        Duration took{};     // the leader
-        std::string away{};  // of a ring: the nodes whose copies were not read
+        Duration took{};     // the leader's time for the read
+        std::string away{};  // for a ring, the nodes whose replicas were not read
     };
-    // Errors of the following: NotFound if the group is gone; Cancelled if the view is lost.
+    // The next calls fail with NotFound if the group is gone, and Cancelled if the view is lost.
     Result<FrozenView> freeze(const LiveGroup& group);
     Result<Slice> read(const FrozenView& view, const std::string& cursor);
     Result<> close(const FrozenView& view);
     Result<bool> has_keys(const LiveGroup& group);
     Result<catalogue::Restoring> step(const LiveGroup& group, const catalogue::RestoreStep& step);
-    // Merges items into a keyspace of the mode `ap`. The first is a key.
+    // Merges items into a keyspace of the mode `ap`. The first item must be a key.
     Result<> load_ring(const LiveGroup& group, const Bytes& items);
 
 private:
@@ -101,11 +101,11 @@ private:
     std::optional<port::Address> named_http_port_;
 };
 
-// Spreads work evenly. Time that was lost is not made up for by a burst.
+// A rate limiter that does not make up for lost time with a burst.
 class Pace {
 public:
     explicit Pace(uint64_t rate) : rate_(rate) {}
-    // Waits until these bytes are due, and for `least`; not at all if the rate is 0.
+    // Sleeps as long as the rate requires for `bytes`, and at least `least`. Rate 0 never sleeps.
     void rest(uint64_t bytes, Duration least = {});
 
 private:
@@ -113,7 +113,7 @@ private:
     std::chrono::steady_clock::time_point last_ = std::chrono::steady_clock::now();
 };
 
-// A wait for something that takes at most --timeout.
+// Limits a polling loop to --timeout.
 class Patience {
 public:
     explicit Patience(const BackupOptions& options) : seconds_(options.link.timeout_s) {}

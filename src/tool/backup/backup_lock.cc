@@ -18,7 +18,7 @@ int64_t unix_seconds() {
     return std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
 }
 
-// Where a process ID has its meaning. Containers that follow each other may get the same name.
+// Names the host and its PID namespace. Successive containers may get the same name.
 std::string this_machine() {
     char host[256] = {};
     ::gethostname(host, sizeof host - 1);
@@ -27,7 +27,7 @@ std::string this_machine() {
     return host + ("-" + std::to_string(space.st_ino));
 }
 
-// What the name of a lock says.
+// The holder of a lock, parsed from the name of the lock file.
 struct Holder {
     std::string command;
     int64_t since = 0;
@@ -84,7 +84,7 @@ BackupLock::~BackupLock() {
     ::pthread_sigmask(SIG_SETMASK, &blocked_before_, nullptr);
 }
 
-// Each command writes its lock before it looks at the others, so at least one of two sees both.
+// Each command writes its lock before listing the others, so one of two racing commands sees both.
 Result<std::unique_ptr<BackupLock>> BackupLock::take(const BackupOptions& options,
                                                      const Caller& caller, Kind kind) {
     auto store = TRY(open_store(options.target, seconds(options.store_timeout_s)));
@@ -110,7 +110,7 @@ Result<> BackupLock::write() {
     return store_->flush();
 }
 
-// A listing without the own lock proves nothing about the others.
+// Lists the locks. A listing that lacks this command's own lock cannot be trusted.
 Result<Store::Sizes> BackupLock::list() {
     auto locks = TRY(store_->list("locks"));
     if (locks.contains(held_)) return locks;
@@ -118,7 +118,7 @@ Result<Store::Sizes> BackupLock::list() {
                               ". It was deleted, or the store is failing. Run the command again");
 }
 
-// A stale lock is deleted before this command goes on, so that a holder which lives notices it.
+// Stale locks are deleted before this command continues, so that a live holder notices the loss.
 Result<> BackupLock::exclude_others() {
     Store::Names stale;
     const auto locks = TRY(list());
@@ -161,7 +161,7 @@ void BackupLock::watch(const std::stop_token& stop) {
             const std::scoped_lock lock(mutex_);
             release();
             ::raise(signal);
-            ::_exit(128 + signal);  // the first process of a container survives that signal
+            ::_exit(128 + signal);  // PID 1 of a container ignores the raised signal
         }
         const std::unique_lock lock(mutex_, std::try_to_lock);
         if (!lock || !store_ || held_.empty() || unix_seconds() < written_at_ + kRenewalSeconds)

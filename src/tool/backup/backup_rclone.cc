@@ -1,8 +1,8 @@
-// A store behind rclone. To start that program and to connect takes long, so files travel in
-// batches, through a temporary directory.
+// A backup store that uses rclone. Starting rclone and connecting is slow, so files are transferred
+// in batches through a temporary directory.
 //
-// A server that restarts, or a proxy before it, may answer 404 to anything. So "not found" is never
-// believed: a file or folder is absent only if a listing has succeeded and lacks it.
+// A restarting server or its proxy may answer 404 to any request. So "not found" is never trusted.
+// A file or folder counts as absent only if a successful listing lacks it.
 #include <cstdio>
 #include <fcntl.h>
 #include <filesystem>
@@ -22,7 +22,7 @@ namespace {
 namespace fs = std::filesystem;
 constexpr uint64_t kBatchBytes = 128 * 1024 * 1024;
 constexpr std::string_view kScratchName = "asterias-rclone-";
-// For more files than these, to list their folders takes much longer than to ask for each.
+// For more files than this, listing their folders takes much longer than requesting each file.
 constexpr size_t kFewFiles = 16;
 
 void erase(const fs::path& path) {
@@ -30,14 +30,14 @@ void erase(const fs::path& path) {
     fs::remove_all(path, ignored);
 }
 
-// The result holds the lock, or is not valid.
+// Returns a descriptor that holds the lock, or an invalid descriptor if locking fails.
 runtime::Fd lock_directory(const fs::path& path) {
     runtime::Fd fd(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
     if (::flock(fd.get(), LOCK_EX | LOCK_NB) != 0) fd.reset();
     return fd;
 }
 
-// The temporary directories of commands that were killed. An empty one may be about to be locked.
+// Deletes the temporary directories of killed commands. An empty one may be new, so it is kept.
 void erase_abandoned(const fs::path& parent) {
     std::error_code error, ignored;
     for (fs::directory_iterator at(parent, error); !error && at != fs::end(at);
@@ -141,7 +141,7 @@ private:
         return ("\n" + TRY(local_->get("output")).str()).contains("\n" + folder + "/\n");
     }
 
-    // Before 1.63, --no-traverse with a list of files hangs for ever after a few errors.
+    // Before rclone 1.63, --no-traverse with a list of files hangs forever after a few errors.
     Result<bool> fetches_without_listing() {
         if (!version_) {
             TRY(run({"version"}, {}));
@@ -152,7 +152,7 @@ private:
         return *version_ >= std::pair(1, 63);
     }
 
-    // Leaves what rclone prints in the files `output` and `errors`.
+    // Runs rclone, and saves its stdout and stderr in the files `output` and `errors`.
     Result<> call(Names words, Names paths) {
         return run_rclone({std::move(words), std::move(paths), scratch_ + "output",
                            scratch_ + "errors", timeout_});
@@ -174,7 +174,7 @@ private:
         return {};
     }
 
-    const std::string remote_, scratch_;  // a name can be appended to both
+    const std::string remote_, scratch_;  // prefixes to which a file name can be appended
     const Duration timeout_;
     const runtime::Fd lock_;
     const std::unique_ptr<Store> local_;

@@ -78,7 +78,7 @@ private:
         if (!durable_) return file.flush();
         auto written = [&]() -> Result<> {
             if (existing == Existing::Keep) {
-                TRY(file.sync());  // takes long, so it comes before the look
+                TRY(file.sync());  // syncing is slow, so do it before the existence check
                 std::error_code error;
                 if (fs::exists(path, error)) return {};
                 if (error) return trouble(path, "read", error);

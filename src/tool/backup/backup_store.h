@@ -1,6 +1,6 @@
-// tool/backup/backup_store.h: where the files of backups lie: in a directory, or behind rclone.
-// Names are relative paths. Errors: Io or InvalidArgument, unless a function names others.
-// A store reports a file as absent only if it knows that. If it cannot tell, that is an error.
+// tool/backup/backup_store.h: stores the files of backups in a directory or through rclone. Names
+// are relative paths. Errors: Io or InvalidArgument, unless a function names others. A store
+// reports a file as absent only if that is certain, and returns an error otherwise.
 // Threading: one thread at a time.
 #pragma once
 
@@ -22,30 +22,30 @@ public:
     using Names = std::vector<std::string>;
     virtual ~Store() = default;
 
-    // All files below `folder`, which need not exist.
+    // Lists all files below `folder`, which need not exist.
     virtual Result<Sizes> list(const std::string& folder) = 0;
-    // Announces the next calls of get().
+    // Prefetches files for the next calls of get().
     virtual Result<> fetch(const Names&) { return {}; }
-    // Errors: NotFound, Corrupt (it is too large).
+    // Errors: NotFound, Corrupt (the file is too large).
     virtual Result<Bytes> get(const std::string& name) = 0;
-    // The file is stored by the next flush(). An interruption may leave a part of it.
+    // The file is stored by the next flush(). An interruption may leave a partial file.
     virtual Result<> put(const std::string& name, const Bytes& content) = 0;
     virtual Result<> flush() { return {}; }
-    // The file appears whole or not at all, and is stored when this returns. If it exists, it is
-    // kept as it is. After an error it may have been stored nevertheless.
+    // Stores the file atomically before returning. An existing file is left unchanged. The file may
+    // have been stored even if an error is returned.
     virtual Result<> publish(const std::string& name, const Bytes& content) = 0;
     virtual Result<> remove(const Names& names) = 0;
 };
 
-// The end of the name of a file that is being written.
+// The name suffix of a file that is being written.
 inline constexpr std::string_view kPartial = ".partial";
-// Ends with kPartial, and is random, because two backups may write the same file at the same time.
+// Returns a random suffix that ends with kPartial, since two backups may write one file at once.
 std::string partial_suffix();
 
 // `target` is a directory, or rclone:REMOTE:PATH. Nothing is created yet. `timeout` is for one call
 // of rclone.
 Result<std::unique_ptr<Store>> open_store(const std::string& target, Duration timeout);
-// Without `durable` nothing is synced.
+// Files are synced only if `durable` is set.
 std::unique_ptr<Store> directory_store(const std::string& path, bool durable);
 Result<std::unique_ptr<Store>> rclone_store(std::string remote, Duration timeout);
 

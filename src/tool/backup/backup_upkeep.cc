@@ -100,7 +100,7 @@ public:
         return whole && broken == 0;
     }
     const std::vector<std::string>& problems() const { return problems_; }
-    // A file of the backup directory is missing or damaged.
+    // Whether a file of the backup directory is missing or damaged.
     bool has_damage() const { return has_damage_; }
 
 private:
@@ -117,8 +117,8 @@ private:
     bool has_damage_ = false;
 };
 
-// Backups count for each cluster, so that those of a new, empty one do not push out the old data.
-// For the same reason, one that lacks a keyspace does not count.
+// Backups are counted per cluster, so that backups of a new, empty cluster do not push out old
+// data. For the same reason, a backup that lacks a keyspace is not counted.
 Result<std::vector<std::string>> too_old(BackupDirectory& directory, const BackupOptions& options) {
     const int64_t since_ms = (std::time(nullptr) - int64_t{options.keep_days} * 24 * 3600) * 1000;
     std::map<std::string, uint32_t> newer;

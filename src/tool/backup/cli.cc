@@ -1,4 +1,3 @@
-// The options of asterias backup and asterias restore.
 #include "base/units.h"
 #include "client/console/version.h"
 #include "proto/cli/command.h"

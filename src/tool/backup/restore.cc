@@ -1,6 +1,6 @@
-// asterias restore. All its state is in the groups (core/catalogue/restore.h). The first group,
-// that of `default` in a whole backup, is closed first and opened last. It is sealed before any
-// other opens: so a later run can tell a finished keyspace from one that clients have filled.
+// asterias restore. The groups store all its state (core/catalogue/restore.h). The first group,
+// `default` in a full restore, closes to clients first and opens last. It is sealed before any
+// other group opens, so a later run can tell a restored keyspace from one that clients filled.
 #include <cstdio>
 #include <ranges>
 #include <set>
@@ -38,20 +38,20 @@ std::optional<uint32_t> slot_of_item(const kv::Item& item) {
     return result ? result->slot : std::nullopt;
 }
 
-// A group that is filled. Its position counts the items that belong to it.
+// A group that is being restored. `state.position` counts only the items of this group.
 struct Target {
     LiveGroup group;
     catalogue::Restoring state{};
-    uint64_t passed = 0;  // of those items, in the chunks before the present one
+    uint64_t passed = 0;  // this group's items in the chunks before the current one
 
-    // Requires: the item is no element. A result that names no slot goes to all partitions.
+    // Requires: the item is not an element. A stored result without a slot goes to all partitions.
     bool takes(kv::Space space, std::optional<uint32_t> slot) const {
         if (space == kv::Space::Scripts) return group.slots.size() == 0 || group.slots.is_all();
         return slot && !group.slots.is_all() ? group.slots.has(*slot) : group.slots.size() > 0;
     }
 };
 
-// One keyspace of the backup, and where it goes.
+// One keyspace of the backup, and the keyspace into which it is restored.
 struct Part {
     const archive::Keyspace* saved;
     std::string name, label;
@@ -70,7 +70,7 @@ struct Part {
                                    [&](const Target& t) { return t.state.label == label; });
     }
 
-    // 0 lets the cluster choose, so that the copies of a small one grow with it.
+    // Returns the replica count, or 0 for the default, which grows with a small cluster.
     uint64_t copies(uint64_t nodes) const {
         if (saved->copies <= nodes) return saved->copies;
         return nodes > catalogue::kUsualCopies ? nodes : 0;
@@ -88,7 +88,7 @@ bool is_renamed(const BackupOptions& options) {
     return !options.as.empty() && options.as != options.keyspace;
 }
 
-// A part of the files or topics would not fit the rest.
+// The keyspaces of files or topics must be restored together, or they would be inconsistent.
 Result<> check_units(const archive::Manifest& manifest, const BackupOptions& options) {
     const std::string_view wanted = options.keyspace;
     if (catalogue::unit_of(wanted) != wanted)
@@ -135,7 +135,7 @@ Result<std::vector<Part>> parts_of(const archive::Manifest& manifest,
                     manifest.id, options.keyspace, fmt::join(names, ", ")));
 }
 
-// The way out deletes nothing, since the operator may only want one old thing back.
+// The error does not advise deleting data, since the operator may only want one old item back.
 std::unexpected<Error> in_use(std::string_view keyspace) {
     return fail(
         Errc::Conflict,
@@ -156,7 +156,7 @@ std::unexpected<Error> not_empty(const Part& part) {
             part.saved->name + " --as NEW_NAME");
 }
 
-// Tombstones would hide the restored keys, so it is not enough that a ring has no keys.
+// A ring keyspace must be new, not just empty, because tombstones would hide the restored keys.
 std::unexpected<Error> not_new(const Part& part) {
     return fail(
         Errc::Conflict,
@@ -192,7 +192,7 @@ public:
           directory_(directory),
           parts_(std::move(parts)) {}
 
-    // Finds what stands in the way, and changes nothing.
+    // Checks for anything that would prevent the restore, and changes nothing.
     Result<> check() {
         std::map<std::string, LiveKeyspace, std::less<>> others;
         const auto all = TRY(cluster_.keyspaces());
@@ -271,8 +271,8 @@ public:
 private:
     void note(const std::string& text) { caller_.tell(notes_.emplace_back(text)); }
 
-    // Ends all leases, and returns a token of the new era. A copy under another name takes back
-    // nothing that a holder wrote, and a cluster that is not finalized has no tokens.
+    // Ends all leases, and returns a token of the new era. Skipped for a restore under a new name,
+    // which undoes no write of a lock holder, and before finalization, when no tokens exist.
     Result<Bytes> begin_era(const archive::Manifest& manifest) {
         if (is_renamed(options_) || !parts_.front().live->knows_cuts) return Bytes();
         const uint64_t saved = std::max(manifest.began_ms, manifest.era);
@@ -297,15 +297,15 @@ private:
         return {};
     }
 
-    // Clients may know later states of a facet than the saved one.
+    // Adjusts an item for loading, since clients may have seen newer states than the saved one.
     kv::Item as_loaded(const Part& part, kv::Facet facet, const kv::Item& saved) const {
         if (facet == kv::Facet::Etcd) return etcd::restored(saved, age_ms_, now_ms_);
         if (facet == kv::Facet::Consumers) return consumer::restored(saved, age_ms_);
         return kv::is_log(facet) ? topic::restored(saved, now_ms_) : part.renamed(saved);
     }
 
-    // The files serve by now, and the restore can still be continued. A refusal, as of a quota,
-    // must not keep the keys closed.
+    // Runs when files are available again but the restore can still be resumed. A refusal, such as
+    // an exceeded quota, must not keep the keyspaces closed.
     Result<> add_late_files(const archive::Manifest& manifest) {
         if (manifest.late_files.empty() || !options_.keyspace.empty()) return {};
         FileClient files(cluster_.link().doors());
@@ -326,7 +326,7 @@ private:
         return {};
     }
 
-    // Finish cannot tell its own repetition from a cancelled restore, but Seal can.
+    // Unlike Finish, Seal can tell a repeated request from a cancelled restore.
     Result<> seal(const Part& part, Target& target) {
         TRY(step(part, target, What::Seal));
         if (target.state.label != part.label || !target.state.sealed) return taken(part, target);
@@ -334,7 +334,7 @@ private:
     }
 
     Result<> create(Part& part, uint64_t copies) {
-        // A refusal may mean that an earlier attempt has created it.
+        // A refusal may mean that an earlier attempt has already created the keyspace.
         const std::string refusal =
             TRY(cluster_.order("/v1/keyspace?op=create&name=" + percent_encoded(part.name) +
                                "&restore=" + percent_encoded(part.label) +
@@ -366,7 +366,7 @@ private:
             const uint64_t nodes = TRY(cluster_.nodes());
             TRY(create(part, part.copies(nodes)));
         }
-        // A change of the partitions waits for a restore that has begun.
+        // Do not wait after the restore has begun, since repartitioning waits for the restore.
         if (!part.live->settled && !part.is_begun()) TRY(await_settled(part));
         if (part.has_ring()) {
             TRY(step(part, part.targets.front(), What::Look));
@@ -378,14 +378,14 @@ private:
             TRY(step(part, target, What::Begin));
             if (target.state.label != part.label) return taken(part, target);
             if (target.state.position > 0 || !TRY(cluster_.has_keys(target.group))) continue;
-            // A client was faster. If it was another run of this restore, Finish does nothing.
+            // A client wrote first. If another run of this restore wrote, Finish does nothing.
             TRY(step(part, target, What::Finish));
             if (!target.state) return reopen(part);
         }
         return {};
     }
 
-    // The other partitions of a keyspace that turned out to hold keys.
+    // Reopens the other partitions of a keyspace that turned out to hold keys.
     Result<> reopen(Part& part) {
         for (Target& target : part.targets)
             if (target.state && target.state.position == 0) TRY(step(part, target, What::Finish));
@@ -394,7 +394,7 @@ private:
 
     Result<> load(Part& part, Progress& progress) {
         Target& first = part.targets.front();
-        std::vector<size_t> takers;  // of the last item; elements follow their key
+        std::vector<size_t> takers;  // the targets of the last key, which also get its elements
         if (part.targets.size() == 1) takers = {0};
         for (std::span left = part.saved->chunks; !left.empty(); left = left.subspan(1)) {
             const uint64_t count = left.front().items;
@@ -411,7 +411,7 @@ private:
         return {};
     }
 
-    // Cells may be merged twice, so a later run begins again with the first.
+    // Merging a cell twice is harmless, so a resumed restore starts again from the first cell.
     Result<> load_ring(const Part& part, Progress& progress) {
         const Link::Cluster& limits = cluster_.link().cluster();
         const uint64_t most =
@@ -470,7 +470,7 @@ private:
         for (const kv::Item& item : items.first(std::min(items.size(), kLoadItems))) {
             const size_t bytes = item.key.size() + item.value.size();
             if (batch.size() > 0 && batch.size() + bytes > std::min(kLoadBytes, largest)) break;
-            if (bytes > largest + largest / 2)  // a request may have twice that size
+            if (bytes > largest + largest / 2)  // a request may be twice `largest`
                 return fail(Errc::Conflict,
                             "the backup has a value of " + size_text(bytes) +
                                 "; start the nodes with a larger --value-bytes-max");
@@ -484,14 +484,14 @@ private:
         return {};
     }
 
-    // The data matters more than a setting that this cluster refuses.
+    // A refused setting only causes a note, because restoring the data matters more.
     Result<> set(const std::string& what, const std::string& path) {
         const std::string refusal = TRY(cluster_.order(path));
         if (!refusal.empty()) note(what + " was not restored: " + refusal);
         return {};
     }
 
-    // One by one, since a quorum may be too large for this cluster.
+    // Applies the settings one by one, since a saved quorum may be too large for this cluster.
     Result<> apply_terms(const Part& part, const std::string& path) {
         const archive::Keyspace &saved = *part.saved, &now = part.live->settings;
         if (saved.mode != now.mode)
@@ -524,7 +524,7 @@ private:
                 TRY(set("the number of replicas of " + part.name,
                         fmt::format("{}&copies={}", path, copies)));
             TRY(apply_terms(part, path));
-            // The keys move when the restore is finished.
+            // The keys move to their partitions after the restore has finished.
             if (saved.partitions != 1 && now.partitions == 1)
                 TRY(set("the number of partitions of " + part.name,
                         path + "&partitions=" +
@@ -543,13 +543,13 @@ private:
     BackupDirectory& directory_;
     std::vector<Part> parts_;
     int64_t now_ms_ = 0;
-    int64_t age_ms_ = 0;  // of the backup
+    int64_t age_ms_ = 0;  // the age of the backup
     Pace pace_{options_.restore_rate};
     uint64_t items_done_ = 0, keys_done_ = 0;
     std::vector<std::string> notes_;
 };
 
-// Without --id it is the newest one, unless that may not be what the operator expects.
+// Without --id, picks the newest backup, but fails if that choice might surprise the operator.
 Result<archive::Manifest> choose(BackupDirectory& directory, const BackupOptions& options) {
     const std::string way = ". Choose a backup with --id (asterias backup list)";
     auto manifest = directory.manifest(TRY(directory.find(options.id)));
@@ -567,7 +567,7 @@ Result<archive::Manifest> choose(BackupDirectory& directory, const BackupOptions
     return manifest;
 }
 
-// The restore has created it.
+// Drops a ring keyspace that the restore has created.
 Result<> drop_ring(BackupCluster& cluster, const std::string& name) {
     const std::string refusal =
         TRY(cluster.order("/v1/keyspace?op=drop&force=1&name=" + percent_encoded(name)));
@@ -575,7 +575,7 @@ Result<> drop_ring(BackupCluster& cluster, const std::string& name) {
     return fail(Errc::Conflict, refusal + ". Run asterias keyspace drop --force " + name);
 }
 
-// When one keyspace of a unit serves again, cancelling the others would leave it alone.
+// Once one keyspace of files or topics serves again, the restore of the rest cannot be cancelled.
 Result<> check_cancellable(BackupCluster& cluster, const std::vector<LiveKeyspace>& chosen) {
     std::set<std::string_view> restoring, serving;
     bool is_sealed = false;
@@ -640,7 +640,7 @@ Result<int> restore_backup(const BackupOptions& options, const Caller& caller) {
     if (!link) return link.error();
     BackupCluster cluster(std::move(*link), options);
     Restore restore(options, caller, cluster, *directory, parts);
-    // They are needed when other keyspaces serve, and --cancel no longer takes all back.
+    // Check the late files now. They are loaded when --cancel can no longer undo everything.
     for (const archive::LateFile& file : manifest.late_files)
         if (options.keyspace.empty()) {
             TRY(directory->check_present({&file.content, 1}));

@@ -1,4 +1,3 @@
-// The options of asterias bench.
 #include "client/options.h"
 #include "tool/bench/bench.h"
 

@@ -1,4 +1,3 @@
-// The options of asterias demo.
 #include <filesystem>
 
 #include "base/ascii.h"

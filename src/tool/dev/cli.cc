@@ -1,4 +1,3 @@
-// The options of asterias dev.
 #include <cerrno>
 
 #include "proto/cli/command.h"

@@ -10,13 +10,13 @@
 
 namespace asterias::app {
 
-// A row DEV_PORT of edge/all/rows.def.
+// An optional protocol port, from a DEV_PORT row of edge/all/rows.def.
 struct OptionalDoor {
     int order;
     const char *name, *label;
     uint16_t usual_port;
-    const char* package;  // of Debian, with the client
-    const char* lines;    // for the card
+    const char* package;  // the Debian package with a client
+    const char* lines;    // the text for the startup summary
 
     std::string flag() const { return std::string("--") + name + "-port"; }
 };
@@ -31,20 +31,20 @@ inline constexpr auto kOptionalDoors = [] {
 }();
 
 struct DevOptions {
-    std::string program = "asterias";  // as it was called: the card's commands can be copied
+    std::string program = "asterias";  // as invoked, so that printed commands can be pasted
     std::string data = "asterias-data";
     uint32_t nodes = 1;
     uint32_t shards = 1;
-    uint16_t resp_port = 6379;  // of the first node; the others follow
+    uint16_t resp_port = 6379;  // the first node's port; further nodes count up
     uint16_t http_port = 8080;
     uint16_t peer_port = 7400;
-    std::map<std::string, uint16_t> ports;  // of kOptionalDoors, by name; 0 if it is not given
-    bool jobs = false;                      // the nodes run programs
-    std::string jobs_paths;                 // as `serve` takes it
+    std::map<std::string, uint16_t> ports;  // optional ports by name, or 0 if not given
+    bool jobs = false;                      // whether the nodes run jobs
+    std::string jobs_paths;                 // passed on to `asterias serve`
     bool all_ports = false;                 // opens the optional ports whose usual numbers are free
-    uint16_t dashboard_port = 0;            // 0: the usual one, or any if that is taken
+    uint16_t dashboard_port = 0;            // 0 for the default port, or any if that is taken
     std::vector<std::string> keyspaces;
-    std::string cache;  // of each node, as `serve` takes it; empty: a part of its default
+    std::string cache;  // the cache size per node, or empty for a share of the default
     std::string log_level = "warn";
     bool json = false;
 };

@@ -113,7 +113,7 @@ Result<Verdict> Checker::verify(const port::Address& through) {
         const auto list = TRY(read_list(client, key(node)));
         const Verdict one = dashboard::judge(fates[node], list);
         sum = {sum.verified + one.verified, sum.lost + one.lost, sum.wrong + one.wrong};
-        TRY(client.call({"EXPIRE", key(node), "2592000"}));  // in case this process is killed
+        TRY(client.call({"EXPIRE", key(node), "2592000"}));  // cleans up if this process is killed
     }
     return sum;
 }

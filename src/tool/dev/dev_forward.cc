@@ -21,7 +21,7 @@ struct Reader final : port::ConnectionHandler {
     port::Signal ended;
 };
 
-// `all` is what a node sent until it closed the connection; a node sends no chunks here. libcurl
+// Parses everything that a node sent before closing the connection, which is never chunked. libcurl
 // is not used, because it would block the shard. Returns no value if the answer is incomplete.
 std::optional<HttpAnswer> parse_http_answer(const std::string& all) {
     size_t at = 0;

@@ -100,7 +100,7 @@ public:
     }
 
 private:
-    // A page may be too long for an answer, whatever error that gives.
+    // Retries with a small page after an error, because an oversized page has no specific error.
     Result<etcd::RangeResponse> read_page(etcd::RangeRequest& request) {
         auto page = source_.ask<etcd::RangeResponse>("kv/range", request);
         if (!page && request.limit > kFirstPageKeys && page.error().code != Errc::Conflict) {
@@ -112,7 +112,7 @@ private:
         return page;
     }
 
-    // Returns the bytes of the page.
+    // Returns the size of the page in bytes.
     Result<size_t> write_page(const std::vector<etcd::KeyValue>& page) {
         std::vector<etcd::KeyValue> batch;
         size_t all = 0, bytes = 0;
@@ -133,7 +133,7 @@ private:
         return all;
     }
 
-    // Returns false if the lease has ended.
+    // Copies a lease to the target cluster. Returns false if the lease has expired.
     Result<bool> carry_lease(int64_t id) {
         if (const auto known = leases_.find(id); known != leases_.end()) return known->second;
         const auto lease = TRY(source_.ask<etcd::LeaseTimeToLiveResponse>(
@@ -175,7 +175,7 @@ private:
                         response.error().context + ", at the key " +
                             shown((is_large ? largest : batch[0]).key.view().substr(0, kShownKey)));
         }
-        // A short lease has ended in the cluster since it was granted there.
+        // A short lease has expired in the target cluster since it was granted there.
         if (batch.size() == 1) ++expired_;
         for (size_t i = 0; batch.size() > 1 && i < batch.size(); ++i)
             TRY(write({batch[i]}));
@@ -184,7 +184,7 @@ private:
 
     EtcdPort &source_, &target_;
     const bool replaces_;
-    std::map<int64_t, bool> leases_;  // whether each still lasts
+    std::map<int64_t, bool> leases_;  // lease id -> whether the lease is alive
     int64_t revision_ = 0;
     uint64_t written_ = 0, kept_ = 0, expired_ = 0;
 };

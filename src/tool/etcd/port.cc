@@ -30,7 +30,7 @@ Result<HttpAnswer> EtcdPort::post(std::string_view route, const std::string& bod
     return http_exchange(request);
 }
 
-// It logs in when the server asks for that, also after a token has expired.
+// Logs in and retries if the server demands authentication, or if the token has expired.
 Result<HttpAnswer> EtcdPort::post_as_user(std::string_view route, const std::string& body) {
     HttpAnswer answer = TRY(post(route, body));
     if (answer.code == 200 || access_.password.empty()) return answer;

@@ -62,7 +62,7 @@ Result<Follower::Ending> Follower::run() {
     }
 }
 
-// Each node counts for the keyspaces that it leads, and starts at 0 again after a restart.
+// Each node counts evictions in the keyspaces that it leads, and its count resets on restart.
 Result<> Follower::count_evictions() {
     const auto note = [this](const port::Address& node, const resp::Value& info) {
         const auto count = psync::parse_count(info_field(info.text.view(), "evicted_keys"));
@@ -90,8 +90,8 @@ Result<> Follower::check_may_replace() {
                     ". Add --replace to delete all keys of the cluster");
 }
 
-// A Redis that has taken over from another one shares its history only up to some offset. That is
-// known to cover the bookmark, but not the steps that some keyspaces have taken behind it.
+// After a Redis failover, the new primary shares the old history only up to some offset. That
+// offset covers the bookmark, but maybe not the later writes that some keyspaces have applied.
 Result<std::unique_ptr<Replication>> Follower::connect() {
     const Bookmark from = target_.resume();
     const StopAsked gives_up = [this] {
@@ -162,7 +162,7 @@ Result<Follower::Ending> Follower::session() {
                   drained.is_still_written);
 }
 
-// A snapshot that cannot be loaded leaves the cluster as it is.
+// Checks the snapshot first, so that a snapshot that cannot be loaded leaves the cluster unchanged.
 Result<uint64_t> Follower::copy(const TransferFile& snapshot) {
     Link& link = target_.link();
     std::optional<Progress> progress(std::in_place, "checking", snapshot.size());

@@ -11,16 +11,16 @@ namespace {
 
 using Commands = std::vector<Link::Command>;
 
-// An importer that was killed may have left a transaction under way.
+// An importer that was killed may still have a transaction in flight.
 constexpr int kTakeOverAttempts = 5;
 
-// The command is too large, or its key has expired here. Its result can be stored all the same.
+// Whether the command was too large or its key has expired here, so that copying the key helps.
 bool is_cured_by_a_copy(std::string_view error) {
     return errors::is(error, errors::WorkTooLarge, errors::ReplyTooLarge, errors::OtherKeyspace,
                       errors::MissingOperand);
 }
 
-// The place nearest to the middle that is not within a transaction of Redis, or else the middle.
+// Returns the split point nearest the middle that is outside a Redis transaction, else the middle.
 size_t cut_of(std::span<const Step> steps) {
     const size_t middle = steps.size() / 2;
     for (size_t distance = 0; middle + distance < steps.size(); ++distance) {
@@ -105,8 +105,8 @@ Result<> Lane::start_anew(Mark mark) {
     return fail(Errc::Conflict, "the cluster refused: " + outcome.error);
 }
 
-// The mark is written last, so that it outlasts a FLUSHALL among the steps. The connection is in
-// the same database afterwards, whether or not the transaction ran.
+// The mark is written last, so that it survives a FLUSHALL among the steps. The connection stays in
+// the same database, whether or not the transaction ran.
 Result<Lane::Outcome> Lane::transact(std::span<const Step> steps, Mark next) {
     Commands commands = {{"MULTI"}, {"ASTERIAS.EXPECT", key_, stored_}};
     uint64_t selected = home();
@@ -138,7 +138,7 @@ Result<Lane::Outcome> Lane::transact(std::span<const Step> steps, Mark next) {
     const resp::Value& reply = replies[0];
     if (reply.is_error()) {
         if (reply.text.view() != kv::kUnexpected) return Outcome{.error = reply.text.str()};
-        // An attempt whose reply was lost may have written this very mark.
+        // An earlier attempt whose reply was lost may have written this same mark.
         if (TRY(read_mark()) != text) return Outcome{.is_outdated = true};
     } else if (reply.items.size() != width - 2) {
         return refusal(reply);
@@ -182,7 +182,7 @@ Result<> Lane::commit_halves(std::span<const Step> steps, const Bookmark& resume
     return commit(steps.subspan(cut), resume);
 }
 
-// On a key that is in doubt already, any error may come of its wrong value.
+// If a key is already marked for copying, its wrong value may be the cause of any error.
 Result<> Lane::copy_instead(const Step& step, const Bookmark& resume, const std::string& error) {
     const bool is_curable = is_cured_by_a_copy(error) || doubts_.has_any_of(step.read) ||
                             doubts_.has_any_of(step.written);

@@ -1,9 +1,9 @@
-// tool/follow/lane.h: the writes of an importer to one keyspace.
+// tool/follow/lane.h: an importer's writes to one keyspace, whose mark records their progress.
 //
-// 1. A transaction takes effect only while the keyspace has the mark that the one before it wrote.
-//    So it takes effect once, however often it is sent, and not behind a later one.
-// 2. A transaction in which a command fails has no effect. So no step is lost unseen.
-// Errors: those of Link. Threading: one thread.
+// 1. A transaction takes effect only if the keyspace still has the previous transaction's mark. So
+//    it takes effect once, however often it is sent, and never after a later transaction.
+// 2. A transaction in which a command fails has no effect, so no write is lost silently.
+// Errors: as for Link. Threading: one thread.
 #pragma once
 
 #include <span>
@@ -13,21 +13,21 @@
 
 namespace asterias::app::follow {
 
-// In the last database; other keyspaces than `default` put their name and a colon before it.
+// The mark's key, in the last database. Keyspaces other than `default` prefix it with "NAME:".
 inline constexpr std::string_view kMarkKey = "asterias-follow";
 
 class Lane {
 public:
-    // `link` and `caller` outlive it. `prefix` is what the keys of the keyspace begin with.
+    // `link` and `caller` must outlive the lane. `prefix` is the key prefix of the keyspace.
     Lane(Link& link, const Caller& caller, const std::string& prefix, uint64_t run);
 
     // Takes the place of an earlier importer, and returns false if there was none.
     Result<bool> take_over();
     const Mark& mark() const { return mark_; }
-    // Writes a mark without any steps or doubts, whatever the keyspace has.
+    // Overwrites the keyspace's mark with a mark that has no steps or doubts.
     Result<> start_anew(Mark mark);
 
-    // Takes the steps in as few transactions as the cluster allows. The last one stores `resume`.
+    // Applies the steps in as few transactions as possible. The last transaction stores `resume`.
     Result<> commit(std::span<const Step> steps, const Bookmark& resume);
 
     Doubts& doubts() { return doubts_; }
@@ -36,8 +36,8 @@ public:
 
 private:
     struct Outcome {
-        bool is_outdated = false;  // another mark was found
-        std::string error{};       // of a command; empty if the transaction has taken effect
+        bool is_outdated = false;  // the keyspace had a different mark
+        std::string error{};       // a command's error, or empty if the transaction took effect
     };
 
     uint64_t home() const { return link_.cluster().databases - 1; }
@@ -52,13 +52,13 @@ private:
     const std::string key_;
     const uint64_t run_;
     uint64_t serial_ = 0;
-    std::string stored_;  // the value of the key, or empty
+    std::string stored_;  // the stored value of the mark key, or empty
     Mark mark_;
     Doubts doubts_;
     bool has_told_of_halves_ = false;
 };
 
-// The error that ends an import at a command. `key` may be empty.
+// Returns the error for a command that stops the import. `key` may be empty.
 std::unexpected<Error> stopped_at(const Link::Cluster& cluster, const std::string& name,
                                   std::string_view key, const std::string& reason);
 

@@ -10,12 +10,12 @@ namespace {
 
 using Clock = Spool::Clock;
 
-// A round ends at these sizes. Within a transaction of Redis it goes on to the larger ones.
+// A round ends at the first pair of limits, or at the larger pair inside a Redis transaction.
 constexpr size_t kRoundSteps = 1000, kRoundBytes = 1024 * 1024;
 constexpr size_t kRoundStepsMost = 100'000, kRoundBytesMost = 64 * 1024 * 1024;
 constexpr Duration kRoundPatience = milliseconds(50), kBetweenSettlements = milliseconds(200);
 constexpr size_t kSettledAtOnce = 500;
-// For the doubts that arise while a drain settles the earlier ones.
+// Extra rounds for keys that need copying again while the final drain copies earlier keys.
 constexpr size_t kSpareSettlements = 10;
 
 bool never_stops() { return false; }
@@ -34,7 +34,7 @@ Relay::Relay(Source& source, Replication& replication, Target& target, const Cal
       level_at_(read_.offset),
       progress_("following", 0) {}
 
-// Redis may be gone for good, so what has arrived from it is applied in any case.
+// Redis may be gone permanently, so the writes received from it are always applied.
 Result<Relay::Drained> Relay::run(const StopAsked& stop_asked) {
     const Result<> followed = follow(stop_asked);
     auto drained = followed ? drain() : std::unexpected(followed.error());
@@ -63,7 +63,7 @@ Result<Relay::Drained> Relay::drain() {
     return Drained{target_.doubt_count(), counts_.writes > writes};
 }
 
-// A user of Redis that may only replicate cannot ask for the offset. What has arrived counts then.
+// A replication-only Redis user cannot query the offset. In that case, apply all received writes.
 Result<> Relay::reach_present() {
     const auto offset = TRY(source_.offset());
     if (offset) return reach(*offset);
@@ -118,8 +118,8 @@ Result<> Relay::take(psync::Command command) {
     return is_alone ? apply() : Result<>();
 }
 
-// The cluster stores its position before and after such a command, and nothing in between. So a
-// restart may repeat the command, which does no harm.
+// The position is stored before and after such a command, but not atomically with it. So a restart
+// may repeat the command, which is harmless.
 Result<> Relay::perform_alone(const Plan& plan) {
     Link& link = target_.link();
     if (plan.kind == Plan::Kind::Flush) return target_.flush(plan.database, never_stops);
@@ -136,7 +136,7 @@ Result<> Relay::apply() {
     return {};
 }
 
-// The values are of one offset, and are written when the cluster has reached exactly that offset.
+// Copies doubtful keys as of one Redis offset, once the cluster has reached exactly that offset.
 Result<> Relay::settle_doubts() {
     const std::vector<KeyName> names = target_.some_doubts(kSettledAtOnce);
     if (names.empty()) return {};

@@ -78,7 +78,7 @@ Result<> Replication::greet(const Bookmark& from) {
     if (const auto login = source_.login())
         if (const auto line = TRY(ask(*login)); line.starts_with('-'))
             return source_.refused(line.substr(1));
-    // A replica that may not send REPLCONF could not acknowledge anything.
+    // Stop if REPLCONF is refused, because a replica needs it to acknowledge writes.
     answer_line_ = TRY(ask({"REPLCONF", "capa", "eof", "capa", "psync2"}));
     const bool resumes = !from.history.empty();
     if (!answer_line_.starts_with('-'))

@@ -86,7 +86,7 @@ std::unexpected<Error> Source::refused(std::string_view reply) const {
     return fail(Errc::Conflict, std::move(text));
 }
 
-// Redis 5 knows no users.
+// Redis 5 has no users, so the default user logs in with the password alone.
 std::optional<Source::Command> Source::login() const {
     if (access_.password.empty()) return std::nullopt;
     if (access_.user == "default") return Command{"AUTH", access_.password};
@@ -113,7 +113,7 @@ Result<> Source::enter() {
     return {};
 }
 
-// Redis may have closed a connection that was idle, so a new one gets a second chance.
+// Redis may have closed an idle connection, so a failure is retried once on a new connection.
 Result<std::vector<resp::Value>> Source::ask_all(const std::vector<Command>& commands) {
     while (true) {
         const bool is_new = !client_;

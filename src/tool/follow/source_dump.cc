@@ -14,10 +14,10 @@ namespace {
 
 using Command = Source::Command;
 
-constexpr size_t kFooterBytes = 10;  // of a payload: its version and checksum
+constexpr size_t kFooterBytes = 10;  // a DUMP payload ends with a version and a checksum
 constexpr const char* kScannedAtOnce = "200";
 
-// Asks for keys, and appends their values to a file.
+// Dumps keys from Redis, and appends their values to an RDB file.
 class Dumper {
 public:
     static Result<Dumper> make(Source& source) {
@@ -27,14 +27,14 @@ public:
         return Dumper(source, std::move(file), !replies[0].is_error());
     }
 
-    // Three commands for each key, whose replies add() takes.
+    // Appends three commands for the key. Pass their replies to add().
     void ask(const KeyName& name, std::vector<Command>& commands) const {
         commands.push_back({"SELECT", std::to_string(name.database)});
         commands.push_back({"DUMP", name.key});
         commands.push_back({tells_deadlines_ ? "PEXPIRETIME" : "PTTL", name.key});
     }
 
-    // `replies` begins with that of TIME.
+    // `replies` begins with the reply to TIME.
     Result<> add(std::span<const KeyName> names, std::span<const resp::Value> replies) {
         for (const resp::Value& reply : replies)
             if (reply.is_error()) return source_.refused(reply.text.view());
@@ -56,7 +56,7 @@ public:
         return {};
     }
 
-    // Requires: it has a footer.
+    // Requires: `payload` includes its footer.
     Result<> add_payload(std::string_view payload) {
         const size_t end = payload.size() - kFooterBytes;
         version_ = std::max<uint16_t>(version_, static_cast<uint8_t>(payload[end]));
@@ -78,11 +78,11 @@ private:
 
     Source& source_;
     TransferFile file_;
-    const bool tells_deadlines_;  // Redis 7 does
+    const bool tells_deadlines_;  // the server has PEXPIRETIME (Redis 7)
     uint16_t version_ = rdb::kRedis5;
 };
 
-// From lines such as "db0:keys=5,expires=0": the numbers of the databases and of their keys.
+// Parses lines such as "db0:keys=5,expires=0" into a key count per database.
 std::map<uint64_t, uint64_t> databases_in(std::string_view info) {
     std::map<uint64_t, uint64_t> keys;
     constexpr std::string_view kKeys = ":keys=";

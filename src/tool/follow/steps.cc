@@ -21,7 +21,7 @@ Plan refused_plan(std::string reason) {
     return {.kind = Plan::Kind::Refused, .reason = std::move(reason)};
 }
 
-// A library that is there already is replaced, so the command may be repeated.
+// Adds REPLACE to the command, so that it can safely be repeated.
 Plan plan_functions(Words words) {
     const std::string verb = words.size() > 1 ? upper_case(words[1]) : "";
     if (verb == "LOAD" && words.size() == 3) words.insert(words.begin() + 2, "REPLACE");
@@ -32,7 +32,7 @@ Plan plan_functions(Words words) {
     return {.kind = Plan::Kind::Functions, .words = std::move(words)};
 }
 
-// DEL and MSET may have any number of keys in any keyspaces. `width` words belong to each key.
+// Splits DEL or MSET, whose keys may be in different keyspaces, into `width` arguments per key.
 Plan plan_each_key(const Link::Cluster& cluster, uint64_t database, Words words, size_t width) {
     Plan plan;
     for (size_t i = 1; i + width <= words.size(); i += width) {
@@ -47,10 +47,10 @@ Plan plan_each_key(const Link::Cluster& cluster, uint64_t database, Words words,
     return plan;
 }
 
-// Sorts the keys of a command into those that it only reads and those that it writes. If values
-// flow from one key to another, it adds a probe for the origin. That the origin exists proves
-// nothing: it may have expired here, and have been created again by a late write. Only a deadline
-// shows that it has not, so a command with several origins always raises a doubt.
+// Sorts a command's keys into read-only and written keys. If data flows from one key to another,
+// adds a probe of the source key. The key's existence proves nothing, since it may have expired
+// here and been recreated by a late write. Only a deadline rules that out, so a command with
+// several source keys always marks its result as doubtful.
 void assign_keys(const std::string& name, std::vector<KeyName> keys, Step& step) {
     const auto database_at = [&step](size_t i) {
         return psync::parse_count(step.words[i]).value_or(step.database);
@@ -80,7 +80,7 @@ Plan plan_copies(const Link::Cluster& cluster, const Step& step, std::string rea
     return plan;
 }
 
-// Redis has sent the SET, so its condition was met there. The key may have expired here.
+// Redis replicated the SET, so its condition held there. Here the key may have expired already.
 void drop_conditions(Words& set) {
     const auto is_condition = [](const std::string& word) {
         return is_among(upper_case(word), {"NX", "XX", "GET"});
@@ -88,8 +88,8 @@ void drop_conditions(Words& set) {
     set.erase(std::remove_if(set.begin() + 3, set.end(), is_condition), set.end());
 }
 
-// Redis sends the exact result of an approximate trim, but leaves the LIMIT, which only a replica
-// accepts there, and ignores.
+// Redis replicates an approximate trim as an exact one, but keeps the LIMIT option. Only a Redis
+// replica accepts LIMIT there, and ignores it.
 void drop_trim_limit(Words& words) {
     for (size_t i = 2; i + 1 < words.size(); ++i) {
         const std::string option = upper_case(words[i]);
@@ -99,12 +99,12 @@ void drop_trim_limit(Words& words) {
         } else if (option == "MAXLEN" || option == "MINID") {
             i += is_among(words[i + 1], {"=", "~"}) ? 2 : 1;
         } else if (option != "NOMKSTREAM") {
-            return;  // the ID of XADD
+            return;  // this argument is the ID of XADD
         }
     }
 }
 
-// SORT may read keys that it does not name, and both may choose otherwise among equals or by COUNT.
+// SORT may read unnamed keys. SORT and the GEO commands may break ties or apply COUNT differently.
 bool may_store_another_result(std::string_view name) {
     return is_among(name, {"SORT", "GEORADIUS", "GEORADIUSBYMEMBER", "GEOSEARCHSTORE"});
 }
@@ -135,7 +135,7 @@ Plan plan_write(const Link::Cluster& cluster, const std::string& name, Step step
     if (!is_whole || step.words.size() > kRequestWordsMost ||
         request.content_bytes() > cluster.value_bytes_max + cluster.key_bytes_max)
         return plan_copies(cluster, step, "it is too large");
-    // What a node refuses before it asks the leader would not undo the rest of a transaction.
+    // Validate here, because a refusal by the gateway would not undo the rest of a transaction.
     const kv::TranslateLimits limits{cluster.key_bytes_max, cluster.value_bytes_max,
                                      static_cast<uint16_t>(cluster.databases)};
     const auto translated =
@@ -183,7 +183,7 @@ Plan Planner::plan(psync::Command command) {
 
 Plan Planner::plan_named(const std::string& name, psync::Command command) {
     Words& words = command.words;
-    // Messages are no data, and PFCOUNT only refreshes a cache.
+    // These commands change no data. PFCOUNT only refreshes a cache.
     if (is_among(name, {"PING", "REPLCONF", "PUBLISH", "SPUBLISH", "PFCOUNT"})) return {};
     if (name == "MULTI" || name == "EXEC") {
         is_in_transaction_ = name == "MULTI";

@@ -17,10 +17,10 @@ using JobClock = std::chrono::steady_clock;
 
 constexpr Duration kJobAgain = milliseconds(50);
 constexpr Duration kQuietWait = seconds(2), kErasureWait = seconds(3600);
-constexpr std::string_view kLogWaitMs = "300";  // a signal is noticed after so long
+constexpr std::string_view kLogWaitMs = "300";  // the longest delay before a signal is noticed
 constexpr size_t kNameStemBytesMost = 24, kLineBytesMost = size_t{64} * 1024;
 
-// Holds back the signals that end a command, so that it can pass them on.
+// Blocks the termination signals, so that the command can forward them to the job.
 class HeldSignals {
 public:
     explicit HeldSignals(bool holds) {
@@ -38,7 +38,7 @@ public:
         ::pthread_sigmask(SIG_SETMASK, &before_, nullptr);
     }
 
-    // The number of those that have come, without SIGPIPE.
+    // Consumes the pending signals and returns their number, not counting SIGPIPE.
     int take() {
         const timespec at_once{};
         int count = 0;
@@ -55,7 +55,7 @@ class OutputPrinter {
 public:
     explicit OutputPrinter(const JobClient::Following& how) : how_(how) {}
 
-    // The copies write at the same time, so only whole lines are printed with their numbers.
+    // A job's copies write concurrently, so only whole lines are printed, with the copy's number.
     void print(uint64_t copy, bool is_error, std::string_view bytes) {
         if (how_.take) return how_.take(copy, is_error, bytes);
         if (!how_.names_copies) return write(is_error, bytes);

@@ -19,7 +19,7 @@ using Code = JobClient::Outcome<int>;
 constexpr Duration kPlacementWait = seconds(6);
 constexpr Duration kEndWait = seconds(2 * job::kGraceSecondsMax);
 
-// NAME alone takes its value from the environment of this command.
+// Parses NAME=VALUE. A bare NAME takes its value from this command's environment.
 Result<job::Variable> variable_of(const std::string& text, bool is_secret) {
     const size_t equals = text.find('=');
     if (equals != text.npos && is_secret)
@@ -85,7 +85,7 @@ public:
         return kDone;
     }
 
-    // The directories of a program outlast the memory of it.
+    // A job's directories may remain after its record is gone, so erasing needs no record.
     Code kill() {
         const json::Value before = TRY(options_.erases ? client_.show(name_) : existing());
         if (before.has("state") && !before["cron"].has("schedule") && options_.op == "cron remove")
@@ -139,7 +139,7 @@ private:
         return client_.follow(name_, how);
     }
 
-    // The first program of a cluster is refused only when all nodes have answered.
+    // The first job of a cluster is refused only after all nodes have answered.
     Code report_start() {
         const auto until = std::chrono::steady_clock::now() + kPlacementWait;
         const json::Value program = TRY(client_.wait_until(name_, kEndWait, [&](auto& now) {

@@ -12,15 +12,15 @@ struct JobOptions {
     AccessOptions access;
     std::string name, schedule, prefix;
     job::Spec spec;
-    std::vector<std::string> variables, secrets, inputs;  // as they were typed
+    std::vector<std::string> variables, secrets, inputs;  // unparsed command-line values
     double grace_s = 10;
     bool detaches = false, follows = false, with_ended = false, is_at_once = false, json = false;
     bool erases = false, is_forced = false;
 };
-// `run` returns the exit code of its program, or kFailed if that has none.
+// For `run`, returns the job's exit code, or kFailed if the job has none.
 int run_job_command(const JobOptions& options);
 
-// These format the documents of JobClient.
+// These functions format the JSON documents that JobClient returns.
 std::string programs_text(const json::Value& list);
 std::string program_text(const json::Value& program);
 std::string cron_entries_text(const std::vector<json::Value>& entries);

@@ -1,4 +1,4 @@
-// Programs, their copies and cron entries as text for people.
+// Formats jobs, their copies and cron entries as readable text.
 #include "client/console/text.h"
 
 #include "facet/job/schedule.h"

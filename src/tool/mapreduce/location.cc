@@ -11,7 +11,7 @@ struct Scheme {
     std::string_view prefix;
     Location::Kind kind;
 };
-// The first scheme of a kind is the one that is shown.
+// Location::text() prints the first scheme listed for a kind.
 constexpr Scheme kSchemes[] = {{"files:", Location::Kind::Files},
                                {"keyspace:", Location::Kind::Keyspace},
                                {"topic:", Location::Kind::Topic},

@@ -24,7 +24,7 @@ constexpr size_t kReportedLines = 20, kRemarkBytesMost = 4096;
 constexpr int kStopCheckMs = 100;
 constexpr std::string_view kCounterMark = "reporter:counter:", kStatusMark = "reporter:status:";
 
-// The pointers are into the program and the environment of this process. The last value wins.
+// The result points into `program` and this process's environment. A variable's last value wins.
 std::vector<char*> environment_of(const Program& program) {
     std::vector<char*> all;
     std::set<std::string_view> names;
@@ -73,7 +73,7 @@ private:
     std::deque<std::string> remarks_;
 };
 
-// The child is reaped only here, so its ID names no other group when that is killed.
+// The child is reaped only here, so its PID cannot have been reused when its group is killed.
 Child::~Child() {
     for (const Stream stream : {kIn, kOut, kErr})
         if (is_open(stream)) close(stream);
@@ -130,7 +130,7 @@ Result<> Child::feed(Source& source) {
     return {};
 }
 
-// The piece is empty at the end of the stream.
+// Returns nullopt if no data is ready, and an empty view at the end of the stream.
 std::optional<std::string_view> Child::receive(Stream stream) {
     if (!is_open(stream) || ends_[stream].revents == 0) return std::nullopt;
     const ssize_t count = ::read(ends_[stream].fd, received_.data(), received_.size());
@@ -185,7 +185,7 @@ Result<> Child::verdict() const {
     return fail(Errc::Io, std::move(report));
 }
 
-// A process in the background may keep standard error open, so only the output is waited for.
+// Waits only for standard output to close, since a background process may keep stderr open.
 Result<> Child::pump(Source& source, const Sink& sink) {
     LineBuffer output;
     for (int wait_ms = 0;;) {

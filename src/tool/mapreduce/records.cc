@@ -59,7 +59,7 @@ private:
         return {};
     }
 
-    // The number of values in a request follows their size.
+    // The number of keys per request adapts to the size of their values.
     Result<> read_values() {
         const auto keys =
             std::span(keys_).subspan(taken_, std::min(at_once_, keys_.size() - taken_));
@@ -150,7 +150,7 @@ Result<resp::Value> ask_about(const Location& input, const char* command,
     return reply;
 }
 
-// If there are fewer partitions than workers, several mappers share each.
+// If there are fewer partitions than workers, several mappers share each partition.
 void add_partition(std::vector<Split>& splits, const Location& input, const std::string& partition,
                    Source lines, size_t mappers) {
     for (Split& split : shared_splits(input.text(), std::move(lines), mappers)) {
@@ -172,7 +172,7 @@ Result<std::vector<Split>> keyspace_splits(const Location& keyspace, const Input
     return splits;
 }
 
-// One mapper reads a partition, so it sees the records of a key in their order.
+// Each partition gets a single mapper, which therefore sees a key's records in order.
 Result<std::vector<Split>> topic_splits(const Location& topic, const InputContext& context) {
     const resp::Value info = TRY(ask_about(topic, "TOPIC.INFO", context));
     std::vector<Split> splits;

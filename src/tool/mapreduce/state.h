@@ -1,5 +1,5 @@
-// tool/mapreduce/state.h: what the threads of a job share: its first failure, its counters and its
-// progress. Threading: any thread.
+// tool/mapreduce/state.h: the first failure, the counters and the progress of a job, shared by its
+// threads. Threading: any thread.
 #pragma once
 
 #include <atomic>
@@ -20,7 +20,7 @@ public:
 
     // Only the first failure is kept, since it causes the others.
     void stop(Error why);
-    // Cancelled, after a failure or a signal.
+    // Returns Cancelled after a failure or a signal.
     Result<> check();
     std::optional<Error> failure();
 
@@ -43,7 +43,7 @@ private:
     app::ProgressLine progress_;
 };
 
-// From now on, the first SIGINT, SIGTERM or SIGHUP stops the job in order, and SIGPIPE is ignored.
+// Makes the first SIGINT, SIGTERM or SIGHUP stop the job cleanly, and ignores SIGPIPE.
 void stop_on_signals();
 
 }  // namespace asterias::mapreduce

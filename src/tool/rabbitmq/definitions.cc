@@ -31,8 +31,8 @@ constexpr Section kLeftOut[] = {
     {"global_parameters", "global parameter", "name", "it has no meaning here"},
 };
 
-// A large export has more values than one document may have (json-values-max). So each object in
-// one of its arrays is parsed by itself, and its index stands for it in the outline.
+// A large export has more values than one JSON document may have (json-values-max). So each object
+// in its arrays is parsed separately, and is replaced by its index in the outer document.
 class Export {
 public:
     static Result<Export> of(const Bytes& text) {
@@ -93,7 +93,7 @@ private:
     std::vector<Bytes> entries_;
 };
 
-// The reason for which a node would refuse the command, whatever it has stored, or an empty text.
+// Returns why a node would refuse the command regardless of its state, or an empty string.
 std::string refusal_of_entry(queue::Call call, const std::vector<std::string>& command) {
     std::vector<Bytes> words;
     for (size_t i = 1; i < command.size(); ++i)
@@ -141,7 +141,7 @@ public:
         const std::string source = given.string("source"), key = given.string("routing_key");
         const std::string target = given.string("destination");
         const std::string kind = given.string("destination_type");
-        if (source.empty() && key == target && !key.empty()) return;  // every queue has this one
+        if (source.empty() && key == target && !key.empty()) return;  // the default binding
         entry.name = source + " -> " + target + (key.empty() ? "" : " (" + key + ")");
         entry.command = {"EXCHANGE.BIND", full_name(entry, source), full_name(entry, target), key};
         if (kind == "exchange") entry.command.emplace_back("EXCHANGE");
@@ -186,7 +186,7 @@ private:
         return {kind, vhost_of(given), given.string("name")};
     }
 
-    // Some versions write an empty table as an empty array.
+    // Some RabbitMQ versions write an empty table as an empty array.
     static void add_arguments(BrokerEntry& entry, const json::Value& given) {
         const json::Value& arguments = given["arguments"];
         const bool is_empty = arguments.items.empty() && arguments.text.empty();
@@ -208,7 +208,7 @@ private:
         return entries.emplace_back(std::move(entry)).reason.empty();
     }
 
-    const std::string vhost_;  // of entries that name none
+    const std::string vhost_;  // the default for entries without a vhost
     std::set<std::string> vhosts_, refused_;
 };
 

@@ -21,7 +21,7 @@ namespace {
 constexpr size_t kEntriesAtOnce = 500;
 constexpr const char* kImportedKinds[] = {"vhost", "exchange", "queue", "binding"};
 
-// At least `bytes` of the file if it has them, without a byte order mark.
+// Reads at least the first `bytes` of the file, if it is that long, and strips a byte order mark.
 Result<std::string> beginning_of(const std::string& path, size_t bytes) {
     std::string text = TRY(read_input(path, bytes));
     if (text.starts_with("\xEF\xBB\xBF")) text.erase(0, 3);
@@ -42,7 +42,7 @@ struct Tally {
     uint64_t existing = 0;
 };
 
-// An error that is about one entry becomes its reason. Any other one ends the import.
+// An error about a single entry is stored as that entry's reason. Any other error ends the import.
 Result<> send_batch(Link& link, const std::vector<BrokerEntry*>& batch, Tally& tally) {
     std::vector<Link::Command> commands;
     commands.reserve(batch.size());
@@ -62,7 +62,7 @@ Result<> send_batch(Link& link, const std::vector<BrokerEntry*>& batch, Tally& t
     return {};
 }
 
-// A link may repeat the commands of a batch in any order, so a batch has only one kind.
+// A link may retry a batch's commands in any order, so each batch has only one kind of entry.
 Result<Tally> send_entries(Link& link, std::vector<BrokerEntry>& entries) {
     Tally tally;
     for (const char* kind : kImportedKinds) {
@@ -77,7 +77,7 @@ Result<Tally> send_entries(Link& link, std::vector<BrokerEntry>& entries) {
     return tally;
 }
 
-// `tally` is empty if --strict has kept everything from being written.
+// `tally` is empty if --strict prevented all writes.
 void print_import(const Caller& caller, const std::vector<BrokerEntry>& left_out,
                   std::optional<Tally> tally) {
     Tally counts = tally.value_or(Tally());

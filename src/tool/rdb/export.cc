@@ -63,7 +63,7 @@ private:
     TransferFile& file_;
     Ledger& ledger_;
     const Encoding with_deadlines_;
-    // What a checkpoint holds.
+    // A checkpoint stores the following members.
     uint64_t safe_bytes_ = 0, safe_crc_ = 0, keys_ = 0;
     uint16_t version_ = rdb::kRedis5;
     std::optional<KeyName> last_;
@@ -79,7 +79,7 @@ Result<> Export::begin(const Caller& caller) {
         last_ = KeyName{state->varint(), state->bytes().str()};
     }
     TRY(file_.truncate(safe_bytes_));
-    // Up to the end the header has version 0, so that no program takes the file for a whole one.
+    // The header has version 0 until the end, so that no program accepts the incomplete file.
     wire::Writer header;
     rdb::write_header(state ? header : file_.tail(), 0);
     if (!state) return {};
@@ -93,7 +93,7 @@ Result<> Export::begin(const Caller& caller) {
     return {};
 }
 
-// The checksum of the file, by that of its first `from` bytes.
+// Returns the checksum of the whole file, given the checksum `crc` of its first `from` bytes.
 Result<uint64_t> Export::extend_checksum(uint64_t from, uint64_t crc) {
     const auto source = file_.source(from, file_.size());
     for (;;) {
@@ -194,8 +194,8 @@ Result<> Export::write_dumped(const std::string& key, const Fetched& found) {
     return {};
 }
 
-// A scan returns every member that stays, whatever else changes. A list is read by positions, which
-// shift when it changes, so it is read again then.
+// A scan returns every member that stays in the collection, despite concurrent changes. A list is
+// read by index, and indexes shift, so a list that changed is read again.
 Result<> Export::write_large(const KeyName& name, const Fetched& found, int attempt) {
     const uint64_t begin = file_.size();
     const Parts parts = TRY(write_parts(name.key, found, rdb::plain_encoding(found.type)));
@@ -246,7 +246,7 @@ Result<Parts> Export::write_parts(const std::string& key, const Fetched& found, 
     return parts;
 }
 
-// An earlier version has no functions, and refuses the command.
+// An earlier version does not support FUNCTION, and refuses the command.
 Result<> Export::write_libraries() {
     const auto stored = TRY(link_.ask({"FUNCTION", "LIST", "WITHCODE"}));
     if (stored.is_error() && !errors::is(stored, errors::NotSupported, errors::NotFinalized))
@@ -280,7 +280,7 @@ Summary Export::summary() const {
 }
 
 Result<> check_target(const TransferOptions& options) {
-    std::error_code ignored;  // opening reports it
+    std::error_code ignored;  // opening the file reports any error
     const auto status = std::filesystem::symlink_status(options.file, ignored);
     if (!std::filesystem::exists(status)) return {};
     if (!std::filesystem::is_regular_file(status))

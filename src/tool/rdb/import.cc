@@ -1,6 +1,6 @@
 // asterias import: reads the file once to check it, and again to write its keys.
 //
-// A key that exists is compared with that of the file, and is a problem only if they differ. So a
+// An existing key is compared with the key in the file, and is reported only if they differ. So a
 // write whose reply was lost can be sent again, and so can the whole file.
 #include "tool/rdb/import.h"
 
@@ -31,17 +31,17 @@ constexpr const char* kNotForRing =
 
 bool ignore(const rdb::Element&) { return true; }
 
-// Equal for equal values, in whatever order their fields or members come.
+// A hash of a value that does not depend on the order of its fields or members.
 class Digest {
 public:
     Digest(Type type, int64_t deadline_ms) : type_(type), deadline_ms_(deadline_ms) {}
     void add(const rdb::Element& element) {
         const std::hash<std::string_view> hash;
-        // The times in a stream are left out, because a large one is read with idle times.
+        // A stream's timestamps are left out, because a large stream is read back with idle times.
         const rdb::StreamPart& stream = element.stream;
         const uint64_t parts[] = {hash(element.name),
                                   hash(element.value),
-                                  std::bit_cast<uint64_t>(element.score + 0.0),  // -0 is 0
+                                  std::bit_cast<uint64_t>(element.score + 0.0),  // turns -0 into 0
                                   static_cast<uint64_t>(element.deadline_ms),
                                   type_ == Type::List ? count_ : 0,
                                   std::to_underlying(stream.kind),
@@ -63,7 +63,7 @@ private:
 };
 
 struct Counts {
-    uint64_t read = 0;  // keys of the file, whatever became of them
+    uint64_t read = 0;  // all keys read from the file, imported or not
     uint64_t imported = 0, equal = 0, expired = 0;
 };
 
@@ -74,8 +74,8 @@ public:
     struct Plan {
         Mode mode;
         bool replace;
-        uint64_t checksum;  // of the file
-        bool is_base;       // of an append-only directory
+        uint64_t checksum;  // the file's checksum
+        bool is_base;       // the file is the base of an append-only directory
     };
 
     Import(const TransferFile& file, Link& link, Ledger& ledger, Plan plan)
@@ -110,14 +110,14 @@ private:
     const Plan plan_;
     Progress progress_;
     Counts counts_;
-    // Since the last checkpoint, all in one database.
+    // The work queued since the last checkpoint, which is all for one database.
     uint64_t database_ = 0;
     size_t bytes_ = 0, elements_ = 0;
     std::vector<Link::Command> commands_;
     std::vector<Queued> to_write_, to_compare_;
 };
 
-// Passes the keys that an earlier run has read. A sample shows whether they are still there.
+// Skips the keys that an earlier run imported, and checks that a sample of them still exists.
 Result<> Import::skip(uint64_t keys) {
     uint64_t asked = 0, missing = 0;
     for (uint64_t index = 0; index < keys; ++index) {
@@ -213,7 +213,7 @@ Result<> Import::take_value(const rdb::Key& key) {
     return {};
 }
 
-// Like a key, a library that exists is a problem only if it differs.
+// An existing library, like an existing key, is reported only if it differs.
 Result<> Import::take_library(const std::string& code) {
     const std::string head = code.substr(0, code.find('\n'));  // #!lua name=NAME
     const auto problem = [&](const std::string& reason) {
@@ -340,7 +340,7 @@ Summary summary_of(const Counts& counts, uint64_t problems) {
                           .add("expired", counts.expired)};
 }
 
-// The file may be in a directory that cannot be written.
+// Falls back to a temporary state file, because the directory of `path` may be read-only.
 Result<TransferFile> state_file(const std::string& path, const Caller& caller) {
     auto file = TransferFile::to_write(path + ".import-state");
     if (file || file.error().code == Errc::Io) return file;
@@ -356,7 +356,7 @@ Result<int> refuse_strictly(const Caller& caller, Ledger& found) {
     return kRefused;
 }
 
-// `open_state` gives the file for the checkpoints.
+// `open_state` opens the file that stores the checkpoints.
 Result<int> import_opened(const TransferFile& file, Link& link, const TransferOptions& options,
                           const Caller& caller,
                           const std::function<Result<TransferFile>()>& open_state) {
@@ -372,7 +372,7 @@ Result<int> import_opened(const TransferFile& file, Link& link, const TransferOp
         earlier = {saved->varint(), saved->varint(), saved->varint(), saved->varint()};
         caller.tell("continuing after " + keys_text(earlier.read));
     }
-    // A replica may keep the file of its primary as its base, and only the name shows that.
+    // A Redis replica may use its primary's file as its AOF base, and only the name shows that.
     const bool is_base = rest.is_base || options.file.ends_with(".base.rdb");
     const auto pass = [&](Import::Mode mode, Ledger& into) {
         return Import(file, link, into, {mode, options.replace, rest.checksum, is_base})
@@ -417,7 +417,7 @@ const char* obstacle(const rdb::Key& key, const Link::Cluster& cluster) {
 }
 
 const char* obstacle(Type type, const rdb::Element& element, const Link::Cluster& cluster) {
-    // The entry of a stream travels as one argument, inside a payload.
+    // A stream entry is sent inside a payload, which must fit into one argument.
     constexpr size_t kPayloadBytes = 256;
     if (type == Type::Stream && !element.value.empty()) {
         if (!kv::fits_an_entry(element.value))
@@ -432,7 +432,7 @@ const char* obstacle(Type type, const rdb::Element& element, const Link::Cluster
 }
 
 Result<TransferFile> scratch_file() {
-    std::error_code ignored;  // the working directory is used then
+    std::error_code ignored;  // on an error, the working directory is used
     return TransferFile::temporary(std::filesystem::temp_directory_path(ignored) / "asterias");
 }
 

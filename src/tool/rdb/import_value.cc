@@ -11,7 +11,7 @@ namespace {
 
 using rdb::Type;
 
-// A part has a thousand elements at most, because the commands of other clients wait behind it.
+// A part has at most about 1,000 elements, because other clients' commands wait behind it.
 constexpr size_t kPartBytes = 256 * 1024, kElementBytes = 256;
 constexpr const char* kTemporarySeconds = "86400";
 
@@ -38,7 +38,7 @@ size_t ImportedValue::part_bytes_max() const {
     return std::min(kPartBytes, link_.cluster().value_bytes_max);
 }
 
-// In the keyspace and the slot of the key, so that the final RENAME copies nothing.
+// Returns a name in the same keyspace and slot as the key, so that the final RENAME copies nothing.
 std::string ImportedValue::temporary_name() const {
     constexpr size_t kKeyspaceNameMost = 64, kTriesMost = 1 << 20;
     const size_t colon = key_.name.find(':');
@@ -84,7 +84,7 @@ Link::Command ImportedValue::command(bool replace) {
         if (replace) restore.emplace_back("REPLACE");
         return restore;
     }
-    // The payload of the longest string would be too long for an argument.
+    // Use SET, because the RESTORE payload of the longest string would not fit in an argument.
     Link::Command set = {"SET", key_.name};
     set.push_back(std::move(text_));
     if (key_.deadline_ms) set.insert(set.end(), {"PXAT", deadline});
@@ -134,8 +134,8 @@ Result<> ImportedValue::send_part() {
 Result<bool> ImportedValue::publish(bool replace) {
     TRY(send_part());
     const std::string name = temporary_name();
-    // If the key was deleted and a later part has created it again, it has no deadline, and both
-    // commands answer 0.
+    // If the temporary key was deleted and a later part recreated it, the key has no deadline, and
+    // either command returns 0.
     Link::Command deadline = {"PERSIST", name};
     if (key_.deadline_ms) deadline = {"PEXPIREAT", name, std::to_string(key_.deadline_ms), "XX"};
     if (TRY(link_.demand_once(std::move(deadline))).integer != 1) return disturbed(key_);

@@ -63,7 +63,7 @@ private:
         return checked(TRY(link_.ask(std::move(command))));
     }
 
-    // Calls `take` with each item of the pages of a range, whose items begin with their id.
+    // Reads a range page by page, and calls `take` for each item. Each item begins with its id.
     Result<bool> read_pages(const std::function<Link::Command(std::string, std::string)>& command,
                             const std::function<std::optional<size_t>(const resp::Value&)>& take) {
         uint64_t count = 16;

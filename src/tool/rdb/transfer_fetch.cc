@@ -13,17 +13,17 @@ namespace {
 using rdb::Type;
 using Take = std::function<Result<>(size_t, const Fetched&)>;
 
-// What is asked for at a time, so that the commands of other clients do not wait long behind it.
+// Limits on one request, so that other clients' commands do not wait long behind it.
 constexpr uint64_t kFetchBytesAtOnce = 4 * 1024 * 1024, kFetchElementsAtOnce = 4096;
-// A key may change its type between DUMP and TYPE, but an error that stays must end the export.
+// A key may change its type between DUMP and TYPE, but a persistent error must end the export.
 constexpr int kDumpAttempts = 10;
 
-// A reply that would be too large has no code of its own. If an ERR has another cause, the smaller
-// read that follows meets that cause, too.
+// An oversized reply has no error code of its own. If an ERR has another cause, the smaller read
+// that follows fails in the same way.
 bool may_be_too_large(const resp::Value& reply) { return errors::is(reply, errors::Err); }
 
-// Reads something of each key together with its deadline. A keyspace of the mode `ap` has no
-// transactions, so there the two are read one after the other.
+// Runs the command `read` on each key, together with PEXPIRETIME. A keyspace of the mode `ap` has
+// no transactions, so there the two commands run one after the other.
 Result<std::vector<resp::Value>> read_with_deadlines(Link& link, const char* read,
                                                      std::span<const std::string> keys) {
     constexpr size_t kReadWidth = 4;
@@ -53,7 +53,7 @@ int64_t deadline_in(const resp::Value& reply) {
     return std::max<int64_t>(0, reply.items[1].integer);
 }
 
-// Keys by their index in a list of names.
+// Fetches keys, which are identified by their index in `keys`.
 class Fetch {
 public:
     Fetch(Link& link, std::span<const std::string> keys, const Take& take)
@@ -87,7 +87,7 @@ public:
                                                                 {"hash", Type::Hash}};
         for (const auto& [name, type] : kTypes)
             if (reply.items[0].text.view() == name) return take_(i, {type, deadline_in(reply), {}});
-        return dump(i, i + 1, attempt + 1);  // a string, or it has just been deleted
+        return dump(i, i + 1, attempt + 1);  // the key is a string, or was just deleted
     }
 
 private:
@@ -101,7 +101,7 @@ class Pages {
 public:
     Pages(Link& link, const std::string& key, Type type) : link_(link), key_(key), type_(type) {}
 
-    // False: Parts::Ended.
+    // Returns false if the visitor stops the read, or if the key has changed its type.
     Result<bool> read(const rdb::Visitor& visit) {
         while (!ended_) {
             const resp::Value reply = TRY(link_.ask(command()));
@@ -126,7 +126,7 @@ public:
     }
 
 private:
-    // The names of a page must fit into one request.
+    // The member names of a page must fit into one request.
     uint64_t page_bytes() const { return link_.cluster().value_bytes_max / 8; }
 
     Link::Command command() const {
@@ -152,8 +152,8 @@ private:
         const size_t width = type_ == Type::Set ? 1 : 2;
         for (size_t i = 0; i + width <= items.size(); i += width) {
             rdb::Element element{items[i].text.view()};
-            // If a small collection has replaced the large one, it is returned as a whole. Redis
-            // refuses a file that has a member twice.
+            // Skip members that were already read. A small collection that has replaced the large
+            // one is returned whole, and Redis refuses a file with a duplicate member.
             if (kv::Members::place_of(element.name) < from_) continue;
             if (type_ == Type::Hash) element.value = items[i + 1].text.view();
             if (type_ == Type::SortedSet)
@@ -182,7 +182,7 @@ private:
     Link& link_;
     const std::string& key_;
     const Type type_;
-    uint64_t from_ = 0;  // an index or a cursor
+    uint64_t from_ = 0;  // a list index or a scan cursor
     uint64_t count_ = 1;
     bool ended_ = false;
 };

@@ -56,7 +56,7 @@ Outcome<void> start_workers(Site& site, const Pass& pass, const Options& options
     worker.demand.on_every_node = options.workers == 0;
     worker.demand.restarts = worker.has_directory = true;
     worker.ports = 1;
-    // Executors read and write files over TLS, and inherit the worker's store of authorities.
+    // Executors access files over TLS, and inherit the worker's trusted CA certificates.
     if (const auto login = app::profile_of_login(site.nodes().front().describe()))
         worker.environment.push_back({"ASTERIAS_AUTHORITY", login->authority});
     return site.jobs().start(kWorker, std::move(worker));

@@ -19,7 +19,7 @@ void add_words(job::Spec& spec, const std::vector<std::string>& words) {
     spec.command.insert(spec.command.end(), words.begin(), words.end());
 }
 
-// Returns the name that the file has in the folder of the driver.
+// Adds a local file to the job, and returns its name in the driver's folder.
 Outcome<std::string> add_input(const Site& site, job::Spec& spec, const std::string& path) {
     const auto content = app::read_input(path, job::kSpecBytesMax);
     if (!content) return site.fail(app::kUsage, content.error().context);
@@ -50,7 +50,7 @@ Outcome<void> add_login(const Site& site, job::Spec& spec) {
     return {};
 }
 
-// The driver, up to the name of its script.
+// Builds the driver's job, with all arguments that precede the name of the script.
 Outcome<job::Spec> driver_of(Site& site, const Options& options, const std::string& name) {
     Pass pass{.secret = "", .home = "", .masters = options.master};
     if (!options.master.empty()) {
@@ -77,7 +77,7 @@ Outcome<job::Spec> driver_of(Site& site, const Options& options, const std::stri
     return spec;
 }
 
-// Spark merges the two outputs of a script, so the caller says which of them it is.
+// Spark merges a script's stdout and stderr, so the caller says how to treat the merged output.
 enum class Printed { Results, Messages };
 
 // Returns the exit code of the driver.
@@ -121,10 +121,10 @@ Outcome<int> submit(const Options& options) {
     return app::kDone;
 }
 
-// The argument of mapreduce.py.
+// Returns the job description that mapreduce.py takes as its argument.
 Result<std::string> description_of(const mapreduce::Job& job) {
     using Kind = mapreduce::Location::Kind;
-    constexpr uint64_t kWholeFileBytes = uint64_t{1} << 44;  // Spark adds it up for all files
+    constexpr uint64_t kWholeFileBytes = uint64_t{1} << 44;  // small enough to sum over all files
     json::Array inputs;
     for (const std::string& text : job.inputs) {
         const mapreduce::Location input = TRY(mapreduce::location_of(text));

@@ -1,4 +1,3 @@
-// The options of asterias sql.
 #include "client/options.h"
 #include "tool/sql/sql.h"
 

@@ -21,7 +21,7 @@ const Settings kUsualSettings = {{"memory_bytes", std::to_string(1024 * job::kMe
                                  {"backup_seconds", "86400"},
                                  {"keep_seconds", "604800"}};
 
-// What a new server is made from. All are empty for an empty one.
+// The source from which a server is restored. All fields are empty for a new, empty server.
 struct Origin {
     std::string server, base, at;
 };
@@ -37,12 +37,12 @@ Outcome<> expect_unused(Site& site, const std::string& name) {
     return site.fail(app::kCheckFailed, "the database " + name + " exists; choose another name");
 }
 
-// No node has the number 0, so this only fails if the user lacks the right.
+// Tests the permission to manage jobs by killing the job of node 0, which never exists.
 Outcome<bool> try_programs(Site& site, const std::string& server) {
     return site.jobs.kill(prefix_of(server) + "0");
 }
 
-// Returns the nodes that run programs.
+// Returns the nodes that can run jobs.
 Outcome<std::set<uint64_t>> check_nodes(Site& site) {
     const std::vector<Node> nodes = TRY(site.nodes());
     std::set<uint64_t> able;
@@ -59,10 +59,10 @@ Outcome<std::set<uint64_t>> check_nodes(Site& site) {
                      lack + "; start the nodes with --jobs --etcd-port 2379 --sql-port 5432");
 }
 
-// Sets the number of copies if it was not given, and returns the node of the first.
+// Sets the number of replicas if it was not given, and returns the node for the first replica.
 Outcome<uint64_t> plan_copies(Site& site, Server& server) {
     const std::set<uint64_t> able = TRY(check_nodes(site));
-    // The nodes offer their room only after the first program of the cluster, such as an erasure.
+    // Nodes report their capacity only after the cluster's first job, so trigger a harmless erase.
     const std::string unused = prefix_of(server.name) + "0";
     if (TRY(site.jobs.list(unused, false)).array("nodes").empty()) TRY(site.jobs.erase(unused));
     std::map<uint64_t, uint64_t> room;
@@ -90,7 +90,7 @@ Outcome<uint64_t> plan_copies(Site& site, Server& server) {
                                         "; lower --copies or --memory, or raise jobs-memory");
 }
 
-// The primary may start one more copy before it sees that the server is dropped.
+// Stops jobs repeatedly, because the primary may start another replica before it sees the drop.
 Outcome<> remove_programs(Site& site, const std::string& server) {
     const auto stop_all = [&]() -> Outcome<bool> {
         const json::Value running = TRY(site.jobs.list(prefix_of(server), false));
@@ -100,7 +100,7 @@ Outcome<> remove_programs(Site& site, const std::string& server) {
     };
     TRY(site.await("the replicas to stop", kStartTime, stop_all));
     const json::Value ended = TRY(site.jobs.list(prefix_of(server), true));
-    // A node that is down keeps its directory. That is told, and is no failure of the drop.
+    // A node that is down keeps its directory. This is reported, but the drop still succeeds.
     auto eraser =
         TRY(app::JobClient::make(site.access, {site.caller.command, site.caller.flag, false}));
     for (const json::Value& program : ended.array("programs"))
@@ -108,13 +108,13 @@ Outcome<> remove_programs(Site& site, const std::string& server) {
     return {};
 }
 
-// A restored server needs it to know which rows of its outbox were delivered. The relay that has
-// ended may still have a lease on it.
+// Saves an outbox's bookmark, which tells a restored server which rows were delivered. The stopped
+// relay may still hold a lease on the bookmark.
 Result<> keep_bookmark(Site& site, const std::string& server, const std::string& queue) {
     const resp::Value taken =
         TRY(site.files.link().ask({"queue.take", queue, "LEASE", "1000", "WAIT", "12000"}));
     const std::string rest = queue.substr((prefix_of(server) + "outbox/").size());
-    const size_t slash = std::min(rest.find('/'), rest.size());  // behind the generation
+    const size_t slash = std::min(rest.find('/'), rest.size());  // the end of the generation
     for (const resp::Value& bookmark : taken.items)
         TRY(site.files.put_text(
             files_of(server) + rest.substr(0, slash) + "/outbox" + rest.substr(slash),
@@ -122,12 +122,12 @@ Result<> keep_bookmark(Site& site, const std::string& server, const std::string&
     return {};
 }
 
-// The entry of the server goes last, so that the same command can finish an interrupted drop.
+// Deletes the server's entry last, so that the same command can finish an interrupted drop.
 Outcome<> remove_server(Site& site, Server server) {
     const std::string& name = server.name;
     TRY(try_programs(site, name));
     server.settings["dropped"] = "1";
-    // A full disk refuses the mark, and must not prevent the drop.
+    // Ignore errors, because a full disk refuses this write and must not prevent the drop.
     std::ignore = site.try_store(name, server.settings);
     TRY(remove_programs(site, name));
     const auto delete_some = [&]() -> Outcome<bool> {
@@ -154,7 +154,7 @@ Outcome<> remove_server(Site& site, Server server) {
     return {};
 }
 
-// Only one service can hold an ID, so only one of two commands gets the name.
+// Uses a service ID as a lock, so that only one of two concurrent commands gets the name.
 Outcome<> take_name(Site& site, const Server& server) {
     const std::string service = prefix_of(server.name) + runtime::random_hex(8),
                       id = "sql-new-" + server.name;
@@ -234,9 +234,9 @@ Outcome<Origin> find_origin(Site& site, const Options& options) {
     return Origin{options.name, base, options.at ? text_of(at) : ""};
 }
 
-// Only a backup of the cluster leaves one (tool/backup/backup_wal.h).
+// Only a backup of the whole cluster creates a restore point (tool/backup/backup_wal.h).
 bool has_restore_point(Site& site, const Origin& origin) {
-    std::string point, last;  // their segments
+    std::string point, last;  // the WAL segment of the restore point, and the last segment
     const std::string folder = origin.base.substr(0, origin.base.rfind("base/")) + "wal/";
     std::ignore = site.files.list(folder, false, [&](const app::FileInfo& file) {
         const std::string name = file.path.substr(folder.size());
@@ -255,11 +255,11 @@ Outcome<> restart_copy(Site& site, const Server& server, const Login& login, uin
     return site.jobs.start(program, program_of(server, login, node));
 }
 
-// A copy that has stopped might find no room with its new memory.
+// Checks capacity first, since a stopped replica might not fit again with its new memory size.
 Outcome<std::vector<uint64_t>> nodes_to_restart(Site& site, const Server& server) {
     const json::Value all = TRY(site.jobs.list(prefix_of(server.name), true));
     std::map<uint64_t, uint64_t> room;
-    std::set<uint64_t> members;  // the program of a removed node cannot start again
+    std::set<uint64_t> members;  // a job on a removed node cannot start again
     for (const json::Value& node : all.array("nodes")) {
         members.insert(node.number("node"));
         if (node.string("state") == "up")
@@ -347,7 +347,7 @@ Outcome<> change(Site& site, const Options& options) {
     return {};
 }
 
-// A whole server restarts one copy at a time. Any other may need all of them to come back at all.
+// A healthy server restarts one replica at a time. A degraded one may need all replicas to recover.
 Outcome<> restart(Site& site, const Options& options) {
     const Server before = TRY(site.server(options.name));
     std::vector<uint64_t> nodes = TRY(nodes_to_restart(site, before));
@@ -375,7 +375,7 @@ Outcome<> restart(Site& site, const Options& options) {
     return {};
 }
 
-// Only a primary that runs proves that it has every commit.
+// Allows erasing a replica only if another one runs as the primary, and so has every commit.
 Outcome<> check_erasure(Site& site, const Options& options) {
     const Servers servers = TRY(site.servers());
     for (const Server& server : servers.all()) {

@@ -1,4 +1,3 @@
-// asterias sql list.
 #include "base/text.h"
 #include "client/console/text.h"
 #include "facet/sql/findings.h"
@@ -54,7 +53,7 @@ std::string servers_text(const std::vector<Server>& servers) {
 
 }  // namespace
 
-// With a name it adds the settings and the backups, which outlast a drop.
+// Given a name, also prints the server's settings and its backups, which remain after a drop.
 Outcome<> list(Site& site, const Options& options) {
     std::vector<Server> servers = TRY(site.servers()).all();
     std::vector<BaseBackup> backups;

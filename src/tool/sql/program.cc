@@ -77,7 +77,7 @@ job::Spec program_of(const Server& server, const Login& login, uint64_t node) {
         .ports = 2,
         .grace_ms = kGraceMs,
         .disk_bytes = server.setting("disk_bytes")};
-    // With the first, the primary starts further copies.
+    // The primary uses SQL_PROGRAM to start further replicas.
     const std::string generation = std::to_string(server.setting("generation"));
     spec.environment = {{"SQL_PROGRAM", job::json_of(spec)},
                         {"SQL_GENERATION", generation},

@@ -1,5 +1,5 @@
-// tool/sql/sql.h: the commands that run PostgreSQL as programs of the cluster. An error is an exit
-// code, and its reason is printed already. Threading: one thread.
+// tool/sql/sql.h: the commands that run PostgreSQL as jobs of the cluster. An error is an exit code
+// whose reason has already been printed. Threading: one thread.
 #pragma once
 
 #include <map>
@@ -17,13 +17,13 @@ struct Options {
     app::AccessOptions access;
     bool json = false;
     std::string name;
-    Settings settings;                   // those that were given, as the registry names them
-    std::string server;                  // create --in
-    std::optional<std::string> at;       // restore
-    std::string new_name;                // likewise
-    std::string queue, topic;            // outbox
-    std::string table = "outbox";        // likewise
-    std::vector<std::string> arguments;  // of psql, or the parameters of set
+    Settings settings;                   // the given settings, by their names in the registry
+    std::string server;                  // for create --in
+    std::optional<std::string> at;       // for restore
+    std::string new_name;                // for restore
+    std::string queue, topic;            // for outbox
+    std::string table = "outbox";        // for outbox
+    std::vector<std::string> arguments;  // the arguments of psql, or the parameters of set
     bool is_confirmed = false, with_backups = false, as_superuser = false, turns_off = false;
     bool is_forced = false;
 };
@@ -31,7 +31,7 @@ struct Options {
 class Site;
 using Operation = Outcome<>(Site& site, const Options& options);
 Operation create, restore, change, restart, drop;
-// `name` is that of a job. It refuses if that job may have commits that no other replica has.
+// Refuses to erase the job `name` if it may have commits that no other replica has.
 Operation check_erasure;
 Operation list, shell, reset_password, switch_over, back_up, set_outbox;
 

@@ -9,17 +9,17 @@
 
 namespace asterias::sql {
 
-// For a new server, database or table.
+// Checks the name of a new server, database or table.
 Result<> check_name(const std::string& name);
-// Takes what PostgreSQL and RFC 3339 write. A time without a zone is in UTC.
+// Parses a time in the format of PostgreSQL or RFC 3339. A time without a zone is in UTC.
 Result<WallTime> read_time(const std::string& text);
-// "2026-03-01 09:12:40+00", with decimals if it has any.
+// Returns a text such as "2026-03-01 09:12:40+00", with fractional seconds if there are any.
 std::string text_of(WallTime time);
 
 struct Password {
     std::string text, salt;
 
-    // As PostgreSQL stores it (RFC 5802, RFC 7677).
+    // Returns the SCRAM verifier that PostgreSQL stores (RFC 5802, RFC 7677).
     std::string verifier() const;
 };
 

@@ -1,6 +1,5 @@
-// tool/transfer/transfer_file.h: a regular file of an import or export, with buffered appends.
-// Errors name the file: InvalidArgument if it cannot be opened, and Io later. Threading: one
-// thread.
+// tool/transfer/transfer_file.h: a regular file for an import or export, with buffered appends.
+// Errors name the file: InvalidArgument if it cannot be opened, else Io. Threading: one thread.
 #pragma once
 
 #include <string>
@@ -14,26 +13,26 @@ namespace asterias::app {
 class TransferFile {
 public:
     static Result<TransferFile> to_read(const std::string& path);
-    // Creates it, for its owner only, or keeps its content. No other process has it open to write.
+    // Opens and locks the file. A new file gets mode 0600, and an existing one keeps its content.
     static Result<TransferFile> to_write(const std::string& path);
-    // On the disk of `beside`, without a name.
+    // Creates an unnamed file on the same file system as `beside`.
     static Result<TransferFile> temporary(const std::string& beside);
 
     uint64_t size() const { return written_ + tail_.size(); }
-    // Of bytes that were flushed. The file stays in place for as long as the source is used.
+    // Reads a range that has been flushed. This object must not move while the source is in use.
     rdb::Input::Source source(uint64_t from, uint64_t to) const;
 
-    // What is written here is appended to the file by flush(), or by spill() if it is much.
+    // The append buffer. flush() writes it to the file, and spill() does so only if it is large.
     wire::Writer& tail() { return tail_; }
     Result<> spill();
     Result<> flush();
     Result<> sync();
     Result<> overwrite(uint64_t offset, std::string_view bytes);
     Result<> truncate(uint64_t size);
-    // When it returns, the content and the new name are on the disk.
+    // Renames the file, and makes both the content and the new name durable.
     Result<> rename(const std::string& path);
     void remove();
-    // Makes it durable that this path was created, renamed or deleted.
+    // Makes the creation, renaming or deletion of `path` durable.
     static Result<> sync_name(const std::string& path);
 
 private:

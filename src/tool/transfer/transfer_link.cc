@@ -62,7 +62,7 @@ Result<> Link::learn() {
         return fail(Errc::InvalidArgument,
                     "this server is not a node of Asterias; name one with --node. "
                     "To copy a Redis, use asterias import redis://HOST:PORT");
-    // The state of an interrupted transfer contains the id in this form.
+    // The state file of an interrupted transfer stores the id in this form.
     cluster_ = {.id = "asterias_cluster:" + id,
                 .databases = number_at(replies[1], 1),
                 .key_bytes_max = number_at(replies[2], 1),
@@ -102,7 +102,7 @@ Result<std::vector<resp::Value>> Link::send(const std::vector<Command>& commands
 
 Result<std::vector<resp::Value>> Link::ask_all(std::vector<Command> commands, size_t width) {
     std::vector<resp::Value> answers(commands.size() / width);
-    std::vector<size_t> open(answers.size());  // the group of each `width` commands that are left
+    std::vector<size_t> open(answers.size());  // the indexes of the unanswered command groups
     std::ranges::generate(open, [group = size_t{0}]() mutable { return group++; });
     auto succeeded = Clock::now();
     for (bool told = false;; told = true) {

@@ -44,7 +44,7 @@ void Progress::draw(uint64_t done, uint64_t total, const std::string& text) {
                 std::to_string(percent) + " %, ";
     }
     line += text;
-    // A message that interrupts the bar begins at the left edge.
+    // End with a carriage return, so that a message that interrupts the bar starts at the left.
     write_controls(stderr, terminal_ ? kEraseLine + line + "\r" : line + "\n");
 }
 

@@ -13,7 +13,7 @@ namespace {
 
 constexpr size_t kMessageBytesMost = queue::kBodyBytesMax;
 
-// As a node would read it, so that a mistake is refused now and not days later.
+// Parses the command as a node would, so that a mistake is refused now and not days later.
 Result<kv::Command> command_in(const Words& words) {
     resp::Request request;
     for (const std::string& word : words)
@@ -30,7 +30,7 @@ Result<kv::Command> command_in(const Words& words) {
     return std::move(std::get<kv::Translated>(read).command);
 }
 
-// A leader says these only if it has stored no success. Others, such as NOPERM, come before that.
+// A leader returns these errors only if no earlier try succeeded. NOPERM and others prove nothing.
 bool proves_absence(std::string_view refusal) {
     return errors::is(refusal, errors::Full, errors::NotFound, errors::TooManyQueues) ||
            refusal.ends_with(topic::describe(topic::Refusal::TooLarge)) ||
@@ -147,7 +147,7 @@ port::Task<Result<void>> Courier::deliver(Spool::Key key) {
     Spool::Attempt attempt = spool_.entries().at(key).attempt;
     const bool is_first_try = attempt.sequence == 0;
     if (is_first_try) {
-        // Each run has identities of its own, so a copy of an empty spool shares none.
+        // Each run of the agent uses its own client ids, so copies of an empty spool share none.
         attempt = {agent_.self().life ^ key.line, ++last_sequence_};
         if (needs_partition) {
             auto chosen =
@@ -169,7 +169,7 @@ port::Task<Result<void>> Courier::deliver(Spool::Key key) {
     co_return std::unexpected(error);
 }
 
-// A node would choose another one for the second try if the topic has grown in between.
+// Fixes the partition here, because a node would pick another one on a retry if the topic grew.
 port::Task<Result<uint64_t>> Courier::choose_partition(Spool::Key key,
                                                        std::optional<Bytes> record_key) {
     if (now() >= lines_[key.line].partitions_at) {

@@ -59,7 +59,7 @@ port::Task<Result<void>> Reporter::round() {
     if (!sent) {
         sent_.clear();
         renew_at_ = {};
-        // Another agent may have the rights that this one lacks.
+        // Step back, because another agent may have the permissions that this one lacks.
         if (sent.error().code == Errc::Conflict) unfit_until_ = now() + seconds(600);
     }
     site_.set_reaches_servers(sent && now() >= unfit_until_);
@@ -103,7 +103,7 @@ port::Task<Result<void>> Reporter::send(std::vector<Words> commands) {
                 servers().pass_on();
                 co_return fail(Errc::Unavailable, why);
             }
-            // The lease has ended, or the member has moved here from a site that still holds it.
+            // The lease has expired, or the member's previous site still has it registered.
             sent_.erase(batch[i][2]);
             version_ = 0;
             if (!errors::is(why, errors::NoLease))
