@@ -1,6 +1,6 @@
-// wire/members.h: the bytes of a struct that lists its members with WIRE_FIELDS. A number or an id
-// is a varint. Bytes, strings, vectors and optionals have their length before them. Members that
-// the bytes lack keep their defaults, so a later version may add some at the end of a record.
+// wire/members.h: encodes a struct that lists its members with WIRE_FIELDS. A number or an id is a
+// varint. Bytes, strings, vectors and optionals have a length prefix. Members missing from the
+// input keep their defaults, so a later version may add members at the end of a record.
 #pragma once
 
 #include <algorithm>
@@ -12,8 +12,8 @@
 #include "wire/reader.h"
 #include "wire/writer.h"
 
-// Lists the members of a struct in the order of their bytes. The pack is always empty. It makes the
-// functions templates, which only the files that encode or decode the struct compile.
+// Lists a struct's members in wire order. The pack `none` is always empty. It turns the functions
+// into templates, so that only the files that encode or decode the struct compile them.
 #define WIRE_FIELDS(...)                                                               \
     auto fields(auto... none) { return std::tie(none... __VA_OPT__(, ) __VA_ARGS__); } \
     auto fields(auto... none) const { return std::tie(none... __VA_OPT__(, ) __VA_ARGS__); }
@@ -70,7 +70,7 @@ Bytes encode(const T& value, size_t bytes_expected = 64) {
     return out.take();
 }
 
-// Nothing if the bytes end inside a member.
+// Returns nullopt if the input ends in the middle of a member.
 template <typename T>
 std::optional<T> decode(const Bytes& bytes) {
     std::optional<T> value(std::in_place);

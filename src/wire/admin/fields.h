@@ -38,7 +38,7 @@ inline constexpr bool kIs<Template<Arguments...>, Template> = true;
 
 // Removes the first name from a list such as "a, b, c", and returns that name.
 std::string_view take_name(std::string_view& names);
-// The plain name under which a released field is written a second time, or nothing.
+// Returns the clearer second name under which a released field is also written, or "" if none.
 std::string_view alias_of(std::string_view name);
 
 template <class T>
@@ -79,7 +79,7 @@ auto write(const T& value) {
     }
 }
 
-// A record that only the reader may construct without arguments makes this function its friend.
+// A record with a private default constructor declares this function as its friend.
 template <class T>
 T blank() {
     return T();
@@ -132,7 +132,7 @@ T from_json(const json::Value& object) {
     return record;
 }
 
-// A text that is not JSON gives the defaults.
+// Returns a record with default values if `text` is not JSON.
 template <Record T>
 T from_text(std::string_view text) {
     return from_json<T>(json::parse_or_null(text));

@@ -7,10 +7,10 @@
 namespace asterias::admin {
 
 enum class Severity : uint8_t {
-    Advice,    // all is well, and could be better
-    Note,      // it passes by itself
-    Warning,   // everything is served; one more loss may change that
-    Critical,  // something is not served, or one more loss loses data
+    Advice,    // nothing is wrong, but something could be improved
+    Note,      // the condition will resolve by itself
+    Warning,   // everything is served, but one more failure may change that
+    Critical,  // something is not served, or one more failure would lose data
 };
 std::string_view to_string(Severity severity);
 // An unknown word leaves `severity` as it is.
@@ -22,10 +22,10 @@ enum class FindingCode : uint8_t {
 #undef FINDING
 };
 
-// The cause of a finding about a keyspace: the node that reports it does not reach other nodes.
+// The unreachable nodes that cause a finding about a keyspace.
 struct Absence {
     std::vector<NodeId> nodes;
-    std::string effect;  // on the keyspace, in words that do not refer to the reporting node
+    std::string effect;  // the effect on the keyspace, worded the same by every node
     JSON_FIELDS(nodes, effect)
 };
 
@@ -35,19 +35,19 @@ struct Finding {
     Finding(FindingCode kind, NodeId of_node, GroupId of_group, std::string of_keyspace,
             std::string problem, std::string advice);
 
-    NodeId node;    // that the finding is about
-    GroupId group;  // or 0 for the node as a whole
+    NodeId node;    // the node that the finding is about
+    GroupId group;  // 0 if the finding is about the whole node
     std::string keyspace;
     std::string what, next;
     Severity severity = Severity::Warning;
-    std::optional<Absence> absence{};  // only between nodes
-    // The keyspaces that suffer from the absence of `node`.
+    std::optional<Absence> absence{};  // sent only between nodes
+    // The keyspaces that are affected because `node` is unreachable.
     std::optional<std::vector<std::string>> affects{};
-    std::optional<bool> open{};  // the finding names ways that are open to strangers
-    // Set if the text names things of applications: their names, which have the rights of keys.
-    // With an empty list, the text is only for users who see all names.
+    std::optional<bool> open{};  // the finding names entry points that are not secured
+    // Set if the text names application objects, such as queues. A user's key patterns apply to
+    // these names. If the list is empty, only users who may see all names get the text.
     std::optional<std::vector<std::string>> names{};
-    // Text, so that a code of a later version is passed on. Earlier versions send none.
+    // A string, so that the codes of later versions pass through. Earlier versions send no code.
     std::string code = "unknown";
     JSON_FIELDS(node, group, keyspace, severity, what, next, absence, affects, open, names, code)
 
@@ -63,22 +63,22 @@ private:
 };
 
 struct Diagnosis {
-    uint64_t node = 0;  // that was asked
+    uint64_t node = 0;  // the node that was asked
     uint64_t nodes = 0, groups = 0;
     std::vector<Finding> findings{};  // as each node reports them
-    // The same with one finding for each cause. Earlier versions do not send it.
+    // The findings merged into one per cause. Earlier versions do not send this field.
     std::optional<std::vector<Finding>> causes{};
-    std::optional<std::vector<std::string>> placement{};  // if one keyspace was asked for
+    std::optional<std::vector<std::string>> placement{};  // set if the request named a keyspace
     JSON_FIELDS(node, nodes, groups, findings, causes, placement)
 
-    // Advice is no fault.
+    // Whether there are no findings other than advice.
     bool well() const;
 };
 
-// Gives an empty list of names to the findings that have none.
+// Restricts the findings without `names` to users who may see all names, by setting an empty list.
 std::vector<Finding> about_applications(std::vector<Finding> findings);
 
-// The answer to the call `why`: objects with commas between them, without the brackets of an array.
+// Encodes the reply to the call `why` as comma-separated JSON objects, without array brackets.
 std::string encode_findings(const std::vector<Finding>& findings);
 Result<std::vector<Finding>> decode_findings(std::string_view text);
 

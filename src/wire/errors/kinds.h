@@ -1,6 +1,6 @@
-// wire/errors/kinds.h: the kinds of error replies that some code acts on. Pure.
+// wire/errors/kinds.h: classifies the error replies that code needs to tell apart. Pure.
 //
-// 1. Each error has one general kind, which follows from its code word alone.
+// 1. Each error has one general kind, which follows from its first word, the code word.
 // 2. A specific kind follows from a phrase in the text. A caller receives only the specific kinds
 //    that it asks for, so a new specific kind changes no existing branch.
 #pragma once
@@ -12,15 +12,15 @@
 namespace asterias::errors {
 
 enum class Kind : uint8_t {
-    None,   // the reply is no error
-    Other,  // no code acts on this code word
+    None,   // the reply is not an error
+    Other,  // the code word has no kind of its own
 
     // General kinds, named after their code words.
     TryAgain,     // nothing was done, and another try may succeed
-    ClusterDown,  // the same, but no leader could be reached
+    ClusterDown,  // like TryAgain, because no leader could be reached
     Unknown,      // the write may or may not take effect
     Err,
-    Amqp,  // the sentence begins with a reply code of AMQP
+    Amqp,  // the message begins with an AMQP reply code
     Backlog,
     Busy,
     BusyKey,
@@ -63,7 +63,7 @@ enum class Kind : uint8_t {
     Overloaded,
     LeaderChanged,
     Moved,          // for routers only; a client never receives it
-    Internal,       // the command met a bug of ours
+    Internal,       // the command hit a bug in the server
     NotFinalized,   // the command needs `asterias upgrade finalize`
     NotSupported,   // the node does not have the command
     ChangeInDoubt,  // a change of the catalogue may or may not take effect
@@ -92,7 +92,7 @@ using enum Kind;
 // Returns the first of the kinds in `specific` that the error has, or else its general kind.
 Kind classify(std::string_view error, std::initializer_list<Kind> specific = {});
 
-// The same for a kv::Reply or a resp::Value. The text of a successful reply is not read.
+// Classifies a kv::Reply or a resp::Value. The text of a successful reply is not read.
 template <typename Reply>
     requires requires(Reply reply) { reply.text.view(); }
 Kind classify(const Reply& reply, std::initializer_list<Kind> specific = {}) {
@@ -106,14 +106,14 @@ bool is(const Error& error, Kinds... kinds) {
     return ((found == kinds) || ...);
 }
 
-// Nothing was done, and another try may succeed.
+// Whether the error is transient, so that nothing was done and a retry may succeed.
 template <typename Error>
 bool is_passing(const Error& error) {
     return is(error, TryAgain, ClusterDown);
 }
 
-// Redis clients send a command again by themselves after such an error. They ignore a code word
-// without a sentence, which only a script can return.
+// Whether Redis clients retry a command automatically after this error. They ignore a code word
+// without a message, which only a script can return.
 inline bool is_repeated_by_clients(std::string_view error) {
     return is(error, TryAgain, ClusterDown, Loading, ReadOnly, MasterDown) && error.contains(' ');
 }

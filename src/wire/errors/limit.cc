@@ -9,11 +9,11 @@ namespace {
 
 constexpr size_t kSearchedBytesMax = 1024;
 
-// What may stand directly before the name of a limit.
+// The phrases that may directly precede the name of a limit.
 constexpr std::string_view kLeads[] = {"(",       "than ",    "exceed ", "exceeds ",
                                        "within ", "half of ", "bytes, ", "reached its "};
 
-// These errors do not name their limit. Most of them have the words of Redis or etcd.
+// These errors do not name their limit. Most of them use the wording of Redis or etcd.
 constexpr std::pair<std::string_view, std::string_view> kUnnamed[] = {
     {"Protocol error: too big request", "request-bytes-max"},
     {"Protocol error: invalid bulk length", "request-bytes-max"},
@@ -38,7 +38,7 @@ const limits::Limit* limit_at_start(std::string_view text) {
 }  // namespace
 
 const limits::Limit* limit_in(std::string_view error) {
-    // The errors for a missing thing name the limit that may have removed it.
+    // A not-found error may name a limit that removed the item, but is not a refusal by that limit.
     if (is(error, NotFound, LostCursor) || error.contains(", on @user_")) return nullptr;
     error = error.substr(0, kSearchedBytesMax);
     const auto is_in_word = [error](size_t at) {

@@ -7,9 +7,9 @@
 
 namespace asterias::errors {
 
-// Returns the first limit that the error names as its cause, or null. A name counts if it stands in
-// parentheses, or after words such as "longer than". Text that a client has chosen is ignored,
-// namely what stands in single quotes, and an error that a script has raised.
+// Returns the first limit that the error names as its cause, or null. A name counts if it is in
+// parentheses, or follows words such as "longer than". Text that a client controls is ignored,
+// namely text in single quotes and errors raised by scripts.
 const limits::Limit* limit_in(std::string_view error);
 
 }  // namespace asterias::errors

@@ -13,7 +13,7 @@ constexpr size_t kShownBytes = 64;
 constexpr int64_t kMsMost = int64_t{100} * 365 * 24 * 3600 * 1000;
 
 struct TimeUnit {
-    std::string_view names;  // with a blank behind each
+    std::string_view names;  // each name is followed by a space
     int64_t ms;
 };
 constexpr TimeUnit kTimeUnits[] = {{"d day days ", 86'400'000},
@@ -196,7 +196,7 @@ void Form::finish() {
     for (size_t i = 0; i < object_->items.size(); i += 2) {
         const std::string_view name = object_->items[i].text.view();
         if (std::ranges::none_of(known_, [&](auto known) { return is_same_word(known, name); })) {
-            // A mistyped name explains why another one is missing.
+            // This name may be a misspelling of a missing field, so replace that earlier error.
             if (*first_ && (*first_)->pointer == pointer_) first_->reset();
             return refuse(name, known_.empty()
                                     ? "is not known here"

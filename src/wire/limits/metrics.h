@@ -9,7 +9,7 @@
 
 namespace asterias::limits {
 
-// Takes memory only for the limits that have refused something.
+// Counts refusals per limit, and uses memory only for the limits that have refused something.
 class Refusals {
 public:
     static constexpr std::chrono::minutes kRecent{10};
@@ -36,8 +36,8 @@ private:
     std::map<std::string_view, History> histories_;
 };
 
-// Returns the metrics in the text format of Prometheus. To keep the page small, a limit has a
-// counter only if it has a use or has refused something.
+// Returns the metrics in the Prometheus text format. To keep the page small, a limit gets a counter
+// only if its usage is known or it has refused something.
 std::string metrics_text(const SettingValue& setting, const Uses& uses, Refusals::Counts counts);
 
 }  // namespace asterias::limits

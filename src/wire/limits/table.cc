@@ -1,4 +1,4 @@
-// No file of this module may include a limits.def by itself: `#pragma once` would hide its rows.
+// No file of this module may include a limits.def directly, as `#pragma once` would hide its rows.
 #include "wire/limits/table.h"
 
 #include <algorithm>
@@ -15,7 +15,7 @@ struct Section {
     std::string_view id, heading, note;
 };
 
-// One array has both kinds of rows, because each file can be included only once.
+// One array holds both limits and sections, because each limits.def can be included only once.
 struct Row {
     Limit limit{};
     Section section{};

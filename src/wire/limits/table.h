@@ -1,4 +1,4 @@
-// wire/limits/table.h: the rows of all files limits.def (base/limits.h) as data. Pure.
+// wire/limits/table.h: a table of the limits declared in all limits.def files (base/limits.h).
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@ struct Limit {
     Unit unit;
     uint64_t constant;
     std::string_view section, bounds, effect;
-    std::string_view remark{};  // for Source::Other, the whole value
+    std::string_view remark{};  // for Source::Other, the text shown as the value
 
     // Requires: the source is not Other.
     uint64_t value(const SettingValue& setting) const {

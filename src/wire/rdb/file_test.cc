@@ -1,5 +1,5 @@
-// Files of real servers, whole and damaged. tests/cli/test_import_export.py compares their content
-// with a Redis.
+// Tests RDB files from real servers, both intact and damaged. tests/cli/test_import_export.py
+// compares their content with Redis.
 #include "wire/rdb/file.h"
 
 #include <cmath>
@@ -23,7 +23,7 @@ std::string recorded(const std::string& server) {
     return {std::istreambuf_iterator<char>(file), {}};
 }
 
-// Without the keys that have a string above `bytes_max`.
+// Returns the file's content, without the keys that have a string longer than `bytes_max`.
 Result<Content> content_of(std::string_view bytes, size_t piece = 4096,
                            size_t bytes_max = 1 << 20) {
     const auto source = [&] {
@@ -54,10 +54,10 @@ TEST(RdbFile, TheEncodingsOfAllServersGiveTheSameContentInPiecesOfAnySize) {
     const Content newest = content_of(recorded("redis-8.8")).value();
     for (const char* server : {"redis-6.2", "redis-8.8", "valkey-9.1"}) {
         Content content = content_of(recorded(server), 1).value();
-        if (server == "redis-6.2"s)  // it has no deadlines of fields
+        if (server == "redis-6.2"s)  // this version has no field expiry
             std::erase_if(content, [](const auto& key) { return key.first.starts_with("fields"); });
         EXPECT_GT(content.size(), 12u);
-        EXPECT_EQ(content.erase("stream"), 1u);  // only Redis 8.8 knew all of its commands
+        EXPECT_EQ(content.erase("stream"), 1u);  // only Redis 8.8 ran all the stream commands
         for (const auto& [key, value] : content)
             EXPECT_TRUE(value == newest.at(key)) << server << " " << key;
     }

@@ -37,7 +37,7 @@ private:
         if (in_.ok() && !is_partial_ && !visit_(element))
             in_.stop({Errc::Cancelled, "the reading was ended"});
     }
-    // What was left out cannot be compared with the rest.
+    // Consistency checks are skipped once a string was left out, since the data is then incomplete.
     void require(bool condition, std::string_view otherwise) {
         if (!condition && !is_partial_) in_.damaged(otherwise);
     }
@@ -101,7 +101,7 @@ private:
         require(in_.length() == length_, "a stream has another length than it states");
         head_ = {.kind = Head, .id = counted_id(), .count = length_};
         if (encoding_ >= Encoding::Stream2) {
-            counted_id();  // of the first entry
+            counted_id();  // skips the id of the first entry
             head_.max_deleted = counted_id();
             head_.count = in_.length();
         }
@@ -110,7 +110,7 @@ private:
         emit({.stream = head_});
     }
 
-    // Before Redis 7.0, groups did not count. The count is known at both ends of the stream.
+    // Before Redis 7.0, groups had no entries-read counter. It can be derived only at either end.
     uint64_t entries_up_to(StreamId id) const {
         if (length_ == 0 || id < first_) return 0;
         if (id == head_.id) return length_;
@@ -136,7 +136,7 @@ private:
             text(name);
             require(consumers.insert(name).second, "a group has a consumer twice");
             emit({.name = name, .stream = {.kind = Consumer, .time_ms = in_.little_signed(8)}});
-            if (encoding_ >= Encoding::Stream3) in_.skip(8);  // when it was last active
+            if (encoding_ >= Encoding::Stream3) in_.skip(8);  // the consumer's last active time
             in_.repeat([&] { owned(pending); });
         });
         if (encoding_ >= Encoding::Stream5) given_back(pending);
@@ -162,7 +162,7 @@ private:
         in_.skip_lengths(2);  // settings
         in_.repeat([this] {
             in_.skip_string();
-            in_.repeat([this] {  // the producer's id of an entry, and that of the stream
+            in_.repeat([this] {  // pairs of a producer's entry id and the stream id
                 in_.skip_string();
                 in_.skip_lengths(2);
             });
