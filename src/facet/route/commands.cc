@@ -1,4 +1,4 @@
-// The calls on rules, which the leader of @names evaluates.
+// The calls that read and change proxy rules. The leader of @names evaluates them.
 #include "facet/names/store.h"
 #include "facet/route/requests.h"
 

@@ -1,5 +1,5 @@
-// facet/route/delivery.h: the rule by which a queue or a feed calls a service. edge/queue/delivery
-// carries it out, and docs/guide/calls.md describes its members.
+// facet/route/delivery.h: the rule by which a queue or a feed calls a service. The module
+// edge/queue/delivery makes the calls, and docs/guide/calls.md describes the fields.
 // Threading: values and pure functions.
 #pragma once
 
@@ -8,23 +8,23 @@
 namespace asterias::route {
 
 struct Delivery {
-    // { prefix = "order:" }
+    // The source of changes, written in a rule as { prefix = "order:" }.
     struct Feed {
-        std::string by;  // key, prefix or keyspace
+        std::string by;  // "key", "prefix" or "keyspace"
         std::string text;
     };
 
     std::string service;
-    std::string queue{};  // with a feed, it is delivery:NAME unless it is given
+    std::string queue{};  // with a feed, the default is delivery:NAME
     std::optional<Feed> feed{};
     std::string method = "POST", path = "/";
-    Duration timeout = seconds(30);  // of one call
-    Duration lease = seconds(10);    // after which the messages of a dead node return
-    uint32_t concurrency = 4;        // calls at a time on each node
+    Duration timeout = seconds(30);  // for each call
+    Duration lease = seconds(10);    // a dead node's messages are redelivered after this time
+    uint32_t concurrency = 4;        // concurrent calls per node
 };
 
 Read<Delivery> read_delivery(std::string_view name, const json::Value& document);
-// The queue whose only message is the cursor of the feed.
+// Returns the name of the queue that stores the feed's cursor as its only message.
 std::string cursor_queue_of(std::string_view name);
 
 }  // namespace asterias::route

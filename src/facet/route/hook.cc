@@ -12,8 +12,8 @@
 namespace asterias::route {
 namespace {
 
-// The beginning is one line, so that errors name the lines of the hook. A header that occurs
-// several times is a list.
+// This prologue is a single Lua line, so that errors report the hook's own line numbers. A header
+// that occurs several times becomes a list.
 constexpr std::string_view kBeginning =
     "local function read(from, to) local all = {} for i = from, to, 2 do "
     "local name, value = ARGV[i], ARGV[i + 1] local old = all[name] "

@@ -1,6 +1,6 @@
-// facet/route/hook.h: the Lua hooks of a route, in the sandbox of scripts. A hook sees the head of
-// a request or response as a table, changes it, and may return a response of its own. It has no
-// commands, and its work is bounded. Threading: one thread at a time.
+// facet/route/hook.h: runs the Lua hooks of a route in the script sandbox. A hook gets the head of
+// a request or response as a table, may change it, and may return its own response. A hook cannot
+// run commands, and its work is bounded. Threading: one thread at a time.
 #pragma once
 
 #include <expected>
@@ -11,7 +11,7 @@
 
 namespace asterias::route {
 
-// Returns why the text does not compile.
+// Returns the compile error of a hook, or nullopt if the hook compiles.
 std::optional<std::string> check_hook(std::string_view text);
 
 class Hook {
@@ -23,18 +23,18 @@ private:
     std::string source_, digest_;
 };
 
-// What a hook sees. Names of headers are in lower case.
+// The request and response that are passed to a hook. Header names are in lower case.
 struct Hooked {
     std::string method, target, user, address;
     http::Pairs request_headers;
-    int status = 0;  // 0 for the hook before the call
+    int status = 0;  // 0 in a hook that runs before the service is called
     http::Pairs response_headers{};
     std::optional<std::string> body{};  // set if the hook has answered in place of the service
 };
 
 class Hooks {
 public:
-    // Changes `seen`, whose texts can then go into a message as they are. Returns why it failed.
+    // Applies the hook to `seen`, whose strings stay valid for HTTP. Returns the error, if any.
     std::optional<std::string> run(const Hook& hook, Hooked& seen, uint64_t seed);
 
 private:

@@ -1,5 +1,5 @@
-// facet/route/rules.h: what an operator tells the proxy. A rule has a kind, a name and a JSON
-// document, and is stored as text among the names. docs/guide/proxy.md describes each member.
+// facet/route/rules.h: the rules that configure the proxy. A rule has a kind, a name and a JSON
+// document, and is stored as text in @names. docs/guide/proxy.md describes each field.
 // Threading: values and pure functions.
 #pragma once
 
@@ -15,69 +15,69 @@ namespace asterias::route {
 enum class Kind : uint8_t { Route, Service, Breaker, Drain, Delivery };
 inline constexpr std::string_view kKindNames[] = {"route", "service", "breaker", "drain",
                                                   "delivery"};
-// In any letter case.
+// Parses one of kKindNames, ignoring case.
 std::optional<Kind> kind_of(std::string_view word);
-// "route web", under which the names hold the rule.
+// Returns the key under which a rule is stored, such as "route web".
 std::string key_of(Kind kind, std::string_view name);
 
-// What tells requests apart, for a rate limit or a hash: "address", "header:X-Tenant".
+// The request property by which a rate limit or a hash groups requests, such as "header:X-Tenant".
 struct Trait {
     enum class Of : uint8_t { All, Address, User, Path, Header, Cookie };
     Of of = Of::Address;
-    std::string name{};  // of the cookie, or of the header in lower case
+    std::string name{};  // the cookie name, or the header name in lower case
 };
 
-// { by = "user", calls = 100, per = "1s", burst = 200 }
+// A rate limit, written in a rule as { by = "user", calls = 100, per = "1s", burst = 200 }.
 struct Limit {
     Trait by{};
     uint32_t calls = 0;
-    uint32_t burst = 0;  // `calls`, unless it is given
+    uint32_t burst = 0;  // defaults to `calls`
     Duration per = seconds(1);
 };
 
-// { set = { X-Site = "eu" }, add = { ... }, remove = ["Server"] }
+// Header changes, written as { set = { X-Site = "eu" }, add = { ... }, remove = ["Server"] }.
 struct HeaderRules {
-    std::vector<std::pair<std::string, std::string>> added;  // by `set` and `add`
-    std::vector<std::string> removed;                        // by `set` and `remove`; lower case
+    std::vector<std::pair<std::string, std::string>> added;  // from `set` and `add`
+    std::vector<std::string> removed;                        // from `set` and `remove`, lowercase
     bool is_empty() const { return added.empty() && removed.empty(); }
 };
 
-// The members are named as in the document, where a hyphen stands for the underscore.
+// Each field has the same name in the JSON document, with hyphens in place of underscores.
 struct Route {
     std::string service;
     std::string host{};      // "shop.example", "*.example", or empty for any
-    std::string path = "/";  // whole segments; no slash ends it, unless it is the root
-    uint16_t port = 0;       // not 0: the route carries TCP, at a port of its own
+    std::string path = "/";  // a prefix of whole segments, without a trailing slash except in "/"
+    uint16_t port = 0;       // if not 0, the route forwards TCP connections from this port
     bool tls = false;        // clients must use TLS
-    bool http2 = false;      // of a TCP route: handshakes of TLS name HTTP/2, as gRPC needs
+    bool http2 = false;      // a TCP route offers HTTP/2 in the TLS handshake, as gRPC requires
     bool strip_path = false;
     bool login = false;
     std::vector<Limit> limit{};
     HeaderRules request_headers{}, response_headers{};
     Duration cache{};               // the longest time for which a response is reused
-    std::string before{}, after{};  // Lua
+    std::string before{}, after{};  // Lua source of the hooks
 };
 
 struct Policy {
     struct Tls {
-        std::string name;  // that the certificate has; empty for the address of the instance
-        std::string ca;    // PEM; empty for the authorities of the system
+        std::string name;  // the name expected in the certificate, or empty for the address
+        std::string ca;    // in PEM format, or empty to trust the system's CAs
     };
 
     balance::Method balance = balance::Method::Fewest;
     Trait hash_by{};
     Duration connect_timeout = kConnectTimeout;
-    Duration timeout = seconds(60);  // for the head of the response
+    Duration timeout = seconds(60);  // until the response headers arrive
     Duration idle_timeout = kIdleTimeout;
-    uint32_t calls_max = 0;  // at a time on each node; 0 for no limit
+    uint32_t calls_max = 0;  // concurrent calls per node, or 0 for no limit
     uint32_t retries = 2;
-    uint32_t retry_percent = 20;  // of the calls of a caller
-    uint32_t eject_after = 5;     // failures in a row; 0 for never
+    uint32_t retry_percent = 20;  // retries allowed, as a share of a caller's calls
+    uint32_t eject_after = 5;     // consecutive failures, or 0 to never eject
     Duration eject_for = seconds(10);
-    // One path of a healthy service may fail or be slow. So these three act on the answers of a
-    // service only if the document has their members.
-    bool routes_retry_503 = false;    // with retries or retry-percent
-    bool ejects_for_answers = false;  // with eject-after or eject-for
+    // A healthy service may fail or be slow on a single path. So its responses cause retries,
+    // ejection or an open breaker (the next three fields) only if the rule configures them.
+    bool routes_retry_503 = false;    // set if the rule has retries or retry-percent
+    bool ejects_for_answers = false;  // set if the rule has eject-after or eject-for
     balance::BreakerPolicy breaker{.failure_percent = 0};
     std::vector<Limit> limit{};
     std::optional<Tls> tls{};
@@ -88,12 +88,12 @@ using Read = std::expected<Rule, json::Mistake>;
 
 Read<Route> read_route(const json::Value& document);
 Read<Policy> read_policy(const json::Value& document);
-// { state = "open" }
+// Reads a rule such as { state = "open" }.
 Read<balance::Held> read_breaker(const json::Value& document);
 
 // Checks the name and the document of any rule, and compiles its hooks.
 std::optional<json::Mistake> check(Kind kind, std::string_view name, const json::Value& document);
-// Returns why this is no name of a rule of that kind.
+// Returns an error message if `name` is not valid for a rule of this kind.
 std::optional<std::string> check_name(Kind kind, std::string_view name);
 
 // The proxy writes these headers itself, since they frame a message or belong to one connection.

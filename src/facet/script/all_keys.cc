@@ -1,5 +1,5 @@
-// DBSIZE, KEYS, RANDOMKEY and SCAN in a script. They see the keys of its group, with its writes.
-// They end the script if the answer could depend on the keys of another group.
+// DBSIZE, KEYS, RANDOMKEY and SCAN in a script. They see the keys of the script's group, including
+// its own writes. They abort the script if the reply could depend on keys of another group.
 #include <charconv>
 
 #include "base/glob.h"
@@ -20,12 +20,12 @@ constexpr std::string_view kLostPlace =
 
 struct Walk {
     std::string_view pattern = "*";
-    Bytes from{};             // a user key
-    size_t most = SIZE_MAX;   // keys to look at
-    std::string_view type{};  // or empty for all
+    Bytes from{};             // the user key to start at
+    size_t most = SIZE_MAX;   // the maximum number of keys to examine
+    std::string_view type{};  // empty matches every type
 };
 
-// What all keys that match have at their beginning.
+// The literal prefix of a pattern, with which every matching key begins.
 struct Stem {
     std::string text;
     bool is_whole = true;  // the pattern has no wildcard
@@ -46,7 +46,7 @@ bool serves_all(const ScriptHost& host, const Stem& stem) {
     return !host.serves_all_with || host.serves_all_with(stem.text);
 }
 
-// KEYS and SCAN show a user only the keys that its rights name.
+// KEYS and SCAN return only keys that the user may access, so only those must be in this group.
 bool serves_all_of_user(const ScriptRun& script, const Stem& asked) {
     if (!script.rules) return false;
     const auto selectors = users::decode_selectors(Bytes::copy(script.limits.rights));
@@ -60,7 +60,7 @@ bool serves_all_of_user(const ScriptRun& script, const Stem& asked) {
     return true;
 }
 
-// The pattern is that of KEYS or SCAN.
+// Aborts the script if `command` could miss keys of another group. KEYS and SCAN pass a pattern.
 void require_all_keys(const ScriptRun& script, resp::CommandId command,
                       std::optional<std::string_view> pattern = {}) {
     if (script.host.is_on_loop) throw MustWait{};
@@ -73,10 +73,10 @@ void require_all_keys(const ScriptRun& script, resp::CommandId command,
         "the script's KEYS")};
 }
 
-// Calls `take` with each key that is wanted. Returns the user key to go on with, unless it is done.
+// Calls `take` with each matching key. Returns the user key to resume at, or nullopt at the end.
 template <typename Take>
 std::optional<Bytes> walk_keys(ScriptRun& script, Walk walk, Take take) {
-    // On the loop, a range does not show the keys that the engine has not received yet.
+    // On the event loop, a range scan would miss keys that are not yet written to the engine.
     if (script.host.is_on_loop) throw MustWait{};
     Sequence& sequence = *script.host.sequence;
     const Glob pattern(walk.pattern);
@@ -93,7 +93,7 @@ std::optional<Bytes> walk_keys(ScriptRun& script, Walk walk, Take take) {
             const bool matches = pattern.matches(key.view(), steps);
             script.spend(kKeyWork + 4 * steps);
             if (!matches || !sequence.records().serves(key.view())) continue;
-            // A key that is past a deadline is deleted, so that no later leader shows it.
+            // An expired key is deleted here, so that a later leader cannot return it again.
             if (const int64_t due = due_of(record.view()); due && due <= script.context.now_ms)
                 if (!sequence.run({{.op = Op::Exists, .database = script.database, .keys = {key}}})
                          .integer)
@@ -124,7 +124,7 @@ std::pair<Reply, std::optional<Bytes>> list_keys(ScriptRun& script, resp::Comman
     return {std::move(keys), std::move(next)};
 }
 
-// It has at most 14 digits, which Lua prints exactly.
+// A cursor has at most 14 digits, so that Lua prints it exactly.
 uint64_t cursor_of(const Bytes& place) { return stable_hash(place.view()) >> 18 | 1; }
 
 std::optional<Bytes> take_place(ScriptHost& host, uint64_t cursor) {
@@ -186,7 +186,7 @@ Reply read_all_keys(ScriptRun& script, const resp::CommandSpec& spec, const resp
     walk_keys(script, {}, [&](const Bytes& key) {
         if (random.below(++count) == 0) chosen = Reply::bulk(key);
     });
-    // Any key is a right answer of RANDOMKEY, but "none" may be a wrong one.
+    // RANDOMKEY may return any local key, but nil would be wrong if another group has keys.
     if (count == 0) require_all_keys(script, spec.id);
     return spec.id == resp::CommandId::DbSize ? Reply::number(static_cast<int64_t>(count)) : chosen;
 }

@@ -16,10 +16,10 @@ inline constexpr std::string_view kScriptTooLong =
     "ERR the script or library is longer than 1048576 bytes (script-bytes-max)";
 inline constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";
 
-// The values of such a command. Those that the script sees as ARGV follow them.
+// The indexes into the values of a script command. The script's ARGV starts at kScriptArguments.
 enum ScriptValue : uint8_t {
-    kScriptTerms,     // the limits of the gateway; also the first value of a command that loads
-    kScriptAttached,  // empty, or from attachment_of()
+    kScriptTerms,     // the gateway's limits; commands that load scripts also start with them
+    kScriptAttached,  // empty, or the result of attachment_of()
     kScriptName,      // the text, the digest, or the name of the function
     kScriptArguments,
 };
@@ -29,39 +29,38 @@ enum class ScriptCall : int16_t {
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
 };
-// True if the command is a call from Eval, which is the first row, up to `last`.
+// Returns true if the command is one of the script calls from Eval (the first) through `last`.
 inline bool is_script_call(const Command& command, ScriptCall last) {
     return command.op == Op::Call && command.number >= std::to_underlying(ScriptCall::Eval) &&
            command.number <= std::to_underlying(last);
 }
 
-// It runs a script or a function.
 inline bool runs_script(const Command& command) {
     return is_script_call(command, ScriptCall::FCallRo);
 }
-// It has a row of this facet, or is a batch with such a command.
+// Returns true for any script or function command, and for a batch that contains one.
 inline bool uses_scripts(const Command& command) {
     if (command.op == Op::Batch) return std::ranges::any_of(command.batch, uses_scripts);
     return is_script_call(command, ScriptCall::ScriptShow);
 }
 
-// Requires: runs_script(command).
+// How a command identifies its script. named_by() requires runs_script(command).
 enum class NamedBy : uint8_t { Text, Digest, Function };
 inline NamedBy named_by(const CommandView& command) {
     return static_cast<NamedBy>((command.number - std::to_underlying(ScriptCall::Eval)) / 2);
 }
 
-// Fails a CHECK if the bytes are not terms. The result points into them.
+// Decodes the value kScriptTerms, and fails a CHECK on bad input. The result points into `terms`.
 TranslateLimits decode_terms(const Bytes& terms);
 
-// The commands below are for the keyspace `default`. Each requires a translated `call`.
+// The commands built below go to the keyspace `default`. `call` must already be translated.
 
-// Asks for the source of an EVALSHA or FCALL.
+// Builds the command that fetches the source code for an EVALSHA or FCALL.
 Command ask_for_source(const Command& call);
-// The value kScriptAttached for the reply to that, which may be an error.
+// Converts the reply to ask_for_source(), which may be an error, into the value kScriptAttached.
 Bytes attachment_of(const Reply& source);
-// Stores the script of an EVAL, as it would be stored by running in `default`.
+// Builds the command that stores the script of an EVAL, as if the EVAL had run in `default`.
 Command remember_script(const Command& call);
-inline constexpr int64_t kOnlyRemember = 1;  // number2 of such a SCRIPT LOAD
+inline constexpr int64_t kOnlyRemember = 1;  // remember_script() sets Command::number2 to this
 
 }  // namespace asterias::kv

@@ -9,7 +9,7 @@
 namespace asterias::kv {
 namespace {
 
-// The gateway took the keys for those of `default`.
+// The error when the gateway attached no source, because it assumed the keys were in `default`.
 constexpr std::string_view kNotAttached =
     "TRYAGAIN nothing was done: a keyspace was being created while the command was under way; send "
     "it again";
@@ -84,7 +84,7 @@ Reply run_script(const Run& run, bool asked_to_read) {
     const lua::Source source{found->digest, text->view()};
     if (by == NamedBy::Text) {
         if (auto error = interpreter.compile(script, source)) return std::move(*error);
-        // A script that is stored may push out those of other users.
+        // Read-only users store no scripts, because that could evict the scripts of other users.
         if (script.host.stores_sources && !script.limits.reads_only)
             Scripts(script.host.sequence->records(), run.keyspace())
                 .store(found->digest, *text, found->flags, Scripts::Stay::Run);

@@ -1,5 +1,5 @@
-// The subcommands of FUNCTION. The first value of each is its name, or its terms. An error takes
-// back what the command has written, so a load or a restore is done as a whole or not at all.
+// The subcommands of FUNCTION. Their first value is the subcommand name or the gateway's limits. An
+// error rolls back all writes of the command, so LOAD and RESTORE are atomic.
 #include <set>
 
 #include "base/glob.h"
@@ -15,7 +15,7 @@
 namespace asterias::kv {
 namespace {
 
-constexpr size_t kPayloadFooterBytes = 10;  // the version of RDB, and a checksum
+constexpr size_t kPayloadFooterBytes = 10;  // the RDB version and a checksum
 
 Reply bulk_text(std::string_view text) { return Reply::bulk(Bytes::copy(text)); }
 
@@ -182,7 +182,7 @@ Reply function_restore(Run& run) {
     if (!codes) return codes.error();
     Libraries libraries(run.elements, run.keyspace());
     if (is_word(policy, "flush")) libraries.flush();
-    // All old libraries go first, because a function may have moved from one to another.
+    // All old libraries are removed first, because a function may have moved between libraries.
     std::vector<Library> restored;
     std::set<std::string> names;
     for (const Bytes& code : *codes) {
@@ -200,7 +200,7 @@ Reply function_restore(Run& run) {
     return libraries.check_size().value_or(Reply::ok());
 }
 
-// [digest, code, flags of the function]
+// Replies with [digest, library code, function flags].
 Reply function_show(Run& run) {
     if (!run.context.scripts->stores_sources) return Reply::error(kStoredElsewhere);
     const Libraries libraries(run.elements, run.keyspace());

@@ -9,14 +9,14 @@
 
 namespace asterias::kv {
 
-// Beside the flags of lua::kFlagNames: the script declares none, and finds out by running whether
-// it writes.
+// An extra flag beyond lua::kFlagNames. It marks a script that declares no flags, so that only
+// running the script shows whether it writes.
 inline constexpr uint8_t kUndeclared = 128;
 
 std::expected<uint8_t, Reply> flags_of_script(std::string_view text);
 std::expected<std::string, Reply> name_of_library(std::string_view code);
 
-// A text of a client, short enough for an error.
+// Truncates client input so that it can be quoted in an error message.
 inline std::string excerpt_of(std::string_view text) { return std::string(text.substr(0, 128)); }
 
 }  // namespace asterias::kv

@@ -8,16 +8,16 @@
 namespace asterias::kv {
 namespace {
 
-constexpr uint64_t kRecordsOfOneBytes = 128;  // beside its text
+constexpr uint64_t kRecordsOfOneBytes = 128;  // storage overhead per script or function
 
-// The first byte behind the keyspace, and the second.
+// In a record's key, these are the first and the second byte after the keyspace.
 constexpr char kOfScripts = 's', kOfLibraries = 'f';
 constexpr char kEntry = 'e', kText = 't', kSlot = 'r', kTotals = 'n', kFunction = 'f';
 
-// A record is never empty, but a script may be.
+// Adds a length prefix, because a script may be empty but a record may not.
 Bytes text_record(const Bytes& text) { return wire::Writer(text.size() + 8).bytes(text).take(); }
 
-// After a restore into a cluster that had a library of that name, an entry may name other text.
+// The digest is checked because a restore may have mixed two libraries of the same name.
 std::optional<Bytes> text_with_digest(const std::optional<Bytes>& record, std::string_view digest) {
     if (!record) return std::nullopt;
     Bytes text = wire::Reader(*record).bytes();
@@ -54,8 +54,6 @@ Library decode_library(const Bytes& record) {
 }
 
 }  // namespace
-
-// --- scripts -------------------------------------------------------------------------------------
 
 struct Scripts::Entry {
     uint8_t flags;
@@ -95,7 +93,7 @@ uint64_t Scripts::free_slot(const Bytes& slot) {
     return old->bytes;
 }
 
-// The scripts that were only run stand in a ring of slots.
+// Scripts that were run but never loaded occupy a ring of slots, so new ones evict the oldest.
 bool Scripts::store(std::string_view digest, const Bytes& text, uint8_t flags, Stay stay) {
     const auto known = entry(digest);
     if (known && known->stay >= stay) return true;
@@ -121,8 +119,6 @@ bool Scripts::store(std::string_view digest, const Bytes& text, uint8_t flags, S
 }
 
 void Scripts::flush() { remove_all(records_, keyspace_, kOfScripts); }
-
-// --- libraries -----------------------------------------------------------------------------------
 
 Bytes Libraries::key(char kind, std::string_view name) const {
     return script_key(keyspace_, std::string{kOfLibraries, kind}.append(name));

@@ -1,5 +1,5 @@
-// facet/stream/blocking.h: what a gateway needs to wait for XREAD and XREADGROUP with BLOCK.
-// It tries the command, and tries again when the record of one of its keys has been written:
+// facet/stream/blocking.h: lets a gateway wait for XREAD and XREADGROUP with BLOCK.
+// The gateway tries the command, and retries whenever one of its keys is written:
 //
 //     if (!stream_timeout(command)) send it like any other command
 //     begin_stream_wait(command)
@@ -19,27 +19,27 @@
 
 namespace asterias::kv {
 
-// The values of a translated XREAD or XREADGROUP. One id for each key follows them.
+// The indexes into the values of a translated XREAD or XREADGROUP. One id per key follows.
 enum StreamReadValue : uint8_t {
     kReadCount,     // a number, or 0 for no limit
     kReadBlock,     // milliseconds, or empty without BLOCK
-    kReadTry,       // empty, or one of those below
+    kReadTry,       // empty, kFirstTry or kLaterTry
     kReadNoAck,     // not empty with NOACK
     kReadGroup,     // empty for XREAD
-    kReadConsumer,  // the same
+    kReadConsumer,  // empty for XREAD
     kReadIds,
 };
-// If the first try finds nothing, it answers an Array of the ids to go on with. Other tries answer
-// NilArray then.
+// A first try that finds nothing replies with an Array of the ids to resume from. A later try that
+// finds nothing replies with NilArray.
 inline constexpr std::string_view kFirstTry = "first", kLaterTry = "later";
 
-// All of these require a translated XREAD or XREADGROUP.
+// The functions below require a translated XREAD or XREADGROUP.
 
-// Nothing if the command does not block, and zero if it waits for ever.
+// Returns nullopt if the command does not block, and zero if it blocks without a timeout.
 std::optional<std::chrono::milliseconds> stream_timeout(const Command& command);
 void begin_stream_wait(Command& command);
-// True if the reply means "nothing yet": `command` is then the next try, and `reply` is what the
-// client receives at its time-out. Otherwise the reply is for the client.
+// Returns true if no entries have arrived yet. `command` then becomes the next try, and `reply` the
+// reply to send on a timeout. Otherwise `reply` goes to the client.
 bool must_wait_for_stream(Command& command, Reply& reply);
 
 }  // namespace asterias::kv

@@ -1,4 +1,4 @@
-// facet/stream/ids.h: the ids of entries: as clients write them, and as parts of engine keys.
+// facet/stream/ids.h: the ids of stream entries, as text and as parts of engine keys.
 #pragma once
 
 #include <optional>
@@ -14,20 +14,20 @@ inline constexpr StreamId kLargestId{UINT64_MAX, UINT64_MAX};
 inline constexpr std::string_view kInvalidId =
     "ERR Invalid stream ID specified as stream command argument";
 
-// Both ends belong to it.
+// Both ends are inclusive.
 struct IdRange {
     StreamId first{}, last = kLargestId;
 };
 
-// Nothing at the end of all ids.
+// These return nullopt if there is no larger or no smaller id.
 std::optional<StreamId> id_after(StreamId id);
 std::optional<StreamId> id_before(StreamId id);
 
-// "MS-SEQUENCE", or "MS" with the given sequence.
+// Parses "MS-SEQUENCE", or "MS" alone, which gets `missing_sequence`.
 std::optional<StreamId> parse_id(std::string_view text, uint64_t missing_sequence = 0);
-// The same, or "-" or "+".
+// Like parse_id(), but also accepts "-" for the smallest id and "+" for the largest.
 std::optional<StreamId> parse_id_or_end(std::string_view text, uint64_t missing_sequence = 0);
-// The ends of a range, which "(" excludes. These return an error, or set the id.
+// These parse range bounds, where a leading "(" means exclusive. They return the error, if any.
 std::optional<Reply> parse_first_id(const Bytes& text, StreamId& id);
 std::optional<Reply> parse_last_id(const Bytes& text, StreamId& id);
 std::optional<Reply> parse_id_range(const Bytes& first, const Bytes& last, IdRange& range);
@@ -35,18 +35,18 @@ std::optional<Reply> parse_id_range(const Bytes& first, const Bytes& last, IdRan
 Bytes id_text(StreamId id);
 inline Reply id_reply(StreamId id) { return Reply::bulk(id_text(id)); }
 
-// Sixteen bytes that sort as the ids do.
+// An id encoded as 16 bytes that sort in the same order as the ids.
 class IdKey {
 public:
     explicit IdKey(StreamId id);
     std::string_view view() const { return {bytes_, sizeof(StreamId)}; }
-    // The first key behind view().
+    // Returns the smallest key that is greater than view().
     std::string_view behind() const { return {bytes_, sizeof bytes_}; }
 
 private:
     char bytes_[sizeof(StreamId) + 1]{};
 };
-// The id that a key ends with.
+// Decodes the id at the end of an engine key.
 StreamId id_in(std::string_view key);
 
 void write_id(wire::Writer& out, StreamId id);

@@ -26,7 +26,7 @@ void add_position(Fields& fields, ConsumerGroup& group) {
         .add("lag", lag ? Reply::number(*lag) : Reply::nil());
 }
 
-// There is no radix tree. Clients expect its two fields, so they count the blocks of entries.
+// Clients expect the two radix-tree fields. There is no such tree, so they count blocks of entries.
 Fields counters_of(Stream& stream) {
     const uint64_t blocks = (stream.size() + stream.block_entries() - 1) / stream.block_entries();
     Fields fields;
@@ -56,7 +56,7 @@ Reply stream_summary(Stream& stream, ReplyRoom& room) {
 
 // XINFO STREAM FULL. Each list of entries has at most `count` items.
 struct FullDescription {
-    static constexpr size_t kFieldsBytes = 512;  // of a group or consumer, without its lists
+    static constexpr size_t kFieldsBytes = 512;  // reply size per group or consumer, without lists
     ReplyRoom& room;
     uint64_t count;
 

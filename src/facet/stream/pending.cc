@@ -1,12 +1,12 @@
-// Commands on pending entries: XACK, XPENDING, XCLAIM and XAUTOCLAIM. Their first value is the name
-// of the group. None of them is refused in a full keyspace.
+// Commands on pending entries: XACK, XPENDING, XCLAIM and XAUTOCLAIM. Their first value is the
+// group name. They are allowed even when the keyspace is full.
 #include "facet/stream/group.h"
 #include "facet/stream/replies.h"
 
 namespace asterias::kv {
 namespace {
 
-// Calls `use(stream, group)` if both exist.
+// Calls `use(stream, group)` if the stream and the consumer group exist.
 template <typename Use>
 Reply in_group(Run& run, Use use) {
     Stream stream(run, 0);
@@ -35,12 +35,12 @@ Reply pending_summary(const ConsumerGroup& group) {
 struct ClaimOptions {
     int64_t idle_least_ms = 0;
     int64_t delivered_ms = 0;
-    int64_t deliveries = -1;  // or negative to count this one
+    int64_t deliveries = -1;  // the new delivery count, or negative to count this delivery
     bool forces = false, ids_only = false;
     StreamId last_id{};
 };
 
-// Gives entries to the consumer that values[1] names.
+// Transfers pending entries to the consumer named in values[1].
 class Claim {
 public:
     enum class Result : uint8_t { Claimed, Deleted, Left, NoRoom };
@@ -90,7 +90,7 @@ private:
     ConsumerGroup& group_;
     const ClaimOptions& options_;
     const Bytes& consumer_;
-    const uint64_t consumers_;  // before the command
+    const uint64_t consumers_;  // the number of consumers before the command
 };
 
 std::optional<Reply> parse_claim_options(const Run& run, size_t at, ClaimOptions& options) {
@@ -197,7 +197,7 @@ Reply xclaim(Run& run) {
         if (auto error = parse_claim_options(run, 3 + ids.size(), options)) return *error;
         Claim claim(run, stream, group, options);
         claim.has_changed = options.last_id > group.last_id;
-        // Nothing says how many entries the group passes, and the old count would give a wrong lag.
+        // The number of skipped entries is unknown, and the old count would give a wrong lag.
         if (claim.has_changed) group.entries_read = rdb::kUnknownCount;
         group.last_id = std::max(group.last_id, options.last_id);
         for (const StreamId id : ids)
@@ -233,7 +233,7 @@ Reply xautoclaim(Run& run) {
         Reply deleted = Reply::list();
         StreamId cursor;
         group.visit_deliveries(range, nullptr, [&](const Delivery& delivery) {
-            constexpr size_t kIdBytes = 64;  // in the list of deleted ones
+            constexpr size_t kIdBytes = 64;  // reply size per deleted id
             const bool goes_on = wanted > 0 && looks > 0 && claim.room.take(0);
             const auto result = goes_on ? claim.take(delivery.id, delivery) : Claim::Result::NoRoom;
             if (result == Claim::Result::NoRoom) {

@@ -7,7 +7,7 @@
 namespace asterias::kv {
 namespace {
 
-// As in Redis, for a reader that has waited and gave no COUNT.
+// The default COUNT for a reader that has blocked, as in Redis.
 constexpr uint64_t kCountAfterWaiting = 1000;
 
 Refused refused(std::string_view text) { return {std::string(text)}; }
@@ -82,7 +82,7 @@ public:
 private:
     bool has_waited() const { return values_[kReadTry].view() == kLaterTry; }
 
-    // Finds the id to read behind, or nothing for ">".
+    // Validates one key, and records the id after which to read (nullopt for ">").
     std::optional<Reply> check(size_t key) {
         Stream stream(run_, key);
         if (for_group_ && has_waited() && !stream.exists())
@@ -117,7 +117,7 @@ private:
         return ids;
     }
 
-    // The record of a pending entry has the name of its consumer, which counts like the reply.
+    // The consumer name counts against the reply limit, because each pending entry stores it.
     bool add(Reply& entries, Reply entry) {
         if (left_ == 0 || !room_.take(values_[kReadConsumer].size())) return false;
         --left_;
@@ -129,7 +129,7 @@ private:
         found_.items.push_back(std::move(entries));
     }
 
-    // Visits the entries behind the id that the reply has room for.
+    // Returns and visits the entries after `id`, as many as fit into the reply.
     Reply entries_behind(size_t key, Stream& stream, StreamId id,
                          const std::function<void(StreamId)>& visitor) {
         constexpr size_t kStreamBytes = 64;
@@ -145,7 +145,7 @@ private:
         return entries;
     }
 
-    // These return false if the reply cannot be given.
+    // read_plain() and read_group() return false if the reply would be too large.
     bool read_plain(size_t key) {
         Stream stream(run_, key);
         if (!stream.exists()) return true;
@@ -178,7 +178,7 @@ private:
         });
     }
 
-    // An empty answer says that nothing more is pending, so it must not come of a lack of room.
+    // An empty list tells the client that nothing is pending, so a full reply must not cause one.
     std::optional<Reply> deliver_again(size_t key, Stream& stream, ConsumerGroup& group) {
         Reply entries = Reply::list();
         bool is_cut = !room_.take(reply_bytes(run_.c.keys[key].size()) * 2);

@@ -1,4 +1,4 @@
-// facet/stream/replies.h: the parts of replies that several commands on streams have.
+// facet/stream/replies.h: reply builders that several stream commands share.
 #pragma once
 
 #include "facet/stream/limits.def"
@@ -10,10 +10,10 @@ inline constexpr std::string_view kTooManyEntries =
     "ERR the reply would exceed 33554432 bytes (reply-bytes-max); ask for less, with COUNT or with "
     "fewer streams or IDs";
 
-// What is left of kReplyBytesMax.
+// Tracks how many bytes a reply may still take before it reaches kReplyBytesMax.
 class ReplyRoom {
 public:
-    // False if there is no room for so many bytes, or was none for earlier ones.
+    // Reserves bytes. Returns false if this or any earlier reservation did not fit.
     bool take(size_t bytes) {
         is_exceeded_ |= bytes > left_;
         if (!is_exceeded_) left_ -= bytes;
@@ -21,13 +21,13 @@ public:
     }
     // Adds the item to the list if there is room for it.
     bool add(Reply& list, Reply item);
-    // The reply, or an error if something was left out.
+    // Returns `reply`, or an error if any item did not fit.
     Reply whole(Reply reply) const {
         return is_exceeded_ ? Reply::error(kTooManyEntries) : std::move(reply);
     }
 
 private:
-    size_t left_ = kReplyBytesMax - 4096;  // less the few items around the lists
+    size_t left_ = kReplyBytesMax - 4096;  // leaves room for the items around the lists
     bool is_exceeded_ = false;
 };
 
@@ -39,14 +39,14 @@ Reply reply_of(Reply::Kind kind, Items... items) {
     return list;
 }
 inline Reply count_reply(uint64_t count) { return Reply::number(static_cast<int64_t>(count)); }
-// [id, [field, value, ...]]
+// Returns [id, [field, value, ...]].
 Reply entry_reply(const Entry& entry);
-// Not negative, whatever a clock or a payload has said.
+// Returns the time since `since_ms`, or 0 if a clock or a payload put that time in the future.
 int64_t idle_ms(const Run& run, int64_t since_ms);
 
-// A name as it stands in the text of an error, with its quotes.
+// Returns the name in quotes, for use in an error message.
 std::string quoted_name(const Bytes& name);
-// The errors for a group that keys[key] lacks: if the key may be absent, and if it is not.
+// The errors for a missing consumer group. Use the first if the key may be missing too.
 Reply no_key_or_group(const Run& run, size_t key, const Bytes& group, std::string_view more = "");
 Reply no_group(const Run& run, const Bytes& group);
 // Requires: values[0] is the name of a subcommand of `container`.

@@ -1,15 +1,15 @@
-// facet/stream/stream.h: the entries of a stream, and its counters. A stream is always spread, and
-// its key stays when it has no entries.
+// facet/stream/stream.h: the entries and counters of a stream. Each entry has its own record, and
+// the key of a stream remains when the stream is empty.
 //
 //     record of the key: {length}{last id}{largest deleted id}{entries added}{groups}
 //                        {groups ever made}{bytes of the last entry}{RankIndex}
 //     {e}{collection}{id}    = {0}{fields}, or {1}{their size} if they are long
 //     {o}{collection}{b}{id} = {fields} that are long
 //
-// 1. XADD writes the entry and the record of the key, and now and then a node of the RankIndex.
-// 2. Reads begin at the bounds of the RankIndex, so they never pass what was trimmed.
-// 3. A large trim removes a range of keys, and reads the counts of the entries in it only.
-// group.h has the other records in the space Order.
+// 1. XADD writes the entry, the record of the key, and sometimes a node of the RankIndex.
+// 2. Reads begin at the bounds of the RankIndex, so they never scan trimmed entries.
+// 3. A large trim removes a key range, and reads only the entry counts for that range.
+// group.h describes the other records in Space::Order.
 #pragma once
 
 #include <span>
@@ -25,12 +25,12 @@ inline constexpr std::string_view kEntryTooLong =
 
 struct Entry {
     StreamId id;
-    Bytes fields;  // the fields and their values in turn, each as wire::Writer::bytes() writes it
+    Bytes fields;  // alternating fields and values, each encoded by wire::Writer::bytes()
 };
-// Nothing if they exceed kStreamEntryBytesMax.
+// Returns nullopt if the fields exceed kStreamEntryBytesMax.
 std::optional<Bytes> pack_fields(std::span<const Bytes> fields);
 bool fits_an_entry(std::string_view fields);
-// Of the record of an entry: the bytes of its fields that lie elsewhere.
+// Returns the size of an entry's fields if they are stored in a separate record, or else 0.
 uint64_t fields_apart(const Bytes& record);
 
 class Stream {
@@ -41,40 +41,40 @@ public:
         uint64_t groups = 0, groups_made = 0;
     };
 
-    // The one at keys[key] of the run.
+    // Opens the stream stored at the command's keys[key].
     Stream(Run& run, size_t key);
     Stream(const Stream&) = delete;
     Stream& operator=(const Stream&) = delete;
 
-    // Nothing below may be called then.
+    // If the key holds another type, no other method may be called.
     bool is_other_type() const { return collection_.is_other_type(); }
     bool exists() const { return index_.has_value(); }
     uint64_t size() const { return index_ ? index_->size() : 0; }
-    // Requires: it does not exist. All that follows requires that it does.
+    // Requires: the stream does not exist. All methods below require that it exists.
     void create();
 
-    // Requires: the id is above all others.
+    // Requires: the entry's id is greater than all ids in the stream.
     void append(const Entry& entry);
     bool has(StreamId id);
     std::optional<Entry> find(StreamId id);
-    // At most `limit` entries, until the visitor returns false.
+    // Visits at most `limit` entries, and stops when the visitor returns false.
     void visit(IdRange range, Direction direction, uint64_t limit,
                const std::function<bool(Entry)>& visitor);
-    // Of the first or the last entry, or 0-0 if there is none.
+    // Returns the id of the first or the last entry, or 0-0 if the stream is empty.
     StreamId edge_id(Direction from);
     uint64_t count_before(StreamId id) { return index_->rank(IdKey(id).view()); }
-    // Returns how many of them there were.
+    // Returns the number of entries that were deleted.
     uint64_t erase(std::span<const StreamId> ids);
-    // Deletes the first entries. Requires: there are so many.
+    // Deletes the oldest `count` entries. Requires: count <= size().
     void trim(uint64_t count);
-    // How many entries make a block: a trim with "~" deletes whole blocks only.
+    // Returns the number of entries per block. A trim with "~" deletes only whole blocks.
     uint64_t block_entries() const;
 
     Layer& elements() const { return collection_.elements(); }
     Bytes order_prefix() const { return collection_.prefix(Space::Order); }
-    // Writes the record of the key, and names the change, or "" if it is no event.
+    // Writes the record of the key. `event` names the change for notifications, or is empty.
     void store(std::string_view event);
-    // Where the entries lie. Requires: the record is that of a stream.
+    // Returns the bounds of the stream's entries. Requires: `record` holds a stream.
     static std::optional<RankIndex::Bounds> bounds_of(const Record& record);
 
     Head head;
@@ -89,7 +89,7 @@ private:
     const size_t key_;
     Collection collection_;
     std::optional<RankIndex> index_;
-    uint64_t last_bytes_ = 0;  // of the fields of the entry that was added last
+    uint64_t last_bytes_ = 0;  // the size of the fields of the newest entry
 };
 
 }  // namespace asterias::kv

@@ -5,12 +5,12 @@
 
 namespace asterias::kv {
 
-// A longer value has the encoding "raw", whatever its bytes are.
+// A value longer than this always has the encoding "raw".
 inline constexpr size_t kEmbeddedMost = 44;
-// The bytes of a value that GetRange is about.
+// Returns the part of a value that a GetRange command selects.
 Part range_of(const CommandView& command, uint64_t value_bytes);
 
-// commands.cc
+// Defined in commands.cc.
 Reply get(Run& run);
 Reply set(Run& run);
 Reply get_del(Run& run);
@@ -22,10 +22,10 @@ Reply str_len(Run& run);
 Reply append(Run& run);
 Reply set_range(Run& run);
 Reply get_range(Run& run);
-// counters.cc
+// Defined in counters.cc.
 Reply incr_by(Run& run);
 Reply incr_by_float(Run& run);
-// lcs.cc
+// Defined in lcs.cc.
 Reply lcs(Run& run);
 
 }  // namespace asterias::kv

@@ -1,4 +1,4 @@
-// CL.THROTTLE.
+// CL.THROTTLE, the rate limiter command of redis-cell.
 #include "core/store/run.h"
 #include "facet/throttle/limits.def"
 
@@ -9,7 +9,7 @@ __extension__ using Nanos = __int128;
 constexpr int64_t kNanosPerMs = 1'000'000, kNanosPerSecond = 1'000'000'000;
 constexpr int64_t kRefillSecondsMax = kThrottleYearsMax * 365 * 24 * 3600;
 
-// Less than a millisecond is dropped, as in redis-cell.
+// Rounds up to seconds after dropping fractions of a millisecond, as redis-cell does.
 Reply in_seconds(Nanos time) {
     return Reply::number(static_cast<int64_t>((time / kNanosPerMs + 999) / 1000));
 }

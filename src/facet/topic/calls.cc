@@ -106,7 +106,7 @@ kv::Command command_of(kv::Facet group, const Append& append) {
 
 Result<Consumed> consume(const Fetched::Item& fetched, int64_t offset, size_t count_max) {
     Consumed out{.next = offset};
-    std::set<int64_t> aborting;  // producers
+    std::set<int64_t> aborting;  // IDs of producers that are in an aborted transaction
     auto next_aborted = fetched.aborted.begin();
     uint64_t bytes = 0;
     for (const Bytes& batch : records::split(fetched.batches)) {

@@ -1,12 +1,12 @@
-// facet/topic/calls.h: all that gateways ask of topics, as data
+// facet/topic/calls.h: the requests that gateways send for topics, and their replies
 // (docs/internals/adr/0048-topics.md).
-// 1. The keyspace @topics has the list of topics. Each partition lies in one of eight groups of
-//    logs, which group_of() names.
-// 2. A call to a group of logs serves any number of its partitions. Its answer has one item for
-//    each, in the same order, and a refusal of one does not stop the others.
-// 3. command_of() makes the command, and kv::answer_in() reads its reply.
-// 4. The bell of a topic rings in a group when the end or the stable offset of a partition there
-//    has moved, and when the topic is deleted.
+// 1. The keyspace @topics holds the list of topics. Each partition is stored in one of eight log
+//    groups, which group_of() selects.
+// 2. A call to a log group may address any number of its partitions. The reply has one item per
+//    partition, in the same order. Refusing one partition does not affect the others.
+// 3. command_of() builds the command, and kv::answer_in() decodes its reply.
+// 4. A group sends a topic's notification (bell_of()) when the end or the stable offset of one of
+//    its partitions moves, and when the topic is deleted.
 // Threading: pure functions.
 #pragma once
 
@@ -44,9 +44,9 @@ kv::Facet group_of(std::string_view topic, int32_t index);
 inline kv::Facet group_of(const Partition& partition) {
     return group_of(partition.topic, partition.index);
 }
-// A key of kv::kBellDatabase, in each group of logs.
+// Returns the topic's notification key, which is in kv::kBellDatabase of each log group.
 inline std::string bell_of(std::string_view topic) { return std::string("t").append(topic); }
-// It rings in kv::Facet::Topics whenever the list changes.
+// The notification key in kv::Facet::Topics that signals every change to the list of topics.
 inline constexpr std::string_view kListBell = "list";
 
 // The numbers are Kafka's error codes. A refused partition is unchanged.
@@ -54,17 +54,17 @@ enum class Refusal : int16_t {
     None = 0,
     OffsetOutOfRange = 1,
     UnknownPartition = 3,
-    TooMuchWork = 7,  // one Look has searched too much for this item; a further call goes on
+    TooMuchWork = 7,  // the Look reached its search limit before this item; call again
     TooLarge = 10,
     Policy = 44,  // records of a topic that is only compacted cannot be deleted
     OutOfOrderSequence = 45,
-    EarlierSequence = 46,  // only from leaders of earlier versions, for OutOfOrderSequence
+    EarlierSequence = 46,  // older leaders send this in place of OutOfOrderSequence
     StaleEpoch = 47,
-    NoTransaction = 48,  // no transaction is open for this batch, or one is open for a plain batch
+    NoTransaction = 48,  // a transactional batch outside a transaction, or a plain one inside
     Busy = 51,           // an earlier transaction of the producer has no marker yet
     Keyless = 87,        // the topic is compacted, and a record has no key
 };
-// A sentence for users, without a prefix.
+// Returns an error message for users, without an error prefix.
 std::string_view describe(Refusal refusal);
 
 template <typename Request>
@@ -72,82 +72,78 @@ auto command_of(kv::Facet group, const Request& request) {
     return kv::typed_call(group, Request::kCall, request);
 }
 
-// The list of topics.
-
 struct Topic {
     std::string name{};
-    uint64_t id = 0;  // random and not 0; a later topic of the same name has another
+    uint64_t id = 0;  // random and not 0, so a recreated topic gets a different ID
     int32_t partitions = 1;
     Settings settings{};
     int64_t created_ms = 0;
-    std::string source{};  // the keyspace whose changes it keeps, or empty
-    std::string owner{};   // the user whose rights read that keyspace
+    std::string source{};  // the keyspace whose changes the topic records, or empty
+    std::string owner{};   // the user whose permissions are used to read `source`
     bool operator==(const Topic&) const = default;
     WIRE_FIELDS(name, id, partitions, settings, created_ms, source, owner)
 };
 
-// Creates (no `before`), deletes (no `after`), grows or configures a topic. Name and ID stay, and
-// partitions are never taken away.
+// Creates (no `before`), deletes (no `after`), grows or configures a topic. The name and the ID
+// cannot change, and the number of partitions cannot shrink.
 struct Change {
     std::optional<Topic> before{}, after{};
-    std::string unlisted{};  // only in the call of deletion_of_unlisted()
+    std::string unlisted{};  // set only by deletion_of_unlisted()
     WIRE_FIELDS(before, after, unlisted)
 };
-// The list does not have `before`: the caller reads the list again, and decides anew.
+// The error when `before` does not match the list. The caller must reread the list and retry.
 inline constexpr std::string_view kChangedMeanwhile =
     "CONFLICT the topic was created, changed or deleted meanwhile; try again";
-// One transaction over the list and the groups of the partitions. Requires: a side is given.
+// Builds one transaction over the list and the topic's log groups. Requires: `before` or `after`.
 kv::Command command_of(const Change& change);
-// Deletes what these groups of logs have of a topic that a dropped list has left behind. It is
-// refused like a Change if the list has the name.
+// Deletes the partitions that remain in these log groups after the list of topics was dropped. Like
+// a conflicting Change, the command is refused if the list contains `name`.
 kv::Command deletion_of_unlisted(const std::string& name, const std::vector<kv::Facet>& groups);
-// The error for a partition whose group of logs does not know its topic.
+// Returns the error for a partition whose log group does not know the topic.
 std::string lost_partition(const Partition& partition);
-// The error that has refused a Change, or nothing if the change is made.
+// Returns the error in the reply to a Change, or nullopt if the change succeeded.
 std::optional<std::string> error_in(const kv::Reply& reply);
 
-// The answer is a Listing. A group of logs lists the topics that have partitions in it, with only
-// their names and IDs.
+// Lists topics, and is answered with a Listing. A log group returns only the names and IDs of the
+// topics that have partitions in that group.
 struct List {
     static constexpr Call kCall = Call::List;
-    std::string from{};           // the first name, which need not exist
+    std::string from{};           // the name to start at, which need not exist
     uint64_t count = kListedMax;  // 0 asks only for the version
     WIRE_FIELDS(from, count)
 };
 struct Listing {
-    uint64_t version = 0;  // differs after each change, also after a drop or a restore
+    uint64_t version = 0;  // changes with every update of the list, even a drop or a restore
     std::vector<Topic> topics{};
     bool has_more = false;
     WIRE_FIELDS(version, topics, has_more)
 };
 kv::Command command_of(const List& list);
 
-// The partitions of one group.
-
-// Offsets that no record has, because a restore or a recovery made the partition skip them.
+// A range of offsets without records, which the partition skipped after a restore or a recovery.
 struct Gap {
     int64_t from = 0, to = 0;
     WIRE_FIELDS(from, to)
 };
 
-// Where a partition stands behind the call.
+// The offsets of a partition after a call.
 struct Position {
     Refusal refusal = Refusal::None;
     int64_t start = -1;   // the first offset that can be fetched
-    int64_t stable = -1;  // all transactions before it have ended
-    int64_t end = -1;     // the offset behind the last record
-    // Append: the base offset, and the time of the append if the topic stamps it. Look: the record
-    // that was found. Else, and with a refusal, both are -1.
+    int64_t stable = -1;  // all transactions before this offset have ended
+    int64_t end = -1;     // the offset after the last record
+    // After Append, these are the base offset and, if the topic stamps it, the append time. After
+    // Look, they describe the record found. Both are -1 after other calls and after a refusal.
     int64_t offset = -1, timestamp = -1;
-    uint64_t bytes = 0;  // of the stored batches
-    // Only from Look, in rising order. The last gap begins at `end` until a record follows it.
+    uint64_t bytes = 0;  // the total size of the stored batches
+    // Set only by Look, in ascending order. The last gap begins at `end` until a record follows it.
     std::vector<Gap> gaps{};
 
-    // The offsets from `from` to before `to` that lie in no gap.
+    // Returns the number of offsets in [from, to) that are not in a gap.
     int64_t count(int64_t from, int64_t to) const;
-    // The offset from which there are `wanted` such offsets before `to`, but at least `start`.
+    // Returns the offset `wanted` offsets before `to`, not counting gaps, but at least `start`.
     int64_t back_from(int64_t to, int64_t wanted) const;
-    // No reader is at a later offset.
+    // Returns the highest offset at which a consumer can be.
     int64_t next() const { return gaps.empty() ? end : std::max(end, gaps.back().to); }
 
     WIRE_FIELDS(refusal, start, stable, end, offset, timestamp, bytes)
@@ -155,29 +151,29 @@ struct Position {
 // The answer to Append, Look, Open, End and Trim.
 struct Positions {
     std::vector<Position> partitions{};
-    // On the wire the gaps follow all positions, where earlier versions do not read them.
+    // The gaps are encoded after all positions, so that older versions ignore them.
     std::vector<std::vector<Gap>> gaps{};
     WIRE_FIELDS(partitions, gaps)
     // Moves the gaps into their positions.
     void after_decoding();
 };
 
-// A batch that repeats one of its producer's last five gets the offset of the first time.
+// A duplicate of one of the producer's last five batches gets the offset of the original batch.
 struct Append {
     struct Item {
         Partition partition{};
         records::Valid batch{};
     };
     std::vector<Item> items{};
-    // A refusal is then an error reply, which takes back the command and its transaction.
+    // If set, any refusal is an error reply, which rolls back the command and its transaction.
     bool is_all_or_nothing = false;
-    // An earlier batch of a producer may have been refused on its way. A partition that has
-    // forgotten the producer then takes only the sequence number 0 from it, and otherwise any.
+    // Set if an earlier batch of the producer may have been refused in transit. A partition that
+    // has forgotten the producer then accepts only sequence number 0 instead of any number.
     bool may_overtake = false;
 };
 kv::Command command_of(kv::Facet group, const Append& append);
 
-// The answer is Fetched. The first partition that has a batch gets one, whatever the limits are.
+// The reply is Fetched. The first partition with data returns a batch even if it exceeds a limit.
 struct Fetch {
     static constexpr Call kCall = Call::Fetch;
     struct Item {
@@ -187,8 +183,8 @@ struct Fetch {
         WIRE_FIELDS(partition, offset, bytes_max)
     };
     std::vector<Item> items{};
-    uint64_t bytes_max = kFetchBytesMax;  // of all together; more is taken as kFetchBytesMax
-    bool reads_committed = false;         // it stops at the stable offset, and lists the aborted
+    uint64_t bytes_max = kFetchBytesMax;  // for all partitions, capped at kFetchBytesMax
+    bool reads_committed = false;         // stop at the stable offset, and report aborted batches
     WIRE_FIELDS(items, bytes_max, reads_committed)
 };
 struct Aborted {
@@ -198,9 +194,9 @@ struct Aborted {
 };
 struct Fetched {
     struct Item {
-        Position position{};  // it also has the offsets if the refusal is OffsetOutOfRange
+        Position position{};  // the offsets are set even with OffsetOutOfRange
         std::vector<Aborted> aborted{};
-        Bytes batches{};  // whole ones with their offsets; the first may begin before the offset
+        Bytes batches{};  // whole batches, of which the first may begin before the fetch offset
         WIRE_FIELDS(position, aborted, batches)
     };
     std::vector<Item> partitions{};
@@ -210,9 +206,9 @@ struct Fetched {
 // The records of a fetch from `offset` on, without markers and aborted records.
 struct Consumed {
     std::vector<records::Record> records{};
-    int64_t next = 0;  // where the next fetch begins; it may advance without any record
+    int64_t next = 0;  // the offset for the next fetch, which may advance even without records
 };
-// It stops at `count_max` records, or behind the batch at which they reach kFetchBytesMax.
+// Decodes at most `count_max` records, and stops after the batch that reaches kFetchBytesMax.
 // Errors: Corrupt.
 Result<Consumed> consume(const Fetched::Item& fetched, int64_t offset, size_t count_max);
 
@@ -223,12 +219,12 @@ struct At {
     WIRE_FIELDS(partition, at)
 };
 
-// Reads the positions. If `at` is not negative, it also finds the first record whose time is at
-// least that. If there is none, the offset is -1.
+// Reads the offsets of partitions. If `at` is not negative, it also finds the first record with a
+// timestamp of at least `at`. Position::offset is -1 if there is no such record.
 struct Look {
     static constexpr Call kCall = Call::Look;
     std::vector<At> items{};
-    bool reads_committed = false;  // it finds no record behind the stable offset
+    bool reads_committed = false;  // ignore records after the stable offset
     WIRE_FIELDS(items, reads_committed)
 };
 
@@ -239,7 +235,7 @@ struct Trim {
     WIRE_FIELDS(items)
 };
 
-// Lets the partitions accept the transactional batches of a producer. It may be repeated.
+// Lets the partitions accept the transactional batches of a producer. The call is idempotent.
 // `number` is at least 1, and rises with each transaction of the producer ID, over all epochs.
 // Refusals: UnknownPartition, StaleEpoch, Busy, and NoTransaction if that number has ended.
 struct Open {
@@ -251,14 +247,14 @@ struct Open {
     WIRE_FIELDS(partitions, producer, number, transactional_id)
 };
 
-// While an open transaction with records is silent, its partition rings a bell again and again, so
-// that somebody asks whether the coordinator still knows it. The bell is this prefix and an Open.
+// While an open transaction with records is idle, its partition repeats a notification that prompts
+// a check whether the coordinator still knows the transaction. The key is this prefix and an Open.
 inline constexpr std::string_view kSilenceBell = "s";
 inline constexpr int64_t kSilenceMs = 5000;
 
-// Writes the marker of the transaction where it has records, and keeps a late Open out. It may be
-// repeated, and it may come before its Open. A higher epoch than that of the Open fences the older
-// one. The only refusal is UnknownPartition, which means that nothing is left to end.
+// Writes the transaction's marker to the partitions that have its records, and blocks a late Open.
+// The call is idempotent and may arrive before the Open. An epoch above that of the Open fences the
+// older epoch. The only refusal is UnknownPartition, which means that nothing is left to end.
 struct End {
     static constexpr Call kCall = Call::End;
     std::vector<Partition> partitions{};

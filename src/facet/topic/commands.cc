@@ -1,4 +1,4 @@
-// The calls that the leaders of @topics and of the groups of logs evaluate.
+// The calls that the leaders of @topics and of the log groups evaluate.
 #include "core/collection/evaluate_call.h"
 #include "core/store/lease.h"
 #include "facet/topic/chores.h"
@@ -14,8 +14,6 @@ constexpr std::string_view kTooManyTopics =
     "ERR the cluster has 10000 topics (topics-max); delete one first";
 
 Reply bad_call() { return Reply::error(kv::kSyntaxError); }
-
-// ------------------------------------------------------------------------------- the list
 
 bool is_possible(const Change& change) {
     const auto& [before, after, unlisted] = change;
@@ -49,7 +47,7 @@ Reply change_list(Logs& logs, const Change& change) {
     return Reply::ok();
 }
 
-// A leader does not learn the facet of a command. But only the list has a version.
+// A leader is not told which facet a command is for, but only the list of topics has a version.
 Topic topic_in(const Bytes& stored, const StoreHead& head) {
     if (head.version != 0) return members::decode<Topic>(stored).value();
     const Definition known = members::decode<Definition>(stored).value();
@@ -65,8 +63,6 @@ Listing read_list(Logs& logs, const List& list) {
     return listing;
 }
 
-// ------------------------------------------------------------------------------- definitions
-
 template <typename Visit>
 void for_each_log(Store& store, const Definition& topic, Visit visit) {
     for (int32_t index = 0; index < topic.partitions; ++index)
@@ -76,8 +72,8 @@ void for_each_log(Store& store, const Definition& topic, Visit visit) {
         }
 }
 
-// A producer that outlives the topic goes on counting in the next one of the name. So the group
-// remembers for a while which producers may do that.
+// A producer that outlives the topic continues its sequence numbers in a new topic of that name. So
+// the group remembers the highest producer ID of the deleted topic for a while.
 void delete_topic(Store& store, const Definition& topic) {
     int64_t highest = topic.earlier_producer;
     bool has_batches = false;
@@ -97,8 +93,8 @@ void delete_topic(Store& store, const Definition& topic) {
     kv::begin_lease(store.run(), timer_of({topic.name, -1}).view(), kProducerKeptMs);
 }
 
-// The list decides whether the change is made, so a group takes any definition. But lost partitions
-// must not begin again at the offset 0, because their consumers would skip the new records.
+// The list of topics validates changes, so a group accepts any definition. But lost partitions must
+// not restart at offset 0, because their consumers would skip the new records.
 Reply define(Logs& logs, Definition wanted) {
     if (!check_name(wanted.name) || wanted.partitions > kTopicPartitionsMax) return bad_call();
     Store& store = logs.store;
@@ -117,7 +113,7 @@ Reply define(Logs& logs, Definition wanted) {
     store.put(key_of(Table::Name, wanted.name), members::encode(wanted));
     if (old || store.head.jumped > 0)
         for_each_log(store, wanted, [&](Log& log, int32_t index) {
-            if (!old || index >= old->partitions) log.head.jumped = store.head.jumped;  // it is new
+            if (!old || index >= old->partitions) log.head.jumped = store.head.jumped;
             if (log.head.bytes > 0) log.wake_at(store.now_ms());
             log.finish();
         });
@@ -132,12 +128,10 @@ Reply on_timer(Logs& logs, const Partition& partition) {
     return Reply::ok();
 }
 
-// ------------------------------------------------------------------------------- partitions
-
 const Partition& partition_in(const Partition& partition) { return partition; }
 const Partition& partition_in(const auto& item) { return item.partition; }
 
-// `serve` takes the log and the item, and returns the position.
+// Calls `serve(log, item)` for each item, and collects the positions that it returns.
 Positions serve_each(Logs& logs, const auto& items, auto serve) {
     Positions answer;
     for (const auto& item : items) {

@@ -24,14 +24,14 @@ kv::Item with_jump(kv::Item item, int64_t now_ms) {
 }
 
 kv::Item with_fenced_transaction(kv::Item item) {
-    constexpr size_t kPartAt = 1 + 8 + 2;  // behind the table, the topic's ID and the partition
+    constexpr size_t kPartAt = 1 + 8 + 2;  // after the table, the topic ID and the partition
     const std::string_view key = item.key.view();
     if (key.size() <= kPartAt || key[0] != std::to_underlying(Table::Small) ||
         key[kPartAt] != std::to_underlying(Part::Producer))
         return item;
     auto state = members::decode<ProducerState>(item.value);
     if (!state || !state->is_open) return item;
-    state->epoch = INT16_MAX - 1;  // the coordinator grants it to no producer
+    state->epoch = INT16_MAX - 1;  // the coordinator never grants this epoch to a producer
     item.value = members::encode(*state);
     return item;
 }

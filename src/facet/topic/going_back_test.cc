@@ -18,7 +18,7 @@ protected:
         for (auto& [key, value] : saved.state)
             if (!kv::is_element(key.view())) {
                 kv::Item item = kv::item_of(key, value).value();
-                item.value = value;  // the collection keeps its ID here
+                item.value = value;  // in this test, the collection keeps its ID
                 value = restored(item, now_ms).value;
             }
         bench.stores[bench.group].state = saved.state;
@@ -31,7 +31,7 @@ TEST_F(GoingBack, AConsumerOfLostRecordsReceivesTheNextRecord) {
     append();
     const kv::Store saved = bench.stores[bench.group];
     int64_t offset = append() + 1;
-    restore(saved, 0);  // the clock is wrong
+    restore(saved, 0);  // restores with a wrong clock
     EXPECT_EQ(bench.fetch(offset).position.refusal, Refusal::None);
     EXPECT_EQ(bench.look().end, 1);
     EXPECT_EQ(append(), 1 + kOffsetJump);

@@ -5,7 +5,8 @@
 namespace asterias::topic {
 namespace {
 
-// A lease does not follow the wall clock, and a restore begins it anew. So none lasts longer.
+// Timers are leases, which do not follow the wall clock and start over after a restore. So no timer
+// is set for longer than kTimerMsMost.
 constexpr int64_t kTimerMsMost = 3'600'000, kTimerLateMs = 60'000;
 constexpr size_t kGapsKept = 16;
 
@@ -55,7 +56,8 @@ int64_t Log::next() const {
     return store_.head.floor > head.end ? store_.head.floor : head.end + jump;
 }
 
-// The two oldest gaps become one of the same total length, so only counts between them change.
+// Beyond kGapsKept, the two oldest gaps merge into one that has their total length. This changes
+// only the counts of ranges that begin or end between those two gaps.
 std::vector<Gap> Log::gaps() const {
     std::vector<Gap> all = head.gaps;
     if (next() > head.end) all.push_back({head.end, next()});
@@ -75,7 +77,7 @@ std::vector<Entry> Log::entries(int64_t from, int64_t to, size_t limit) const {
     return found;
 }
 
-// The size behind decompression is not known yet, so a compressed batch never stays on the shard.
+// The decompressed size is unknown, so a compressed batch is always read off the shard's thread.
 Bytes Log::batch_to_open(const Entry& entry) const {
     const Bytes stored = batch(entry);
     const bool is_plain = records::read_head(stored.view()).value().codec == records::Codec::None;

@@ -7,12 +7,12 @@ namespace {
 
 constexpr size_t kProducersOfStep = 1024, kSilencesOfStep = 16;
 
-// Sequence numbers go on with 0 behind the largest number of 31 bits.
+// Sequence numbers wrap around to 0 after INT32_MAX.
 int32_t sequence_plus(int32_t sequence, int64_t more) {
     return static_cast<int32_t>((sequence + more) & INT32_MAX);
 }
 
-// The state of a producer, which changes in the store only by save().
+// The state of one producer. Changes reach the store only through save().
 class KnownProducer {
 public:
     KnownProducer(Log& log, records::Producer producer) : log_(log), producer_(producer) {
@@ -49,7 +49,7 @@ private:
     bool is_new_ = false;
 };
 
-// A number that is too low is no proof of a repetition, because some clients count from 0 again.
+// A sequence number that is too low does not prove a duplicate, because some clients restart at 0.
 bool is_in_sequence(const ProducerState& state, int32_t first, bool may_overtake) {
     if (state.batches.empty()) return first == 0 || (state.may_be_ahead && !may_overtake);
     return first == sequence_plus(state.batches.back().last, 1);
@@ -94,7 +94,7 @@ Position append(Log& log, const Bytes& batch, bool has_keyless, bool may_overtak
     if (producer.is_stale()) return log.position(Refusal::StaleEpoch);
     const bool is_in_transaction = state.is_open && state.epoch == told.producer.epoch;
     producer.take_epoch();
-    // A repetition is answered first, because the settings may have changed since it was stored.
+    // Duplicates are checked first, because the settings may have changed since the original.
     const int32_t first = told.base_sequence, last = sequence_plus(first, told.last_offset_delta);
     for (const ProducerState::Batch& known : state.batches)
         if (known.first == first && known.last == last) return repeated(log, known.offset);
@@ -139,7 +139,7 @@ void end_transaction(Log& log, const End& end) {
     if (end.number < state.number || (has_ended && end.producer.epoch <= state.epoch)) return;
     producer.take_epoch();
     if (const auto first = std::exchange(state.transaction, std::nullopt)) {
-        // Only a restore of some groups can leave an earlier transaction open. It is aborted.
+        // An earlier transaction can be open only after a partial restore, and is then aborted.
         const bool commits = end.commits && end.number == state.number;
         Store& store = log.store();
         store.remove(log.key(Part::Open, *first));
@@ -177,7 +177,7 @@ int64_t forget_producers(Log& log) {
     const int64_t now_ms = log.store().now_ms();
     if (head.producers == 0) return kNeverMs;
     if (head.producers_due_ms > now_ms) return head.producers_due_ms;
-    // No ID is negative, so all keys lie before that of -1.
+    // IDs are not negative and keys sort as unsigned, so -1 is an upper bound for all of them.
     const auto found = log.range(Part::Producer, head.producers_from, -1, kProducersOfStep);
     for (const kv::Pair& pair : found) {
         const ProducerState state = members::decode<ProducerState>(pair.value).value();

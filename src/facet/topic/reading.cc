@@ -10,16 +10,16 @@ namespace {
 constexpr size_t kBatchesOfPartition = 2048, kBatchesOfFetch = 16'384;
 // Larger batches are read one by one, which keeps them out of the leader's cache.
 constexpr uint64_t kScannedBatchBytesMax = 16 * 1024;
-// No further search of a Look begins once so many bytes were searched.
+// A Look starts no further search after it has scanned kSearchBytesMax bytes.
 constexpr uint64_t kSearchBytesMax = 64 * 1024 * 1024, kWorkOfEntry = 256;
 
 int64_t visible_end(const Log& log, bool reads_committed) {
     return reads_committed ? log.head.stable() : log.head.end;
 }
 
-// Requires: the entries are consecutive, and `bytes` is their sum.
+// Requires: the entries are consecutive, and `bytes` is their total size.
 Bytes read_batches(const Log& log, const std::vector<Entry>& entries, uint64_t bytes) {
-    log.store().expect(bytes / 2);  // a long read leaves the shard before it has copied anything
+    log.store().expect(bytes / 2);  // moves a long read off the shard before it copies any data
     BytesBuilder out(bytes);
     if (entries.size() == 1 || bytes > entries.size() * kScannedBatchBytesMax) {
         for (const Entry& entry : entries)

@@ -1,5 +1,5 @@
-// facet/topic/records.h: the records of the list of topics and of the groups of logs, and their
-// keys (docs/internals/formats/topics.md). Times are by the wall clock of a leader.
+// facet/topic/records.h: the stored records and keys of the topic list and of the log groups
+// (docs/internals/formats/topics.md). Times come from the leader's wall clock.
 // Threading: values.
 #pragma once
 
@@ -8,27 +8,27 @@
 
 namespace asterias::topic {
 
-// The first byte of an element's own key.
+// The first byte of a key, after the prefix of the collection.
 enum class Table : char {
-    Cursor = 'c',   // in the list, by name: how far the changes of the source are appended
-    Deleted = 'd',  // by name: the highest producer ID that the deleted topic had seen
-    Name = 'n',     // by name: a Topic in the list, and a Definition in a group of logs
-    Small = 'p',    // by topic ID, partition and Part
-    Batch = 'z',    // by topic ID, partition and last offset
+    Cursor = 'c',   // topic name -> position in the source's change feed (only in the list)
+    Deleted = 'd',  // topic name -> the highest producer ID that the deleted topic had seen
+    Name = 'n',     // topic name -> a Topic in the list, or a Definition in a log group
+    Small = 'p',    // topic ID, partition and Part -> see Part
+    Batch = 'z',    // topic ID, partition and last offset -> the batch
 };
 
-// The byte behind the partition in Table::Small.
+// In Table::Small, the key byte that follows the partition. Each comment gives key -> value.
 enum class Part : char {
-    Aborted = 'a',    // by the first offset of a transaction: nothing
-    Block = 'b',      // by the last offset of kBlockBatches batches: their latest time
-    Entry = 'e',      // by the last offset of a batch
-    Head = 'h',       // once
-    Key = 'k',        // by the key of a record: Latest
-    Open = 'o',       // by the first offset of a transaction that has not ended: its producer
-    Producer = 'p',   // by ID
-    Replaced = 'r',   // by the offset of a record that compaction is to remove: nothing
-    Tombstone = 't',  // by the offset of a record without a value: its key in Part::Key
-    Unread = 'u',     // by the offset of its last record: Sightings
+    Aborted = 'a',    // first offset of an aborted transaction -> no value
+    Block = 'b',      // last offset of a block of kBlockBatches batches -> their latest time
+    Entry = 'e',      // last offset of a batch -> Entry
+    Head = 'h',       // no further key -> Head
+    Key = 'k',        // record key -> Latest
+    Open = 'o',       // first offset of an open transaction -> its producer ID
+    Producer = 'p',   // producer ID -> ProducerState
+    Replaced = 'r',   // offset of a record that compaction will remove -> no value
+    Tombstone = 't',  // offset of a record without a value -> its key in Part::Key
+    Unread = 'u',     // offset of the last record in a Sightings -> that Sightings
 };
 using kv::key_of;
 
@@ -45,29 +45,29 @@ struct Number {
     WIRE_FIELDS(number)
 };
 
-// The content of the collection.
+// The fields stored in the collection's own record.
 struct StoreHead {
-    uint64_t version = 0, topics = 0;  // of the list
-    int64_t jumped = 0;                // of a group of logs: the sum of all jumps (going_back.h)
-    int64_t floor = 0;                 // no jump ends below this offset
+    uint64_t version = 0, topics = 0;  // used only in the list of topics
+    int64_t jumped = 0;                // in a log group, the sum of all offset jumps (going_back.h)
+    int64_t floor = 0;                 // an offset jump lands at or above this offset
     WIRE_FIELDS(version, topics, jumped, floor)
 };
 
-// A topic as a group of logs knows it, and the argument of Call::Define. One without partitions
-// deletes the topic.
+// A topic as a log group stores it, and the argument of Call::Define. A definition with no
+// partitions deletes the topic.
 struct Definition {
     std::string name{};
     uint64_t id = 0;
     int32_t partitions = 0;
     uint64_t group = 0;  // the number of this group
     Policy policy{};
-    // A producer up to this ID may have written to an earlier topic of the name.
+    // Producers with IDs up to this one may have written to a deleted topic of the same name.
     int64_t earlier_producer = -1;
     bool must_exist = false;  // the call is refused unless the group has the topic already
     WIRE_FIELDS(name, id, partitions, group, policy, earlier_producer, must_exist)
 };
 
-// The first argument of Call::Append. The batches are the further ones.
+// The first argument of Call::Append. The remaining arguments are the batches.
 struct Appended {
     struct Item {
         Partition partition{};
@@ -79,13 +79,13 @@ struct Appended {
     WIRE_FIELDS(items, is_all_or_nothing, may_overtake)
 };
 
-// It describes a batch, so that only a fetch and compaction have to read one.
+// The index entry of a batch. With it, only fetches and compaction need to read the batch itself.
 struct Entry {
-    int64_t last = 0;  // from the key
+    int64_t last = 0;  // the last offset, which is stored in the key
     int64_t last_delta = 0, count = 0;
     uint64_t bytes = 0;
     int64_t appended_ms = 0;
-    int64_t latest = 0;                    // no record has a later time
+    int64_t latest = 0;                    // the highest timestamp in the batch
     std::optional<int64_t> transaction{};  // the first offset of its transaction
     bool is_marker = false;
 
@@ -102,32 +102,32 @@ struct ProducerState {
     };
     int16_t epoch = 0;
     int64_t seen_ms = 0;
-    std::vector<Batch> batches{};  // the last ones of the epoch, the oldest first
-    bool may_be_ahead = false;     // its earlier state may have been forgotten
-    uint64_t number = 0;           // of its last transaction
+    std::vector<Batch> batches{};  // the latest batches of this epoch, oldest first
+    bool may_be_ahead = false;     // the partition may have forgotten this producer before
+    uint64_t number = 0;           // the number of the producer's last transaction
     bool is_open = false;
-    std::optional<int64_t> transaction{};  // the first offset, if the open one has records
-    std::string transactional_id{};        // while one is open
+    std::optional<int64_t> transaction{};  // first offset of the open transaction, if any
+    std::string transactional_id{};        // set while a transaction is open
 
     WIRE_FIELDS(epoch, seen_ms, batches, may_be_ahead, number, is_open, transaction,
                 transactional_id)
 };
 
-// The last record of a key that compaction has seen.
+// The newest record that compaction has seen for a key.
 struct Latest {
     int64_t offset = 0;
     bool is_tombstone = false;
     WIRE_FIELDS(offset, is_tombstone)
 };
 
-// A record as far as compaction needs it.
+// The facts about a record that compaction needs.
 struct Sighting {
-    int64_t distance = 0;  // from the base offset of its batch
-    std::string key{};     // in its short form
+    int64_t distance = 0;  // the record's offset minus the base offset of its batch
+    std::string key{};     // the short form of the record's key
     bool has_key = false, has_value = false;
     WIRE_FIELDS(distance, key, has_key, has_value)
 };
-// The records of a large batch that one later step of compaction reads.
+// A part of a large batch, saved for a later compaction step to process.
 struct Sightings {
     int64_t base = 0;
     std::vector<Sighting> all{};
@@ -135,16 +135,16 @@ struct Sightings {
 };
 
 struct Compaction {
-    int64_t read_to = 0;                             // Part::Key knows the records before it
-    int64_t keys = 0, replaced = 0, tombstones = 0;  // the sizes of their parts
+    int64_t read_to = 0;                             // records before it are indexed in Part::Key
+    int64_t keys = 0, replaced = 0, tombstones = 0;  // the number of records in each Part
     int64_t replaced_since_ms = 0;
-    bool is_sweeping = false;  // the replaced records are being removed, from sweep_from on
+    bool is_sweeping = false;  // replaced records are being removed, starting at sweep_from
     int64_t sweep_from = 0;
-    // Since horizon_ms, no tombstone before the horizon has an earlier record of its key.
+    // Since horizon_ms, compaction has removed all records that tombstones before `horizon` delete.
     int64_t horizon = 0, horizon_ms = 0;
-    int64_t deleted = 0;  // so many keys may name records that retention has deleted
+    int64_t deleted = 0;  // the number of keys whose records retention may have deleted
     std::optional<std::string> prune_from{};
-    int64_t unread = 0;  // the size of its part
+    int64_t unread = 0;  // the number of records in Part::Unread
 
     WIRE_FIELDS(read_to, keys, replaced, tombstones, replaced_since_ms, is_sweeping, sweep_from,
                 horizon, horizon_ms, deleted, prune_from, unread)
@@ -152,18 +152,18 @@ struct Compaction {
 
 struct Head {
     int64_t start = 0, end = 0;
-    int64_t stored_from = 0;  // no stored batch ends before it
-    int64_t last_base = 0;    // of the last batch
+    int64_t stored_from = 0;  // no stored batch ends before this offset
+    int64_t last_base = 0;    // the base offset of the last batch
     uint64_t bytes = 0;
-    int64_t open = 0, first_open = 0;  // the transactions with records, and where the first begins
-    int64_t block_batches = 0, block_latest = 0;  // of the block that is not complete
-    int64_t armed_ms = 0;                         // when the leader calls, or 0
-    bool is_held_up = false;                      // the last chores met an open transaction
-    // Producers are forgotten by a pass, which goes on at `producers_from` when it is due.
+    int64_t open = 0, first_open = 0;  // open transactions with records; where the oldest starts
+    int64_t block_batches = 0, block_latest = 0;  // count and latest time of the unfinished block
+    int64_t armed_ms = 0;                         // when the timer fires, or 0 if it is not set
+    bool is_held_up = false;  // a transaction was open when the timer last fired
+    // A scan deletes idle producers. It resumes at `producers_from` at the time `producers_due_ms`.
     int64_t producers = 0, producers_due_ms = 0, producers_from = 0;
     std::optional<int64_t> highest_producer{}, forgotten_producer{};
     std::optional<Compaction> compaction{};
-    int64_t jumped = 0;  // the part of StoreHead::jumped that is not still to be skipped
+    int64_t jumped = 0;  // the part of StoreHead::jumped that this partition has accounted for
     std::vector<Gap> gaps{};
 
     int64_t stable() const { return open ? std::max(start, first_open) : end; }

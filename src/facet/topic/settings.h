@@ -13,32 +13,31 @@
 
 namespace asterias::topic {
 
-// Errors: InvalidArgument, with a sentence that gives the rule.
+// Errors: InvalidArgument, with a message that states the naming rule.
 Result<> check_name(std::string_view name);
 
-// One setting that a user has given.
 struct Setting {
     std::string name{}, value{};
     bool operator==(const Setting&) const = default;
     WIRE_FIELDS(name, value)
 };
-// They are in the order of their names. Only set() and unset() change them.
+// The settings that a user has given, sorted by name. Only set() and unset() may change them.
 using Settings = std::vector<Setting>;
 
 struct SettingRow {
     std::string_view name, default_value, help;
-    // If false, clients send it by habit, and it is stored and shown but changes nothing here.
+    // If false, the setting is stored and shown because clients send it, but it does nothing.
     bool has_effect = true;
 };
-// All settings, in the order of their names.
+// Returns all known settings, sorted by name.
 std::span<const SettingRow> setting_rows();
 
 // A time or a size may have a unit ("7d", "10 MiB"), and is stored as Kafka's plain number.
 // Errors: InvalidArgument, with a sentence that names the setting and the values that it takes.
 Result<> set(Settings& settings, std::string_view name, std::string_view value);
-// The setting has its default again. Errors: InvalidArgument for an unknown name.
+// Resets the setting to its default. Errors: InvalidArgument for an unknown name.
 Result<> unset(Settings& settings, std::string_view name);
-// The value that was given, or else the default. Requires: setting_rows() has the name.
+// Returns the configured value, or else the default. Requires: `name` is in setting_rows().
 std::string_view value_of(const Settings& settings, std::string_view name);
 
 // The settings that a partition acts on.

@@ -1,5 +1,5 @@
-// facet/topic/store.h: the collection of the list of topics, or of a group of logs, during one
-// command. Its keys are those of records.h, without the prefix of the collection.
+// facet/topic/store.h: access to the stored topic list, or to a log group, during one command. The
+// keys are described in records.h, and omit the prefix of the collection.
 #pragma once
 
 #include "core/collection/facet_store.h"
@@ -14,7 +14,7 @@ public:
         : FacetStore(run), head(members::decode<StoreHead>(stored_head()).value()) {
         if (exists()) follow_recoveries(head, run.stored(0)->version, run.context.revision);
     }
-    // Behind the last change. A command that has changed nothing writes nothing.
+    // Call this after the last change. It writes the head only if the command wrote anything.
     void finish() {
         if (writes() > 0) store_head(members::encode(head));
     }

@@ -237,7 +237,7 @@ TEST(TopicCompaction, ALargeBatchTakesSeveralBoundedSteps) {
 
 struct LargeBatch : testing::Test, Bench {
     static constexpr int kRecords = 40'000;
-    // The first step has read the beginning of the batch.
+    // After construction, the first compaction step has read the beginning of the batch.
     LargeBatch() {
         configure({{"cleanup.policy", "compact,delete"}});
         std::vector<records::Record> all;

@@ -1,4 +1,4 @@
-// facet/topic/topic_test_bench.h: the list and the groups of logs, with their leaders' timers.
+// facet/topic/topic_test_bench.h: a test fixture with the topic list, log groups and timers.
 #pragma once
 
 #include "core/store/lease.h"
@@ -7,7 +7,7 @@
 
 namespace asterias::topic {
 
-// Its calls go to partition 0 of the topic "t".
+// The methods of Bench address partition 0 of the topic "t".
 struct Bench {
     std::map<kv::Facet, kv::Store> stores;
     int64_t now_ms = 1'000'000;
@@ -27,7 +27,7 @@ struct Bench {
         topic = change.after;
         return std::nullopt;
     }
-    // Creates the topic if it does not exist.
+    // Applies the settings, and creates the topic if it does not exist.
     void configure(const Settings& given) {
         Topic next = topic ? *topic : Topic{.name = own.topic, .id = ++last_id};
         for (const Setting& one : given)
@@ -48,7 +48,7 @@ struct Bench {
         const Fetch request{{{own, offset, bytes_max}}, kFetchBytesMax, reads_committed};
         return kv::answer_in<Fetched>(run(command_of(group, request))).value().partitions.at(0);
     }
-    // All that a consumer gets from the offset on. `offset` becomes the one at which it waits.
+    // Returns all records from `offset` on, and advances `offset` to where a consumer would wait.
     std::vector<records::Record> consume_from(int64_t& offset, uint64_t bytes_max = kFetchBytesMax,
                                               size_t count_max = SIZE_MAX) {
         std::vector<records::Record> all;
@@ -58,7 +58,7 @@ struct Bench {
             if (std::exchange(offset, got.next) == got.next) return all;
         }
     }
-    // As "0:k=v 1:k", where the second has no value.
+    // Formats the records as "offset:key=value", leaving out "=value" for a tombstone.
     std::string shown() {
         std::string text;
         int64_t offset = look().start;
@@ -69,7 +69,7 @@ struct Bench {
         return text;
     }
 
-    // A timer runs only if the store has asked for it. Returns how many have run.
+    // Advances the clock, and fires the timers that the store has set. Returns how many fired.
     size_t pass(int64_t ms) {
         const int64_t end_ms = now_ms + ms;
         for (size_t calls = 0;; ++calls) {
@@ -84,7 +84,7 @@ struct Bench {
             run(kv::timer_command(group, first->first.suffix(kv::kDataPrefixBytes)));
         }
     }
-    // The table of each element of the group, or the part for those of Table::Small.
+    // Returns one letter per stored record: its Table, or its Part if the table is Small.
     std::string tables() {
         constexpr size_t kPartAt = 11;
         std::string all;
@@ -101,7 +101,7 @@ private:
         Bytes stored;
         int64_t due_ms = 0;
     };
-    // Time stands still between two calls, so a lease that is new here has begun now.
+    // The clock does not advance between calls, so any new lease started at now_ms.
     void note_timers() {
         const Bytes prefix = kv::database_prefix({}, kv::kLeaseDatabase);
         const auto& state = stores[group].state;

@@ -1,6 +1,6 @@
-// facet/topic_commands/sources.h: for each topic that keeps the changes of a keyspace, the cursor
-// of that feed. It lies beside the list of topics, and comes and goes in one transaction with its
-// topic. It moves in the transaction that appends the changes, so each change is appended once.
+// facet/topic_commands/sources.h: the feed cursor of each topic that records the changes of a
+// keyspace. The cursor is stored with the topic list, and is created and deleted with its topic. It
+// advances in the transaction that appends the changes, so each change is appended once.
 // Threading: pure functions.
 #pragma once
 
@@ -18,10 +18,10 @@ struct Sources {
     std::vector<Source> all{};
     WIRE_FIELDS(all)
 };
-// kv::answer_in<Sources>() reads the reply.
+// Decode the reply with kv::answer_in<Sources>().
 kv::Command read_sources();
 
-// The reply is kSourceMoved unless the list has this topic, and its cursor is `from`.
+// Advances a cursor. The reply is kSourceMoved unless the topic exists and its cursor is `from`.
 struct MoveSource {
     std::string topic{};
     uint64_t topic_id = 0;

@@ -1,5 +1,5 @@
-// Commands on the members of sorted sets (t_zset.c of Redis 7.0). Those on ranges are in
-// sorted_set_ranges.cc, those that combine sets in sorted_set_algebra.cc.
+// Commands on the members of sorted sets (t_zset.c of Redis 7.0). Range commands are in ranges.cc,
+// and commands that combine sets are in algebra.cc.
 #include <cmath>
 #include <span>
 
@@ -18,7 +18,7 @@ struct AddOptions {
     bool increment = false;   // INCR
 };
 
-// Returns how many words at the beginning are options.
+// Returns the number of leading words that are options.
 size_t parse_options(const std::vector<Bytes>& words, AddOptions& options) {
     for (size_t i = 0; i < words.size(); ++i) {
         if (is_word(words[i], "nx"))
@@ -55,7 +55,7 @@ Reply score_or_nil(std::optional<double> score) {
     return score ? Reply::real(*score) : Reply::nil();
 }
 
-// Arguments: options, followed by a score and a member in turn.
+// The arguments are options, followed by pairs of a score and a member.
 Reply add(Run& run, AddOptions options) {
     const size_t parsed = parse_options(run.c.values, options);
     const auto words = std::span(run.c.values).subspan(parsed);
@@ -66,7 +66,7 @@ Reply add(Run& run, AddOptions options) {
     SortedSet set(run, 0);
     if (set.is_other_type()) return Reply::error(kWrongType);
     int64_t added = 0, changed = 0;
-    std::optional<double> score;  // of the last member that the options do not exclude
+    std::optional<double> score;  // the score of the last member that the options did not skip
     for (size_t i = 0; i < given.size(); ++i) {
         const Bytes& member = words[2 * i + 1];
         if (is_too_long(member)) return Reply::error(kNameTooLong);
@@ -87,7 +87,7 @@ Reply add(Run& run, AddOptions options) {
     return Reply::number(added + (options.changed ? changed : 0));
 }
 
-// Removes the first members in that direction, and replies with them and their scores.
+// Removes up to `count` members from one end, and replies with the members and their scores.
 Reply pop(SortedSet& set, Direction direction, uint64_t count) {
     const auto taken = set.take({}, direction, count);
     if (!taken) return Reply::error(kEffectsTooLong);
@@ -98,7 +98,7 @@ Reply pop(SortedSet& set, Direction direction, uint64_t count) {
     return reply.take();
 }
 
-// ZPOPMIN, ZPOPMAX: [count].
+// Implements ZPOPMIN and ZPOPMAX, which take an optional count.
 Reply pop(Run& run, Direction direction) {
     const auto& arguments = run.c.values;
     if (arguments.size() > 1) return Reply::error(kSyntaxError);
@@ -113,8 +113,8 @@ Reply pop(Run& run, Direction direction) {
     return reply;
 }
 
-// Pops from the first key that has members, which becomes `key`. If there is none, or an error, the
-// reply is of another kind than Pairs.
+// Pops from the first non-empty set, and stores its index in `key`. The reply has the kind Pairs
+// unless all sets are empty or an error occurs.
 Reply pop_first(Run& run, Direction direction, uint64_t count, size_t& key) {
     for (key = 0; key < run.c.keys.size(); ++key) {
         SortedSet set(run, key);
@@ -124,7 +124,7 @@ Reply pop_first(Run& run, Direction direction, uint64_t count, size_t& key) {
     return Reply::nil_array();
 }
 
-// BZPOPMIN, BZPOPMAX: timeout.
+// Implements BZPOPMIN and BZPOPMAX, whose only value is the timeout.
 Reply pop_one(Run& run, Direction direction) {
     if (auto error = timeout_error(run.c.values[0])) return std::move(*error);
     size_t key = 0;
@@ -139,7 +139,7 @@ struct PopOptions {
     uint64_t count = 1;
 };
 
-// MIN or MAX, [COUNT count].
+// Parses "MIN|MAX [COUNT count]".
 std::optional<Reply> parse_pop(std::span<const Bytes> words, PopOptions& options) {
     const bool least = is_word(words[0], "min");
     if (!least && !is_word(words[0], "max")) return Reply::error(kSyntaxError);
