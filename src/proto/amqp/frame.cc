@@ -56,7 +56,7 @@ Checked<Frame> read_frame(const Bytes& available, size_t offset, size_t bytes_ma
     if (type != FrameType::Heartbeat && (type < FrameType::Method || type > FrameType::Body))
         return fault(Code::FrameError, "there is no frame of type " + std::to_string(in[0]));
     const size_t size = from_big_endian(available.view().substr(offset + 3, 4));
-    // Some clients count only the payload, and RabbitMQ lets them.
+    // Some clients apply frame-max to the payload alone, and RabbitMQ accepts such frames.
     if (size > bytes_max)
         return fault(Code::FrameError, "a frame of " + std::to_string(size) +
                                            " bytes exceeds the frame-max of " +

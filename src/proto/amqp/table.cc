@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::string_view kSignedTypes = "bsUIlL", kUnsignedTypes = "BuiT", kSizedTypes = "SxAF";
 
-// Nothing for a type with a length, and for an unknown one.
+// Returns the size of a fixed-width type, or nullopt for a variable-length or unknown type.
 std::optional<size_t> width_of(char type) {
     constexpr std::pair<std::string_view, size_t> kWidths[] = {{"V", 0},   {"tbB", 1}, {"suU", 2},
                                                                {"Iif", 4}, {"D", 5},   {"lLdT", 8}};

@@ -51,7 +51,7 @@ Option& add_choices(Option& option, const Words& words, bool ignores_case) {
     return option.check(choose, set);
 }
 
-// Lets each function of an option that only sets a field return the option.
+// Sets a field and returns the option, so that each setter below is a single statement.
 Option& with(Option& option, auto& field, auto value) {
     field = std::move(value);
     return option;
@@ -93,7 +93,7 @@ Option& Option::check(Check check, std::string_view label) {
     return *this;
 }
 
-// An empty word is mostly a variable of the shell that is not set.
+// An empty argument usually comes from an unset shell variable.
 Option& Option::not_empty() {
     return check(
         [](const std::string& value) { return value.empty() ? "the value is empty" : ""; });
@@ -113,7 +113,7 @@ Option& Option::range(const char* kind, uint64_t least, uint64_t most) {
 Option& Option::seconds(double least, double most) {
     return type("TIME").check([=](std::string& value) {
         const double time = seconds_of(value).value_or(-1);
-        const bool fits = time >= least && time <= most;  // false for nan
+        const bool fits = time >= least && time <= most;  // false for NaN
         if (fits) value = std::to_string(time);
         return fits ? ""
                     : "takes seconds from " + short_text(least) + " to " + short_text(most) +

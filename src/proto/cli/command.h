@@ -1,7 +1,7 @@
-// proto/cli/command.h: the description of a command and its options. parse.h reads a command line
-// with it.
+// proto/cli/command.h: the description of a command and its options, which parse.h uses to parse a
+// command line.
 // 1. The help lists options and subcommands in the order in which they were added.
-// 2. A reference to a command, an option or a state stays valid as long as the top command.
+// 2. References to commands, options and states stay valid while the top-level command exists.
 // Threading: one thread.
 #pragma once
 
@@ -23,32 +23,32 @@ namespace asterias::cli {
 using Words = std::vector<std::string>;
 
 struct Option {
-    // A bool makes the option a flag, and Words let it repeat.
+    // An option bound to a bool is a flag. An option bound to Words may be repeated.
     using Variable = std::variant<bool*, std::string*, Words*, uint16_t*, uint32_t*, uint64_t*,
                                   double*, std::optional<std::string>*, std::optional<uint32_t>*,
                                   std::optional<uint64_t>*, std::optional<double>*>;
-    // Returns what is wrong with a value, or an empty text. It may rewrite the value.
+    // Returns an error message, or an empty string if the value is valid. It may rewrite the value.
     using Check = std::function<std::string(std::string& value)>;
     using Take = std::function<void(const std::string& value)>;
 
     Option& required(bool is_so = true);
     Option& needs(std::string_view other);
     Option& excludes(std::string_view other);
-    // Sets how many words the option takes; -1 is no limit. Without this call, a list takes one
-    // word each time that it is named, and a positional list takes all remaining words.
+    // Sets how many arguments the option takes, with -1 for no limit. By default, a list option
+    // takes one argument per occurrence, and a positional list takes all remaining arguments.
     Option& takes(int least, int most);
     Option& separated_by(char separator);
     // Calls `take` for each value after parsing, unless the option is a flag that is turned off.
     Option& then(Take take);
 
-    // These change only the help.
+    // The next five methods affect only the help text.
     Option& type(std::string_view name);
     Option& group(std::string_view heading);
     Option& by_default(std::string_view text);
-    Option& shows_default();  // the present value of the variable
+    Option& shows_default();  // shows the variable's current value as the default
     Option& hides_choices();
 
-    // Checks run in the order in which they were added. The help shows `label` behind the type.
+    // Checks run in the order in which they were added. The help shows `label` after the type.
     Option& check(Check check, std::string_view label = "");
     Option& not_empty();
     Option& one_of(const Words& words);
@@ -59,7 +59,7 @@ struct Option {
     }
     // Takes seconds, or a time with a unit, and stores seconds.
     Option& seconds(double least, double most);
-    // Takes a whole number of `unit`, or a time with a unit, which it rounds up to such a number.
+    // Takes a whole number of `unit`, or a time with a suffix, which is rounded up to whole units.
     Option& time_in(Duration unit);
     // Takes a size with a unit, and stores bytes.
     Option& size(const char* least, const char* most);
@@ -67,10 +67,10 @@ struct Option {
     bool is_positional() const { return !names.front().starts_with('-'); }
     bool is_flag() const { return std::holds_alternative<bool*>(variable); }
     bool is_list() const { return std::holds_alternative<Words*>(variable); }
-    // The content of the variable as text. A flag is "true" or "false".
+    // Returns the variable's value as text. A flag gives "true" or "false".
     Words values() const;
 
-    Words names;  // that of a positional argument, then the long ones, then the short ones
+    Words names;  // the positional name first, then the long names, then the short names
     Variable variable;
     std::string help, type_name, labels, default_text, group_name;
     Words choices, needed, excluded;
@@ -106,7 +106,7 @@ enum class Task : uint8_t {
 };
 
 struct Command {
-    // The command has the option --help from the start.
+    // Every command starts out with the option --help.
     Command(std::string_view own_name, std::string_view what);
     Command(const Command&) = delete;
     ~Command();
@@ -118,14 +118,14 @@ struct Command {
     Option& option(std::string_view names, T& variable, std::string_view what) {
         return add_option(names, &variable, what);
     }
-    // The same for an option with a variable of its own. Read it with then() or values().
+    // Adds an option that owns its variable. Read the value with then() or values().
     template <typename T = std::string>
     Option& option(std::string_view names, std::string_view what) {
         return option(names, states_.emplace_back().emplace<T>(), what);
     }
     Option& json(bool& variable, std::string_view what = "Print JSON");
 
-    // The command's one object of this type, to which it and its subcommands bind their options.
+    // Returns the command's single T, created on first use. Options can be bound to its fields.
     template <typename T>
     T& state() {
         for (std::any& each : states_)
@@ -138,15 +138,15 @@ struct Command {
     // These return null if there is no such subcommand.
     Command* find(std::string_view command_name);
     const Command* find(std::string_view command_name) const;
-    std::string path() const;  // "asterias kv get"
+    std::string path() const;  // for example "asterias kv get"
 
     std::string name, help;
-    std::string footer;  // the end of --help; if it is empty, that of the parent is shown
+    std::string footer;  // printed at the end of --help; defaults to the parent's footer
     Task task = Task::Manage;
     Words suggested_for;  // a user who types one of these words is pointed to this command
     // Returns the exit code. A command without this function requires a subcommand.
     std::function<int()> run;
-    // Replaces `run` in a command that parses the words behind its name itself.
+    // Replaces `run` for a command that parses its own arguments.
     std::function<int(const Words&)> run_unparsed;
     Command* parent = nullptr;
     std::list<Option> options;

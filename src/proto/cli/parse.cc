@@ -27,7 +27,7 @@ void declare(CLI::App& app, const Option& option) {
         added->expected(option.word_count->first, option.word_count->second);
     else if (option.is_list() && !option.is_positional())
         added->allow_extra_args(false);
-    // CLI11 runs the transformation that was added last first.
+    // CLI11 runs transformations in reverse order of addition.
     for (auto check = option.checks.rbegin(); check != option.checks.rend(); ++check)
         added->transform(CLI::Validator(*check, ""));
 }
@@ -38,7 +38,7 @@ void declare(CLI::App& app, const Command& command) {
     for (const Option& option : command.options)
         if (option.names[0] == "--version" && !command.parent)
             app.set_version_flag("--version", std::string())->description(option.help);
-        else if (option.names[0] != "--help")  // CLI11 has added it
+        else if (option.names[0] != "--help")  // CLI11 adds --help itself
             declare(app, option);
     for (const Option& option : command.options) {
         for (const std::string& other : option.needed)

@@ -17,7 +17,7 @@ struct ResponseReader {
         return is_failed ? "" : message.substr(std::exchange(at, at + bytes), bytes);
     }
     uint32_t number(size_t bytes) { return static_cast<uint32_t>(from_big_endian(take(bytes))); }
-    // A pointer leads backwards, so that there is no loop.
+    // A compression pointer must point backwards, which rules out loops.
     std::string name() {
         const size_t begin = at;
         std::string text;

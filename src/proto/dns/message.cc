@@ -18,7 +18,7 @@ uint16_t u16_at(std::string_view bytes, size_t at) {
     return static_cast<uint16_t>(uint8_t(bytes[at]) << 8 | uint8_t(bytes[at + 1]));
 }
 
-// No pointer is followed, so none can loop.
+// Compression pointers are skipped and not followed, so they cannot cause a loop.
 bool skip_name(std::string_view& rest) {
     while (!rest.empty()) {
         const size_t length = uint8_t(rest[0]);
@@ -36,7 +36,7 @@ bool are_options(std::string_view data) {
     return data.empty();
 }
 
-// Only the record OPT matters.
+// Reads the OPT record (EDNS) of a query, and skips all other records.
 Rcode read_records(std::string_view message, std::string_view rest, Query& query) {
     const size_t additional = u16_at(message, 10);
     Rcode problem = Rcode::NoError;
@@ -80,7 +80,7 @@ size_t Name::read(std::string_view wire) {
         starts_[count_] = static_cast<uint8_t>(at);
         if (wire[at] != 0) continue;
         std::ranges::transform(wire.substr(0, at + 1), bytes_.begin(),
-                               lower_letter);  // no length is a letter
+                               lower_letter);  // length bytes are below 'A', so they stay unchanged
         return at + 1;
     }
     return 0;

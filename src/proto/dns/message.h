@@ -1,5 +1,5 @@
-// proto/dns/message.h: reads a query of DNS, and writes its response into a given buffer. Neither
-// allocates memory. Reference: RFC 1035, section 4; RFC 6891 (EDNS); RFC 4343 (letter case).
+// proto/dns/message.h: parses a DNS query, and writes its response into a given buffer, without
+// allocating. Reference: RFC 1035, section 4; RFC 6891 (EDNS); RFC 4343 (letter case).
 // Threading: values.
 #pragma once
 
@@ -40,21 +40,21 @@ enum class Rcode : uint8_t {
 enum class Section : uint8_t { Answer, Authority, Additional };
 
 inline constexpr size_t kHeaderBytes = 12;
-inline constexpr size_t kPlainUdpBytes = 512;  // without EDNS
+inline constexpr size_t kPlainUdpBytes = 512;  // the UDP message limit without EDNS
 inline constexpr size_t kMessageBytesMax = 65'535;
-inline constexpr size_t kPointerEnd = 0x4000;  // a name from here on cannot be pointed to
+inline constexpr size_t kPointerEnd = 0x4000;  // compression pointers reach only lower offsets
 
 // The name of a question, in lower case.
 class Name {
 public:
-    size_t size() const { return count_; }  // its labels, from the left
+    size_t size() const { return count_; }  // the number of labels
     std::string_view operator[](size_t label) const {
         return {&bytes_[starts_[label] + 1], static_cast<size_t>(bytes_[starts_[label]])};
     }
-    // Where the rest of the name, from this label on, stands in the query and in its response.
+    // Returns the byte offset of this label in the query, which is the same in the response.
     size_t place_of(size_t label) const { return kHeaderBytes + starts_[label]; }
 
-    // Returns the bytes that the name takes at the front of `wire`, or 0 if there is none.
+    // Parses the name at the start of `wire`. Returns its size in bytes, or 0 if it is invalid.
     size_t read(std::string_view wire);
 
 private:
@@ -65,20 +65,20 @@ private:
 
 struct Query {
     uint16_t id = 0, flags = 0;
-    Rcode problem = Rcode::NoError;  // if set, it is the whole response
-    std::string_view question;       // as it came; empty if it is malformed
+    Rcode problem = Rcode::NoError;  // an error code here is sent instead of an answer
+    std::string_view question;       // the raw question section, or empty if it is malformed
     Name name;
     Type type = Type::A;
     bool has_edns = false, wants_dnssec = false;
-    size_t udp_bytes = kPlainUdpBytes;  // that the client takes
+    size_t udp_bytes = kPlainUdpBytes;  // the largest UDP response that the client accepts
 };
-// Returns false for bytes that get no response: less than a header, or a response themselves.
+// Returns false if the message gets no response, because it lacks a header or is not a query.
 bool read_query(std::string_view message, Query& query);
 
-// A record is its owner, fields(), its data, and end(). Sections are written in their order.
+// To add a record, write its name, fields(), its data and end(). Write the sections in order.
 class Writer {
 public:
-    // Requires: `room` has kPlainUdpBytes or more. `udp_bytes` is what this server takes.
+    // Requires: `room` has at least kPlainUdpBytes. `udp_bytes` is this server's UDP size limit.
     Writer(std::span<uint8_t> room, const Query& query, size_t udp_bytes);
 
     size_t size() const { return size_; }
@@ -95,14 +95,14 @@ public:
     }
     Writer& u16(size_t number) { return u8(number >> 8).u8(number); }
     Writer& u32(uint32_t number) { return u16(number >> 16).u16(number); }
-    // A label, or a string of TXT.
+    // Writes a length-prefixed string, such as a label or a TXT string.
     Writer& text(std::string_view bytes) { return u8(bytes.size()).raw(bytes); }
     Writer& pointer(size_t place) { return u16(0xC000 | place); }
     Writer& fields(Type type, uint32_t ttl) {
         data_at_ = u16(std::to_underlying(type)).u16(1).u32(ttl).u16(0).size_;
         return *this;
     }
-    // Returns false, and drops the record, if it does not fit.
+    // Completes a record. Returns false, and drops the record, if it does not fit.
     bool end(Section section);
 
     size_t count(Section section) const { return counts_[std::to_underlying(section)]; }
@@ -121,7 +121,7 @@ private:
     std::array<size_t, 3> counts_{};
 };
 
-// In lower case, and with a dot at its end. Errors: InvalidArgument.
+// Returns the zone name in lower case with a trailing dot. Errors: InvalidArgument.
 Result<std::string> normal_zone(std::string_view text);
 
 }  // namespace asterias::dns

@@ -1,8 +1,8 @@
-// proto/etcd/table.h: one table of fields for each message, from which its two encodings follow:
-// protobuf, and the JSON of etcd's gateway. A message is a struct with a static member kTable.
+// proto/etcd/table.h: encodes and decodes etcd messages, as protobuf and as the JSON of etcd's
+// gateway. A message is a struct whose static member kTable lists its fields.
 // 1. A member is a scalar, a message, or an optional, unique_ptr or vector of one of these. A plain
 //    member is written unless it is zero or empty; the others are written if they are present.
-// 2. Fields that the table does not have are skipped, as protobuf asks.
+// 2. Unknown fields are skipped, as protobuf requires.
 // 3. Decoded Bytes are slices of the input.
 // Threading: pure functions.
 #pragma once
@@ -32,9 +32,9 @@ struct Field {
     std::string_view name;
     Kind kind;
     bool is_plain, is_repeated;
-    Names names;          // of the values of an Enum, from 0 on
-    const Table* nested;  // of a Message
-    // How many values the message has in this field, one of them, and the place for a further one.
+    Names names;          // the value names of an Enum field, indexed by value
+    const Table* nested;  // the table of a Message field
+    // Accessors that count the field's values, return one value, and add a value.
     size_t (*count)(const void* message);
     const void* (*at)(const void* message, size_t index);
     void* (*add)(void* message);
@@ -43,7 +43,7 @@ struct Field {
 template <typename T>
 concept Message = requires { T::kTable; };
 
-// The functions behind the templates below.
+// The type-erased implementations of the templates below.
 void write_protobuf(Table table, const void* message, std::string& out);
 Result<> read_protobuf(Table table, void* message, const Bytes& bytes, size_t parts_max);
 void write_json(Table table, const void* message, std::string& out);

@@ -1,4 +1,4 @@
-// HTTP/1.1 as a transport: one request at a time, each a stream of its own.
+// The HTTP/1.1 transport. It serves one request at a time, and each request is a new stream.
 #include "proto/grpc/transport.h"
 #include "proto/http/server.h"
 

@@ -23,7 +23,7 @@ std::unexpected<Refusal> refuse(int code, std::string_view why) {
     return std::unexpected(Refusal{code, why});
 }
 
-// The scanner has seen that a line feed follows each carriage return.
+// HeadScanner has already checked that a line feed follows each carriage return.
 std::string_view cut_line(std::string_view& rest) {
     const std::string_view line = rest.substr(0, rest.find('\r'));
     rest.remove_prefix(std::min(line.size() + 2, rest.size()));
@@ -118,7 +118,7 @@ bool HeadScanner::fits_first_line(uint8_t c) {
     return scanned_ > 0;
 }
 
-// Most bytes can neither end a part of the head nor be wrong. Requires: the method has been read.
+// Skips bytes that are neither delimiters nor invalid. Requires: the method has been read.
 void HeadScanner::skip_ordinary(std::string_view text) {
     const uint8_t special = in_first_line_ ? ' ' : '\r';
     size_t at = scanned_;
@@ -127,7 +127,7 @@ void HeadScanner::skip_ordinary(std::string_view text) {
     scanned_ = at;
 }
 
-// Bytes of another protocol are refused at once, because their sender waits for an answer.
+// Input in another protocol is refused at once, because its sender is waiting for a reply.
 Parsed<std::string_view> HeadScanner::next(std::string_view input, size_t& at, size_t bytes_max,
                                            bool is_response) {
     constexpr std::string_view kEnd = "\r\n\r\n", kVersion = "HTTP/1.";
@@ -212,7 +212,7 @@ bool BodyPieces::take_line(std::string_view line) {
         stage_ = Stage::Size;
         return line.empty();
     }
-    // Blanks may stand before an extension, and nowhere else.
+    // Whitespace after the chunk size is allowed only before a chunk extension.
     const size_t digits = line.find_first_of(" \t;");
     if (digits != kNone && !trimmed(line.substr(digits)).starts_with(';')) return false;
     const auto size = number_of(line.substr(0, digits), 16);

@@ -1,5 +1,5 @@
-// proto/http/message.h: the parts of requests and responses, as views of the bytes received. A
-// proxy passes them on without a copy of each. Reference: RFC 9110, RFC 9112.
+// proto/http/message.h: parses requests and responses into views of the received bytes, so that a
+// proxy can forward them without copying. Reference: RFC 9110, RFC 9112.
 // 1. The result does not depend on how the input was cut into pieces.
 // 2. A message whose end is ambiguous is refused. After a Refusal the caller closes the connection.
 // Threading: one owner.
@@ -17,7 +17,7 @@ namespace asterias::http {
 
 struct Refusal {
     int code;
-    std::string_view why;  // a literal
+    std::string_view why;  // points to a string literal
 };
 // Holds nullopt while more bytes are needed.
 template <typename T>
@@ -26,7 +26,7 @@ using Parsed = std::expected<std::optional<T>, Refusal>;
 enum class Known : uint8_t {
     Other,
     Host,
-    // These frame a message, or belong to one connection.
+    // The remaining headers frame a message or apply to only one connection.
     ContentLength,
     TransferEncoding,
     Connection,
@@ -46,28 +46,28 @@ struct Field {
 
 // The head of a request or of a response.
 struct Message {
-    std::string_view method, target;  // of a request
-    int status = 0;                   // of a response
+    std::string_view method, target;  // set in a request
+    int status = 0;                   // set in a response
     std::string_view reason;
     std::vector<Field> fields;
     std::optional<uint64_t> length;
     bool chunked = false;
     bool old_version = false;  // HTTP/1.0
     bool keep_alive = true;
-    bool has_options = false;  // Connection may name other headers
+    bool has_options = false;  // the Connection header may name other headers
     bool expects_continue = false;
 
-    // The first field of this name, which is given in lower case.
+    // Returns the value of the first header with this name. Requires: `name` is in lower case.
     std::optional<std::string_view> header(std::string_view name) const;
-    // Whether a field of this name lists the item, maybe with a value. Both are in lower case.
+    // Returns true if this header lists `item` or "item=value". Both arguments are in lower case.
     bool lists(std::string_view name, std::string_view item) const;
 };
 
-// Finds the end of a head. It starts at input[at], and moves `at` behind what it has consumed.
-// Empty lines before a head are consumed.
+// Finds the end of a message head. next() starts at input[at], and advances `at` past the bytes
+// that it consumes, including any empty lines before the head.
 class HeadScanner {
 public:
-    // Returns the head without its last two line ends.
+    // Returns the head without the final CR LF CR LF.
     Parsed<std::string_view> next(std::string_view input, size_t& at, size_t bytes_max,
                                   bool is_response = false);
 
@@ -79,14 +79,13 @@ private:
     bool in_first_line_ = true;
 };
 
-// These take what a HeadScanner has returned, and keep the memory of `to`.
+// These parse a head returned by HeadScanner, and reuse the memory of `to`.
 std::optional<Refusal> parse_request(std::string_view head, Message& to);
 std::optional<Refusal> parse_response(std::string_view head, Message& to);
 
-// Whether a response with this status can have a body.
 inline bool has_body(int status) { return status != 204 && status != 304; }
 
-// Takes the framing off a body, a piece at a time. Trailers are dropped.
+// Decodes a plain or chunked body, one piece at a time. Trailers are dropped.
 class BodyPieces {
 public:
     static constexpr uint64_t kUntilClosed = UINT64_MAX;
@@ -98,10 +97,10 @@ public:
                               : Stage::Done),
           left_(chunked ? 0 : length) {}
 
-    // Returns the next bytes of the body, which end at input[at]. They may be none.
+    // Returns the next piece of the body, which may be empty. The piece ends at input[at].
     Parsed<std::string_view> next(std::string_view input, size_t& at);
     bool is_done() const { return stage_ == Stage::Done; }
-    // The bytes that the length, or that of the present chunk, still announces.
+    // Returns the number of bytes still expected in the body, or in the current chunk.
     uint64_t announced() const { return left_; }
 
 private:
@@ -113,16 +112,16 @@ private:
 };
 
 bool is_token(std::string_view text);
-// One line without control characters.
+// Returns true if the text is one line without control characters.
 bool is_header_value(std::string_view text);
-// A path with its query, which can stand in a request line.
+// Returns true if `target` is a path, with an optional query, that is valid in a request line.
 bool is_origin_target(std::string_view target);
-// `lower` is in lower case.
+// Compares names, ignoring the case of `name`. Requires: `lower` is in lower case.
 bool is_named(std::string_view name, std::string_view lower);
 std::string_view trimmed(std::string_view text);
 // Returns the text before `separator`, and removes both from `rest`.
 std::string_view cut(std::string_view& rest, std::string_view separator);
-// Digits only.
+// Parses a number that consists only of digits.
 std::optional<uint64_t> number_of(std::string_view text, int base = 10);
 
 }  // namespace asterias::http

@@ -8,7 +8,7 @@
 namespace asterias::http {
 namespace {
 
-// A proxy is asked with a whole address: http://node:8080/metrics.
+// A request to a proxy may have an absolute URL as its target: http://node:8080/metrics.
 void split_target(Head& head) {
     std::string_view rest = head.target;
     if (!rest.starts_with('/') && rest.contains("://")) {
@@ -20,7 +20,7 @@ void split_target(Head& head) {
     if (head.path.empty()) head.path = "/";
 }
 
-// The lines of a list are one field (RFC 9110, section 5.3).
+// Repeated lines of a list-valued header are merged into one field (RFC 9110, section 5.3).
 void add_field(Pairs& fields, std::string name, std::string_view value) {
     if (name == "if-match" || name == "if-none-match" || name == "content-encoding") {
         const auto earlier = std::ranges::find(fields, name, &Pairs::value_type::first);

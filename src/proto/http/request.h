@@ -1,4 +1,4 @@
-// proto/http/request.h: the head of a request that owns its text, and the parts of a target.
+// proto/http/request.h: a request head that owns its strings, and helpers that parse its target.
 // Threading: pure functions and values. Reference: RFC 9110.
 #pragma once
 
@@ -22,8 +22,8 @@ struct Head {
     bool old_version = false;  // HTTP/1.0
     bool keep_alive = true;
 
-    // The first field of this name, which is given in lower case. Several lines of If-Match,
-    // If-None-Match or Content-Encoding are one field, whose values are separated by commas.
+    // Returns the first header with this name, which must be in lower case. Repeated If-Match,
+    // If-None-Match or Content-Encoding lines are joined with commas.
     std::optional<std::string_view> header(std::string_view name) const;
     bool has_body() const { return chunked || length > 0; }
     bool changes() const { return method != "GET" && method != "HEAD"; }
@@ -32,14 +32,14 @@ struct Head {
 Head head_of(const Message& message);
 
 std::string lower(std::string_view text);
-// The items of a list with commas, trimmed, without the empty ones.
+// Splits a comma-separated list, trims the items, and drops empty items.
 std::vector<std::string_view> items_of(std::string_view list);
-// These return nullopt for a broken escape. A plus sign means a space only in a query.
+// These return nullopt for an invalid percent escape. A plus sign means a space only in a query.
 std::optional<std::string> percent_decoded(std::string_view text);
 std::optional<Pairs> parse_query(std::string_view text);
-// "Not Found" for 404, and an empty text for a rare status.
+// Returns the reason phrase, such as "Not Found" for 404, or an empty string for a rare status.
 std::string_view reason_of(int code);
-// "Sun, 06 Nov 1994 08:49:37 GMT" (RFC 9110, section 5.6.7).
+// Formats a time as "Sun, 06 Nov 1994 08:49:37 GMT" (RFC 9110, section 5.6.7).
 std::string date_of(int64_t unix_seconds);
 
 }  // namespace asterias::http

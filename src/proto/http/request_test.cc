@@ -68,7 +68,7 @@ TEST(HttpRequest, ALongBodyIsRefusedBeforeItArrives) {
     expect_read(kChunked + "1\r\na\r\nffffffffffffffff\r\n", "PUT / 413");
 }
 
-// What a server writes that reads only the head of `request`, and answers with the body "ab".
+// Returns the output of a server that reads only the head of `request` and responds with "ab".
 std::string response_to(const std::string& request, int status, std::optional<uint64_t> length) {
     ServerConnection connection;
     Chain out;

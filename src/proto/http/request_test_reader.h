@@ -6,8 +6,8 @@
 
 namespace asterias::http {
 
-// "METHOD path name=value [body];" for each request, then the status of a refusal. The text arrives
-// `step` bytes at a time.
+// Feeds in the text `step` bytes at a time. Returns "METHOD path name=value [body];" for each
+// request, followed by the status code if a request is refused.
 inline std::string read_all(std::string_view text, size_t step) {
     constexpr size_t kHeadBytes = 2000, kBodyBytes = 100;
     std::string out;

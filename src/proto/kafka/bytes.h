@@ -1,6 +1,6 @@
 // proto/kafka/bytes.h: the integers, strings and arrays of Kafka's protocol.
-// Reader and Writer know whether the version of their message is flexible. Then lengths are
-// compact, and tags() reads or writes the tagged fields. Otherwise tags() does nothing.
+// Reader and Writer know whether their message has a flexible version. If so, lengths are compact,
+// and tags() reads or writes the tagged fields. Otherwise tags() does nothing.
 #pragma once
 
 #include <optional>
@@ -30,7 +30,7 @@ public:
     Bytes text() { return nullable_text().value_or(Bytes()); }
     Bytes bytes() { return nullable_bytes().value_or(Bytes()); }
 
-    // The length of an array. It is at most the number of bytes that are left.
+    // Reads the length of an array, which is never more than the number of remaining bytes.
     std::optional<size_t> nullable_count();
     size_t count() { return nullable_count().value_or(0); }
     // `element` reads and returns one element, with its tags() if it is a struct.
@@ -51,7 +51,7 @@ public:
     void set_flexible(bool is_flexible) { is_flexible_ = is_flexible; }
 
 private:
-    int64_t length(size_t bytes);  // -1 for a null
+    int64_t length(size_t bytes);  // returns -1 for null
     std::optional<Bytes> sized(int64_t size);
 
     size_t elements_ = 0;
@@ -68,25 +68,25 @@ public:
     Writer& i32(int32_t value) { return number(value, 4); }
     Writer& i64(int64_t value) { return number(value, 8); }
     Writer& code(Code value) { return i16(std::to_underlying(value)); }
-    // A text of more than 32,767 bytes is cut.
+    // Strings longer than 32,767 bytes are truncated.
     Writer& text(std::string_view value);
     Writer& text(const Bytes& value) { return text(value.view()); }
     Writer& null_text() { return length(-1, 2); }
     Writer& nullable_text(const std::optional<Bytes>& value) {
         return value ? text(*value) : null_text();
     }
-    // The code, and its message or a null if `has_message`.
+    // Writes the error code and, if `has_message`, the error message as a nullable string.
     Writer& fault(const Fault& value, bool has_message = true);
     Writer& bytes(const Bytes& value) { return count(value.size()).raw(value); }
-    // Large pieces are not copied.
+    // Appends bytes without a length prefix. Large values are shared instead of copied.
     Writer& raw(const Bytes& value);
-    // The length of an array, or of bytes that follow by raw().
+    // Writes the length of an array, or of bytes that raw() then appends.
     Writer& count(size_t size) { return length(static_cast<int64_t>(size), 4); }
     Writer& null_array() { return length(-1, 4); }
     Writer& tags() { return is_flexible_ ? number(0, 1) : *this; }
 
     size_t size() const { return sealed_bytes_ + tail_.size(); }
-    // These two leave the writer empty.
+    // move_to() and take() leave the writer empty.
     void move_to(Chain& out);
     Bytes take();
 

@@ -64,7 +64,7 @@ enum class Code : int16_t {
     ProducerFenced = 90,
 };
 
-// Only some responses have room for the message.
+// An error code with a message. Only some response types have a field for the message.
 struct Fault {
     Code code = Code::None;
     std::string message{};

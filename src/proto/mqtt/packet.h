@@ -1,5 +1,5 @@
 // proto/mqtt/packet.h: reads the packets that a client sends (MQTT 5, sections 2 and 3).
-// 1. A length is checked before anything waits for its bytes.
+// 1. A packet's length is validated before the reader waits for its body.
 // 2. All Bytes are slices of the input. All texts are valid UTF-8.
 // Threading: pure functions.
 #pragma once
@@ -90,14 +90,14 @@ struct Fault {
 };
 template <typename T = void>
 using Checked = std::expected<T, Fault>;
-// `why` is a literal.
+// `why` must be a string literal.
 inline std::unexpected<Fault> fault(Reason reason, std::string_view why) {
     return std::unexpected(Fault{reason, why});
 }
 
 struct Message {
     Bytes topic{}, payload{};
-    Bytes properties{};  // those that subscribers receive unchanged, as a packet has them
+    Bytes properties{};  // the encoded properties that are forwarded to subscribers unchanged
     uint8_t qos = 0;
     bool retain = false;
     std::optional<uint32_t> expiry_s{};
@@ -123,7 +123,7 @@ struct Options {
     }
 };
 
-// What a client is able to receive.
+// The protocol version and the receive limits of a client.
 struct Terms {
     Version version = Version::V311;
     bool wants_problems = true;
@@ -134,13 +134,13 @@ struct Terms {
 };
 
 struct Frame {
-    size_t bytes = 0;  // with its header; 0 until the header is whole
+    size_t bytes = 0;  // the packet size including the header, or 0 if the header is incomplete
     bool is_whole = false;
     Type type{};
     uint8_t flags = 0;
     Bytes body{};
 };
-// The packet that begins at `at`. The first one of a connection must be a CONNECT.
+// Reads the packet that begins at `at`. The first packet of a connection must be a CONNECT.
 Checked<Frame> read_frame(const Bytes& input, size_t at, bool is_first);
 
 struct Connect {
@@ -151,23 +151,23 @@ struct Connect {
     std::optional<Message> will{};
     std::optional<std::string> user{}, password{};
 };
-// Sets `terms` as far as it gets, so that a refusal has the right form.
+// Fills in `terms` even if parsing fails later, so that the refusal is in the client's format.
 Checked<Connect> read_connect(const Frame& frame, Terms& terms);
 
 struct Publish {
-    Message message;  // with an alias, its topic may be empty
+    Message message;  // the topic may be empty if `alias` is set
     uint16_t id = 0, alias = 0;
 };
 Checked<Publish> read_publish(const Frame& frame, const Terms& terms);
 
-// SUBSCRIBE or UNSUBSCRIBE. The filters may be invalid.
+// A SUBSCRIBE or UNSUBSCRIBE packet. Its filters have not been validated.
 struct Subscribe {
     uint16_t id = 0;
     std::vector<std::pair<std::string, Options>> filters{};
 };
 Checked<Subscribe> read_subscribe(const Frame& frame, const Terms& terms);
 
-// PUBACK, PUBREC, PUBREL or PUBCOMP with an id, or DISCONNECT, which may have an expiry.
+// A PUBACK, PUBREC, PUBREL or PUBCOMP, which has an id, or a DISCONNECT, which may have an expiry.
 struct Ack {
     uint16_t id = 0;
     Reason reason = Reason::Success;

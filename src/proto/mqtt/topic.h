@@ -9,7 +9,7 @@
 
 namespace asterias::mqtt {
 
-// The levels of a topic or filter that are still to be read. An empty text has one level.
+// Iterates over the slash-separated levels of a topic or filter. An empty string has one level.
 class Levels {
 public:
     explicit Levels(std::string_view text) : rest_(text) {}
@@ -28,12 +28,12 @@ private:
     bool at_end_ = false;
 };
 
-// "$share/GROUP/PATTERN", or only a pattern.
+// A parsed "$share/GROUP/PATTERN". For a plain pattern, `group` is empty.
 struct Filter {
     std::string_view group, pattern;
 };
 
-// UTF-8 without U+0000.
+// Returns true for valid UTF-8 that does not contain U+0000.
 bool is_text(std::string_view bytes);
 bool is_topic(std::string_view text);
 std::optional<Filter> read_filter(std::string_view text);
@@ -41,10 +41,10 @@ inline constexpr std::string_view kFilterRule =
     "in a filter, + and # each stand for a whole level, and # only for the last; it has 1 to 4096 "
     "bytes in at most 128 levels (mqtt-topic-bytes-max, mqtt-levels-max)";
 
-// A wildcard in the first level does not match such a topic.
+// A wildcard in the first level of a filter does not match a topic that starts with "$".
 inline bool is_hidden(std::string_view topic) { return topic.starts_with('$'); }
 bool matches(std::string_view pattern, std::string_view topic);
-// Every topic that matches begins with this.
+// Returns the prefix that all topics matching `pattern` share.
 std::string_view prefix_of(std::string_view pattern);
 
 }  // namespace asterias::mqtt

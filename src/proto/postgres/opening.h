@@ -16,9 +16,9 @@ inline constexpr std::string_view kTlsRequest{"\0\0\0\x08\x04\xd2\x16\x2f", 8};
 struct Opening {
     enum class Kind : uint8_t { Incomplete, TlsRequest, GssRequest, Cancel, Startup, TlsHello };
     Kind kind = Kind::Incomplete;
-    size_t bytes = 0;                // of the message, or else the least that it needs
-    std::string user{}, database{};  // of Startup
-    std::string host{};              // of TlsHello, in lower case; empty if it names none
+    size_t bytes = 0;                // the message size, or a lower bound if it is Incomplete
+    std::string user{}, database{};  // set for Startup
+    std::string host{};              // the server name of a TlsHello in lower case, or empty
 };
 
 // Errors: InvalidArgument, with a text for the client.
@@ -29,7 +29,7 @@ struct Refusal {
     std::string text;
 };
 std::string message_of(const Refusal& refusal);
-// True if the first bytes of a server say that it is starting or stopping.
+// Returns true if a server's first bytes report that it is starting up or shutting down.
 bool cannot_connect_now(std::string_view bytes);
 
 }  // namespace asterias::postgres

@@ -9,7 +9,7 @@ namespace asterias::psync {
 namespace {
 
 constexpr size_t kLineBytesMost = 4096;
-constexpr size_t kIdBytes = 40;  // of a history, and of the mark behind a snapshot
+constexpr size_t kIdBytes = 40;  // the length of a replication ID, and of a snapshot's end mark
 
 bool is_history(std::string_view text) {
     return text.size() == kIdBytes && text.find_first_not_of("0123456789abcdef") == text.npos;

@@ -1,6 +1,6 @@
 // proto/records/batch.h: Kafka's record batches of format 2, which are what a partition stores.
-// 1. A batch is a header of 61 bytes and its records, which one codec may have compressed.
-// 2. The checksum leaves out the base offset, so a batch takes its place without a new checksum.
+// 1. A batch is a header of 61 bytes followed by its records, which may be compressed.
+// 2. The checksum excludes the base offset, so assigning offsets needs no new checksum.
 // 3. No function allocates more than kInflatedBytesMax, whatever the bytes claim.
 // Threading: pure functions.
 // Reference: "Message Format" in the documentation of Apache Kafka.
@@ -30,11 +30,11 @@ struct Producer {
 
 struct Head {
     int64_t base_offset = 0;
-    size_t bytes = 0;  // of the whole batch
+    size_t bytes = 0;  // the size of the whole batch
     Codec codec = Codec::None;
-    bool has_append_time = false;  // every record then has max_timestamp as its time
+    bool has_append_time = false;  // if set, max_timestamp is the time of every record
     bool is_transactional = false;
-    bool is_control = false;  // it is the marker at the end of a transaction
+    bool is_control = false;  // the batch is the marker that ends a transaction
     int32_t last_offset_delta = 0;
     int64_t base_timestamp = 0, max_timestamp = 0;
     Producer producer{};
@@ -58,20 +58,20 @@ struct Record {
     bool operator==(const Record&) const = default;
 };
 
-// The header of the first batch in `bytes`. It does not verify the checksum.
-// Errors: Corrupt if the batch is not whole; Unsupported for another format or an unknown codec.
+// Reads the header of the first batch in `bytes`, without verifying the checksum.
+// Errors: Corrupt if the batch is incomplete; Unsupported for another format or an unknown codec.
 Result<Head> read_head(std::string_view bytes);
-// The whole batches at the beginning of `bytes`, such as those of a fetch, as slices.
+// Splits `bytes` into slices of one batch each, and ignores an incomplete batch at the end.
 std::vector<Bytes> split(const Bytes& bytes);
 
 // A batch that validate() has accepted or build() has made.
 struct Valid {
     Bytes bytes{};
-    bool has_keyless = false;   // a record has no key
-    size_t inflated_bytes = 0;  // of its records, which tells how much work the check was
+    bool has_keyless = false;   // at least one record has no key
+    size_t inflated_bytes = 0;  // uncompressed size of the records, a measure of validation cost
 };
-// Checks all that a producer has sent for one partition. If the header understates or overstates
-// the latest time of the records, the result is a copy with the right one.
+// Validates the data that a producer has sent for one partition. If the header's max timestamp does
+// not match the records, the result is a corrected copy.
 // Errors, with Kafka's error for each:
 //   Corrupt          a checksum, a length or the compression is wrong (CORRUPT_MESSAGE)
 //   Limit            it is too large, before or after decompression (MESSAGE_TOO_LARGE)
@@ -82,7 +82,7 @@ Result<Valid> validate(const Bytes& bytes);
 // Calls `visit` with each record of one batch, until it returns false. Keys and values are slices
 // of the batch or of its decompressed records. Errors: as for validate().
 Result<> for_each_record(const Bytes& batch, const std::function<bool(const Record&)>& visit);
-// The same, for all records at once.
+// Returns all records of one batch. Errors: as for validate().
 Result<std::vector<Record>> read_records(const Bytes& batch);
 
 struct BuildOptions {
@@ -91,18 +91,18 @@ struct BuildOptions {
     int32_t base_sequence = -1;
     bool is_transactional = false;
 };
-// Requires: there is a record. The offsets of the records are ignored, and count from 0.
-// The caller keeps the limits above; validate() tells whether it has.
+// Requires: `records` is not empty. Their offsets are ignored, and the batch numbers them from 0.
+// build() does not enforce the size limits above. Use validate() to check them.
 Valid build(std::span<const Record> records, const BuildOptions& options = {});
 
-// The control batch that ends a transaction.
+// Builds the control batch that ends a transaction.
 Bytes build_marker(Producer producer, bool commits, int64_t timestamp);
-// The batch with only the records that `keeps` accepts, or nothing if none is left. The offsets,
-// the times and the header's range stay. Errors: as for validate().
+// Returns the batch with only the records that `keeps` accepts, or empty bytes if none is left.
+// Offsets, timestamps and the header's offset range are preserved. Errors: as for validate().
 Result<Bytes> filter(const Bytes& batch, const std::function<bool(const Record&)>& keeps);
-// A copy whose records all have the time of the append. Requires: read_head() accepts the batch.
+// Returns a copy stamped with the log append time. Requires: read_head() accepts the batch.
 Bytes with_append_time(const Bytes& batch, int64_t timestamp);
-// Appends the batch with this base offset and without a leader's epoch. The same is required.
+// Appends the batch with this base offset and no leader epoch. Requires: read_head() accepts it.
 void append_at(BytesBuilder& out, std::string_view batch, int64_t base_offset);
 
 }  // namespace asterias::records

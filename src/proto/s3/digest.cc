@@ -18,7 +18,7 @@ namespace {
 struct AlgorithmRow {
     std::string_view name;
     size_t bytes;
-    uint64_t polynomial;  // of a CRC, with its bits reversed
+    uint64_t polynomial;  // the CRC polynomial, with its bits reversed
 };
 constexpr AlgorithmRow kAlgorithms[] = {
     {"crc32", 4, 0xEDB88320}, {"crc32c", 4, 0x82F63B78}, {"crc64nvme", 8, 0x9A6C9329AC4BC9B5},
@@ -34,7 +34,7 @@ const EVP_MD* hash_of(Algorithm algorithm) {
                                           : EVP_sha256();
 }
 
-// The product of two polynomials modulo that of the CRC. The highest bit stands for 1.
+// Multiplies two polynomials modulo the CRC polynomial. The highest bit is the constant term.
 uint64_t product(const AlgorithmRow& crc, uint64_t a, uint64_t b) {
     uint64_t sum = 0;
     for (uint64_t bit = uint64_t{1} << (8 * crc.bytes - 1); bit != 0; bit >>= 1) {

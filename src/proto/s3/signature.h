@@ -1,5 +1,5 @@
-// proto/s3/signature.h: signatures of versions 4 and 2, in the header Authorization or in a
-// presigned URL. Any region is accepted. Reference: "Authenticating Requests" in the API of S3.
+// proto/s3/signature.h: verifies S3 signatures of versions 4 and 2, in the Authorization header or
+// in a presigned URL. Any region is accepted. Reference: "Authenticating Requests" in the S3 API.
 // Threading: values and pure functions.
 #pragma once
 
@@ -8,13 +8,13 @@
 
 namespace asterias::s3 {
 
-// How a request says that it is signed. Nothing in here is verified yet.
+// The signature fields that a request carries. None of them has been verified yet.
 struct Claim {
     int version = 4;
     bool is_presigned = false;
     std::string key_id, signature;
-    std::string date{};                     // as it is signed; the end of a URL of version 2
-    std::string scope{}, signed_headers{};  // of version 4
+    std::string date{};                     // as signed; in a version 2 URL, the expiry time
+    std::string scope{}, signed_headers{};  // only in version 4
     int64_t not_before = 0, not_after = 0;  // seconds since 1970
 };
 
@@ -22,13 +22,13 @@ struct Claim {
 Checked<std::optional<Claim>> claim_of(const Request& request);
 Checked<> check_time(const Claim& claim, int64_t second);
 
-// The signatures of the chunks of a body, each of which covers the one before it.
+// Verifies the chunk signatures of a body. Each signature also covers the previous signature.
 class SignatureChain {
 public:
     SignatureChain(std::string key, const Claim& claim)
         : key_(std::move(key)), context_(claim.date + "\n" + claim.scope), last_(claim.signature) {}
 
-    // Each takes the SHA-256 of the bytes, and returns whether the signature is right.
+    // Each takes the SHA-256 of a chunk or trailer, and returns whether the signature is valid.
     bool follow_chunk(std::string_view hash, std::string_view signature);
     bool follow_trailer(std::string_view hash, std::string_view signature);
 
@@ -38,7 +38,7 @@ private:
     std::string key_, context_, last_;
 };
 
-// Returns the chain for the body, if the version is 4.
+// Verifies the signature. For version 4, returns the chain that verifies the body's chunks.
 Checked<std::optional<SignatureChain>> verify(const Request& request, const Claim& claim,
                                               std::string_view secret);
 

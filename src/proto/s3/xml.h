@@ -1,4 +1,4 @@
-// proto/s3/xml.h: writes the documents of responses, and reads the few that requests have.
+// proto/s3/xml.h: writes the XML bodies of S3 responses, and parses the few that requests have.
 // Threading: values and pure functions.
 #pragma once
 
@@ -9,7 +9,7 @@
 
 namespace asterias::s3 {
 
-// Names are literals. Any bytes of a value stay text.
+// Builds an XML document. Element names must be string literals. Values are escaped.
 class Document {
 public:
     explicit Document(std::string_view root);
@@ -23,9 +23,9 @@ public:
     Document& flag(std::string_view name, bool value) {
         return text(name, value ? "true" : "false");
     }
-    // <ChecksumCRC32> and the like.
+    // Writes a checksum element such as <ChecksumCRC32>.
     Document& checksum(const std::optional<Checksum>& value);
-    // Closes what is open.
+    // Closes all open elements, and returns the document.
     std::string finish();
 
 private:
@@ -43,13 +43,13 @@ Checked<Deletion> read_deletion(std::string_view text);
 
 struct ChosenPart {
     uint32_t number = 0;
-    std::string tag;  // without quotes
+    std::string tag;  // the ETag, without quotes
     std::optional<Checksum> checksum;
 };
-// Their numbers rise.
+// Parses the body of CompleteMultipartUpload. The part numbers must be ascending.
 Checked<std::vector<ChosenPart>> read_completion(std::string_view text);
 
-// The body of CreateBucket, which may be empty. Its region has no meaning here.
+// Checks the body of CreateBucket, which may be empty. The region in it is ignored.
 Checked<> check_bucket_configuration(std::string_view text);
 
 }  // namespace asterias::s3
