@@ -26,11 +26,11 @@ namespace {
 
 constexpr int kLockTries = 100, kLockPauseMs = 50;
 constexpr Duration kMeasurePause = seconds(1);
-constexpr int kIdleTimesOfMeasure = 50;  // so many times as long as du has worked, it rests
+constexpr int kIdleTimesOfMeasure = 50;  // du pauses for this multiple of its CPU time
 constexpr uint64_t kReservesKept = 2;
 constexpr std::string_view kErased = ".erased";
 
-// The tool works in `folder`, and its complaints are dropped.
+// Starts a tool with `folder` as its working directory. Its error output is discarded.
 Result<pid_t> spawn_tool(std::vector<std::string> words, const runtime::Fd& folder, int output) {
     posix_spawn_file_actions_t files;
     ::posix_spawn_file_actions_init(&files);
@@ -54,7 +54,7 @@ Result<bool> tool_succeeds(std::vector<std::string> words, const runtime::Fd& fo
     return status == 0;
 }
 
-// A program may have taken the right to write from its own folders.
+// A job may have removed the write permission from its folders, so a failed rm retries after chmod.
 Result<> remove_tree(const runtime::Fd& folder, const std::filesystem::path& path) {
     const std::string name = path.filename();
     const std::vector<std::string> removal{"rm", "-rf", "--one-file-system", "--", name};
@@ -110,7 +110,7 @@ Result<> erase_directories(const std::string& folder, const std::string& name) {
     return {};
 }
 
-// What cannot be deleted counts against the limit, and does not itself prevent the start.
+// Files that cannot be deleted count against the disk limit, but are not an error here.
 Result<> delete_scratch(const runtime::Fd& directory, const std::string& path) {
     const std::filesystem::path steps = path.substr(0, path.find_last_not_of('/') + 1);
     if (steps.empty() || steps.is_absolute() ||
@@ -133,7 +133,7 @@ std::string filter_of_calls(bool has_directory) {
     constexpr uint32_t kMode = offsetof(seccomp_data, args[1]);
     constexpr uint32_t kLength = offsetof(seccomp_data, args[3]);
     constexpr uint16_t kLoad = BPF_LD | BPF_W | BPF_ABS;
-    // A jump names how many steps it passes over if its test holds, and if it does not.
+    // The two middle numbers of a jump are the instructions to skip if its test is true or false.
     constexpr sock_filter kSteps[] = {{kLoad, 0, 0, offsetof(seccomp_data, nr)},
                                       {BPF_JMP | BPF_JEQ, 0, 7, SYS_fallocate},
                                       {kLoad, 0, 0, kMode},
@@ -166,7 +166,7 @@ Result<> DiskWatch::begin_measure() {
     return {};
 }
 
-// A walk can meet a file twice if the program moves it, so a second walk has to agree.
+// du can count a file twice if the job moves it, so two runs in a row must exceed the limit.
 Result<> DiskWatch::take_measure(Instant now) {
     rusage used{};
     if (::wait4(measuring_, nullptr, WNOHANG, &used) == 0) return {};

@@ -25,7 +25,7 @@ using runtime::errno_fail, runtime::Fd;
 
 constexpr int kLevelsOfLocal = 4;
 constexpr const char* kSystemFolders[] = {"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64"};
-// The rest of /etc may hold secrets. A name that ends with a star is a beginning.
+// The entries of /etc that jobs may see. The rest may hold secrets. A trailing * is a wildcard.
 constexpr std::string_view kSharedSettings[] = {
     "alternatives", "fonts",         "gai.conf",    "group",    "host.conf",
     "hosts",        "java*",         "ld.so*",      "locale*",  "localtime",
@@ -46,7 +46,7 @@ bool lies_in(const fs::path& path, const fs::path& top) {
     return std::ranges::mismatch(top, path).in1 == top.end();
 }
 
-// Empty if it does not exist.
+// Returns an empty path if `path` does not exist.
 fs::path real_path(const std::string& path) {
     std::error_code error;
     return fs::canonical(path, error);
@@ -61,7 +61,7 @@ bool is_marked(const Policy& policy, const fs::path& folder) {
     });
 }
 
-// Nothing if the worker is not root, and so cannot become another user.
+// Returns nullopt if the worker is not root, because it then cannot switch to another user.
 Result<std::optional<Account>> account_of(const std::string& name) {
     if (::geteuid() != 0) return std::nullopt;
     const passwd* entry = ::getpwnam(name.c_str());  // NOLINT(concurrency-mt-unsafe): one thread
@@ -71,7 +71,7 @@ Result<std::optional<Account>> account_of(const std::string& name) {
     return Account{entry->pw_uid, entry->pw_gid};
 }
 
-// Adds the marked folders at or below `top`, the nearest first, as far as the search reaches.
+// Adds the marked folders at or below `top`, breadth first, within the limits of the search.
 void find_marked(const Policy& policy, const fs::path& top, int levels,
                  std::vector<fs::path>& found) {
     size_t names = 0;
@@ -91,7 +91,7 @@ void find_marked(const Policy& policy, const fs::path& top, int levels,
     }
 }
 
-// The files of this node, the nodes and backups beside it, and those that lie in /usr/local.
+// Returns the paths to hide: this node's files, and nodes or backups next to it or in /usr/local.
 std::vector<fs::path> private_paths(const Policy& policy) {
     std::vector<fs::path> all;
     for (const std::string& hidden : policy.hidden)
@@ -102,7 +102,7 @@ std::vector<fs::path> private_paths(const Policy& policy) {
     return all;
 }
 
-// A link may not lead out of what the operator allows.
+// Symbolic links are resolved first, so that none can lead outside the allowed paths.
 Result<Mount> readable(const Policy& policy, std::vector<fs::path> hidden,
                        const std::string& path) {
     const fs::path real = real_path(path);
@@ -139,8 +139,8 @@ Result<Mount> lasting(const Plan& plan, const std::optional<Account>& account, W
     return Mount{real_path(path), "/data", true};
 }
 
-// The user of programs may not be able to reach a source through the folders above it. So root
-// mounts each below a /tmp that only this worker sees, if it has the right to mount.
+// The job's user may lack access to the parent folders of a mount source. So root, if it may mount,
+// first mounts each source under a /tmp that is private to this worker.
 Result<> bring_within_reach(std::vector<Mount>& mounts) {
     if (mounts.empty() || ::unshare(CLONE_NEWNS) != 0) return {};
     if (::mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) != 0)
@@ -164,7 +164,7 @@ Result<> bring_within_reach(std::vector<Mount>& mounts) {
     return {};
 }
 
-// All are open at once, so that they differ.
+// All sockets stay open until the end, so that no port is returned twice.
 Result<std::vector<uint16_t>> free_ports(size_t count) {
     const runtime::SocketAddress any = *runtime::numeric_address({"*"});
     std::vector<Fd> sockets;
@@ -182,7 +182,7 @@ void add(Walls& walls, std::initializer_list<std::string> words) {
     walls.arguments.insert(walls.arguments.end(), words);
 }
 
-// A path that the user of programs cannot reach needs no cover, and could not be given one.
+// Mounts `path` read-only, and masks those `hidden` paths in it that the job's user could reach.
 void show_except(Walls& walls, const fs::path& path, const std::vector<fs::path>& hidden) {
     add(walls, {"--ro-bind-try", path, path});
     const fs::path real = real_path(path);
@@ -258,7 +258,7 @@ Result<Walls> prepare_walls(const Plan& plan) {
     for (const std::string& path : plan.paths)
         mounts.push_back(TRY(readable(plan.policy, hidden, path)));
     if (!plan.directory.empty()) mounts.push_back(TRY(lasting(plan, account, walls)));
-    // Without user namespaces of its own, a program cannot mount memory that nobody counts.
+    // Nested user namespaces are disabled, or a job could mount a tmpfs beyond its memory limit.
     add(walls, {"--unshare-user", "--disable-userns", "--unshare-pid", "--unshare-ipc",
                 "--unshare-cgroup-try", "--die-with-parent", "--new-session", "--cap-drop", "ALL"});
     if (!plan.has_network) add(walls, {"--unshare-net"});
@@ -270,7 +270,7 @@ Result<Walls> prepare_walls(const Plan& plan) {
     }
     walls.bubblewrap = TRY(find_tool("bwrap", "bubblewrap"));
     add_system(walls, hidden);
-    // The first process keeps the lock, too, so that it lasts for as long as the sandbox.
+    // The sandbox's first process also holds the lock, so the lock lasts as long as the sandbox.
     if (walls.lock.valid()) {
         const Fd& lock = walls.files.emplace_back(::fcntl(walls.lock.get(), F_DUPFD_CLOEXEC, 0));
         if (!lock.valid()) return errno_fail(errno, "pass the lock of the directory on");

@@ -27,7 +27,7 @@ OwnedBio reader_of(const std::string& text) {
     return bio;
 }
 
-// A key with a passphrase would ask for it on the terminal.
+// Without this callback, OpenSSL would prompt on the terminal for an encrypted key's passphrase.
 int no_passphrase(char*, int, int, void*) { return 0; }
 
 std::string written_by(const auto& write) {
@@ -56,7 +56,7 @@ std::string fingerprint_of_der(unsigned char* der, int size) {
     return "sha256:" + to_hex(digest);
 }
 
-// A certificate while it is made. `issuer` is null for one that signs itself.
+// A certificate under construction. `issuer` is null for a self-signed certificate.
 class Draft {
 public:
     Draft(const std::string& name, EVP_PKEY* key, X509* issuer)
@@ -100,7 +100,7 @@ public:
         const std::time_t start = now.micros / 1'000'000;
         expect(ASN1_TIME_set(X509_getm_notBefore(made_.get()), start - kBackdated / seconds(1)) &&
                ASN1_TIME_set(X509_getm_notAfter(made_.get()), start + lifetime / seconds(1)));
-        // Without a digest, OpenSSL takes the one that suits the key.
+        // Given a null digest, OpenSSL picks the digest that suits the key.
         expect(X509_sign(made_.get(), key, nullptr) > 0);
         ERR_clear_error();
         return pem_of(made_.get());
@@ -113,7 +113,7 @@ private:
     X509* const issuer_;
 };
 
-// Returns X509_V_OK if a client that has the root accepts this chain of a server.
+// Returns X509_V_OK if a client that trusts the root would accept this server chain.
 int verify_chain(const std::vector<OwnedCertificate>& chain, WallTime now) {
     constexpr int kUsualSecurityLevel = 2;
     const Owned<X509_STORE, X509_STORE_free> store(X509_STORE_new());
@@ -129,7 +129,7 @@ int verify_chain(const std::vector<OwnedCertificate>& chain, WallTime now) {
     return X509_STORE_CTX_get_error(check.get());
 }
 
-// A node has to be able to present what this key signs, at OpenSSL's usual level of security.
+// Certificates signed by this key must be usable at OpenSSL's usual security level.
 bool is_strong_signer(EVP_PKEY* key) {
     constexpr int kSecurityBitsLeast = 112;
     const auto is = [key](const char* type) { return EVP_PKEY_is_a(key, type) == 1; };
@@ -235,7 +235,7 @@ Result<Credentials> check_authority(const Credentials& authority,
     for (const auto& certificate : chain)
         text += pem_of(certificate.get());
     Credentials checked{std::move(text), pem_of(key.get())};
-    // An authority that signs nothing of use would lock out every client, the operator too.
+    // Issue a trial certificate, because a CA whose certificates fail would lock out every client.
     const WallTime now = wall_now();
     const Credentials trial = issue({"a node", make_key(), hosts, now, kBackdated}, checked);
     if (const int verdict = verify_chain(read_certificates(trial.certificates), now);
@@ -254,8 +254,8 @@ Credentials issue(const CertificateWish& wish, const Credentials& authority) {
     Draft draft(wish.name, key.get(), chain.empty() ? nullptr : chain[0].get());
     draft.extend(NID_basic_constraints, "critical,CA:FALSE");
     draft.extend(NID_key_usage, "critical,digitalSignature");
-    // Only nodes ask for this certificate of a client, and they check its key alone. So it must not
-    // pass as that of a client anywhere else.
+    // Only other nodes accept this as a client certificate, and they check only its key. It omits
+    // clientAuth so that it cannot authenticate a client anywhere else.
     draft.extend(NID_ext_key_usage, "serverAuth");
     draft.name_hosts(wish.hosts);
     if (chain.empty()) return {draft.sign(key.get(), wish.now, wish.lifetime), wish.key};

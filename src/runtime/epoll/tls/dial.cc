@@ -47,7 +47,7 @@ private:
         step();
     }
 
-    // A flight of the handshake fits into the empty buffer of a new socket.
+    // One send() is enough, because each handshake flight fits into a new socket's empty buffer.
     void step() {
         const auto state = session_.handshake();
         if (state == TlsSession::Step::Done) return finish({});
@@ -107,7 +107,7 @@ port::Task<Result<std::unique_ptr<TlsSession>>> shake_hands(EpollShard& shard, c
                                                             std::string expected,
                                                             Duration timeout) {
     const PeerTls& peers = *shard.common().options.peers;
-    // A resumed session does not show the certificates of the authority again.
+    // If a CA is expected, do not resume a session, since resumption omits the CA's certificates.
     auto session = TlsSession::dial(peers.own()->context(), expected.empty() ? address : "");
     Result<void> result = co_await shake_hands_as_client(shard, fd, *session, timeout);
     if (result) result = judge_dialed(*session, peers, expected);
