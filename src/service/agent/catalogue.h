@@ -1,4 +1,4 @@
-// service/agent/catalogue.h: the commands that an agent answers from what it knows (list, sample,
+// service/agent/catalogue.h: the commands that an agent answers from local state (list, sample,
 // neighbours, keys, metrics), and those that change its tags and attributes. Threading: one shard.
 #pragma once
 
@@ -8,22 +8,22 @@
 
 namespace asterias::agent {
 
-// An empty text holds for all. Errors: InvalidArgument, Limit.
+// Parses a filter on members. An empty filter matches all. Errors: InvalidArgument, Limit.
 Result<names::Where> conditions_of(const std::string& text);
-// Conditions see name, site, state and super-peer, then the tags, then the attributes.
+// A field is looked up in name, site, state and super-peer, then in tags, then in attributes.
 bool matches(const names::Where& where, const Member& member, const Labels& attributes);
-// The field `members`, in the order of their names.
+// Returns a JSON object whose field `members` lists the members, sorted by name.
 json::Object listing(const Host& host, const peer::Members& members);
 
 class Catalogue {
 public:
-    // `agent` outlives this.
+    // `agent` must outlive this object.
     explicit Catalogue(Agent& agent);
 
-    // Attributes of the machine, such as its load. Those that the user sets win over them.
+    // Sets measured attributes, such as the load. Attributes that the user sets take precedence.
     void set_measured(Labels measured) { measured_ = std::move(measured); }
     Labels attributes() const;
-    // Rises when the user sets an attribute.
+    // The version increases whenever the user sets an attribute.
     uint64_t version() const { return version_; }
 
 private:

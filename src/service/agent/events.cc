@@ -8,7 +8,7 @@ namespace asterias::agent {
 namespace {
 
 constexpr size_t kNoticeBytesMax = kEventBytesMax + 128;
-constexpr uint32_t kRumorRounds = 6;  // 18 copies miss a member with a chance of e^-18
+constexpr uint32_t kRumorRounds = 6;  // 18 sends miss a given member with probability e^-18
 
 enum Way : uint8_t { kTree, kGossip, kFlood };
 constexpr std::array<std::string_view, 3> kWays{"tree", "gossip", "flood"};

@@ -11,7 +11,7 @@ namespace asterias::agent {
 namespace {
 
 constexpr size_t kLabelValueBytesMax = names::kAttributeBytesMax;
-// The registry holds these beside the tags.
+// Tags may not have these names, because the registry stores such fields next to the tags.
 constexpr std::string_view kReserved[] = {"name", "site", "state", "super-peer", "neighbours"};
 
 struct Card {
@@ -44,7 +44,7 @@ Result<void> change(Labels& labels, const std::string& word) {
     return {};
 }
 
-// "a=1,b=2" are two changes, and "a=1,2" is one.
+// Applies comma-separated changes. "a=1,b=2" is two changes, but "a=1,2" sets a to "1,2".
 Result<void> change_all(Labels& labels, const std::string& word) {
     size_t begin = 0;
     for (size_t comma = word.find(','); comma != word.npos; comma = word.find(',', comma + 1)) {

@@ -1,4 +1,4 @@
-// service/agent/member.h: an agent as the others know it. Threading: values.
+// service/agent/member.h: the description of an agent that other agents store. Threading: values.
 #pragma once
 
 #include <map>
@@ -14,10 +14,10 @@
 
 namespace asterias::agent {
 
-// Tags, which every member stores, or attributes, which stay with their agent.
+// Holds tags, which every member stores, or attributes, which only their own agent stores.
 using Labels = std::map<std::string, std::string>;
 
-// Applies NAME=VALUE, and NAME= to remove one. Errors: InvalidArgument, Limit.
+// Applies changes: NAME=VALUE sets a label, and NAME= removes it. Errors: InvalidArgument, Limit.
 Result<Labels> changed(Labels labels, std::span<const std::string> changes);
 std::vector<std::string> words_of(const Labels& labels);
 json::Object json_of(const Labels& labels);
@@ -26,25 +26,25 @@ struct Member {
     enum class State : uint8_t { Alive, Suspect, Dead, Left };
 
     NodeId id{};
-    uint64_t life = 0;  // drawn at each start
+    uint64_t life = 0;  // a random number that changes at each start
     std::string name{}, site{};
-    port::Address address{};  // numeric; for UDP and TCP
+    port::Address address{};  // a numeric address, used for both UDP and TCP
     Labels tags{};
-    std::vector<uint32_t> keys{};  // fingerprints; it seals with the first
+    std::vector<uint32_t> keys{};  // key fingerprints; the first key encrypts outgoing messages
     bool is_super_peer = false;
     State state = State::Alive;
 
     bool is_living() const { return state < State::Dead; }
 };
 
-// The address is the identity, so two running agents never claim the same one.
+// Derives the ID from the address, so two running agents never claim the same ID.
 NodeId id_of(const port::Address& address);
 std::string_view name_of(Member::State state);
 json::Object json_of(const Member& member);
 
-// What a member says about itself: all but its state.
+// Encodes the card that a member announces about itself, which has every field except `state`.
 Bytes card_of(const Member& member);
-// Errors: Corrupt, or InvalidArgument and Limit with the field that is wrong.
+// Decodes a card. Errors: Corrupt, or InvalidArgument and Limit, which name the invalid field.
 Result<Member> member_of(const Bytes& card);
 
 }  // namespace asterias::agent

@@ -13,7 +13,7 @@ namespace {
 
 constexpr size_t kAnswersKeptMax = 1024;
 constexpr int64_t kTotalRoundsMax = 200, kLingerRounds = 500;
-constexpr uint64_t kSlowRoundTicks = 4;  // of a member that waits for an answer
+constexpr uint64_t kSlowRoundTicks = 4;  // ticks per round while a member awaits an answer
 constexpr int kEstimateDigits = 5;
 
 struct TotalQuestion {
@@ -32,7 +32,7 @@ Bytes share_bytes(const gossip::Aggregate::Message& message) {
     return out.take();
 }
 
-// The origin has begun the only epoch.
+// Decodes a share. Its epoch is always 1, because a total runs only the epoch its origin began.
 std::optional<gossip::Share> share_of(const Bytes& bytes, bool is_question) {
     wire::Reader in(bytes);
     const auto next = [&in] { return std::bit_cast<double>(in.u64()); };
@@ -47,7 +47,7 @@ std::optional<double> value_in(const Labels& labels, const std::string& name) {
     return value && std::isfinite(*value) ? value : std::nullopt;
 }
 
-// As a number of JSON, without an exponent.
+// Formats the value as a JSON number with `digits` significant digits and no exponent.
 std::string rounded(double value, int digits) {
     if (!std::isfinite(value)) return "null";
     char text[400];
@@ -98,7 +98,7 @@ void Totals::begin(const Words& arguments, Reply reply) {
 Totals::Gossip* Totals::join(uint64_t operation, const std::string& name, int64_t rounds,
                              uint32_t hops) {
     if (const auto known = gossips_.find(operation); known != gossips_.end()) return &known->second;
-    // Other origins may have begun theirs at the same time.
+    // The limit exceeds kTotalsMax because other agents may have started totals at the same time.
     if (gossips_.size() >= 8 * kTotalsMax) return nullptr;
     ledger_.arrived(operation, hops);
     const Labels& tags = agent_.self().tags;
@@ -125,7 +125,7 @@ std::optional<Bytes> Totals::serve(NodeId from, uint64_t operation, const Bytes&
 }
 
 void Totals::ask(uint64_t operation, Gossip& gossip) {
-    // Two members that always ask each other at the same time would swap their masses for ever.
+    // Skip rounds at random. Two members that always ask each other at once would never converge.
     if (gossip.is_asking || agent_.living().empty() || agent_.shard().entropy().next() % 8 == 0)
         return;
     gossip.is_asking = true;
@@ -145,7 +145,7 @@ void Totals::ask(uint64_t operation, Gossip& gossip) {
 void Totals::tick() {
     ++ticks_;
     for (auto& [operation, gossip] : gossips_) {
-        // The rounds begin when the origin has reached a second member.
+        // The origin starts counting rounds only after another member has answered.
         if (gossip.reply && gossip.is_asking && gossip.answers.empty()) continue;
         if (gossip.is_asking && ticks_ % kSlowRoundTicks != 0) continue;
         if (--gossip.rounds_left > 0)

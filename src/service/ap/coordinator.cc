@@ -13,7 +13,7 @@ using kv::Reply;
 
 constexpr size_t kChainsMax = 200'000;
 
-// The outcomes of the parts of a command with several keys.
+// Combines the per-key outcomes of a multi-key command into one reply.
 class Joined {
 public:
     Joined(const kv::Command& command, execute::Completion done)

@@ -3,8 +3,8 @@
 namespace asterias::ap {
 namespace {
 
-// Calls `visit` with the items of both lists that have one id and different marks. One of the two
-// is null if its list lacks the id. It ends before the id `end`, unless that is empty.
+// Calls `visit` for each id whose mark differs between the two sorted lists. An item is null if its
+// list lacks the id. The walk stops before the id `end`, unless `end` is empty.
 template <typename Visit>
 void each_difference(const std::vector<Item>& ones, const std::vector<Item>& others,
                      const Bytes& end, Visit visit) {
@@ -106,7 +106,7 @@ port::Task<std::optional<std::vector<Bytes>>> Exchange::differing_buckets(const 
     co_return parts;
 }
 
-// A write that is on its way makes a segment differ for a moment, so it is asked for twice.
+// Segments are compared twice, because a write in flight makes a segment differ briefly.
 port::Task<std::optional<Mask>> Exchange::differing_segments(const RingCopy* one,
                                                              const RingCopy* other, Mask mask) {
     for (const Verb verb : {Verb::Branches, Verb::Segments, Verb::Segments}) {

@@ -7,16 +7,16 @@ namespace asterias::ap {
 namespace {
 
 constexpr Duration kAvoidedFor = seconds(1);
-// For a copy of which the router knows no leader: it is starting, or has stopped.
+// The timeout for a replica with no known leader, which is either starting or stopped.
 constexpr Duration kLeaderlessTime = seconds(1);
 constexpr Duration kAwaitingPauseMax = milliseconds(100);
-constexpr uint64_t kLinkStreams = uint64_t{3} << 61;  // above those of connections and transactions
+constexpr uint64_t kLinkStreams = uint64_t{3} << 61;  // above client and transaction stream IDs
 
 Heard unknown() { return {.reply = kv::Reply::error(execute::kUnknown)}; }
 
 }  // namespace
 
-// Shared, because the task that waits may be gone before the answers come.
+// Held by shared_ptr, because the waiting task may be destroyed before the replies arrive.
 struct Links::Gathered {
     Gathered(port::Shard& shard, size_t count) : all(count), left(count), done(shard) {}
 
@@ -60,7 +60,7 @@ bool Links::awaits(const RingCopy* copy) const {
 bool Links::look_at(const Copies& copies) {
     std::map<KeyspaceId, Presence> absent;
     for (const RingCopy* copy : copies) {
-        // The failure of an order says nothing about the next connection.
+        // A request that failed on a lost connection must not count against the next connection.
         if (presence_of_(*copy) != Presence::Up) avoided_.erase(copy->id);
         if (!can_reach(copy)) absent[copy->id] = presence(*copy);
     }
@@ -108,7 +108,7 @@ void Links::end(uint64_t number, execute::Outcome outcome) {
     if (node.empty()) return;
     Batch& batch = node.mapped();
     kv::Reply& reply = outcome.reply;
-    // The copy is closed while its keyspace is dropped.
+    // A replica replies "moved" when it is closed because its keyspace is being dropped.
     if (execute::says_moved(reply)) reply = kv::Reply::error(execute::kKeyspaceChanged);
     for (size_t i = 0; i < batch.done.size(); ++i) {
         Heard heard{.index = outcome.evidence.index};

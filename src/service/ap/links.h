@@ -1,10 +1,10 @@
-// service/ap/links.h: carries orders to the copies of rings. The orders of a turn for one copy
-// leave in a few calls, and so share a log entry there.
+// service/ap/links.h: sends requests (orders) to the replicas of rings. Requests made for one
+// replica in the same loop iteration are batched, so that they share a log entry there.
 //
-// 1. An order to a copy that can no longer be reached ends at once, as one that may have happened.
-//    Only cells on their way to an awaited copy wait for its next connection.
-// 2. No order leaves after its deadline. So no old state of a cell arrives much later than
-//    kOrderTime after it was read, which is what the end of tombstones waits for.
+// 1. A request to a replica that becomes unreachable ends at once, with an unknown outcome. Only
+//    cells on their way to an awaited replica (see awaits()) wait for it to reconnect.
+// 2. No request is sent after its deadline. So an old value of a cell never arrives much later than
+//    kOrderTime after it was read. The removal of tombstones relies on this bound.
 // Threading: one shard.
 #pragma once
 
@@ -23,63 +23,63 @@ inline constexpr Duration kOrderTime = seconds(10);
 
 struct Heard {
     std::optional<Report> report{};
-    kv::Reply reply{};  // without a report: an error, or the reply to a plain command
+    kv::Reply reply{};  // if there is no report, an error or the reply to a plain command
     LogIndex index{};
 
     bool is_in_doubt() const { return !report && errors::is(reply, errors::Unknown); }
-    // Nothing was done, and another copy might do it.
+    // Returns true if the request had no effect and may be sent to another replica.
     bool is_unavailable() const { return !report && errors::is_passing(reply); }
 };
 
 class Links {
 public:
-    // As the node sees the node of the copy.
+    // Returns this node's view of whether the replica's node is up.
     using PresenceOf = std::function<Presence(const RingCopy&)>;
-    // Called once, never inside send().
+    // The callback of send(). It is called once, and never before send() returns.
     using Done = std::move_only_function<void(Heard)>;
     struct Sent {
         Call call;
         Bytes order;
-        size_t cells;  // about so many are touched
+        size_t cells;  // roughly how many cells the request touches
     };
     static Sent prepare(const Order& order, Call call);
     static Sent prepare(const Order& order);
 
-    // The references outlive this object.
+    // `shard` and `router` must outlive this object.
     Links(port::Shard& shard, router::Router& router, PresenceOf presence_of)
         : shard_(shard), router_(router), presence_of_(std::move(presence_of)) {}
 
-    // It is up, and has not failed lately.
+    // Returns true if the replica is up and no request to it has failed recently.
     bool can_reach(const RingCopy* copy) const { return presence(*copy) == Presence::Up; }
-    // It cannot be reached, but it is too early to go on without it (absences.h).
+    // Returns true if the replica is unreachable but still worth waiting for (see absences.h).
     bool awaits(const RingCopy* copy) const;
-    // It or this node has been away lately. Requires: it can be reached.
+    // Returns true if the replica or this node was away recently. Requires: can_reach(copy).
     bool may_be_stale(const RingCopy* copy) const {
         return absences_.may_be_stale(now(), copy->id);
     }
-    // It has lately refused an order, because its disk is full.
+    // Returns true if the replica has recently refused a request because its disk is full.
     bool is_full(const RingCopy* copy) const { return full_.contains(copy->id); }
-    // Notes which of these are away. They are all copies of all rings. Returns whether any is.
+    // Takes all replicas of all rings, and records which are unreachable. Returns true if any is.
     bool look_at(const Copies& copies);
     void expect_stale_copies() { absences_.expect_stale_copies(now()); }
 
     void send(const RingCopy& to, const Sent& order, Instant deadline, Done done);
-    // All at once. The results are in the same order. The copies outlive the task.
+    // ask() sends in parallel and returns results in order. The replicas must outlive the task.
     using Questions = std::vector<std::pair<const RingCopy*, Sent>>;
     port::Task<std::vector<Heard>> ask(Questions questions, Instant deadline);
     port::Task<Heard> ask(const RingCopy* to, Sent order, Instant deadline);
-    // An ordinary command on all keys, to each of the copies.
+    // Sends an ordinary command that covers all keys to each of the replicas.
     port::Task<std::vector<Heard>> ask_plainly(Copies copies, kv::Command command,
                                                Instant deadline);
-    // Ends at a tick, and early when the links close.
+    // Sleeps until the first tick() after `time` has passed, or until close() is called.
     port::Task<> pause(Duration time);
-    // Waits a moment for awaited copies. Returns how long, without a standstill of this shard.
+    // Waits briefly for awaited replicas. Returns the time waited, capped in case the shard stalls.
     port::Task<Duration> pause_for_awaited();
 
     void flush();
     bool has_unsent() const { return !unsent_.empty(); }
     void tick();
-    // All that waits ends soon.
+    // Makes all pending requests and pauses end soon.
     void close();
     bool is_closed() const { return is_closed_; }
     Instant now() const { return shard_.clock().now(); }
@@ -107,7 +107,7 @@ private:
     std::vector<Batch> unsent_;
     std::map<uint64_t, Batch> under_way_;
     uint64_t departed_ = 0;
-    std::map<KeyspaceId, Instant> avoided_;  // copies that have failed, and until when
+    std::map<KeyspaceId, Instant> avoided_;  // until when each failed replica is avoided
     std::map<KeyspaceId, Instant> full_;
     std::multimap<Instant, std::shared_ptr<port::Signal>> pauses_;
     bool is_closed_ = false;

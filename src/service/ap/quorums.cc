@@ -7,7 +7,7 @@
 namespace asterias::ap {
 namespace {
 
-constexpr size_t kRepairsMax = 64;  // at a time; the comparison of trees finds the others
+constexpr size_t kRepairsMax = 64;  // concurrent read repairs; anti-entropy finds the rest
 constexpr Duration kRetryPause = milliseconds(20);
 
 constexpr std::string_view kNoCopy =
@@ -30,7 +30,7 @@ dial::Choice choice_of(const View& view, const execute::Wish* wish) {
     return wish ? wish->choice.over(view.terms.usual) : view.terms.usual;
 }
 
-// Requires: the commands are as encode() has made them.
+// Requires: the order's commands were produced by encode().
 std::vector<Bytes> parts_concerned(const Order& order) {
     std::vector<Bytes> parts;
     for (const Bytes& command : order.commands) {
@@ -40,8 +40,8 @@ std::vector<Bytes> parts_concerned(const Order& order) {
     return parts;
 }
 
-// True if a read of the key with this token has to ask the copy. A stand-in may still have a write
-// that a partial token stands for.
+// Returns true if a read of `key` with this token must ask the replica. With a partial token that
+// includes stand-ins (hinted handoff), because they may still hold a write that the token covers.
 bool is_named_by(const dial::Token& token, const Placement& placement, const Bytes& key,
                  const RingCopy* copy) {
     const auto needed = token.needs(copy->group());
@@ -80,7 +80,7 @@ std::optional<std::string> refusal_of(const View& view, const kv::Command& comma
     return std::nullopt;
 }
 
-// The operations at the front of a queue that go to a copy together.
+// The operations at the front of a key's queue that are sent to a replica together.
 struct Quorums::Turn {
     ViewPtr view;
     Bytes key;
@@ -88,12 +88,12 @@ struct Quorums::Turn {
     size_t count = 0;
     std::shared_ptr<const execute::Wish> wish{};
     dial::Choice choice{};
-    Copies passed_over{};  // they have refused it
+    Copies passed_over{};  // replicas that have refused this turn
     std::optional<kv::Reply> refusal{};
-    Bytes from{};            // where the first one goes on, if it is half done
-    Duration trying_left{};  // for which it may still wait for awaited copies
+    Bytes from{};            // where a partly finished first operation resumes
+    Duration trying_left{};  // the remaining time to wait for awaited replicas
     bool removes = false, needs_whole_key = false, has_failed = false;
-    // The copies that have merged what the commands concern, and the whole key.
+    // The replica, if any, that has merged the parts that the commands touch, or the whole key.
     const RingCopy *has_parts = nullptr, *has_whole_key = nullptr;
 
     Order order(Verb verb) const {
@@ -117,17 +117,17 @@ struct Quorums::Turn {
 };
 
 struct Quorums::Route {
-    Copies owners;   // the first N
-    Copies targets;  // that can be reached: owners, nearest first; stand-ins; next owners
+    Copies owners;   // the first N replicas of the key on the ring
+    Copies targets;  // reachable owners (nearest first), then stand-ins, then future owners
     size_t owners_up = 0, stand_ins = 0;
-    size_t reads = 0, writes = 0;  // R and W
-    bool reaches_all = false;      // all holders are among the targets
+    size_t reads = 0, writes = 0;  // the quorum sizes R and W
+    bool reaches_all = false;      // the targets include every replica that holds the key
 
     const RingCopy* first() const { return targets.front(); }
     size_t majority() const { return owners.size() / 2 + 1; }
     bool is_stand_in(size_t at) const { return at >= owners_up && at < owners_up + stand_ins; }
     execute::Evidence evidence(LogIndex index) const {
-        // A stand-in forgets what it hands over, so a token cannot name it.
+        // A stand-in deletes the data that it hands off, so a token must not name a stand-in.
         return {.leader = first()->node,
                 .index = index,
                 .group = owners_up > 0 ? first()->group() : GroupId(),
@@ -170,9 +170,9 @@ Quorums::Route Quorums::route_of(const Turn& turn) const {
     return route;
 }
 
-// Always true: the turn has ended.
+// Fails the first `count` operations. Always returns true, which means that the turn has ended.
 bool Quorums::fail(Turn& turn, const kv::Reply& error, size_t count) {
-    // A removal that has begun has taken effect in part.
+    // A deletion that has begun has partly taken effect, so its outcome is reported as unknown.
     const bool is_half_done = !turn.from.empty();
     turn.has_failed = true;
     for (size_t i = 0; i < count; ++i)
@@ -184,7 +184,7 @@ bool Quorums::fail(Turn& turn, const kv::Reply& error, size_t count) {
     return true;
 }
 
-// Whatever R and W are, a write may have to judge the whole key, which needs a majority.
+// Regardless of R and W, a write may have to read the whole key, which needs a majority.
 bool Quorums::awaits_copies(const Turn& turn, const Route& route) const {
     const auto is_awaited = [this](const RingCopy* copy) { return links_.awaits(copy); };
     const bool writes = turn.queue.front().command.is_write();
@@ -222,7 +222,7 @@ port::Task<> Quorums::advance(ViewPtr view, Bytes key, Operations& queue) {
     co_await run(turn);
     gate.leave();
     if (turn.has_failed) co_return;
-    // The time in which others were served does not count against a command.
+    // Time spent serving earlier commands does not count against the next command's timeout.
     last_served_ = links_.now();
     if (!queue.empty()) queue.front().deadline = last_served_ + queue.front().patience;
 }
@@ -236,7 +236,7 @@ port::Task<> Quorums::run(Turn& turn) {
             turn.trying_left -= co_await links_.pause_for_awaited();
             continue;
         }
-        // An owner that has come back may know better than those that were read.
+        // An owner that has come back may have newer data, so the earlier reads must be repeated.
         if (route.owners_up > std::exchange(owners_up, route.owners_up))
             turn.has_parts = turn.has_whole_key = nullptr;
         const size_t needed =
@@ -256,8 +256,6 @@ port::Task<> Quorums::run(Turn& turn) {
     fail(turn, turn.refusal.value_or(kv::Reply::error(kNoCopy)), 1);
 }
 
-// ------------------------------------------------------------------------------- reading
-
 port::Task<> Quorums::repair(ViewPtr, const RingCopy* from, const RingCopy* to,
                              std::vector<Bytes> parts) {
     ++repairs_;
@@ -265,8 +263,8 @@ port::Task<> Quorums::repair(ViewPtr, const RingCopy* from, const RingCopy* to,
     --repairs_;
 }
 
-// Asks all targets of the route. Afterwards the first has what any of them had for these commands.
-// The order is Read or Digest. The caller awaits the task, so the references outlive it.
+// Reads from all targets, and merges their data for these commands into the first target. The
+// order's verb is Read or Digest. The caller awaits the task, so the references outlive it.
 port::Task<Heard> Quorums::read_repaired(const Turn& turn, const Route& route, Order order) {
     const Verb verb = order.verb;
     const Links::Sent to_first = Links::prepare(order);
@@ -297,7 +295,7 @@ port::Task<Heard> Quorums::read_repaired(const Turn& turn, const Route& route, O
         if (parts && (has_cells || !agrees))
             news = co_await exchange_.transfer(route.targets[i], route.first(), *parts);
         if (!parts || !news) co_return Heard{.reply = kv::Reply::error(execute::kTryAgain)};
-        // Another repair may have been quicker, so the read is repeated without news, too.
+        // Repeat the read even if the transfer added nothing, as another repair may have run first.
         has_news |= has_cells || !agrees;
         if (is_owner && repairs_ < kRepairsMax)
             scope_.spawn("ap.read_repair",
@@ -329,7 +327,7 @@ port::Task<bool> Quorums::read_whole_key(Turn& turn, Route route) {
 port::Task<bool> Quorums::read(Turn& turn, Route route) {
     const Placement& placement = *turn.view->placement;
     if (turn.needs_whole_key) {
-        // The first copy has found the key unfinished.
+        // The first replica reported the key as unfinished, so read the whole key and sweep it.
         if (turn.has_whole_key != route.first()) co_await read_whole_key(turn, route);
         if (turn.has_whole_key == route.first()) {
             Order finish{.verb = Verb::Sweep, .items = {{turn.key}}};
@@ -364,9 +362,7 @@ port::Task<bool> Quorums::read(Turn& turn, Route route) {
     co_return !heard.report->replies.empty();
 }
 
-// ------------------------------------------------------------------------------- writing
-
-// Changed cells on their way to the other targets.
+// Tracks the replication of changed cells to the other targets.
 struct Quorums::Spread {
     explicit Spread(port::Shard& shard) : concluded(shard) {}
 
@@ -415,11 +411,11 @@ std::shared_ptr<Quorums::Spread> Quorums::spread(Turn& turn, const Route& route,
         spread->next_wanted = std::min(route.writes, next.size());
     spread->is_strict = turn.choice.is_strict.value_or(false);
     spread->needs_all = report.needs_all;
-    // Without a change, the others are as good as asked.
+    // If nothing changed, the other targets count as having acknowledged without being asked.
     const bool has_changes = !report.items.empty();
     const Links::Sent merge =
         Links::prepare({.verb = Verb::Merge, .items = std::move(report.items)});
-    // An owner whose connection has just broken may be back before another one has answered.
+    // Include owners that just disconnected, as they may return before another owner replies.
     Copies targets = route.targets;
     if (has_changes && route.owners_up >= route.majority())
         for (const RingCopy* owner : route.owners)
@@ -450,7 +446,7 @@ std::shared_ptr<Quorums::Spread> Quorums::spread(Turn& turn, const Route& route,
     return spread;
 }
 
-// False: nothing could be confirmed. One write does this for all that meet the bound of a copy.
+// Returns false if no cell was confirmed. Under unsynced_max, other writes wait for this call.
 port::Task<bool> Quorums::synchronise(const Turn& turn, const RingCopy* copy,
                                       std::vector<Item> cells, Instant deadline) {
     const bool is_first =
@@ -509,7 +505,7 @@ port::Task<bool> Quorums::write(Turn& turn, Route route) {
     order.rules.reaches_all = route.reaches_all;
     order.rules.is_tracked = !route.reaches_all || is_bounded || terms.unsynced_max > 0;
     order.rules.writes_max = terms.unsynced_max;
-    // Each owner gets a share. One is left for a copy that has just ceased to be an owner.
+    // The allowed deviation is split among the owners, with a spare share for a former owner.
     if (is_bounded)
         order.rules.weight_max = *turn.choice.deviation / turn.view->placement->ring().owners;
     const Instant spread_by = links_.now() + kOrderTime;
@@ -537,7 +533,7 @@ port::Task<bool> Quorums::write(Turn& turn, Route route) {
     if (turn.from.empty() && has_answers) co_return true;
     co_await sent->concluded.wait();
     if (sent->has_failed()) co_return fail(turn, kv::Reply::error(kQuorumMissed), 1);
-    // A large key takes its time, and is not left half deleted for that.
+    // Deleting a large key takes long, so progress extends the deadlines to let it finish.
     if (has_progress)
         for (Operation& waiting : turn.queue)
             waiting.deadline = std::max(waiting.deadline, links_.now() + kOrderTime);

@@ -21,7 +21,7 @@ kv::Command on_record(kv::Op op, int64_t number = 0) {
 
 }  // namespace
 
-// Shared, because the task that waits may be gone before the answer comes.
+// Held by shared_ptr, because the waiting task may be destroyed before the replies arrive.
 struct ClusterAccess::Waiter {
     explicit Waiter(port::Shard& shard) : changed(shard) {}
     std::vector<execute::Outcome> outcomes;
@@ -106,7 +106,7 @@ port::Task<std::vector<catalogue::Member>> ClusterAccess::reachable() {
     co_return members;
 }
 
-// The own replica is asked, because the router knows only where it sends commands.
+// Asks the local replica, because the router knows only where it currently sends commands.
 port::Task<bool> ClusterAccess::leads_system() {
     const auto shards = co_await status({.group = kSystemGroup});
     const replica::Status* system = status_of(shards, kSystemGroup);
@@ -117,7 +117,7 @@ port::Task<Result<Bytes>> ClusterAccess::call(catalogue::Member member, std::str
                                               Bytes payload, Duration within) {
     rpc::CallBody body{std::string(name), std::move(payload)};
     if (member.node != identity_.node) {
-        // A damaged directory asks for its renewal before it has shards.
+        // A node with a damaged directory makes calls to request its renewal before it has shards.
         const bool has_shards = !shards_.empty() && shards_[0];
         const port::Address address =
             has_shards ? first().peers().locate(member) : address_of(member.peer);
@@ -228,8 +228,8 @@ port::Task<Result<ClusterAccess::Recorded>> ClusterAccess::read_record() {
         auto read = CO_TRY(read_catalogue(identity_.founding, reply.items[1].text));
         recorded.catalogue = std::move(read);
     }
-    // A recovery of the system group reaches the nodes by gossip, and the record with the next
-    // change.
+    // After a recovery of the system group, nodes learn the new catalogue by gossip. The stored
+    // record is updated only with the next change.
     const CataloguePtr known = catalogue();
     if (known->generation >= recorded.catalogue.generation &&
         recovery::record_of(*known) != recovery::record_of(recorded.catalogue))
@@ -271,7 +271,7 @@ port::Task<Result<catalogue::Catalogue>> ClusterAccess::change_catalogue(Change 
                            "nodes or settings shows it. Last error: " +
                                stored.error().context);
         if (!*stored) continue;
-        // The next request to this node sees the change.
+        // Apply the change locally at once, so that the next request to this node sees it.
         if (!closing_)
             first().catalogue().offer(read_catalogue(identity_.founding, encode(*next)).value());
         co_await pause(kAsk, next->generation - 1);

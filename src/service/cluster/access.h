@@ -16,9 +16,9 @@ namespace asterias::node {
 
 class ClusterAccess {
 public:
-    static constexpr Duration kAsk = seconds(2);  // the usual time for an answer
+    static constexpr Duration kAsk = seconds(2);  // the default timeout for a reply
 
-    // The referenced objects outlive this. `scope` is closed before this is destroyed.
+    // The referenced objects must outlive this object. Close `scope` before destroying it.
     ClusterAccess(port::Shard& shard, port::Scope& scope, const Identity& identity,
                   const NodeShards& shards, NodeEvents& own_calls, Features features)
         : shard_(shard),
@@ -44,18 +44,18 @@ public:
     // reference into the catalogue.
     CataloguePtr catalogue() const { return first().known_catalogue(); }
 
-    // Errors: NotFound, with the names of all keyspaces.
+    // Errors: NotFound, with a message that lists all keyspaces.
     Result<GroupId> group_named(const std::string& keyspace) const;
     // Returns the group of the keyspace of a facet, or 0 if that keyspace does not exist.
     GroupId group_of(kv::Facet facet) const;
-    // Returns true if that keyspace exists and this node knows no leader of it.
+    // Returns true if the facet's keyspace exists and this node knows no leader for it.
     bool lacks_leader(kv::Facet facet) const;
 
-    // After this call, questions and pauses end at once.
+    // After close(), all requests and pauses end at once.
     void close();
     bool closing() const { return closing_; }
     void on_catalogue() { wake_all(); }
-    // Ends early when this node knows a catalogue that is newer than `generation`, or closes.
+    // Sleeps for `most`, or until this node closes or learns a catalogue newer than `generation`.
     port::Task<> pause(Duration most, uint64_t generation = UINT64_MAX);
 
     // Runs the tasks at the same time, and returns their results in the same order.
@@ -78,26 +78,26 @@ public:
     port::Task<std::vector<catalogue::Member>> reachable();
     port::Task<bool> leads_system();
 
-    // As rpc::call_once(); `member` may be this node. `name` is one of calls.h.
+    // Like rpc::call_once(), but `member` may be this node. `name` is a constant from calls.h.
     port::Task<Result<Bytes>> call(catalogue::Member member, std::string_view name, Bytes payload,
                                    Duration within);
-    // Calls the members at once, so that several silent nodes cost the time of one. The answers
-    // have the order of the members.
+    // Calls the members in parallel, so that several silent nodes cost only one timeout. The
+    // replies are in the order of `members`.
     port::Task<std::vector<Result<Bytes>>> call_all(std::vector<catalogue::Member> members,
                                                     std::string_view name, Bytes payload,
                                                     Duration within);
-    // Calls all reachable nodes at once, and returns the answers of those that have answered.
+    // Calls all reachable nodes in parallel, and returns the successful replies.
     port::Task<std::map<NodeId, Bytes>> call_reachable(std::string_view name, Bytes payload,
                                                        Duration within);
-    // Notes that a node does not answer, and returns for how long it has not. An answer to call()
-    // ends that. A connection proves less: it outlives a machine while nothing is sent.
+    // Records that a node is not responding, and returns for how long. Only a reply to call()
+    // resets that time, because an idle connection can stay open after its machine has died.
     Duration miss(NodeId node) { return now() - missed_.try_emplace(node, now()).first->second; }
     // Runs a command at the leader of a group. Returns nothing if this node is stopping.
     port::Task<std::optional<execute::Outcome>> ask(GroupId group, kv::Command command,
                                                     Duration within = kAsk,
                                                     execute::StreamId stream = {});
 
-    // Runs the commands at once. Returns their outcomes in order, or none if this node is stopping.
+    // ask_all() runs commands in parallel. It returns outcomes in order, or none during shutdown.
     using Questions = std::vector<std::pair<GroupId, kv::Command>>;
     port::Task<std::vector<execute::Outcome>> ask_all(Questions questions, Duration within = kAsk,
                                                       execute::StreamId stream = {});
@@ -107,20 +107,20 @@ public:
     // unknown) and Unavailable, with the text of the error reply.
     port::Task<Result<kv::Reply>> ask_facet(kv::Command command, Duration within = kAsk);
 
-    // The active nodes of that catalogue that are connected, for the founding of a group.
+    // Returns the catalogue's active, connected nodes, as candidate members of a new group.
     std::vector<catalogue::Birth> births(const catalogue::Catalogue& catalogue) const;
 
     struct Recorded {
         int64_t version = 0;
         catalogue::Catalogue catalogue;
     };
-    // The newest catalogue, from the leader of the system group.
+    // Reads the newest catalogue from the leader of the system group.
     port::Task<Result<Recorded>> read_record();
     // Returns false if another change was stored first. After an error, the outcome is unknown.
     port::Task<Result<bool>> store_record(int64_t version, catalogue::Catalogue next);
-    // Stores what `change` makes of the newest catalogue, unless the generation stays the same.
-    // `change` may be called several times. Errors: its own; Unavailable (nothing was done, or the
-    // text says that this is unknown), Closed.
+    // Applies `change` to the newest catalogue, and stores the result if its generation differs.
+    // `change` may run several times. Errors: those of `change`; Unavailable (nothing was done,
+    // unless the message says that the outcome is unknown); Closed.
     using Change = std::function<Result<catalogue::Catalogue>(const catalogue::Catalogue&)>;
     port::Task<Result<catalogue::Catalogue>> change_catalogue(Change change,
                                                               Duration within = seconds(12));
@@ -128,7 +128,7 @@ public:
 private:
     struct Waiter;
     void wake_all();
-    // The references outlive the task.
+    // The references must outlive the task.
     template <typename T>
     static port::Task<> run_one(port::Task<T> task, T& result, size_t& left, port::Signal& ended) {
         result = co_await std::move(task);

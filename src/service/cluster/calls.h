@@ -1,5 +1,5 @@
-// service/cluster/calls.h: the calls between nodes (docs/internals/formats/rpc.md). Released nodes
-// send them, so a call keeps its name and its payloads. Threading: shard 0.
+// service/cluster/calls.h: the calls between nodes (docs/internals/formats/rpc.md). Released
+// versions send these calls, so their names and payloads must not change. Threading: shard 0.
 #pragma once
 
 #include <functional>
@@ -37,8 +37,8 @@ inline constexpr std::string_view kKafka = "kafka";
 inline constexpr std::string_view kTrust = "trust";
 inline constexpr std::string_view kAuthority = "authority";
 
-// A stranger may only join, and only a proven member gets the key of the authority. Errors:
-// Conflict.
+// Checks that the caller may make this call. A non-member may only join, and only an authenticated
+// member may fetch the CA key. Errors: Conflict.
 Result<void> check_standing(const rpc::CallBody& call);
 
 class CallTable {
@@ -46,10 +46,10 @@ public:
     using Handler = std::function<port::Task<Result<Bytes>>(Bytes payload)>;
     using Answer = std::function<void(Result<Bytes>)>;
 
-    // `scope` is closed before the table is destroyed.
+    // Close `scope` before destroying the table.
     explicit CallTable(port::Scope& scope) : scope_(scope) {}
 
-    // Requires: `name` is new, and lives for ever.
+    // Requires: `name` is not registered yet, and has static lifetime.
     void add(std::string_view name, Handler handler);
     // Calls `answer` once. Errors: Unsupported (no such call), Unavailable (too many are running).
     void dispatch(rpc::CallBody call, Answer answer);
@@ -62,7 +62,7 @@ private:
     size_t running_ = 0;
 };
 
-// For a handler that does not wait.
+// Wraps a ready result in a task, for a handler that does not suspend.
 port::Task<Result<Bytes>> answer_at_once(Result<Bytes> answer);
 
 }  // namespace asterias::node

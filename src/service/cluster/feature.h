@@ -1,4 +1,4 @@
-// service/cluster/feature.h: what a feature, such as the queues, adds for operators.
+// service/cluster/feature.h: the diagnostics and metrics that a feature, such as queues, offers.
 //
 // The module service/NAME registers its feature with rows in its file feature.def:
 //   FEATURE(rank, function)        `Feature function()` describes the feature. `asterias why` lists
@@ -24,25 +24,25 @@ class ClusterAccess;
 using admin::Finding;
 using admin::FindingCode;
 
-// Returns whether the client may see this key or name. An empty function allows none.
+// Returns whether the client may see this key or name. An empty function denies everything.
 using MayRead = std::function<bool(std::string_view key)>;
 // Returns the bytes per second that a verification may read, or 0 for no limit. It is called at
-// least every second, and the verification ends when it returns nothing.
+// least once per second, and returning nullopt cancels the verification.
 using ComparePace = std::function<std::optional<uint64_t>()>;
 
 struct Findings {
     // A finding without a node is attributed to this node and to the keyspace of the feature.
     std::vector<Finding> all{};
-    // The findings are reused for this time, because the dashboard asks for them every second.
+    // The findings are cached for this long, because the dashboard asks for them every second.
     Duration valid_for{};
-    // The uses of limits that the survey has come across. `why` reports those that are high.
+    // The usage of limits that `find` has measured. `asterias why` reports high usage.
     limits::Uses uses{};
 };
 
-// A fault in the data that all replicas share, so that no comparison of replicas finds it.
+// A fault in data that is the same on all replicas, so comparing replicas cannot find it.
 struct ContentFault {
-    std::string what, next;  // for `asterias why`, which every user may run
-    std::string details;     // `asterias verify` appends them to `what`
+    std::string what, next;  // the problem and the advice, which every user may see in `why`
+    std::string details;     // `asterias verify` appends this text to `what`
 };
 
 // Only `facet` and `find` are required.
@@ -54,8 +54,8 @@ struct Feature {
     // If false, a finding that lists no names is shown only to users who may read all names.
     bool has_public_findings = false;
 
-    // A page in the text format of Prometheus. `metrics` leaves out the names that lack the prefix
-    // or that the client may not read. Errors: Limit (the page would be too long), Unavailable.
+    // `metrics` returns the Prometheus text page at `metrics_path`, with only the names that have
+    // `prefix` and that the client may read. Errors: Limit (the page is too long), Unavailable.
     std::string_view metrics_path{};
     port::Task<Result<std::string>> (*metrics)(ClusterAccess&, std::string prefix,
                                                MayRead) = nullptr;
@@ -66,14 +66,14 @@ struct Feature {
                                                               ComparePace) = nullptr;
     FindingCode fault = FindingCode::DamageNotRepaired;
 
-    // A call between nodes (calls.h), and its handler.
+    // The name of a call between nodes (calls.h), and the handler of that call.
     std::string_view call{};
     port::Task<Result<Bytes>> (*answer)(ClusterAccess&, Registry&) = nullptr;
 };
 
 struct QuotaAdvice {
     std::string_view keyspace;  // "@files" also stands for "@files.1" and so on
-    std::string_view text;      // the way to raise the limit is appended
+    std::string_view text;      // `why` appends instructions for raising the limit
 };
 
 struct Features {
@@ -84,9 +84,9 @@ struct Features {
     const Feature* of(std::string_view keyspace) const;
 };
 
-// Returns the lines HELP and TYPE of a metric. A name that ends with _total is that of a counter.
+// Returns the HELP and TYPE lines of a metric. A name that ends with _total makes it a counter.
 std::string metric_header(const std::string& name, std::string_view help);
-// Returns any name as the value of a label, with its quotes.
+// Quotes and escapes an arbitrary name for use as a label value.
 std::string metric_label(std::string_view name);
 
 }  // namespace asterias::node

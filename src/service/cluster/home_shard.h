@@ -1,4 +1,4 @@
-// service/cluster/home_shard.h: runs a task on the shard on which a group lives.
+// service/cluster/home_shard.h: runs a task on the home shard of a group, which hosts the group.
 #pragma once
 
 #include <functional>
@@ -20,7 +20,7 @@ port::Task<> answer_from_home(NodeShard& home, ShardWork<T> work, ShardId asker,
                         [answer, r = std::move(result)]() mutable { answer->set(std::move(r)); });
 }
 
-// On the shard `asker`, which outlives the task. The task completes there.
+// Runs `work` on the group's home shard. Call and await it on `asker`, which must outlive the task.
 template <typename T>
 port::Task<T> on_home_shard(NodeShard& asker, GroupId group, ShardWork<T> work) {
     const ShardContext& context = asker.context();
@@ -40,7 +40,7 @@ port::Task<T> ready_task(T value) {
     co_return value;
 }
 
-// The same as on_home_shard(), for work that does not wait.
+// Like on_home_shard(), for work that does not suspend.
 template <typename Work, typename T = std::invoke_result_t<Work&, NodeShard&>>
 port::Task<T> call_on_home_shard(NodeShard& asker, GroupId group, Work work) {
     return on_home_shard<T>(asker, group, [work = std::move(work)](NodeShard& home) mutable {
@@ -48,8 +48,8 @@ port::Task<T> call_on_home_shard(NodeShard& asker, GroupId group, Work work) {
     });
 }
 
-// Calls `read` on a thread of the engine that holds `group`. Without a `view`, it reads the group
-// as it is now.
+// Calls `read` on a thread of the engine that holds `group`. If `view` is null, `read` gets a new
+// snapshot.
 template <typename T>
 port::Task<Result<T>> read_view(NodeShard& asker, GroupId group,
                                 std::shared_ptr<port::EngineSnapshot> view,
@@ -65,11 +65,11 @@ port::Task<Result<T>> read_view(NodeShard& asker, GroupId group,
     co_return std::move(*result);
 }
 
-// Calls `visit` for each of these groups that has a replica on this node, on the shard of that
-// group. The shards take turns, so `visit` may use what belongs to the caller, who awaits the task.
+// Calls `visit` for each of these groups that has a replica on this node, on the group's shard. The
+// calls never overlap, so `visit` may use the data of the caller, which awaits the task.
 port::Task<> visit_replicas(NodeShard& asker, std::vector<GroupId> groups,
                             std::function<void(replica::Replica&)> visit);
-// Returns the state of each copy of a ring on this node.
+// Returns the state of each ring replica on this node.
 port::Task<std::map<GroupId, ap::CopyState>> ring_states(NodeShard& asker);
 
 }  // namespace asterias::node

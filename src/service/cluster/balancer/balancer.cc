@@ -17,13 +17,14 @@ using placement::Reason;
 
 constexpr Duration kAtRest = seconds(2), kAtWork = milliseconds(200),
                    kNotLeading = milliseconds(500);
-constexpr Duration kAtRestEach = milliseconds(5);  // for each group, if that is longer
+constexpr Duration kAtRestEach = milliseconds(5);  // per keyspace, if the sum exceeds kAtRest
 constexpr Duration kOrderTime = seconds(6);
-constexpr Duration kElections = seconds(5);  // time for several
+constexpr Duration kElections = seconds(5);  // long enough for several elections
 constexpr Duration kAfterRefusal = seconds(1);
-// An operator who moves a lead wants to work on that machine.
+// Leaders stay put this long after a manual transfer, as the operator may be servicing the node.
 constexpr Duration kAfterTransfer = seconds(15 * 60);
-// A node may hand a lead back for reasons of its own. So a group rests for several balance-after.
+// A node may give up leadership again by itself. So after the balancer has moved a group's leader,
+// the group rests for this multiple of the setting balance-after.
 constexpr int kRests = 10;
 
 ReplicaChange order_of(const Move& move) {
@@ -36,7 +37,7 @@ ReplicaChange order_of(const Move& move) {
         case Move::Kind::Remove:
             order.what = ReplicaChange::What::Remove;
             order.node = move.from;
-            order.force = true;  // an operator may have forced a drain that leaves fewer copies
+            order.force = true;  // an operator may have forced a drain that leaves fewer replicas
             break;
         case Move::Kind::Replace:
             order.what = ReplicaChange::What::Replace;
@@ -49,7 +50,7 @@ ReplicaChange order_of(const Move& move) {
     return order;
 }
 
-// The number of a copy that was made together with its keyspace does not tell its life.
+// A replica created with its keyspace has no life in its ID, so the catalogue supplies the life.
 bool is_of_lost_directory(const catalogue::Catalogue& known, GroupId group, raft::Member copy) {
     uint64_t life = raft::life_of(copy.replica);
     if (const catalogue::Keyspace* keyspace = known.of(group))
@@ -59,8 +60,8 @@ bool is_of_lost_directory(const catalogue::Catalogue& known, GroupId group, raft
     return member && life < member->life;
 }
 
-// A keyspace or a copy that is made while an empty directory takes a place may still name the lost
-// one. That copy never answers, though its node is up, so each leader removes it.
+// A keyspace or replica created while a node's directory is being replaced may still name the lost
+// directory. Such a replica never answers although its node is up, so each leader removes it.
 port::Task<> remove_lost_copies(ClusterAccess& access, CataloguePtr known) {
     if (std::ranges::none_of(known->nodes, &catalogue::Member::life)) co_return;
     const auto shards = co_await access.status();
@@ -76,7 +77,7 @@ port::Task<> remove_lost_copies(ClusterAccess& access, CataloguePtr known) {
         }
 }
 
-// False unless the catalogue of the view was still the newest.
+// Stores `next` only if the catalogue in `seen` is still the newest. Returns true on success.
 port::Task<bool> store_on_top(ClusterAccess& access, const ClusterView& seen,
                               catalogue::Catalogue next) {
     const auto now = co_await access.read_record();
@@ -84,7 +85,7 @@ port::Task<bool> store_on_top(ClusterAccess& access, const ClusterView& seen,
     co_return (co_await access.store_record(now->version, std::move(next))).value_or(false);
 }
 
-// A keyspace is closed before it is dropped, and that needs its leader. The step is left out if an
+// A keyspace is closed before it is dropped, which needs its leader. Closing is skipped if an
 // operator has given up both the keys (drop --force) and every node that is down (node remove).
 port::Task<> give_up_lost_keyspace(ClusterAccess& access, const ClusterView& seen, Log log) {
     const auto is_given_up = [&seen](const auto& away) {
@@ -94,7 +95,7 @@ port::Task<> give_up_lost_keyspace(ClusterAccess& access, const ClusterView& see
     for (const placement::Group& g : seen.view.groups) {
         const catalogue::Keyspace* k = seen.catalogue->of(g.id);
         if (g.leader || !k || k->state != catalogue::State::Closing || !k->force) continue;
-        // If it is only holding an election, it is closed meanwhile.
+        // Wait first. If the group is merely holding an election, it will close normally meanwhile.
         co_await access.pause(kElections, seen.catalogue->generation);
         if (co_await store_on_top(access, seen, advanced(*seen.catalogue, k->id)))
             log.warn("keyspace " + g.name + " is given up, because its nodes are gone");
@@ -136,13 +137,13 @@ port::Task<> Balancer::run() {
             nodes_ = 0;
             findings_.clear();
         }
-        // The creation of a keyspace is several changes in a row.
+        // Always pause briefly, because creating a keyspace changes the catalogue several times.
         co_await access_.pause(kAtWork);
         co_await access_.pause(pause - kAtWork, known->generation);
     }
 }
 
-// True: there is more to do soon.
+// Returns true if the next round should run soon.
 port::Task<bool> Balancer::round() {
     ClusterView seen = co_await surveyor_.survey();
     if (access_.closing() || seen.catalogue != access_.catalogue()) co_return true;
@@ -179,7 +180,7 @@ port::Task<Result<void>> Balancer::begin(const ClusterView& seen, Move move) {
     co_return begun;
 }
 
-// Moves that can wait do so while nodes are being started, restarted or drained.
+// Postpones moves that are not urgent while nodes are being started, restarted or drained.
 void Balancer::add_pace(ClusterView& seen) {
     const Instant now = access_.now();
     placement::View& view = seen.view;
@@ -197,7 +198,7 @@ void Balancer::add_pace(ClusterView& seen) {
         std::erase_if(*until, [now](const auto& entry) { return entry.second <= now; });
     const Ledger ledger = ledger_of(*seen.catalogue);
     for (placement::Group& group : view.groups) {
-        // A repair brings the copy back to its node, where it also replaces a stopped one.
+        // Skip groups under repair, because the repair itself rebuilds the replica on its node.
         for (const placement::Node& node : view.nodes)
             group.refused |= node.up() && node.active && ledger.open_repair(group.id, node.id);
         group.refused |= refused_until_.contains(group.id);
@@ -212,7 +213,7 @@ void Balancer::note_findings(const ClusterView& seen) {
         if (const auto move = under_way(seen.view, g); move && move->reason != Reason::Hand)
             findings_.push_back({FindingCode::BalancerMoving, g.leader, g.id, g.name,
                                  "the balancer is " + describe(seen.view, *move), follow});
-    // If all of its copies are down, no other node would report it.
+    // Report leaderless groups here, because no node reports a group whose replicas are all down.
     const auto down =
         std::ranges::find_if(seen.away, [](const auto& away) { return away.second > kElections; });
     for (const placement::Group& g : seen.view.groups) {
@@ -250,7 +251,7 @@ void Balancer::note_findings(const ClusterView& seen) {
     }
 }
 
-// A leader that knows that the node is leaving gives it no copy, so an empty node stays empty.
+// Leaders that know that a node is leaving give it no replicas, so an empty node stays empty.
 port::Task<> Balancer::remove_empty(const ClusterView& seen) {
     if (!seen.agreed) co_return;
     for (const catalogue::Member& member : seen.catalogue->nodes) {

@@ -1,7 +1,7 @@
-// service/cluster/balancer/balancer.h: orders the moves that core/placement decides, several at a
-// time, and removes a leaving node once it is empty. Every node has one, and that of the leader of
-// the system group works. Two may work for a moment: an order names the membership that it was
-// planned for, and a leader refuses it if the members have changed since. Threading: shard 0.
+// service/cluster/balancer/balancer.h: requests the moves that core/placement plans, several at a
+// time, and removes a leaving node once it is empty. Only the balancer on the system group's leader
+// is active. Two may overlap briefly, which is safe because a request names the membership it was
+// planned for, and a leader refuses it if the members have changed. Threading: shard 0.
 #pragma once
 
 #include "service/cluster/balancer/surveyor.h"
@@ -15,18 +15,18 @@ port::Task<Result<void>> carry_out(ClusterAccess& access, const ClusterView& see
 
 class Balancer {
 public:
-    // The referenced objects outlive this.
+    // The referenced objects must outlive this object.
     Balancer(ClusterAccess& access, Surveyor& surveyor, const BalanceOptions& options,
              Registry& registry, Log log);
 
-    // Until the node closes.
+    // Runs balancing rounds until the node closes.
     port::Task<> run();
-    // The moves and obstacles of the last round. Empty unless this balancer works.
+    // Returns the moves and obstacles of the last round, or nothing if this balancer is inactive.
     const std::vector<Finding>& findings() const { return findings_; }
 
 private:
     port::Task<bool> round();
-    // `seen` outlives the task.
+    // `seen` must outlive the task.
     port::Task<Result<void>> begin(const ClusterView& seen, placement::Move move);
     void add_pace(ClusterView& seen);
     void note_findings(const ClusterView& seen);

@@ -1,5 +1,5 @@
-// service/cluster/balancer/report.h: what a node reports about itself and the groups that it leads,
-// as the answer to the Call `report` (docs/internals/formats/identity.md). Threading: values.
+// service/cluster/balancer/report.h: a node's report about itself and the groups that it leads,
+// which answers the call `report` (docs/internals/formats/identity.md). Threading: values.
 #pragma once
 
 #include <vector>
@@ -14,7 +14,7 @@ namespace asterias::node {
 struct LedGroup {
     GroupId group;
     Term term;
-    LogIndex membership;  // the entry that has the members of the report
+    LogIndex membership;  // the log index of the membership that `report` describes
     placement::Report report;
     bool operator==(const LedGroup&) const = default;
     WIRE_FIELDS(group, term, membership, report.changing, report.learner, report.retiring,
@@ -24,13 +24,13 @@ struct LedGroup {
 struct NodeReport {
     ClusterId cluster;
     NodeId node;
-    uint64_t generation = 0;  // of its catalogue
+    uint64_t generation = 0;  // the generation of the node's catalogue
     uint64_t room = 0;
     bool may_lead = true;
-    bool transferred = false;  // an operator moved a lead away from it lately
+    bool transferred = false;  // an operator recently moved a leadership away from the node
     std::vector<LedGroup> groups{};
     bool operator==(const NodeReport&) const = default;
-    // The ID of the cluster precedes these fields, with a fixed size.
+    // The cluster ID is encoded before these fields, with a fixed size.
     WIRE_FIELDS(node, generation, room, may_lead, transferred, groups)
 };
 

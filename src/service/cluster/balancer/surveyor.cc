@@ -12,14 +12,15 @@ namespace asterias::node {
 namespace {
 
 constexpr Duration kSurveyorInterval = seconds(1);
-constexpr Duration kSurveyorIntervalEach = milliseconds(3);  // for each copy, if that is longer
+constexpr Duration kSurveyorIntervalEach = milliseconds(3);  // per replica, if the sum is longer
 constexpr Duration kSurveyorAnswerTime = seconds(1);
-constexpr Duration kWeighEvery = seconds(5);  // a group that has changed
-constexpr int kWeighingPart = 200;            // of the time is spent on weighing
+constexpr Duration kWeighEvery = seconds(5);  // minimum time between size estimates of a group
+constexpr int kWeighingPart = 200;            // size estimates take 1/200 of the time
 constexpr Duration kRestMax = seconds(30);
-constexpr double kLoadSeconds = 30;  // over which the load is averaged
+constexpr double kLoadSeconds = 30;  // the window over which the load is averaged
 constexpr Duration kGiveUpAfter = seconds(30);
-// Longer than the balancer pauses, which also depends on the number of groups.
+// A node reports a manual leadership transfer for this long. The time exceeds the balancer's pause,
+// which also grows with the number of groups.
 constexpr Duration kTransferTold = seconds(10), kTransferToldEach = milliseconds(5);
 
 }  // namespace
@@ -39,7 +40,7 @@ port::Task<> Surveyor::run() {
         auto shards = co_await access_.status();
         const Instant now = access_.now();
         count_commands(shards, now - std::exchange(before, now));
-        // Every node keeps these times, so that they outlast a change of leader.
+        // Every node tracks how long peers are down, so that the times survive a leader change.
         for (const auto& [node, contact] : shards[0].contacts)
             if (!contact.connected) access_.miss(node);
         co_await weigh(std::move(shards));
@@ -55,8 +56,8 @@ void Surveyor::count_commands(const std::vector<ShardStatus>& shards, Duration p
             Measured m = it == measured_.end() ? Measured{} : it->second;
             if (it != measured_.end() && g.commands >= m.commands) {
                 const double rate = static_cast<double>(g.commands - m.commands) / time;
-                // A new leader begins with the present rate, or the load would seem to vanish
-                // whenever it is moved.
+                // A new leader starts its average at the current rate. Otherwise the load would
+                // seem to vanish whenever leadership moves.
                 m.load += (rate - m.load) * (m.load == 0 ? 1 : std::min(1.0, time / kLoadSeconds));
             }
             m.leads = g.raft.role == raft::Role::Leader;
@@ -68,9 +69,9 @@ void Surveyor::count_commands(const std::vector<ShardStatus>& shards, Duration p
     measured_ = std::move(measured);
 }
 
-// Followers do it, too, so that a new leader knows the size at once. The longest wait goes first.
+// Estimates replica sizes, oldest first. Followers do too, so a new leader knows its size at once.
 port::Task<> Surveyor::weigh(std::vector<ShardStatus> shards) {
-    // A new or quickly growing copy does not wait: its size would be far off.
+    // A new or fast-growing replica is estimated at once, because its old size would be far off.
     const auto is_urgent = [this](const replica::Status& g) {
         return g.in_engine.value > 2 * measured_[g.group].weighed_at.value;
     };

@@ -13,7 +13,7 @@ namespace {
 using admin::Finding;
 using Effects = std::map<GroupId, const Finding*>;
 
-constexpr size_t kKeyspacesNamed = 8;  // in the text; the field `affects` has all
+constexpr size_t kKeyspacesNamed = 8;  // at most so many in the text; `affects` lists all
 
 // Returns the index of the finding about `node` that explains `effect`, and adds one if necessary.
 size_t cause_of(const Finding& effect, NodeId node, std::vector<Finding>& findings,
@@ -49,7 +49,7 @@ void add_effects(Finding& cause, const Effects& effects) {
         affects.push_back(finding->keyspace);
         cause.severity = std::max(cause.severity, finding->severity);
     }
-    // The only critical effect of an absence is a lost majority.
+    // An absent node has a critical effect only if a group has lost its majority.
     if (alike.begin()->first.first == admin::Severity::Critical)
         cause.next +=
             " If a majority is lost for good, no node can be removed or replaced: run asterias "

@@ -9,9 +9,9 @@ namespace asterias::node {
 namespace {
 
 constexpr Duration kAskEvery = seconds(10);
-constexpr Duration kAskSoon = milliseconds(500);  // until all connected nodes have answered
+constexpr Duration kAskSoon = milliseconds(500);  // used until all connected nodes have answered
 constexpr Duration kClocksAnswerTime = seconds(1);
-// An answer that took longer gives the time too imprecisely.
+// A reply with a longer round trip is ignored, because its clock reading is too imprecise.
 constexpr Duration kRoundMost = milliseconds(400);
 
 }  // namespace

@@ -16,7 +16,7 @@ namespace {
 constexpr Duration kWhyAnswerTime = seconds(1);
 constexpr Duration kSurveyedUsesKept = seconds(600);
 
-// The name of a keyspace stands for its partitions, too.
+// Returns true if `name` is the keyspace itself or one of its partitions.
 bool is_part_of(const std::string& name, const std::string& keyspace) {
     return name == keyspace || name.starts_with(keyspace + "~");
 }
@@ -111,7 +111,7 @@ port::Task<Result<Bytes>> Diagnoser::answer_groups() {
     co_return out.take();
 }
 
-// No replica can report a keyspace whose replicas are all on silent nodes.
+// Finds keyspaces whose replicas are all on unresponsive nodes, since no replica can report them.
 port::Task<std::vector<Finding>> Diagnoser::find_copyless(std::vector<catalogue::Member> answering,
                                                           std::string keyspace) {
     const CataloguePtr known = access_.catalogue();

@@ -10,7 +10,7 @@ class Repairs;
 
 class Diagnoser {
 public:
-    // The referenced objects outlive this one.
+    // The referenced objects must outlive this object.
     Diagnoser(ClusterAccess& access, Surveyor& surveyor, const Balancer& balancer,
               const BalanceOptions& options, const Clocks& clocks, Repairs& repairs)
         : access_(access),
@@ -20,19 +20,19 @@ public:
           clocks_(clocks),
           repairs_(repairs) {}
 
-    // The certificate that the Redis port presents from now on.
+    // Records the certificate that the Redis port currently presents.
     void set_certificate(Certificate certificate) { certificate_ = std::move(certificate); }
     // A source adds findings about this node. It runs on every node that `asterias why` asks.
     using Source = std::function<std::vector<Finding>()>;
     void add_source(Source source) { sources_.push_back(std::move(source)); }
     // If `keyspace` is not empty, the findings of other keyspaces are left out. Errors: NotFound.
     port::Task<Result<admin::Diagnosis>> diagnose(std::string keyspace);
-    // Returns the uses of the limits of the whole cluster. Those of a feature are known only if
-    // diagnose() has recently surveyed the feature.
+    // Returns the usage of cluster-wide limits. A feature's limits are included only if diagnose()
+    // has recently surveyed that feature.
     limits::Uses cluster_uses() const;
-    // The call `why`.
+    // Handles the call `why` from another node.
     port::Task<Result<Bytes>> answer(Bytes keyspace);
-    // The call `groups`.
+    // Handles the call `groups` from another node.
     port::Task<Result<Bytes>> answer_groups();
 
 private:
@@ -42,7 +42,7 @@ private:
         limits::Uses uses;
     };
 
-    // `feature` outlives the task.
+    // `feature` must outlive the task.
     port::Task<std::vector<Finding>> feature_findings(const Feature& feature);
     port::Task<std::vector<Finding>> find_copyless(std::vector<catalogue::Member> answering,
                                                    std::string keyspace);

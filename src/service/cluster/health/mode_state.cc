@@ -101,7 +101,7 @@ port::Task<std::optional<uint64_t>> count_ring_keys(ClusterAccess& access, Keysp
                                      std::move(count), access.now() + kModesAnswerTime);
     if (figures.kind == kv::Reply::Kind::Error) co_return std::nullopt;
     uint64_t keys = 0;
-    // Each database has its number, its keys, and those with a deadline.
+    // The reply has three items per database: its number, its key count, and its expiring keys.
     for (size_t i = 1; i < figures.items.size(); i += 3)
         keys += static_cast<uint64_t>(figures.items[i].integer);
     co_return keys;

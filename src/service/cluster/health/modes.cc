@@ -12,7 +12,7 @@ using catalogue::Keyspace;
 using catalogue::RingCopy;
 using Standing = RingCopy::Standing;
 
-// Afterwards a failover is only advice.
+// A failover older than this is reported only as advice.
 constexpr microseconds kFailoverIsNews = seconds(300);
 
 std::string named_nodes(const std::vector<NodeId>& nodes) {
@@ -40,7 +40,7 @@ public:
             ring_copies_away(state->second);
     }
 
-    // It has no keys, so its majority does not matter to clients.
+    // A ring's own group holds no keys, so losing its majority does not affect clients.
     void look_at_own_group(const replica::Status& g) {
         if (!g.restoring.empty() && g.raft.role == raft::Role::Leader)
             say(FindingCode::RestoreUnfinished,
@@ -213,7 +213,7 @@ std::vector<Finding> findings_of_ring_changes(const Scene& scene) {
     return found;
 }
 
-// The conditions are those of RingKeeper, for the segments that are worst off.
+// Explains why a ring cannot change, using RingKeeper's conditions on the worst-affected segments.
 std::string ring_obstacle(const catalogue::Catalogue& catalogue, const Keyspace& k,
                           const std::vector<NodeId>& up) {
     std::vector<NodeId> awaited, given_up;

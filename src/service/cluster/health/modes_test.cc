@@ -1,4 +1,4 @@
-// The findings of modes that a test of real nodes cannot provoke at will.
+// Tests the findings about consistency modes that tests with real nodes cannot reliably provoke.
 #include "service/cluster/health/modes.h"
 
 #include <gtest/gtest.h>

@@ -5,13 +5,13 @@
 namespace asterias::node {
 namespace {
 
-// Together these times fit into the second that Kubernetes gives a probe.
+// Together these timeouts fit into the one second that Kubernetes allows for a probe.
 constexpr Duration kTurnTime = milliseconds(400);
 constexpr Duration kLeaderTime = milliseconds(500);
-// No connection uses this stream, so no write is ordered before a question.
+// No connection uses this stream, so a probe's request never queues behind a write.
 constexpr execute::StreamId kChecksStream{~uint64_t{0}};
 
-// Which loops have turned since they were asked; those that hang may do so later.
+// Records which event loops have responded to a probe. A loop that hangs may respond later.
 struct Turns {
     Turns(port::Shard& asker, size_t shards) : turned(shards), left(shards), changed(asker) {}
     std::vector<bool> turned;
@@ -34,7 +34,7 @@ port::Task<Question> ask_leader(ClusterAccess& access, GroupId group) {
     co_return asked;
 }
 
-// One copy is enough for sloppy quorums. Strict ones have to be possible for every key.
+// Sloppy quorums need one reachable replica. Strict quorums must be possible for every key.
 bool serves_ring(ap::Links& links, const ap::View& view) {
     const ap::Placement& placement = *view.placement;
     const auto reached = [&links](const ap::Copies& copies) {
@@ -86,7 +86,7 @@ port::Task<std::vector<Check>> check_ready(ClusterAccess& access) {
     std::vector<Question> rings;
     ap::Coordinator& coordinator = access.first().rings();
     for (const auto& k : routes_of(*access.catalogue()).holders()) {
-        if (!k.group) continue;  // its keys wait for a moment
+        if (!k.group) continue;  // requests for these keys wait briefly
         const ap::ViewPtr view = coordinator.view_of(k.id);
         if (!view)
             questions.push_back(ask_leader(access, k.group));
@@ -101,7 +101,7 @@ port::Task<std::vector<Check>> check_ready(ClusterAccess& access) {
                                  : own && own->active()
                                      ? ""
                                      : "this node is drained, or being drained"});
-    if (access.closing()) co_return checks;  // a node that stops asks no leader
+    if (access.closing()) co_return checks;  // a stopping node does not query leaders
     checks.push_back(disk_check(shards));
     checks.push_back(copies_check(shards, *access.catalogue()));
     checks.push_back(keyspaces_check(

@@ -9,7 +9,7 @@ namespace {
 constexpr Duration kInterval = seconds(1);
 constexpr Duration kGossipAnswerTime = seconds(1);
 
-// Question and answer. Another cluster may have taken over the address of a node that is gone.
+// A gossip request or reply. It names the cluster, as another cluster may reuse a node's address.
 struct Word {
     ClusterId cluster;
     uint64_t generation = 0;
@@ -56,7 +56,7 @@ Result<Bytes> CatalogueGossip::answer(const Bytes& payload) {
     return word_of(founding, *own, own->generation > word.generation);
 }
 
-// Nodes that are not connected take their turn, too: they may not know this one yet.
+// Disconnected nodes are contacted too, because they may not know about this node yet.
 port::Task<> CatalogueGossip::run() {
     Instant next = access_.now();
     size_t turn = access_.self().value;
@@ -73,8 +73,8 @@ port::Task<> CatalogueGossip::run() {
     }
 }
 
-// By the leader of the system group, at each change, because commands of clients may wait for it.
-// Even its followers would learn of the commit only with the next heartbeat.
+// The system group's leader pushes each change to all nodes, because client commands may be waiting
+// for it. Even its followers would otherwise learn of the commit only with the next heartbeat.
 port::Task<> CatalogueGossip::tell_all() {
     const auto shards = co_await access_.status({.group = kSystemGroup});
     const replica::Status* system = status_of(shards, kSystemGroup);

@@ -19,7 +19,7 @@ namespace {
 using catalogue::Catalogue;
 using catalogue::State;
 
-// After this time the answer is that the change continues.
+// After this time, the reply says that the change is still in progress.
 constexpr Duration kKeyspaceAnswerTime = seconds(3);
 
 bool is_settled(const Catalogue& known, const catalogue::Keyspace& k) {
@@ -104,7 +104,7 @@ dial::Terms terms_of(const KeyspaceChange& change, dial::Terms terms) {
     return terms;
 }
 
-// With what the change says of the settings; the others stay.
+// Returns the catalogue with the settings given in `change`. Other settings keep their values.
 Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now) {
     const catalogue::Keyspace* there = TRY(owner_named(now, change.name));
     catalogue::Settings settings = there->settings;
@@ -123,7 +123,7 @@ Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now
         settings.history_bytes = settings.history_ms ? change.history_bytes.value_or(old.bytes) : 0;
     }
     settings.terms = terms_of(change, settings.terms);
-    // The copies first, because they bound the quorums.
+    // The replica count is applied first, because it limits the quorum sizes.
     Catalogue next = now;
     if (change.copies || change.auto_copies)
         next = TRY(with_copies(now, change.name, change.copies));
@@ -132,7 +132,7 @@ Result<Catalogue> settings_of(const KeyspaceChange& change, const Catalogue& now
     return with_one_limit(std::move(next), change.name);
 }
 
-// Within a partition, all slots are taken to hold the same.
+// The estimate assumes that all slots of a partition hold the same amount of data.
 Result<admin::KeyspacePlan> plan_of(const Catalogue& now, const catalogue::Keyspace& wanted,
                                     const GroupUses& uses) {
     const auto holders = now.holders_of(wanted.id);
@@ -162,8 +162,8 @@ Result<admin::KeyspacePlan> plan_of(const Catalogue& now, const catalogue::Keysp
     return plan;
 }
 
-// An era counts milliseconds, and no group makes 100 entries in each of them. The feed needs 16
-// more bits for the command, so the count begins in the year 2020.
+// Advances revisions by 100 log entries per millisecond of the era, which no group can outpace. A
+// feed position needs 16 more bits for the command, so the count starts in 2020 to save bits.
 void raise_revisions(catalogue::Catalogue& known, std::string_view keyspace) {
     constexpr uint64_t kFirstEra = 1'577'836'800'000, kEntriesPerMs = 100;
     constexpr uint64_t kEntriesMost = uint64_t{1} << 46;
@@ -177,7 +177,7 @@ void raise_revisions(catalogue::Catalogue& known, std::string_view keyspace) {
 
 }  // namespace
 
-// The catalogue that the change asks for.
+// Returns the catalogue with `change` applied.
 Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
                                           const Catalogue& now) const {
     if (change.what == KeyspaceChange::What::Drop)
@@ -222,7 +222,7 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
                                                " nodes, but --copies asks for " +
                                                std::to_string(wish.copies) +
                                                ". List one node for each replica");
-    // The first command of a facet must not fail because one node is away.
+    // A facet's keyspace needs only a majority, so its first command works while a node is down.
     const kv::Facet facet = kv::facet_of(change.name);
     const size_t needed = facet == kv::Facet::None ? wish.copies : wish.copies / 2 + 1;
     if (nodes.size() < needed && wish.copies <= all)
@@ -235,7 +235,7 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
     Catalogue next = TRY(catalogue::with(now, wish));
     in(next, next.find(change.name)->id).settings.terms = terms_of(change, {});
     TRY(set_mode(next, change.name, change.mode, nodes));
-    // Every lease belongs to an era.
+    // Leases need an era, so creating a facet's keyspace starts the first era if there is none.
     if (facet == kv::Facet::None || era_of(next) != 0) return next;
     return with_next_era(next, access_.wall().millis());
 }
@@ -249,7 +249,7 @@ port::Task<> KeyspaceChanger::create_in_background(kv::Facet facet) {
     KeyspaceChange change;
     change.name = kv::row_of(facet).keyspace;
     const auto made = co_await apply(std::move(change));
-    // Another node may have been faster. If not, the commands that wait ask again.
+    // On failure, either another node created the keyspace first, or waiting commands will retry.
     if (!made) co_await access_.pause(milliseconds(200));
     creating_.erase(facet);
 }
@@ -263,7 +263,7 @@ port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::apply(KeyspaceChang
             return with_partitions(changed, change.name, *change.partitions);
         }));
     const auto* made = next.find(change.name);
-    // An earlier version may have dropped the first keyspace of a unit alone.
+    // An older version may have dropped only the first keyspace of a unit, such as @files.
     if (const auto rest = members_of_unit(next, change.name); !made && !rest.empty())
         made = rest.front();
     CHECK(made, "an order leaves its keyspace in the catalogue");
@@ -313,7 +313,7 @@ port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name, 
     admin::KeyspaceList list = keyspace_list(recorded.catalogue, name);
     const Catalogue& known = recorded.catalogue;
     if (with_usage) {
-        // The description of a unit counts all its keyspaces, as its limit does.
+        // The usage of a unit, such as @files, sums all of its keyspaces, as its limit does.
         const auto unit = members_of_unit(known, name);
         const GroupUses uses = co_await usage_.read(
             name.empty() || unit.size() > 1 ? KeyspaceId() : known.find(name)->id);
@@ -327,7 +327,7 @@ port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name, 
         }
     }
     if (name.empty()) co_return list;
-    // The own group of a ring promises nothing to clients, and may lack its majority.
+    // A ring's own group gives clients no guarantees and may lack a majority, so it is not asked.
     if (const catalogue::Keyspace* k = known.find(name); k->settings.mode == dial::Mode::Ap) {
         admin::GroupMembers none;
         none.keyspace = name;
@@ -335,7 +335,7 @@ port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name, 
         list.keyspaces.front().now = std::move(none);
         co_return list;
     }
-    // Only a leader knows which nodes hold its group, and so what that promises.
+    // Only a leader knows its group's members, which determine the guarantees to report.
     if (const auto& usage = list.keyspaces.front().usage)
         name = std::ranges::min(usage->parts, {}, &admin::KeyspaceUsage::Part::copies_up).name;
     else

@@ -1,5 +1,5 @@
 // service/cluster/keyspaces/keyspace_changer.h: lists, creates, changes and drops keyspaces for an
-// operator. Any node takes a request. It only records the wish, and the mover does the rest.
+// operator. Any node accepts a request and records it in the catalogue. The mover carries it out.
 // Threading: shard 0.
 #pragma once
 
@@ -18,19 +18,19 @@ struct KeyspaceChange {
     enum class What : uint8_t { Create, Drop, Set };
     What what = What::Create;
     std::string name;
-    uint32_t copies = 0;     // Create and Set, or 0 if none is chosen
-    std::vector<NodeId> on;  // Create: these nodes; empty: those with the fewest replicas
-    bool move = false;       // Create: with the keys that `default` holds of it
-    bool force = false;      // Drop: although it holds keys
-    // Set; those that are absent stay as they are.
+    uint32_t copies = 0;     // Create and Set: the replica count, or 0 if not given
+    std::vector<NodeId> on;  // Create: the nodes, or empty for those with the fewest replicas
+    bool move = false;       // Create: also move the keyspace's keys out of `default`
+    bool force = false;      // Drop: drop the keyspace even if it holds keys
+    // New settings for Set. A setting that is nullopt keeps its current value.
     std::optional<uint64_t> bytes_max{};
     std::optional<bool> evict{};
     std::optional<uint64_t> history_ms{}, history_bytes{};
-    bool auto_copies = false;              // their number follows the number of nodes again
-    std::string restore{};                 // Create: the label of a restore that it waits for
-    std::optional<uint32_t> partitions{};  // Create and Set; 0 is `auto`
-    dial::Mode mode = dial::Mode::Cp;      // Create
-    // Create and Set. Only members that are set change, and `forgets_choice` unsets the others.
+    bool auto_copies = false;              // let the replica count follow the node count again
+    std::string restore{};                 // Create: the label of a restore to wait for
+    std::optional<uint32_t> partitions{};  // Create and Set: 0 means `auto`
+    dial::Mode mode = dial::Mode::Cp;      // only for Create
+    // Create and Set change only the fields given in `usual`. `forgets_choice` resets the others.
     dial::Choice usual{};
     bool forgets_choice = false;
     std::optional<bool> keeps_siblings{};
@@ -42,17 +42,17 @@ struct KeyspaceChange {
 
 class KeyspaceChanger {
 public:
-    // The referenced objects outlive this one.
+    // The referenced objects must outlive this object.
     KeyspaceChanger(ClusterAccess& access, ReplicaChanger& replicas, UsageReader& usage, Log log)
         : access_(access), replicas_(replicas), usage_(usage), log_(log) {}
 
-    // Errors: InvalidArgument, NotFound, Conflict (refused, with the way out), Limit, Unavailable
-    // (the change may have been accepted, which list() shows), Closed.
+    // Errors: InvalidArgument, NotFound, Conflict (refused, with advice), Limit, Unavailable (the
+    // change may have been accepted, which list() shows), Closed.
     port::Task<Result<admin::KeyspaceProgress>> apply(KeyspaceChange change);
-    // All keyspaces if `name` is empty. Errors: NotFound, Unavailable, Closed.
+    // Lists one keyspace, or all if `name` is empty. Errors: NotFound, Unavailable, Closed.
     port::Task<Result<admin::KeyspaceList>> list(std::string name, bool with_usage = false,
                                                  MayRead may_read = {});
-    // What apply() would do with a Set. Errors: its own.
+    // Returns what apply() would do for a Set, without doing it. Errors: those of apply().
     port::Task<Result<admin::KeyspacePlan>> plan(KeyspaceChange change);
     // Creates the keyspace of a facet in the background, unless it exists.
     void create_for(kv::Facet facet);

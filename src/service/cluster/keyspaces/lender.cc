@@ -15,9 +15,9 @@ using catalogue::ShareReport;
 
 constexpr Duration kSharesAnswerTime = milliseconds(500);
 constexpr Duration kMeasuringPause = milliseconds(5), kMeasuringTime = milliseconds(500);
-// Time for an election. Behind it, the other partitions go on by a guess.
+// Long enough for an election. After this time, a silent partition's size is guessed.
 constexpr Duration kSilencePatience = seconds(2);
-// The pause behind a round is a multiple of its time, so rounds take a small part of the processor.
+// The pause after a round is this multiple of the round's duration, which limits CPU use.
 constexpr int kRoundPauses = 4;
 constexpr Duration kRoundPauseLeast = milliseconds(1), kRoundPauseMax = milliseconds(100);
 
@@ -29,7 +29,7 @@ int64_t read_size(wire::Reader& in) {
     return static_cast<int64_t>(std::min<uint64_t>(in.varint(), uint64_t{1} << 52));
 }
 
-// Other nodes only get the orders that answer no claim.
+// Orders that answer a claim are left out, because they are not sent to other nodes.
 Bytes encode_share_orders(KeyspaceId owner, const std::vector<ShareOrder>& orders) {
     wire::Writer out;
     out.varint(owner.value);
@@ -99,7 +99,7 @@ port::Task<> Lender::run_round(KeyspaceId owner) {
     const catalogue::Settings settings = access_.catalogue()->settings_of(owner);
     const auto limit = static_cast<int64_t>(settings.bytes_max);
     std::vector<Sharer> sharers = sharers_of(owner, claims, first, first);
-    // What was deleted before the round must not count against the limit.
+    // Wait for new measurements, so that data deleted before this round does not count as used.
     const auto is_measuring = [&first](const Sharer& s) {
         const auto before = first.find(s.report.group);
         return before != first.end() && !has_measured(before->second, s.report);
@@ -139,7 +139,7 @@ std::vector<Sharer> Lender::sharers_of(KeyspaceId owner, const Reports& claims,
         const auto now = last.find(group), before = first.find(group), own = claims.find(group);
         if (now == last.end()) {
             const int64_t even = catalogue::even_share(limit, slots);
-            // No key is evicted for a guess.
+            // With eviction on, the guess is 0, so that no key is evicted because of a guess.
             const int64_t guess = evicts ? 0 : last_sizes_.try_emplace(group, even).first->second;
             silent_since_.try_emplace(group, access_.now());
             sharers.push_back({slots, {.group = group, .bytes = guess}, false});

@@ -12,8 +12,8 @@ using catalogue::State;
 using What = catalogue::Order::What;
 using Part = SliceOf::Part;
 
-// The copies of a ring are not closed, since one that is away could not be opened again. Gateways
-// refuse writes instead, and get so long to learn that.
+// A ring's replicas are not closed for a drop, because an absent one could not be reopened.
+// Gateways refuse writes instead, and have this long to learn of the drop.
 constexpr Duration kWritesEnd = seconds(1);
 
 std::string holds(std::string_view who, uint64_t keys) {
@@ -25,12 +25,12 @@ bool is_still(const catalogue::Catalogue& catalogue, const catalogue::Keyspace& 
     return now && now->state == before.state;
 }
 
-// Before that, all is copied behind the fence, with orders that the earlier version knows.
+// Below this format version, keys are copied only after writes stop, as older nodes expect.
 bool moves_while_serving(const catalogue::Catalogue& now) {
     return now.level >= kv::Level::Sections;
 }
 
-// All that a client or a transaction may have reached.
+// Returns all groups of the keyspace that a client or a transaction may have used.
 Orders::Sides groups_in_use(const catalogue::Catalogue& now, KeyspaceId owner) {
     Orders::Sides groups;
     for (const catalogue::Keyspace* k : now.parts_of(owner))
@@ -47,8 +47,8 @@ Orders::Sides ring_of(const catalogue::Catalogue& now, const catalogue::Keyspace
 
 }  // namespace
 
-// All that are stored. One that is past its deadline counts until its leader has deleted it: only
-// that one's clock decides when, and a clock that is wrong here must not take it for gone.
+// Counts all stored keys. An expired key counts until its leader deletes it, because only the
+// leader's clock decides on expiry, and this node's clock may be wrong.
 port::Task<std::optional<uint64_t>> Lifecycle::count_keys(Orders::Sides groups, std::string name,
                                                           std::vector<Orders::Done> stopped) {
     uint64_t keys = 0;
@@ -70,8 +70,6 @@ Filler Lifecycle::filler_of(const Case& c) {
             moved_bytes_};
 }
 
-// ------------------------------------------------------------------------------- creating
-
 port::Task<bool> Lifecycle::found(const Case& c) {
     if (has_move(c.now, catalogue::kDefault)) co_return false;
     if (moves_while_serving(c.now)) {
@@ -82,7 +80,7 @@ port::Task<bool> Lifecycle::found(const Case& c) {
     hello.op = kv::Op::Exists;
     hello.keys.push_back(Bytes::literal("-"));
     const auto led = co_await access_.ask(c.keyspace.group(), std::move(hello));
-    // An earlier copy may have closed it.
+    // An earlier attempt to copy may have closed the group, which then replies "moved".
     co_return led &&
         (led->reply.kind == kv::Reply::Kind::Integer || execute::says_moved(led->reply));
 }
@@ -127,7 +125,7 @@ Lifecycle::Next Lifecycle::copy(const Case& c) {
 
 port::Task<bool> Lifecycle::import(const Case& c, SliceOf what) {
     do {
-        if (!is_still(*access_.catalogue(), c.keyspace)) co_return false;  // it was called off
+        if (!is_still(*access_.catalogue(), c.keyspace)) co_return false;  // the move was cancelled
         auto slice = co_await read_slice(access_, what);
         if (!slice) co_return false;
         catalogue::Order order{What::Import, 0, c.keyspace.name, {}};
@@ -161,7 +159,7 @@ port::Task<bool> Lifecycle::clear(const Case& c) {
             for (auto& [key, value] : slice->pairs)
                 order.items.push_back(
                     {std::move(key), Bytes::copy(value.view().substr(0, kv::kHeadBytes))});
-            // The first order is sent even without keys, since it ends the tracking.
+            // The first order is sent even without keys, because it ends the tracking of changes.
             const bool needed = !order.items.empty() || what.from.empty();
             if (needed && !co_await c.orders.give(what.group, std::move(order))) co_return false;
             what.from = slice->next;
@@ -170,14 +168,12 @@ port::Task<bool> Lifecycle::clear(const Case& c) {
     co_return true;
 }
 
-// ------------------------------------------------------------------------------- dropping
-
 Lifecycle::Next Lifecycle::close(const Case& c) {
     const catalogue::Keyspace& k = c.keyspace;
     const Orders::Sides groups = groups_in_use(c.now, k.id);
     auto closed = co_await c.orders.give(groups, What::Close, k.name);
     if (!closed) co_return std::nullopt;
-    // Other groups may still need a decision that one of these has.
+    // Other groups may still need a transaction decision that one of these groups stores.
     ClusterAccess::Questions questions;
     Orders::Sides holders;
     std::vector<Orders::Done> stopped;
@@ -220,8 +216,6 @@ Lifecycle::Next Lifecycle::close(const Case& c) {
             ". Delete the keys first, or use --force to delete them with the keyspace");
 }
 
-// ------------------------------------------------------------------------------- steps
-
 Lifecycle::Next Lifecycle::next_of(const Case& c) {
     const catalogue::Keyspace& k = c.keyspace;
     bool is_done = false;
@@ -240,7 +234,7 @@ Lifecycle::Next Lifecycle::next_of(const Case& c) {
                           .has_value();
             break;
         case State::Clearing:
-            // `default` never had keys of a facet, or of a keyspace that the cluster was born with.
+            // `default` never held keys of a facet, or of a keyspace created with the cluster.
             is_done = k.is_of_facet() ||
                       is_founding_group(access_.identity().founding, k.group()) ||
                       co_await clear(c);
@@ -268,9 +262,9 @@ port::Task<bool> Lifecycle::step(ClusterAccess::Recorded recorded, KeyspaceId id
     co_return stored && *stored;
 }
 
-// A copy takes its time: what others order meanwhile must not send it back to its beginning. No
-// keyspace is in that state twice, so one that still is has been there all the while, and what is
-// copied is copied.
+// Copying is slow, so a concurrent catalogue change must not make it start over. A keyspace enters
+// State::Copying only once. If it is still in that state, the copied data is still valid, and the
+// step is retried on the newer catalogue.
 port::Task<Result<bool>> Lifecycle::store(ClusterAccess::Recorded recorded, catalogue::Keyspace k,
                                           catalogue::Catalogue next) {
     const uint64_t entries_before = next.find(k.id) ? next.find(k.id)->entries_before : 0;

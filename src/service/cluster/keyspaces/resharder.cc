@@ -13,7 +13,7 @@ using catalogue::Catalogue;
 using catalogue::Tenure;
 using What = catalogue::Order::What;
 
-// Longer than a command takes, so that a gateway hears from the group itself that it is retired.
+// Longer than any command takes, so that gateways learn of the retirement from the group itself.
 constexpr Duration kRetiredTime = seconds(15);
 
 Orders::Sides with_tenure(const Catalogue& now, KeyspaceId owner, Tenure tenure) {
@@ -37,7 +37,7 @@ bool all_have(const Catalogue& now, const Orders::Sides& groups, Tenure tenure) 
     });
 }
 
-// `access` outlives the task.
+// `access` must outlive the task.
 port::Task<std::set<NodeId>> nodes_holding(ClusterAccess& access, GroupId group) {
     const auto answers = co_await access.call_reachable(kGroups, {}, ClusterAccess::kAsk);
     std::set<NodeId> nodes;
@@ -148,7 +148,7 @@ port::Task<bool> Resharder::fill(Orders orders, KeyspaceId owner, catalogue::Mov
     const auto is_wanted = [&] { return all_have(*access_.catalogue(), move.targets, tenure); };
     Filler filler(orders, move, is_wanted, moved_bytes_);
     if (!co_await filler.catch_up()) co_return false;
-    // From here on the move cannot be called off.
+    // Once this change is stored, the move cannot be cancelled.
     if (tenure == Tenure::Filling)
         co_return co_await store(move.targets, tenure, [owner](const Catalogue& newest) {
             return catalogue::with_tenure(newest, owner, Tenure::Filling, Tenure::Taking);
@@ -169,7 +169,7 @@ port::Task<bool> Resharder::fill(Orders orders, KeyspaceId owner, catalogue::Mov
     co_return stored;
 }
 
-// A group that still has the decision of a transaction stays.
+// Removes retired groups, except those that still store the decision of a transaction.
 port::Task<bool> Resharder::remove(Orders::Sides retired) {
     ClusterAccess::Questions questions;
     for (const catalogue::Move::Side& side : retired)

@@ -12,10 +12,10 @@ namespace {
 
 constexpr port::ScanLimit kSliceLimit{.entries = 256, .bytes = 256 * 1024};
 constexpr port::ScanLimit kResultsSlice{.entries = 2048, .bytes = 256 * 1024};
-constexpr Duration kSliceTime = seconds(3);  // until some replica is far enough
+constexpr Duration kSliceTime = seconds(3);  // how long to wait for a replica to catch up
 constexpr Duration kSlicePause = milliseconds(10);
 
-// The engine and the shard outlive the task.
+// The engine and the shard must outlive the task.
 port::Task<Result<Slice>> slice_of_results(port::Engine& engine, port::Shard& shard,
                                            std::shared_ptr<port::EngineSnapshot> view,
                                            SliceOf what) {
@@ -29,9 +29,9 @@ port::Task<Result<Slice>> slice_of_results(port::Engine& engine, port::Shard& sh
     co_return slice;
 }
 
-// What is asked for does not change any more behind that index, so that any replica may say it: as
-// of this moment, in which it is here. By the time an engine gets round to a scan the replica may
-// be removed, and its state deleted; what is missing then would be taken for all that there is.
+// The requested data does not change after `what.index`, so any replica that has reached that index
+// can serve it. The snapshot must be taken while the replica is known to exist. A later scan could
+// run after the replica's state was deleted, and mistake the remains for the complete data.
 port::Task<Result<Slice>> slice_here(NodeShard& home, SliceOf what) {
     const ShardContext& context = home.context();
     replica::Replica* const held = home.replicas().find(what.group);
@@ -56,7 +56,7 @@ port::Task<Result<Slice>> slice_here(NodeShard& home, SliceOf what) {
         co_return co_await slice_of_results(engine, context.shard, view, std::move(what));
     Slice slice;
     if (!what.collection.empty()) {
-        // Behind a data key that may be of any length.
+        // The collection ID comes last, after a data key of variable length.
         const std::string_view id =
             what.collection.view().substr(what.collection.size() - kv::kCollectionIdBytes);
         for (const auto space : {kv::Space::Counts, kv::Space::Elements, kv::Space::Order}) {
@@ -79,7 +79,7 @@ port::Task<Result<Slice>> slice_here(NodeShard& home, SliceOf what) {
             : catalogue::seek(keyspace, what.name, what.from);
     if (!from) co_return slice;
     auto found = CO_TRY(co_await engine.scan_view(context.shard, view, *from, end, kSliceLimit));
-    // The walk goes on behind the last key of the name, or where the first that is none leads it.
+    // The next slice resumes after the last key read, or seeks from the first key outside `name`.
     for (auto& pair : found) {
         slice.next = pair.key;
         if (!all && !catalogue::is_of(keyspace, what.name, pair.key)) break;
@@ -130,7 +130,7 @@ port::Task<std::optional<Slice>> read_slice(ClusterAccess& access, SliceOf what)
          rest += kSlicePause) {
         if (auto here = co_await read_local_slice(access.first(), what)) co_return std::move(*here);
         auto members = co_await access.reachable();
-        // The leader is the first to have it.
+        // Ask the leader first, because it is the first to reach the index.
         const NodeId leader = access.first().router().leader_of(what.group);
         std::ranges::rotate(members, std::ranges::find(members, leader, &catalogue::Member::node));
         for (const auto& member : members) {

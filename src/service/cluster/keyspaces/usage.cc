@@ -37,7 +37,7 @@ GroupUse use_of(const replica::Replica& held, const replica::Status& status, Nod
     return use;
 }
 
-// The own group of a ring stands for its copies, of which each key has `owners`.
+// Estimates a ring's size under its own group ID, allowing for `owners` replicas of each key.
 void add_up_ring(const catalogue::Keyspace& k, GroupUses& uses) {
     GroupUse sum;
     for (const catalogue::RingCopy& copy : k.ring.copies)
@@ -53,7 +53,7 @@ void add_up_ring(const catalogue::Keyspace& k, GroupUses& uses) {
     uses[k.group()] = sum;
 }
 
-// A tag may be part of any key, and a long name is cut, so these need the right to read all keys.
+// Showing a hash tag or a truncated name needs the right to read all keys, as its key is unknown.
 void add_key(const HotKey& key, const catalogue::Keyspace& part, uint64_t amount,
              const MayRead& may_read, std::vector<Usage::Key>& keys) {
     const bool is_whole = !key.is_tag && key.name.size() < HotKey::kNameBytesMax;
@@ -113,7 +113,7 @@ port::Task<Result<Bytes>> UsageReader::answer(Bytes payload) {
     co_return out.take();
 }
 
-// The findings name no key, since `why` may be open to those who may read none.
+// The findings name no key, because users who may read no keys may still run `why`.
 std::vector<Finding> UsageReader::findings() const {
     std::vector<Finding> found;
     const CataloguePtr known = access_.catalogue();

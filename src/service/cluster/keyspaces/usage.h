@@ -24,15 +24,15 @@ using GroupUses = std::map<GroupId, GroupUse>;
 
 class UsageReader {
 public:
-    // The references outlive this.
+    // The referenced objects must outlive this object.
     UsageReader(ClusterAccess& access, const Surveyor& surveyor, const BalanceOptions& options)
         : access_(access), surveyor_(surveyor), options_(options) {}
 
-    // Of that keyspace, or of all if it is 0. A group whose leader does not answer is missing.
+    // Reads one keyspace's groups, or all if `owner` is 0. Omits groups whose leader is silent.
     port::Task<GroupUses> read(KeyspaceId owner);
-    // The call `usage`.
+    // Handles the call `usage` from another node.
     port::Task<Result<Bytes>> answer(Bytes payload);
-    // The groups that this node leads, and that no split would relieve.
+    // Reports groups led by this node where one key or hash tag dominates, so no split would help.
     std::vector<Finding> findings() const;
 
 private:
@@ -43,7 +43,7 @@ private:
 
 admin::KeyspaceUsage usage_of(const std::vector<const catalogue::Keyspace*>& holders,
                               const GroupUses& uses, const MayRead& may_read);
-// With \xNN for every byte that is not printable ASCII.
+// Returns the key with each byte that is not printable ASCII written as \xNN.
 std::string shown_key(std::string_view key);
 
 }  // namespace asterias::node

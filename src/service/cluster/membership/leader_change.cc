@@ -38,8 +38,8 @@ Error who_leads(NodeShard& home, GroupId group) {
     return {Errc::Unavailable, "no leader of group " + to_string(group) + " is known"};
 }
 
-// The life that this shard heard of last; it is connected to no other. If a later one is meant, the
-// replica is never born, and the change can be taken back.
+// Adds the target node's life (which directory it runs on), as last seen by this shard. If the node
+// has since begun a later life, the replica is never created, and the change can be undone.
 raft::Change with_life(NodeShard& home, raft::Change change) {
     const auto life = [&home](NodeId node) {
         return life_of(node == home.context().identity.node ? home.context().identity.incarnation
@@ -88,8 +88,8 @@ port::Task<Result<void>> change_here(NodeShard& home, GroupId group, raft::Chang
                            "the change continues, but this node left the group or is stopping");
         const raft::Status s = replica->status().raft;
         if (settled(s) && is_done(change, s.membership)) co_return Result<void>{};
-        // Behind its place in the log, and nothing under way: another leader's log had no room, or
-        // somebody wanted the contrary.
+        // The change's log index is applied, but the membership differs. Either a new leader
+        // overwrote the entry, or a later change reversed it.
         if (settled(s) && s.applied >= accepted->index)
             co_return fail(
                 Errc::Unavailable,

@@ -12,7 +12,7 @@ namespace {
 constexpr Duration kLocateInterval = milliseconds(500);
 constexpr Duration kLocateAnswerTime = seconds(1);
 constexpr size_t kLocatedHostMax = 255;
-constexpr size_t kHearsayMax = 4;  // addresses of one node
+constexpr size_t kHearsayMax = 4;  // the most second-hand addresses kept per node
 
 port::Address read_located(wire::Reader& in) {
     port::Address address{in.bytes().str(), in.u16()};
@@ -77,7 +77,7 @@ Result<Bytes> Locator::answer(const Bytes& payload) {
     return encode(own());
 }
 
-// An old copy of a directory must not draw the calls away from a node that is connected.
+// A node started on an old copy of a directory must not divert calls from the connected node.
 void Locator::note(const Whereabouts& said) {
     const CataloguePtr known = access_.catalogue();
     const catalogue::Member* member = known->find(said.node);
@@ -98,7 +98,7 @@ void Locator::note(const Whereabouts& said) {
             });
 }
 
-// A cluster in which no address has changed asks nothing, even while a node is down.
+// The result is empty if no address in the cluster has changed, even while a node is down.
 std::set<port::Address> Locator::addresses_to_ask() const {
     const CataloguePtr known = access_.catalogue();
     const port::Address& here = access_.options().peer_address;
@@ -115,7 +115,7 @@ std::set<port::Address> Locator::addresses_to_ask() const {
         if (moved || peers.any_moved()) addresses.insert(address_of(member.peer));
         if (const auto heard = hearsay_.find(member.node); heard != hearsay_.end())
             addresses.insert(heard->second.begin(), heard->second.end());
-        // A node that has moved and is connected may know where this one is.
+        // A connected node that has moved may know the address of the missing member.
         for (const catalogue::Member& other : known->nodes)
             if (peers.locate(other) != address_of(other.peer))
                 addresses.insert(peers.locate(other));

@@ -12,7 +12,7 @@ namespace {
 
 constexpr Duration kPlaceAnswerTime = seconds(1);
 
-// Majorities of two different address books need not meet, so the catalogue decides as well.
+// Majorities of two different member lists may not overlap, so the catalogue also checks the life.
 Result<catalogue::Catalogue> with_new_life(const catalogue::Catalogue& now,
                                            const JoinRequest& request, uint64_t life) {
     catalogue::Member member = TRY(member_named(now, request.replace));
@@ -27,7 +27,7 @@ Result<catalogue::Catalogue> with_new_life(const catalogue::Catalogue& now,
 
 }  // namespace
 
-// A machine that lost its power seems connected for some seconds, so the caller has to ask again.
+// A machine that lost power looks connected for a few seconds, so the caller must retry.
 port::Task<Result<void>> Replacer::expect_gone(NodeId node) {
     const Contact contact = contact_with(co_await access_.status(), node);
     if (!contact.connected && !contact.through) co_return Result<void>{};
@@ -48,8 +48,8 @@ port::Task<Result<Bytes>> Replacer::answer_seen(Bytes payload) {
     co_return out.take();
 }
 
-// Returns the highest start of `node` that any node has seen. A majority has to answer, and none of
-// those nodes may be connected to `node`.
+// Returns the highest incarnation of `node` that any node has seen. A majority must answer, and
+// none of those nodes may be connected to `node`.
 port::Task<Result<Incarnation>> Replacer::last_start_of(NodeId node) {
     const auto members = access_.catalogue()->nodes;
     Incarnation last;
@@ -71,7 +71,7 @@ port::Task<Result<Incarnation>> Replacer::last_start_of(NodeId node) {
     co_return last;
 }
 
-// Each life belongs to one directory. If two directories ask for it, only the first is noted.
+// Each life of a node belongs to one directory. If two directories ask for it, the first wins.
 port::Task<Result<void>> Replacer::note_place(NodeId node, Offer offer) {
     if (access_.closing()) co_return fail(Errc::Unavailable, "this node is stopping");
     const bool again = offers_[node] == offer && store_.last_start(node) == offer.before;
@@ -98,8 +98,8 @@ port::Task<Result<Bytes>> Replacer::answer_place(Bytes payload) {
     co_return Bytes();
 }
 
-// Any two majorities overlap, so no life is given twice, even if some nodes are down. Each node
-// that has the note refuses the lost directory permanently.
+// Any two majorities overlap, so no life is granted twice, even if some nodes are down. Each node
+// that has recorded the offer refuses the lost directory permanently.
 port::Task<Result<void>> Replacer::note_at_majority(NodeId node, Offer offer) {
     CO_TRY(co_await note_place(node, offer));
     const auto members = access_.catalogue()->nodes;
@@ -135,10 +135,10 @@ port::Task<Result<Joined>> Replacer::give_place(JoinRequest request) {
                            place->peer.describe() +
                            " (--host, --peer-port), or without --replace as a new node.");
     const auto said = CO_TRY(co_await last_start_of(node));
-    // Then no group counts on what the lost directory promised, and its old votes decide nothing.
+    // Remove the lost directory's replicas first, so that no group relies on its data or its votes.
     CO_TRY(co_await roster_.vacate(node));
     const Incarnation last = std::max({said, store_.last_start(node), before_life(place->life)});
-    // A directory that asks again, because too few took note, gets what it was offered before.
+    // A directory that retries, because too few nodes recorded the offer, gets the same offer.
     const bool again = offers_[node] == Offer{last, request.nonce};
     if (!again && life_of(last) == kLivesMax)
         co_return fail(Errc::Conflict, "the place of " + name +

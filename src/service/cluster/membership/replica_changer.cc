@@ -6,19 +6,19 @@
 namespace asterias::node {
 namespace {
 
-// How long a leader is looked for, and how long an order may take to be done before its answer is
-// that it goes on. A transfer is done or given up within a few election timeouts.
+// Timeouts for finding a leader, and for a change to finish before the reply says that it is still
+// in progress. A leadership transfer finishes or is abandoned within a few election timeouts.
 constexpr Duration kSearch = seconds(12);
 constexpr Duration kSearchToLook = seconds(4);
 constexpr Duration kPause = milliseconds(100);
 constexpr Duration kAnswerSoon = milliseconds(500);
 constexpr Duration kTransferTime = seconds(4);
 constexpr Duration kCallTime = seconds(6);
-// A machine that lost its power may pass for connected for as long as nothing is sent to it: there
-// has to be time to ask the others.
+// This timeout is short so that there is time left to ask other nodes. A machine that lost power
+// can look connected until something is sent to it.
 constexpr Duration kCallTimeToLook = seconds(1);
 
-// The order had no effect on that node, so another node may be asked.
+// Returns true if the request had no effect on the node, so that another node may be asked.
 bool ask_elsewhere(const Error& error) {
     return error.code == Errc::Unavailable || error.code == Errc::NotFound;
 }
@@ -90,7 +90,7 @@ port::Task<Result<Bytes>> ReplicaChanger::run_here(ReplicaChange change) {
     access_.shard().timers().cancel(timer);
     if (!work->result || *work->result)
         co_return Bytes::copy(to_json(admin::Progress{work->result.has_value(), warning}).text());
-    // A refusal by the core is final. After a loss of the leadership, the order may be repeated.
+    // A refusal by Raft is final. After a loss of leadership, the request may be retried.
     const Error& why = work->result->error();
     if (why.code == Errc::InvalidArgument) co_return fail(Errc::Conflict, why.context);
     if (why.code == Errc::Conflict) co_return fail(Errc::Unavailable, why.context);
@@ -139,7 +139,7 @@ port::Task<Result<Bytes>> ReplicaChanger::carry(ReplicaChange change) {
 }
 
 // The keyspace is pinned first, so that the balancer does not undo the change. If the system group
-// has no leader, no balancer works either, and the order goes ahead.
+// has no leader, no balancer is running either, so the change proceeds without the pin.
 port::Task<Result<Bytes>> ReplicaChanger::pin_and_carry(ReplicaChange change) {
     const auto group = CO_TRY(access_.group_named(change.keyspace));
     const auto pin = [&](bool pinned) {
@@ -175,7 +175,7 @@ port::Task<Result<admin::GroupMembers>> ReplicaChanger::members(std::string keys
     co_return admin::from_text<admin::GroupMembers>(answer.view());
 }
 
-// All groups are asked at once, so that those without a leader cost the time of one.
+// All groups are asked in parallel, so that several leaderless groups cost only one timeout.
 port::Task<admin::ReplicaList> ReplicaChanger::list() {
     const CataloguePtr known = access_.catalogue();
     const auto groups = groups_of(*known);

@@ -1,5 +1,5 @@
 // service/cluster/membership/replica_changer.h: lists and changes the replicas of a keyspace for an
-// operator. Any node takes a request, and carries it to the node that leads the group.
+// operator. Any node accepts a request, and forwards it to the leader of the group.
 // Threading: shard 0.
 #pragma once
 
@@ -11,18 +11,18 @@ namespace asterias::node {
 
 class ReplicaChanger {
 public:
-    // The referenced objects outlive this one.
+    // The referenced objects must outlive this object.
     ReplicaChanger(ClusterAccess& access, Surveyor& surveyor, Log log)
         : access_(access), surveyor_(surveyor), log_(log) {}
 
-    // Requires: `change` is no List. Errors: InvalidArgument, NotFound (keyspace), Conflict
-    // (refused, with the way out), Unavailable and Limit (certainly not done; a later attempt may
-    // succeed), Timeout and Closed (the change may continue).
+    // Requires: `change` is not a List. Errors: InvalidArgument, NotFound (keyspace), Conflict
+    // (refused, with advice), Unavailable and Limit (certainly not done; a retry may succeed),
+    // Timeout and Closed (the change may continue).
     port::Task<Result<admin::Progress>> apply(ReplicaChange change);
     // Errors: NotFound, Unavailable.
     port::Task<Result<admin::GroupMembers>> members(std::string keyspace);
     port::Task<admin::ReplicaList> list();
-    // The call `replica`.
+    // Handles the call `replica` from another node.
     port::Task<Result<Bytes>> answer(Bytes payload);
 
 private:

@@ -21,7 +21,7 @@ bool all_led(const ClusterView& seen) {
     return std::ranges::all_of(seen.view.groups, [](const auto& g) { return bool(g.leader); });
 }
 
-// A group that is holding an election is no reason to refuse an order.
+// Waits for elections to finish, so that a brief election does not make a request fail.
 port::Task<ClusterView> survey_with_leaders(ClusterAccess& access, Surveyor& surveyor) {
     const Instant deadline = access.now() + kElection;
     while (true) {
@@ -85,7 +85,7 @@ port::Task<Result<void>> Roster::drain(NodeChange order, const ClusterView& seen
     co_return stored;
 }
 
-// A copy that is half made is given up. If that fails, it is finished, which does no harm.
+// Cancels a drain, and removes half-built replicas. One that cannot be removed just completes.
 port::Task<Result<void>> Roster::cancel(NodeId node) {
     const auto stored = co_await store(
         [node](const Catalogue& now) { return with(now, node, NodeState::Active, false); });
@@ -161,7 +161,7 @@ port::Task<Result<void>> Roster::vacate(NodeId node) {
                                "the leader of " + g.name + " still hears node " + to_string(node));
     }
     if (is_empty(seen.view, node)) co_return Result<void>{};
-    // Without the balancer or a repair, no copies would be made in their place.
+    // Without the balancer or a repair, nothing would rebuild the removed replicas.
     const bool refills = options_.repairs() || ledger_of(*seen.catalogue).open_renewal(node);
     if (!held.empty() && (!refills || !check_changeable(*seen.catalogue)))
         co_return fail(Errc::Conflict,
@@ -179,7 +179,7 @@ port::Task<Result<void>> Roster::vacate(NodeId node) {
     co_return fail(Errc::Unavailable, "the replicas of the lost directory are being removed");
 }
 
-// Before `upgrade finalize` only the only node of a cluster changes its own address.
+// Before `upgrade finalize`, a node updates its own peer address only in a single-node cluster.
 Result<Catalogue> Roster::with_own_entry(const Catalogue& now) const {
     const catalogue::Member* entry = now.find(own_.node);
     if (!entry || !check_changeable(now) || entry->life > own_.life) return now;
@@ -190,7 +190,7 @@ Result<Catalogue> Roster::with_own_entry(const Catalogue& now) const {
     member.zone = own_.zone;
     member.life = own_.life;
     if (member == *entry) return now;
-    // The node listens there, even if another one that has moved as well is still listed there.
+    // This node takes the address even if the catalogue still lists another moved node there.
     Catalogue moved = now;
     std::ranges::find(moved.nodes, own_.node, &catalogue::Member::node)->peer = member.peer;
     return with(moved, member);

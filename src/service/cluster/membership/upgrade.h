@@ -1,5 +1,5 @@
-// service/cluster/membership/upgrade.h: the format version of the cluster (core/store/level.h).
-// Leaders follow the catalogue, so a version holds from the moment at which it is committed.
+// service/cluster/membership/upgrade.h: the cluster's format version (core/store/level.h).
+// Leaders follow the catalogue, so a version takes effect as soon as it is committed there.
 // Threading: shard 0.
 #pragma once
 
@@ -8,9 +8,9 @@
 
 namespace asterias::node {
 
-// Asks every node which version it knows. With `finalize`, releases the newest one if all nodes
-// know it. `access` outlives the task. Errors: Conflict (a node is not that far), Unavailable,
-// Closed.
+// Asks every node which format version it supports. With `finalize`, enables the newest version if
+// all nodes support it. `access` must outlive the task. Errors: Conflict (a node is too old),
+// Unavailable, Closed.
 port::Task<Result<admin::FormatVersions>> upgrade(ClusterAccess& access, bool finalize, Log log);
 
 // Fails with Conflict if a node has joined, or replaced a lost one, since the nodes `asked` were

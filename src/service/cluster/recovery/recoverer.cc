@@ -18,7 +18,7 @@ using catalogue::Catalogue;
 using recovery::Holdings;
 
 constexpr Duration kHoldingsAnswerTime = seconds(2);
-constexpr Duration kCensusTime = seconds(12);  // longer than a dead connection lasts
+constexpr Duration kCensusTime = seconds(12);  // longer than it takes to detect a dead connection
 constexpr Duration kCensusPause = milliseconds(100);
 
 port::Task<Holdings> add_holdings(Holdings holdings, NodeShard& shard) {
@@ -31,7 +31,7 @@ port::Task<Holdings> add_holdings(Holdings holdings, NodeShard& shard) {
     co_return holdings;
 }
 
-// Only the ledger knows of a copy that differs from the others.
+// Marks replicas that differ from their peers as damaged. Only the repair ledger records them.
 void mark_faulty(const Ledger& ledger, Holdings& holder) {
     for (recovery::Copy& copy : holder.copies) {
         const Doubt* doubt = ledger.doubt_about(copy.group);
@@ -41,7 +41,8 @@ void mark_faulty(const Ledger& ledger, Holdings& holder) {
     }
 }
 
-// A move that only copies holds up no client, and a retired partition stays as long as its history.
+// Counts only moves that block clients. Background copying blocks none, and a retired partition
+// remains for as long as its history is kept.
 bool has_keys_on_their_way(const Catalogue& known) {
     return std::ranges::any_of(known.keyspaces, [](const catalogue::Keyspace& k) {
         return k.state != catalogue::State::Serving || k.tenure == catalogue::Tenure::Taking ||
@@ -49,7 +50,7 @@ bool has_keys_on_their_way(const Catalogue& known) {
     });
 }
 
-// Why no plan can be made of these answers yet, or nothing.
+// Returns the reason why no recovery can be planned from these replies yet, or an empty string.
 std::string unrest_of(const Catalogue& known, const std::vector<Holdings>& survivors) {
     for (const Holdings& holder : survivors) {
         const std::string name = "node " + to_string(holder.node);
@@ -66,7 +67,7 @@ std::string unrest_of(const Catalogue& known, const std::vector<Holdings>& survi
     return {};
 }
 
-// Whether a group that a recovery has founded still lacks a leader.
+// Returns true if a group that a recovery has recreated still lacks a leader.
 bool is_under_way(const Catalogue& known, const std::vector<Holdings>& survivors) {
     return std::ranges::any_of(recovery::record_of(known).seeds, [&](const recovery::Seed& seed) {
         if (seed.group != kSystemGroup && !known.of(seed.group)) return false;
@@ -77,7 +78,7 @@ bool is_under_way(const Catalogue& known, const std::vector<Holdings>& survivors
     });
 }
 
-// A node that an earlier run has removed may be named again.
+// The operator may name a node that an earlier recovery has already removed.
 Result<void> check_names(const RecoveryOrder& order, const Catalogue& known,
                          const recovery::Plan& plan) {
     for (const NodeId node : order.stopped) {
@@ -121,7 +122,7 @@ port::Task<Result<Bytes>> Recoverer::answer() {
                       life_of(identity.incarnation), access_.catalogue()->generation};
     if (access_.options().knows < kv::Level::Sections)
         co_return fail(Errc::Unsupported, "this version cannot recover a cluster");
-    // Group i lives on shard i.
+    // The home of group i is shard i, so this loop visits every shard.
     for (size_t i = 0; i < access_.shards().size() && !access_.closing(); ++i) {
         ShardWork<Holdings> work = std::bind_front(add_holdings, std::move(holdings));
         holdings = co_await on_home_shard(access_.first(), GroupId(i), std::move(work));

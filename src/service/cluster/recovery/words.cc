@@ -10,7 +10,7 @@ namespace {
 
 using recovery::Fate;
 
-constexpr int kLogicalTimeBits = 12;  // of a HybridTime
+constexpr int kLogicalTimeBits = 12;  // the low bits of a HybridTime that hold its counter
 
 WallTime wall_time_of(HybridTime time) {
     return WallTime{static_cast<int64_t>(time.value >> kLogicalTimeBits)};
@@ -63,7 +63,7 @@ admin::Recovery::Keyspace describe_fate(const Fate& fate, WallTime now) {
     return told;
 }
 
-// The own group of a ring has no keys. The copies of the survivors stay as they are.
+// Describes the recovery of a ring. Its own group has no keys, and surviving replicas are kept.
 void describe_ring(const catalogue::Catalogue& next, const catalogue::Keyspace& k,
                    admin::Recovery::Keyspace& told) {
     const auto is_gone = [&next](const catalogue::RingCopy& copy) { return is_lost(next, copy); };

@@ -14,8 +14,8 @@ constexpr uint64_t kSliceBytesLeast = 16 * 1024;
 constexpr Duration kLookTime = seconds(1), kFreezeTime = milliseconds(2500);
 constexpr Duration kPaceLook = seconds(1);
 constexpr Duration kReadTime = seconds(60);
-constexpr int kFailuresMax = 3;   // of a copy in one slice, before the others go on without it
-constexpr int kAttemptsMax = 40;  // for one slice
+constexpr int kFailuresMax = 3;   // failures per slice before a replica is left out
+constexpr int kAttemptsMax = 40;  // attempts per slice
 constexpr Duration kAttemptPause = milliseconds(250);
 
 Duration time_for(ScrubRequest::Step step) {
@@ -43,7 +43,7 @@ void take_health(ComparedCopy& copy, const ScrubReply& reply) {
     copy.why = short_reason(reply.why);
 }
 
-// Returns the first error of a copy that is still needed.
+// Counts failures, and leaves out replicas with too many. Returns the first error of the others.
 Result<void> count_failures(Comparison& comparison,
                             const std::map<NodeId, Result<ScrubReply>>& replies,
                             std::map<NodeId, int>& failures) {
@@ -93,7 +93,7 @@ port::Task<Result<Comparison>> Comparer::compare(GroupId group, ComparePlan plan
     const Replies looks = co_await ask(found, asked, request);
     for (const auto& [node, reply] : looks)
         if (!reply && !(reply.error().code == Errc::Timeout && found.on(node)->is_read() &&
-                        members.on(node.value)->heard == true))  // it is busy, and asked again
+                        members.on(node.value)->heard == true))  // it is only busy, so ask again
             leave_out(*found.on(node), reply.error());
     while (!plan.needs_quorum || found.check_quorum()) {
         const Instant began = access_.now();
@@ -143,7 +143,7 @@ port::Task<Result<Digests>> Comparer::agreed_digests(Comparison& comparison, Scr
             continue;
         }
         trouble = digests.error().context;
-        // Copies that are still held go on. The pause is drawn, because two comparisons may meet.
+        // Release held replicas. The pause is random, because two comparisons may be colliding.
         request.step = ScrubRequest::Step::Release;
         co_await ask(comparison,
                      nodes_where(comparison,
@@ -168,8 +168,8 @@ port::Task<Result<void>> Comparer::follow_leader(Comparison& comparison) {
     co_return Result<void>{};
 }
 
-// The followers stop first. The leader is ahead of them or soon will be, so all can reach the
-// position at which it takes its view.
+// The followers pause first. The leader is ahead of them or soon will be, so all replicas can reach
+// the log position at which the leader takes its snapshot.
 port::Task<Result<Digests>> Comparer::take_digests(Comparison& comparison, ScrubRequest request,
                                                    std::map<NodeId, int>& failures) {
     const NodeId leader = comparison.leader;

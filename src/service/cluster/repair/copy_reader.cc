@@ -10,7 +10,7 @@ namespace {
 using ScrubStep = ScrubRequest::Step;
 using CopyHealth = ScrubReply::Health;
 
-// For a copy to apply the entries up to a log position.
+// How long a replica may take to apply the entries up to a log position.
 constexpr Duration kReachTime = seconds(2);
 constexpr Duration kFirstLook = microseconds(200), kLastLook = milliseconds(10);
 
@@ -21,7 +21,7 @@ struct Stop {
 
 ScrubReply damaged_copy(std::string_view why) { return {CopyHealth::Damaged, short_reason(why)}; }
 
-// Errors: Unavailable, unless this node holds that replica.
+// Errors: Unavailable if this node does not hold the requested replica.
 Result<ScrubReply> health_of(NodeShard& home, const ScrubRequest& request) {
     const Error elsewhere{Errc::Unavailable, "the node does not hold this replica"};
     if (home.context().closing || home.replicas().changing(request.group))
@@ -43,7 +43,7 @@ port::Task<Result<Stop>> stop_at_position(NodeShard& home, ScrubRequest request)
     std::optional<LogIndex> at;
     for (Backoff backoff(kFirstLook, kLastLook);;) {
         auto health = CO_TRY(health_of(home, request));
-        // A damaged leader still names the position for the others.
+        // A damaged leader still chooses the log position at which the other replicas compare.
         const bool names_position = request.step == ScrubStep::Freeze;
         replica::Replica* const copy = home.replicas().find(request.group);
         if (request.step == ScrubStep::Look || !copy || copy->status().stopped ||
@@ -81,7 +81,7 @@ bool mark_damaged(NodeShard& home, const ScrubRequest& request, const Error& dam
     return health && copy;
 }
 
-// A false alarm costs a good copy, so the view itself has to say where it stands.
+// A false mismatch would discard a good replica, so the snapshot's own log position is checked.
 Result<replica::Digest> digest_at(port::EngineSnapshot& view, const ScrubRequest& request) {
     const auto stored = TRY(view.get(replica::applied_key(request.group).view()));
     const auto applied = stored ? replica::decode_applied(*stored) : replica::Applied{};
@@ -96,7 +96,7 @@ void append_hex(std::string& out, const Bytes& bytes) {
         out.append({"0123456789ABCDEF"[byte >> 4], "0123456789ABCDEF"[byte & 15]});
 }
 
-// One line for each record, as RocksDB's `ldb dump --hex` writes it.
+// Writes one line per record, in the format of RocksDB's `ldb dump --hex`.
 Result<Bytes> slice_as_text(port::EngineSnapshot& view, const ScrubRequest& request) {
     std::string text;
     TRY(replica::digest_of(view, request.group, request.slice, [&text](const auto& record) {

@@ -36,7 +36,7 @@ const Doubt* Ledger::doubt_about(GroupId group) const {
 
 Result<void> Ledger::add(Repair repair) {
     if (repair.life) {
-        // Copies that an earlier directory did not get back yet are still owed.
+        // Carry over the replicas that an unfinished earlier renewal of this node was to rebuild.
         if (const Repair* earlier = open_renewal(repair.node))
             for (const FaultyCopy& copy : earlier->copies)
                 if (!std::ranges::count(repair.copies, copy.group, &FaultyCopy::group))
@@ -93,7 +93,7 @@ void Ledger::prune(const catalogue::Catalogue& catalogue, WallTime now) {
         if (!member || (!r.life && r.copies.empty())) return true;
         const bool old = age_of(r.at_ms, now) > kRepairRemembered;
         if (r.done) return finished-- > kLedgerEntriesMax || old;
-        return old && r.life == member->life;  // the node never asked for its place
+        return old && r.life == member->life;  // the node never began its renewal
     });
 }
 
@@ -116,7 +116,7 @@ Result<void> check_repairable(const catalogue::Catalogue& catalogue) {
 }
 
 Duration age_of(int64_t at_ms, WallTime now) {
-    constexpr int64_t kYearsMs = int64_t{100} * 365 * 24 * 3'600'000;  // a Duration holds them
+    constexpr int64_t kYearsMs = int64_t{100} * 365 * 24 * 3'600'000;  // fits into a Duration
     const int64_t here = now.millis();
     return milliseconds(std::abs(here - std::clamp(at_ms, here - kYearsMs, here + kYearsMs)));
 }

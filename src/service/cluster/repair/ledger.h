@@ -1,6 +1,6 @@
-// service/cluster/repair/ledger.h: what the cluster remembers about repairs and the scrub, in the
-// section Scrub of the catalogue (docs/internals/formats/repair.md). A repair is stored before it
-// begins, so any leader of the system group can finish it. Threading: values.
+// service/cluster/repair/ledger.h: the cluster's record of repairs and of the scrub, in the
+// catalogue section Scrub (docs/internals/formats/repair.md). A repair is stored before it begins,
+// so any leader of the system group can finish it. Threading: values.
 #pragma once
 
 #include "base/time.h"
@@ -17,16 +17,16 @@ struct FaultyCopy {
     GroupId group;
     ReplicaId replica;
     bool witness = false;
-    uint64_t voters = 0;             // that the group has after the repair
+    uint64_t voters = 0;             // the number of voters after the repair
     std::vector<ReplicaId> sound{};  // the voters that were found healthy
     JSON_FIELDS(group, replica, witness, voters, sound)
     bool operator==(const FaultyCopy&) const = default;
 };
 
-// One copy on `node` is made anew, or its whole directory.
+// The rebuild of one replica on `node`, or of the node's whole directory (a renewal).
 struct Repair {
     NodeId node;
-    std::optional<uint64_t> life{};  // of a damaged directory
+    std::optional<uint64_t> life{};  // in a renewal, the life of the damaged directory
     int64_t at_ms = 0;
     std::string why{};
     std::vector<FaultyCopy> copies{};
@@ -39,8 +39,8 @@ struct Repair {
     }
 };
 
-// A fault that was found and is not being repaired. It ends with a comparison that finds nothing,
-// or when one of `replicas` leaves the group.
+// A fault that was found and is not being repaired. It is cleared when a comparison finds no
+// difference, or when one of `replicas` leaves the group.
 struct Doubt {
     GroupId group;
     NodeId node;
@@ -58,32 +58,32 @@ struct Ledger {
     JSON_FIELDS(scrubbed_ms, resume_at, repairs, doubts)
     bool operator==(const Ledger&) const = default;
 
-    // These return nullptr if there is none.
+    // These three return nullptr if no entry matches.
     const Repair* open_repair(GroupId group, NodeId node) const;
     const Repair* open_renewal(NodeId node) const;
     const Doubt* doubt_about(GroupId group) const;
 
-    // A repair of the same replica is not added twice, and one of an earlier replica or directory
-    // ends. Errors: Limit (kRepairsInADayMax).
+    // Adds a repair unless the same replica already has one. An open repair of an earlier replica
+    // or directory is ended. Errors: Limit (kRepairsInADayMax).
     Result<void> add(Repair repair);
     void finish(const Repair& repair);
-    // Replaces the doubt about the same group.
+    // Adds the doubt, replacing any earlier doubt about the same group.
     void add(Doubt doubt);
     void clear_doubt(GroupId group);
-    // Drops what is old, or concerns a node or a group that is gone.
+    // Drops old entries, and entries about nodes or groups that no longer exist.
     void prune(const catalogue::Catalogue& catalogue, WallTime now);
 };
 
 Ledger ledger_of(const catalogue::Catalogue& catalogue);
-// The same generation if nothing has changed. Errors: those of with_section().
+// The generation stays the same if the ledger is unchanged. Errors: those of with_section().
 Result<catalogue::Catalogue> with_ledger(const catalogue::Catalogue& catalogue,
                                          const Ledger& ledger);
-// Errors: Conflict, before `asterias upgrade finalize`.
+// Errors: Conflict if the cluster still needs `asterias upgrade finalize`.
 Result<void> check_repairable(const catalogue::Catalogue& catalogue);
 
-// A time in the future counts like one in the past, because the clock that gave it was wrong.
+// Returns the absolute distance from `now`, because a future time came from a wrong clock.
 Duration age_of(int64_t at_ms, WallTime now);
-// The first line of a text from an engine or another node, fit to be stored and shown.
+// Shortens an error from an engine or another node to one line that is safe to store and show.
 std::string short_reason(std::string_view text);
 
 }  // namespace asterias::node

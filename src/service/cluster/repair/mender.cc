@@ -54,7 +54,7 @@ port::Task<> Mender::run() {
     }
 }
 
-// False if all repairs wait for nodes that are down.
+// Returns false if all repairs are waiting for nodes that are down.
 port::Task<bool> Mender::round(Ledger ledger) {
     const ClusterView seen = co_await surveyor_.survey();
     std::set<GroupId> busy;
@@ -64,7 +64,7 @@ port::Task<bool> Mender::round(Ledger ledger) {
         if (repair.done || !node || access_.closing()) continue;
         if (node->active && !node->up()) continue;
         at_work = true;
-        Next step = Next::GiveUp;  // the balancer takes the copies of a node that leaves
+        Next step = Next::GiveUp;  // the balancer moves the replicas of a leaving node
         if (node->active && repair.life)
             step = co_await refill_directory(seen, repair);
         else if (node->active && !repair.copies.empty())
@@ -83,7 +83,7 @@ port::Task<bool> Mender::round(Ledger ledger) {
     co_return at_work;
 }
 
-// The survey comes before the list of members. If they change in between, the order is refused.
+// The survey predates the member list, so a membership change in between gets the request refused.
 port::Task<Next> Mender::mend_copy(const ClusterView& seen, Repair repair) {
     const FaultyCopy& copy = repair.copies[0];
     const placement::Group* group = group_in(seen, copy.group);
@@ -93,7 +93,7 @@ port::Task<Next> Mender::mend_copy(const ClusterView& seen, Repair repair) {
     if (!members) co_return Next::Wait;
     const RepairStep step = next_step(copy, repair.node, *members);
     const auto* held = members->on(repair.node.value);
-    // With the setting off, a copy that is already removed is still made anew.
+    // With repairs turned off, a replica that has already been removed is still rebuilt.
     if (!options_.repairs() && held && held->replica == copy.replica.value) co_return Next::GiveUp;
     ReplicaChange order{.keyspace = group->name, .node = repair.node, .from = {}};
     if (step.kind == Next::Transfer) {
@@ -112,8 +112,8 @@ port::Task<Next> Mender::mend_copy(const ClusterView& seen, Repair repair) {
     co_return step.kind;
 }
 
-// The old copies left their groups before the new directory got its place. The balancer may add
-// copies, too, but not to a keyspace that was placed by hand, and not while it is off.
+// The old replicas left their groups before the new directory replaced the damaged one. The
+// balancer may add replicas too, but not to a manually placed keyspace, and not while it is off.
 port::Task<Next> Mender::refill_directory(const ClusterView& seen, Repair repair) {
     if (seen.catalogue->find(repair.node)->life <= *repair.life) co_return Next::Wait;
     if (std::ranges::count(seen.view.groups, repair.node, &placement::Group::learner))
@@ -143,7 +143,7 @@ port::Task<> Mender::give(const ClusterView& seen, GroupId group, ReplicaChange 
     if (!answer) co_await access_.pause(kMenderAtWork * 4);
 }
 
-// Drops the doubts about copies that an operator has removed, and what else is outdated.
+// Drops the doubts about replicas that an operator has removed, and other outdated entries.
 port::Task<> Mender::review(Ledger ledger) {
     std::vector<Doubt> settled;
     for (const Doubt& doubt : ledger.doubts) {

@@ -15,7 +15,7 @@ constexpr Duration kRenewalPause = milliseconds(200);
 constexpr Duration kApprovalAnswerTime = seconds(2), kPlaceTime = seconds(15);
 
 struct Decision {
-    uint64_t nonce = 0;  // of the new identity
+    uint64_t nonce = 0;  // the nonce of the node's new identity
     std::string folder, why;
     JSON_FIELDS(nonce, folder, why)
 };
@@ -95,7 +95,7 @@ private:
         co_return co_await decide_renewal(access_.shard(), options_.directory, damage_);
     }
 
-    // Some copies may have left their groups already, so this waits without an end, like a join.
+    // Waits without a deadline, like a join, because some replicas may already have left groups.
     port::Task<Result<Joined>> take_place(Decision decision) {
         const JoinRequest request{decision.nonce, options_.peer_address, options_.door_address,
                                   store_.get().node, options_.zone};
@@ -111,7 +111,7 @@ private:
         co_return joined;
     }
 
-    // Stays with a node that works on the answer, and otherwise asks one after another.
+    // Asks the other nodes in turn, but keeps asking the same node while it works on the request.
     port::Task<Result<Bytes>> ask(Bytes join, std::optional<Instant> deadline) {
         const Identity& own = store_.get();
         auto others = catalogue_in(own).value().nodes;
@@ -149,7 +149,7 @@ private:
         for (const std::string& each : names)
             if (holds_state(each))
                 CO_TRY(co_await disk_.rename(path_of(each), folder + "/" + each));
-        // With its identity the folder is a whole directory, which the other nodes refuse.
+        // With an identity file, the folder is a complete directory, which other nodes will refuse.
         CO_TRY(co_await store_identity(disk_, folder, store_.get()));
         co_return co_await disk_.sync_directory(options_.directory);
     }
