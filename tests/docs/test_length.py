@@ -16,6 +16,7 @@ NOT_FOR_USERS = ("docs/internals/", "docs/next.md")
 GENERATED = {
     "docs/reference/configuration.md": r".*",  # asterias config --markdown
     "docs/reference/metrics.md": r"^\|[^\n]*",  # tests/_metrics_page.py
+    "docs/reference/options.md": r"<!-- The rest of this page is generated.*",  # test_facet_all
     "docs/reference/redis.md": r"<!-- The rest of this page is generated.*",  # test_proto_resp
     "docs/performance.md": r"<!-- (?:rows|machine).*?<!-- end -->",  # ./dev bench --write
 }

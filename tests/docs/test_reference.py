@@ -1,11 +1,11 @@
-"""metrics.md and limits.md of docs/reference, and openapi.json, agree with the program."""
+"""metrics.md and limits.md of docs/reference, and /v1/openapi.json, agree with the program."""
 import functools
 import json
 import re
 
 import jsonschema
 import pytest
-from _cluster import ROOT
+from _cluster import ROOT, fetch
 from _http import Http
 from _limits_page import LIMITS, page_of_limits
 from _metrics_page import METRICS, node_with_every_metric, updated_page
@@ -13,11 +13,10 @@ from _surface import fields
 
 pytestmark = pytest.mark.together
 
-OPENAPI = json.loads((ROOT / "src/edge/http/openapi.json").read_text())
 # An agent is not a node, and prints its own metrics.
 REGISTERED = re.compile(r'\b(?:counter|gauge|histogram)\(\s*"(asterias_(?!agent_)\w+)"')
 ROUTE = re.compile(r'"(/[\w/.]*\w)", "(?:GET|POST)')
-OPERATOR_ROUTE = re.compile(r"^ +ROW\((\w+)\)", re.M)
+TABLE_ROUTE = re.compile(r'\{"(/v1/[\w/]+)"')
 LIMIT = re.compile(r"(?<![\w-])(?:[a-z]+\d?-)+(?:max|timeout)(?![\w-])")
 # These words of AMQP, of HTTP and of files only look like names of limits.
 NO_LIMITS = {"frame-max", "x-consumer-timeout", "asterias-timeout", "backoff-max"}
@@ -27,6 +26,11 @@ NO_LIMITS = {"frame-max", "x-consumer-timeout", "asterias-timeout", "backoff-max
 def node():
     with node_with_every_metric() as running:
         yield running
+
+
+@pytest.fixture(scope="module")
+def openapi(node):
+    return json.loads(fetch(node.http, "/v1/openapi.json"))
 
 
 @functools.cache
@@ -50,49 +54,48 @@ def test_the_page_of_metrics_has_every_metric_that_the_code_registers():
     assert [name for name in in_sources(REGISTERED) if f"| `{name}` |" not in page] == []
 
 
-def examples():
+def examples(openapi):
     """Yields (operation, request, status). A request is `METHOD PATH`, and may end with a body."""
-    operations = [each for methods in OPENAPI["paths"].values() for each in methods.values()]
-    for operation in [*operations, OPENAPI]:
+    operations = [each for methods in openapi["paths"].values() for each in methods.values()]
+    for operation in [*operations, openapi]:
         if "x-examples" in operation:
             yield from ((operation, *example) for example in operation["x-examples"].items())
 
 
-def described(schema, path=""):
+def described(schemas, schema, path=""):
     """Yields the paths of the fields of a schema. `path.*` stands for fields of any name."""
     if "$ref" in schema:
-        yield from described(OPENAPI["components"]["schemas"][schema["$ref"].split("/")[-1]], path)
+        yield from described(schemas, schemas[schema["$ref"].split("/")[-1]], path)
     for choice in schema.get("anyOf", []):
-        yield from described(choice, path)
+        yield from described(schemas, choice, path)
     for name, inner in schema.get("properties", {}).items():
         yield f"{path}.{name}"
-        yield from described(inner, f"{path}.{name}")
+        yield from described(schemas, inner, f"{path}.{name}")
     if "items" in schema:
-        yield from described(schema["items"], f"{path}[]")
+        yield from described(schemas, schema["items"], f"{path}[]")
     if schema.get("additionalProperties"):
         yield f"{path}.*"
 
 
-def test_the_examples_of_openapi_get_their_status_and_only_described_fields(node):
+def test_the_examples_of_openapi_get_their_status_and_only_described_fields(node, openapi):
     """The examples are sent in order. One with status 403 lacks the header of commands."""
-    for operation, request, status in examples():
+    for operation, request, status in examples(openapi):
         headers = {} if status == 403 else {"asterias_command": "1"}
         answer = Http(node).ask(*request.split(maxsplit=2), **headers)
         assert answer.status == status, (request, answer.body)
         if status == 200 and answer.body.startswith(b"{"):
             schema = operation["responses"]["200"]["content"]["application/json"]["schema"]
-            found, names = json.loads(answer.body), set(described(schema))
-            whole = {"components": OPENAPI["components"], **schema}
+            found = json.loads(answer.body)
+            names = set(described(openapi["components"]["schemas"], schema))
+            whole = {"components": openapi["components"], **schema}
             jsonschema.Draft202012Validator(whole).validate(found)
             maps = tuple(name.removesuffix("*") for name in names if name.endswith(".*"))
             assert not [one for one in fields(found) - names if not one.startswith(maps)], request
 
 
-def test_openapi_has_an_example_for_every_path_that_the_code_serves():
-    asked = {re.split("[ ?]", request)[1] for _, request, _ in examples()}
-    # The row of an operator command describes its route itself, unless openapi.json does.
-    of_rows = {f"/v1/{name}" for name in in_sources(OPERATOR_ROUTE)} & set(OPENAPI["paths"])
-    assert of_rows and in_sources(ROUTE) | of_rows <= asked
+def test_openapi_has_an_example_for_every_path_that_the_code_serves(openapi):
+    asked = {re.split("[ ?]", request)[1] for _, request, _ in examples(openapi)}
+    assert in_sources(ROUTE) | in_sources(TABLE_ROUTE) <= asked
 
 
 def test_the_page_of_limits_is_the_table_of_the_program():

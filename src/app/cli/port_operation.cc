@@ -1,22 +1,24 @@
 #include "app/cli/port_operation.h"
 
+#include <algorithm>
 #include <cmath>
 
 #include "base/units.h"
+#include "client/console/text.h"
 #include "client/link.h"
 #include "client/options.h"
 
 namespace asterias::app {
 namespace {
 
-// Rewrites `text` as a whole number (a count, bytes or milliseconds), or returns an error text.
-std::string check_port_number(PortArgument::Kind kind, std::string& text) {
-    using enum PortArgument::Kind;
-    std::optional<uint64_t> number;
-    if (kind == Size || (kind == Number && text.find_first_not_of("0123456789") == text.npos))
-        number = units::bytes_of(text);
+// Rewrites a count or a size as a whole number. Returns an error text, or an empty one.
+std::string check_port_number(grammar::Kind kind, std::string& text) {
+    using enum grammar::Kind;
     if (const auto time = cli::seconds_of(text); kind == Time && time >= 0 && time <= 1e9)
-        number = static_cast<uint64_t>(std::llround(*time * 1000));
+        return "";
+    std::optional<uint64_t> number;
+    if (kind == Size || (kind == Count && text.find_first_not_of("0123456789") == text.npos))
+        number = units::bytes_of(text);
     if (!number)
         return std::string(kind == Time   ? "takes a time such as 500ms, 30s or 2h"
                            : kind == Size ? "takes a size such as 64MiB"
@@ -26,41 +28,97 @@ std::string check_port_number(PortArgument::Kind kind, std::string& text) {
     return "";
 }
 
-void add_port_argument(cli::Command& op, const PortArgument& argument, PortOptions& options) {
-    using enum PortArgument::Kind;
-    const PortArgument::Kind kind = argument.kind;
-    const std::string name = argument.name;
-    const std::string names = name == "--count"    ? "--count,--limit"
-                              : name == "--follow" ? "-f,--follow"
-                                                   : name;
-    cli::Option& option = kind == Switch  ? op.option<bool>(names, argument.help)
-                          : kind == Texts ? op.option<cli::Words>(names, argument.help)
-                                          : op.option(names, argument.help);
-    option.required(argument.is_positional() && kind != Body);
-    option.then([&options, name, kind](const std::string& value) {
-        std::vector<std::string>& values = options.given[name];
-        if (kind != Switch) values.push_back(value);
+cli::Option& add_port_option(cli::Command& op, std::string names, grammar::Kind kind, bool repeats,
+                             std::string_view help, PortValues& values) {
+    using enum grammar::Kind;
+    if (names == "--count") names += ",--limit";
+    cli::Option& option = kind == Switch ? op.option<bool>(names, help)
+                          : repeats      ? op.option<cli::Words>(names, help)
+                                         : op.option(names, help);
+    option.then([&values, name = option.names[0], kind](const std::string& value) {
+        values[name].push_back(
+            kind == Time ? std::to_string(std::llround(*cli::seconds_of(value) * 1000)) : value);
     });
-    if (kind == Number || kind == Time || kind == Size)
+    if (kind == Count || kind == Time || kind == Size)
         option.check(std::bind_front(check_port_number, kind))
             .type(kind == Time   ? "TIME"
                   : kind == Size ? "SIZE"
                                  : "N");
+    return option;
+}
+
+Result<> add_words(const grammar::Argument& argument, const std::string& value,
+                   RespClient::Command& words) {
+    if (argument.traits.omits_zero && value == "0") return {};
+    if (argument.is_option()) words.emplace_back(argument.keyword());
+    if (argument.type.kind == grammar::Kind::Pair) {
+        const size_t equals = value.find('=');
+        if (equals == value.npos)
+            return fail(Errc::InvalidArgument,
+                        argument.flag() + " takes NAME=VALUE, not '" + shown(value) + "'");
+        words.insert(words.end(), {value.substr(0, equals), value.substr(equals + 1)});
+    } else if (argument.type.kind != grammar::Kind::Switch) {
+        words.push_back(value);
+    }
+    return {};
 }
 
 }  // namespace
 
-void add_port_operation(cli::Command& parent, const PortOperation& operation,
-                        std::span<const PortArgument> arguments, int (*run)(const PortOptions&)) {
-    const std::string_view command = operation.command;
-    auto& op = parent.add(command.substr(command.find('.') + 1), operation.help, operation.footer);
-    auto& options = op.state<PortOptions>();
-    options.operation = &operation;
-    for (const PortArgument& argument : arguments)
-        if (argument.belongs_to(operation)) add_port_argument(op, argument, options);
-    op.json(options.json);
-    add_node_options(op, options.access);
-    op.run = [&options, run] { return run(options); };
+void add_argument(cli::Command& op, const grammar::Argument& argument, PortValues& values) {
+    using enum grammar::Kind;
+    const grammar::Kind kind = argument.type.kind;
+    std::string help(argument.help);
+    if (kind == Body) help += "; by default, standard input";
+    if (kind == Pair) help += ", as NAME=VALUE (repeatable)";
+    if (kind == Json) help += "; @FILE reads it from a file";
+    if (const auto usual = argument.traits.by_default)
+        help += "; by default, " + std::to_string(*usual) + (kind == Time ? "ms" : "");
+    add_port_option(op, argument.flag(), kind, argument.repeats(), help, values)
+        .required(!argument.is_option() && kind != Body);
+}
+
+void add_arguments(cli::Command& op, const grammar::Command& command, PortValues& values) {
+    for (const grammar::Argument* argument : command.arguments())
+        if (!argument->flag().empty()) add_argument(op, *argument, values);
+}
+
+Result<RespClient::Command> words_of(const grammar::Command& command, const PortValues& values) {
+    RespClient::Command words{std::string(command.spec().name)};
+    for (const grammar::Argument* argument : command.arguments()) {
+        const std::string flag = argument->flag();
+        const auto given = values.find(flag.empty() ? std::string(argument->name) : flag);
+        if (given != values.end())
+            for (const std::string& value : given->second)
+                TRY(add_words(*argument, value, words));
+        else if (!argument->is_option())
+            words.emplace_back();
+    }
+    return words;
+}
+
+PortValues without_empty(PortValues values) {
+    std::erase_if(values, [](const auto& one) { return one.second == cli::Words{""}; });
+    return values;
+}
+
+void add_port_operations(cli::Command& parent, const PortFeature& feature) {
+    for (const PortOperation& operation : feature.operations) {
+        const grammar::Command& command = grammar::find(feature.table, operation.command);
+        const cli::Words path = cli::split(command.cli, ' ');
+        if (path.end()[-2] != parent.name) continue;
+        auto& op = parent.add(path.back(), operation.help, operation.footer);
+        auto& options = op.state<PortOptions>();
+        options.operation = &operation;
+        options.command = &command;
+        add_arguments(op, command, options.given);
+        for (const LocalOption& local : feature.local_options)
+            if (std::ranges::count(local.commands, command.id) > 0)
+                add_port_option(op, local.names, local.kind, false, local.help, options.given);
+        op.json(options.json);
+        add_node_options(op, options.access);
+        op.run = [&options, run = feature.run] { return run(options); };
+    }
 }
 
 Replied checked(Result<resp::Value> reply, Effect effect, const Caller& caller) {

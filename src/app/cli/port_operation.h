@@ -1,5 +1,5 @@
-// app/cli/port_operation.h: describes the CLI operations that send a command to the Redis port, and
-// checks their replies.
+// app/cli/port_operation.h: operations of the command line that are commands of the Redis port.
+// Their arguments and options come from the command table of their feature.
 #pragma once
 
 #include <map>
@@ -9,12 +9,26 @@
 
 #include "client/access.h"
 #include "client/console/version.h"
+#include "facet/parse/grammar.h"
 #include "proto/cli/command.h"
 
 namespace asterias::app {
 
+// The values of the arguments, by their flags. Times are in milliseconds, and sizes in bytes. An
+// operation supplies an argument that has no flag under the name that the table gives it.
+using PortValues = std::map<std::string, std::vector<std::string>>;
+
+// Adds the arguments of `command` that have a flag. `values` outlives `op`.
+void add_arguments(cli::Command& op, const grammar::Command& command, PortValues& values);
+void add_argument(cli::Command& op, const grammar::Argument& argument, PortValues& values);
+// A fixed argument without a value is an empty word. Errors: InvalidArgument.
+Result<RespClient::Command> words_of(const grammar::Command& command, const PortValues& values);
+// Lets an option with an empty value count as not given.
+PortValues without_empty(PortValues values);
+
+// What an operation says to people.
 struct PortOperation {
-    const char* command;  // "exchange.bind" is `asterias queue exchange bind`
+    resp::CommandId command;
     const char* help;
     const char* footer;
     const char* done = "";      // printed after a change; '#' is the count, '%' the name
@@ -22,31 +36,31 @@ struct PortOperation {
     const char* field = "";     // the name of the result in JSON output
 };
 
-struct PortArgument {
-    enum class Kind : uint8_t { Text, Texts, Body, Number, Time, Size, Switch };
-    std::string_view commands;  // the commands that take the argument, each between blanks
-    const char* name;           // a positional argument is required, unless it is a Body
-    Kind kind;
-    std::string_view keyword;  // an option without a keyword is not sent to the node
+// An option that the command line handles itself.
+struct LocalOption {
+    std::initializer_list<resp::CommandId> commands;
+    const char* names;
+    grammar::Kind kind;
     const char* help;
-
-    bool is_positional() const { return name[0] != '-'; }
-    bool belongs_to(const PortOperation& operation) const {
-        return commands.contains(" " + std::string(operation.command) + " ");
-    }
 };
 
 struct PortOptions {
     const PortOperation* operation = nullptr;
+    const grammar::Command* command = nullptr;
     AccessOptions access;
-    // The values by argument name. Times are in milliseconds, and sizes in bytes.
-    std::map<std::string, std::vector<std::string>> given;
+    PortValues given;
     bool json = false;
 };
 
-// Adds the operation and its arguments. `operation` and `arguments` must outlive `parent`.
-void add_port_operation(cli::Command& parent, const PortOperation& operation,
-                        std::span<const PortArgument> arguments, int (*run)(const PortOptions&));
+// The spans are constant data.
+struct PortFeature {
+    grammar::Table table;
+    std::span<const PortOperation> operations;
+    std::span<const LocalOption> local_options;
+    int (*run)(const PortOptions&);
+};
+// Adds the operations that the table places directly below `parent`.
+void add_port_operations(cli::Command& parent, const PortFeature& feature);
 
 enum class Effect : uint8_t { Reads, Changes };
 // The error is an exit code, whose reason has already been printed.

@@ -8,12 +8,9 @@ void declare_flow(cli::Command& command) {
     auto& given = command.state<FlowOptions>();
     const auto add = [&](const std::string& name, const char* what, const char* example) {
         auto& op = command.add(name, what, "Example: asterias flow " + name + " " + example);
-        if (name == "check" || name == "start" || name == "run") {
+        if (name == "check" || name == "start" || name == "run")
             op.option("file", given.file, "TOML file, or - for standard input").required();
-        } else {
-            op.option("name", given.name, "Name of the flow").required(name != "list");
-            if (name != "list") op.option("id", given.id, "ID of the run").required();
-        }
+        if (name != "check") add_arguments(op, flow_command_of(name), given.values);
         op.json(given.json);
         if (name != "check") add_node_options(op, given.access);
         op.run = [&] {
@@ -23,31 +20,21 @@ void declare_flow(cli::Command& command) {
         return &op;
     };
     add("check", "Check the definition of a flow for errors", "order.toml");
-    auto* start = add("start", "Start a run, and print its ID", "order.toml --input @order.json");
+    add("start", "Start a run, and print its ID", "order.toml --input @order.json");
     auto* run = add("run", "Start a run and wait; exit code 4 unless it completes", "order.toml");
     auto* wait = add("wait", "Wait for a run; exit code 4 unless it completes", "order 7");
-    for (cli::Command* op : {start, run}) {
-        op->option("--input", given.data, "Input of the run as JSON, or @FILE; by default, {}");
-        op->option("--id", given.id, "ID of the run, which makes it safe to repeat the start");
-    }
     for (cli::Command* op : {run, wait})
         op->option("--timeout", given.timeout_s, "Seconds to wait; by default, there is no limit")
             .seconds(0.001, 1e8);
     add("show", "Show a run with its steps and its history", "order 7");
     auto* list = add("list", "List runs, the newest first", "--state stuck");
-    list->option("--state", given.state,
-                 "List only the runs in this state: running, compensating, stuck, completed or "
-                 "compensated");
     list->option("--limit", given.limit, "Maximum number of runs to list")
         .shows_default()
         .range(1, 1'000'000);
-    auto* signal = add("signal", "Send a signal to a run", "order 7 approved --data true");
-    signal->option("signal", given.signal, "Name of the signal").required();
-    signal->option("--data", given.data, "Result of the step as JSON, or @FILE");
+    add("signal", "Send a signal to a run", "order 7 approved --data true");
     add("cancel", "Stop a run, and compensate its steps", "order 7");
-    for (cli::Command* op : {add("retry", "Try stuck compensations again", "order 7"),
-                             add("skip", "Skip stuck compensations, and continue", "order 7")})
-        op->option("--step", given.step, "Apply only to the compensation of this step");
+    add("retry", "Try stuck compensations again", "order 7");
+    add("skip", "Skip stuck compensations, and continue", "order 7");
     add("delete", "Delete a run that has ended", "order 7");
 }
 

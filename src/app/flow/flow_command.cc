@@ -3,7 +3,6 @@
 #include <cstdio>
 #include <filesystem>
 
-#include "app/cli/port_operation.h"
 #include "app/config/toml_document.h"
 #include "app/flow/commands.h"
 #include "client/console/json_output.h"
@@ -43,23 +42,23 @@ Result<FlowFile> read_flow_file(const std::string& path) {
 }
 
 Result<RespClient::Command> flow_words_of(FlowOptions& options) {
-    RespClient::Command words{"flow." + options.op, options.name, options.id};
-    const char* keyword = "DATA";
-    if (options.op == "start" || options.op == "run") {
-        FlowFile file = TRY(read_flow_file(options.file));
-        options.name = file.name;
-        if (options.id.empty()) options.id = runtime::random_hex(8);  // so it can be sent again
-        words = {"flow.start", file.name, file.definition, "ID", options.id};
-        keyword = "INPUT";
+    const grammar::Command& command = flow_command_of(options.op);
+    PortValues& values = options.values = without_empty(options.values);
+    if (command.id == resp::CommandId::FlowStart) {
+        const FlowFile file = TRY(read_flow_file(options.file));
+        values["name"] = {file.name};
+        values["definition"] = {file.definition};
+        // With an ID, the start can be sent again.
+        values["id"] = values.try_emplace("--id", 1, runtime::random_hex(8)).first->second;
     }
-    if (options.op == "signal") words.push_back(options.signal);
-    if (!options.step.empty()) words.insert(words.end(), {"STEP", options.step});
-    if (options.data.empty()) return words;
-    words.emplace_back(keyword);
-    words.push_back(options.data);
-    if (options.data.starts_with('@'))
-        words.back() = TRY(read_input(options.data.substr(1), flow::kDataBytesMax));
-    return words;
+    for (const grammar::Argument& option : command.options)
+        if (const auto given = values.find(option.flag());
+            option.type.kind == grammar::Kind::Json && given != values.end() &&
+            given->second[0].starts_with('@'))
+            given->second = {TRY(read_input(given->second[0].substr(1), flow::kDataBytesMax))};
+    if (values.contains("name")) options.name = values["name"][0];
+    if (values.contains("id")) options.id = values["id"][0];
+    return words_of(command, values);
 }
 
 class FlowCommand {
@@ -68,7 +67,7 @@ public:
         : options_(options), caller_(caller), link_(link) {}
 
     int run(const RespClient::Command& words) {
-        if (options_.op == "list") return list();
+        if (options_.op == "list") return list(words);
         if (options_.op == "wait") return wait();
         const bool is_once = options_.op == "retry" || options_.op == "skip";
         const auto reply = is_once ? ask_once(words) : ask(words);
@@ -149,16 +148,15 @@ private:
                " continues, also without this command";
     }
 
-    int list() {
+    int list(const RespClient::Command& search) {
         std::vector<json::Value> runs;
         json::Value page;
         do {
             const uint64_t count = std::min(options_.limit - runs.size(), flow::kListCountMax);
-            RespClient::Command words{"flow.list", "COUNT", std::to_string(count)};
-            for (const auto& [keyword, value] : {std::pair{"NAME", options_.name},
-                                                 {"STATE", options_.state},
-                                                 {"AFTER", page.string("next")}})
-                if (!value.empty()) words.insert(words.end(), {keyword, value});
+            RespClient::Command words = search;
+            words.insert(words.end(), {"COUNT", std::to_string(count)});
+            if (!page.string("next").empty())
+                words.insert(words.end(), {"AFTER", page.string("next")});
             const Replied reply = ask(words);
             if (!reply) return reply.error();
             page = json::parse_or_null(reply->text.view());
@@ -195,6 +193,11 @@ int check_flow_file(const FlowOptions& options, const Caller& caller) {
 }
 
 }  // namespace
+
+const grammar::Command& flow_command_of(const std::string& op) {
+    const resp::CommandSpec* spec = resp::find_command("flow." + (op == "run" ? "start" : op));
+    return grammar::find(flow::command_table(), spec->id);
+}
 
 int run_flow(const FlowOptions& given) {
     const std::string command = "flow " + given.op;

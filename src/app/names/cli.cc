@@ -7,56 +7,32 @@ namespace asterias::app {
 namespace {
 
 void add_registration_options(cli::Command& op, ServiceOptions& service) {
-    op.option("address", service.target, "Numeric address and port, such as 10.0.0.7:8080")
+    op.option("address", service.address, "Numeric address and port, such as 10.0.0.7:8080")
         .required();
     op.option("--id", service.id,
               "ID of the instance; by default, it is derived from name, address and port");
-    op.option("--attribute", service.attributes,
-              "Attribute as NAME=VALUE, for --where and DNS TXT records (repeatable)");
-    op.option("--weight", service.weight, "Weight of the instance in SRV records; by default, 1");
-    op.option("--ttl", service.ttl_s,
-              "Seconds after which the instance is removed, unless it is registered again")
-        .seconds(0.1, 30 * 86400);
-    const auto add = [&](const char* name, auto& variable, const char* help) -> cli::Option& {
-        return op.option(name, variable, help).group("Health check");
-    };
-    add("--tcp", service.tcp, "Check the health of the instance by opening a TCP connection");
-    add("--http", service.http_path,
-        "Check the health of the instance by a GET of this path, which must return a status from "
-        "200 to 299")
-        .not_empty()
-        .excludes("--tcp");
-    add("--check-port", service.check_port, "Port to check; by default, the port of the instance");
-    add("--every", service.every_s, "Seconds between two checks; by default, 5").seconds(0.1, 3600);
-    add("--timeout", service.timeout_s, "Seconds that a check may take; by default, 2")
-        .seconds(0.1, 60);
-    add("--failures", service.failures,
-        "Failed checks in a row that make the instance unhealthy; by default, 1");
+    for (const auto& [flag, most] :
+         {std::pair{"--ttl", 30 * 86400}, {"--every", 3600}, {"--timeout", 60}}) {
+        op.at(flag).checks.clear();
+        op.at(flag).seconds(0.1, most);
+    }
+    for (const char* flag :
+         {"--tcp", "--http", "--check-port", "--every", "--timeout", "--failures"})
+        op.at(flag).group("Health check");
+    op.at("--http").not_empty().excludes("--tcp");
 }
 
-void add_search_options(cli::Command& op, ServiceOptions& service) {
-    op.option("name", service.name, "Name of a service, or of a link to a service").not_empty();
-    op.option("--under", service.under, "Select this name and all names below it")
-        .not_empty()
-        .excludes("name");
-    op.option("--id", service.id, "Select the instance with this ID")
-        .not_empty()
-        .excludes("name")
-        .excludes("--under");
-    op.option("--where", service.where,
-              "Conditions on attributes, such as 'role=web, zone in (a, b), mem>=8'");
-    op.option("--all", service.all, "Include instances that are not healthy");
+void add_search_options(cli::Command& op) {
+    op.at("name").not_empty();
+    op.at("--under").not_empty().excludes("name");
+    op.at("--id").not_empty().excludes("name").excludes("--under");
 }
 
 void add_registry_operations(cli::Command& command) {
     auto& service = command.state<ServiceOptions>();
     const auto add = [&](const std::string& name, const char* what, const char* example) -> auto& {
         cli::Command& op = command.add(name, what, "Example: asterias service " + name + example);
-        if (name == "list" || name == "find" || name == "watch")
-            op.option("--stale", service.stale,
-                      "Read the node's own replica, which may be stale but needs no majority");
-        else
-            op.option("name", service.name, "Name, such as shop/web").required();
+        add_arguments(op, service_command_of(name), service.values);
         return as_operation(op, service, run_service);
     };
     add_registration_options(add("register", "Add or replace an instance of a service",
@@ -66,17 +42,13 @@ void add_registry_operations(cli::Command& command) {
         .option("instance", service.id,
                 "ID of the instance, or the ADDRESS:PORT from which the ID was derived")
         .required();
-    add("link", "Create an alias for a service name, or change its target", " db pg/blue")
-        .option("target", service.target, "Name to which the link points")
-        .required();
+    add("link", "Create an alias for a service name, or change its target", " db pg/blue");
     add("unlink", "Remove a link", " db");
-    add("list", "List the services and links", " --under shop")
-        .option("--under", service.under, "Only this name and the names below it");
+    add("list", "List the services and links", " --under shop");
     add_search_options(add("find", "Print the healthy instances; exit code 4 if there is none",
-                           " shop/web --where 'zone in (a, b)'"),
-                       service);
+                           " shop/web --where 'zone in (a, b)'"));
     auto& watch = add("watch", "Print the healthy instances, and then each change", " shop/web");
-    add_search_options(watch, service);
+    add_search_options(watch);
     watch.option("--seconds", service.seconds, "Stop after this time").seconds(0, 1e9);
     watch.option("--count,--limit", service.count, "Stop after this number of changes");
 }
@@ -86,8 +58,8 @@ void add_service_run(cli::Command& service) {
         service.add("run", "Offer a program that reads standard input as a service, until Ctrl-C");
     auto& run = op.state<ServiceRunOptions>();
     ServiceOptions& instance = run.instance;
-    instance.ttl_s = 10;
-    op.option("name", instance.name, "Name, such as shop/mail").required();
+    const grammar::Command& registration = service_command_of("register");
+    add_argument(op, *registration.fixed.begin(), instance.values);
     op.option("command", run.command, "Program and its arguments, after --").required();
     op.option(
           "--listen", run.listen,
@@ -106,10 +78,10 @@ void add_service_run(cli::Command& service) {
     op.option("--content-type", run.content_type, "Content-Type of the output").shows_default();
     op.option("--id", instance.id,
               "ID of the instance; by default, it is derived from name, address and port");
-    op.option("--attribute", instance.attributes, "NAME=VALUE (repeatable)");
-    op.option("--weight", instance.weight,
-              "Weight of the instance in load balancing; by default, 1");
-    op.option("--ttl", instance.ttl_s,
+    for (const grammar::Argument& option : registration.options)
+        if (option.name == "attribute" || option.name == "weight")
+            add_argument(op, option, instance.values);
+    op.option("--ttl", run.ttl_s,
               "Seconds after which the instance is removed if this process is gone; by default, 10")
         .seconds(0.5, 86400);
     op.json(instance.json, "Print events as JSON on standard error, one per line");

@@ -5,29 +5,23 @@
 #include <string>
 #include <vector>
 
-#include "client/access.h"
-#include "client/console/version.h"
+#include "app/cli/port_operation.h"
 
 namespace asterias::app {
 
 struct ServiceOptions {
     std::string op;  // register | deregister | link | unlink | list | find | watch
     AccessOptions access;
-    std::string name, id;
-    std::string target;                   // of a link, or ADDRESS:PORT
-    std::vector<std::string> attributes;  // NAME=VALUE
-    std::optional<uint32_t> weight, check_port, failures;
-    std::optional<double> ttl_s, every_s, timeout_s;
-    bool tcp = false;
-    std::string http_path;
-    std::string under, where;
-    bool all = false, stale = false;
-    double seconds = 0;  // watch; 0: no end
-    uint64_t count = 0;  // watch: changes; 0: no end
+    PortValues values;
+    std::string id, address;  // the address is HOST:PORT
+    double seconds = 0;       // watch; 0: no end
+    uint64_t count = 0;       // watch: changes; 0: no end
     bool json = false;
 };
 // kCheckFailed: find has found nothing, or there was nothing to remove.
 int run_service(const ServiceOptions& options);
+// The command that an operation sends.
+const grammar::Command& service_command_of(const std::string& op);
 // The words of SERVICE.REGISTER. Errors: InvalidArgument.
 Result<RespClient::Command> registration_of(const ServiceOptions& options);
 
@@ -70,12 +64,12 @@ struct CallOptions {
 int run_call(const CallOptions& options);
 
 struct ServiceRunOptions {
-    ServiceOptions instance;  // name, ID, attributes, weight, lease, login, and --json
+    ServiceOptions instance;  // name, ID, attributes, weight, login, and --json
     std::vector<std::string> command;
     std::string listen = "127.0.0.1", advertise;
     std::string content_type = "text/plain; charset=utf-8";
     uint32_t concurrency = 8;
-    double timeout_s = 60;
+    double timeout_s = 60, ttl_s = 10;
 };
 int run_as_service(const ServiceRunOptions& options);
 

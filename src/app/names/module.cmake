@@ -1,3 +1,3 @@
 module(COLD
-       DEPS base wire/admin wire/errors wire/json facet/route proto/http runtime/epoll client
-            client/console app/cli app/config)
+       DEPS base wire/admin wire/errors wire/json facet/names facet/route proto/http runtime/epoll
+            client client/console app/cli app/config)

@@ -1,13 +1,11 @@
 // asterias service: the commands SERVICE.*, over the Redis port of any node.
 #include <arpa/inet.h>
 #include <chrono>
-#include <cmath>
 #include <cstdio>
 #include <map>
 #include <set>
 #include <thread>
 
-#include "app/cli/port_operation.h"
 #include "app/names/commands.h"
 #include "base/hash.h"
 #include "client/console/json_output.h"
@@ -15,6 +13,7 @@
 #include "client/keys.h"
 #include "client/link.h"
 #include "client/reply_map.h"
+#include "facet/names/requests.h"
 
 namespace asterias::app {
 namespace {
@@ -73,23 +72,14 @@ std::string usual_id(const std::string& name, const port::Address& address) {
 
 Result<Words> change_of(const ServiceOptions& options) {
     if (options.op == "register") return registration_of(options);
-    if (options.op == "link") return Words{"SERVICE.LINK", options.name, options.target};
-    if (options.op == "unlink") return Words{"SERVICE.UNLINK", options.name};
+    PortValues values = options.values;
     const auto address = port::Address::parse(options.id);
-    return Words{"SERVICE.DEREGISTER", options.name,
-                 address ? usual_id(options.name, *address) : options.id};
+    values["id"] = {address ? usual_id(values.at("name")[0], *address) : options.id};
+    return words_of(service_command_of(options.op), values);
 }
 
 Words search_of(const ServiceOptions& options) {
-    Words words{"SERVICE." + options.op};
-    for (const auto& [keyword, text] : {std::pair{"NAME", &options.name},
-                                        {"UNDER", &options.under},
-                                        {"ID", &options.id},
-                                        {"WHERE", &options.where}})
-        if (!text->empty()) words.insert(words.end(), {keyword, *text});
-    if (options.all) words.emplace_back("ALL");
-    if (options.stale) words.emplace_back("STALE");
-    return words;
+    return words_of(service_command_of(options.op), without_empty(options.values)).value();
 }
 
 class ServiceCommand {
@@ -117,9 +107,9 @@ private:
         const std::string& op = options_.op;
         const bool adds = op == "register" || op == "link", has_id = op.ends_with("register");
         const std::string what =
-            has_id ? "instance " + (*words)[2] + " of " + options_.name : "link " + options_.name;
+            has_id ? "instance " + (*words)[2] + " of " + (*words)[1] : "link " + (*words)[1];
         if (!adds && answer->integer == 0) return caller_.fail(kCheckFailed, "there is no " + what);
-        json::Object told = json::Object().add("name", options_.name);
+        json::Object told = json::Object().add("name", (*words)[1]);
         if (has_id) told.add("id", (*words)[2]);
         if (options_.json)
             print_json(told.add(adds ? "new" : "removed", answer->integer == 1));
@@ -159,9 +149,9 @@ private:
         else if (!is_empty)
             std::fputs(table_text(rows).c_str(), stdout);
         else
-            std::puts(lists          ? "No service is registered."
-                      : options_.all ? "No instance matches."
-                                     : "No healthy instance matches.");
+            std::puts(lists                               ? "No service is registered."
+                      : options_.values.contains("--all") ? "No instance matches."
+                                                          : "No healthy instance matches.");
         return is_empty && !lists ? kCheckFailed : kDone;
     }
 
@@ -193,7 +183,8 @@ private:
                 cursor = text_in(*page, "cursor");
                 take(*page);
                 if (std::fflush(stdout) != 0) return kFailed;
-                if (options_.stale || !part_of(*page, "stale").integer) continue;
+                if (options_.values.contains("--stale") || !part_of(*page, "stale").integer)
+                    continue;
                 link_.trouble = "the node follows no leader";
             }
             if (std::exchange(told, link_.trouble) != link_.trouble)
@@ -250,31 +241,17 @@ private:
 
 }  // namespace
 
+const grammar::Command& service_command_of(const std::string& op) {
+    return grammar::find(names::command_table(), resp::find_command("service." + op)->id);
+}
+
 Result<RespClient::Command> registration_of(const ServiceOptions& options) {
-    const port::Address address = TRY(port::Address::parse(options.target));
-    Words words{"SERVICE.REGISTER", options.name,
-                options.id.empty() ? usual_id(options.name, address) : options.id, address.host,
-                std::to_string(address.port)};
-    for (const std::string& attribute : options.attributes) {
-        const size_t sign = attribute.find('=');
-        if (sign == attribute.npos)
-            return fail(Errc::InvalidArgument,
-                        "--attribute takes NAME=VALUE, not '" + shown(attribute) + "'");
-        words.insert(words.end(),
-                     {"ATTRIBUTE", attribute.substr(0, sign), attribute.substr(sign + 1)});
-    }
-    for (const auto& [keyword, number] : {std::pair{"WEIGHT", options.weight},
-                                          {"CHECKPORT", options.check_port},
-                                          {"FAILURES", options.failures}})
-        if (number) words.insert(words.end(), {keyword, std::to_string(*number)});
-    for (const auto& [keyword, time_s] : {std::pair{"TTL", options.ttl_s},
-                                          {"EVERY", options.every_s},
-                                          {"TIMEOUT", options.timeout_s}})
-        if (time_s)
-            words.insert(words.end(), {keyword, std::to_string(std::llround(*time_s * 1000))});
-    if (options.tcp) words.emplace_back("TCP");
-    if (!options.http_path.empty()) words.insert(words.end(), {"HTTP", options.http_path});
-    return words;
+    const port::Address address = TRY(port::Address::parse(options.address));
+    PortValues values = options.values;
+    values["id"] = {options.id.empty() ? usual_id(values.at("name")[0], address) : options.id};
+    values["address"] = {address.host};
+    values["port"] = {std::to_string(address.port)};
+    return words_of(service_command_of("register"), values);
 }
 
 int run_service(const ServiceOptions& options) {

@@ -1,5 +1,6 @@
 // asterias service run: a program as an instance of a service, in the caller's foreground.
 #include <algorithm>
+#include <cmath>
 #include <condition_variable>
 #include <cstdio>
 #include <cstdlib>
@@ -173,7 +174,8 @@ Result<RespClient::Command> open_server(ProgramServer& server, const ServiceRunO
                     "--listen names all addresses. Add --advertise with the address at which the "
                     "nodes reach this machine");
     ServiceOptions instance = options.instance;
-    instance.target = address.describe();
+    instance.address = address.describe();
+    instance.values["--ttl"] = {std::to_string(std::llround(options.ttl_s * 1000))};
     return registration_of(instance);
 }
 
@@ -198,7 +200,7 @@ int run_as_service(const ServiceRunOptions& options) {
     if (answer->is_error())
         return caller.fail(errors::is(*answer, errors::Err) ? kUsage : exit_code_of(*answer),
                            answer->text.str());
-    Registration registration(caller, *doors, *words, duration_of(*options.instance.ttl_s));
+    Registration registration(caller, *doors, *words, duration_of(options.ttl_s));
     registration.report(
         "serving", "serving " + (*words)[1] + " at " + registration.address() + "; Ctrl-C ends it");
     return serve_until_signal(server, registration, signals);

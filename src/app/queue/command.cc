@@ -13,6 +13,7 @@
 namespace asterias::app {
 namespace {
 
+using resp::CommandId;
 using QueueWords = RespClient::Command;
 using TextRows = std::vector<std::vector<std::string>>;
 
@@ -56,25 +57,28 @@ std::string cell_of(const resp::Value& map, std::string_view field) {
 }
 
 struct QueueListing {
-    std::string_view command;
+    CommandId command;
     const char* what;
     std::vector<std::string> fields;  // none if each item is a name
     const char* cursor;               // the field for AFTER, or null if there is only one page
 };
 
-const QueueListing* listing_of(std::string_view command) {
+const QueueListing* listing_of(CommandId command) {
     static const QueueListing kListings[] = {
-        {"queue.list",
+        {CommandId::QueueList,
          "queues",
          {"name", "ready", "delayed", "unacked", "consumers", "oldest_ms", "bytes"},
          "name"},
-        {"queue.peek", "messages", {"id", "age_ms", "deliveries", "history", "body"}, nullptr},
-        {"exchange.list", "exchanges", {"name", "type", "bindings", "arguments"}, "name"},
-        {"exchange.bindings",
+        {CommandId::QueuePeek,
+         "messages",
+         {"id", "age_ms", "deliveries", "history", "body"},
+         nullptr},
+        {CommandId::ExchangeList, "exchanges", {"name", "type", "bindings", "arguments"}, "name"},
+        {CommandId::ExchangeBindings,
          "bindings",
          {"pattern", "kind", "destination", "arguments"},
          "cursor"},
-        {"vhost.list", "vhosts", {}, ""},
+        {CommandId::VhostList, "vhosts", {}, ""},
     };
     const auto* found = std::ranges::find(kListings, command, &QueueListing::command);
     return found == std::end(kListings) ? nullptr : found;
@@ -88,25 +92,10 @@ Result<std::string> read_message() {
 }
 
 Result<QueueWords> words_for(const PortOptions& options) {
-    using enum PortArgument::Kind;
-    const std::string command = options.operation->command;
-    QueueWords words{command == "queue.describe" ? "queue.info" : command};
-    for (const PortArgument& argument : queue_arguments()) {
-        if (!argument.belongs_to(*options.operation)) continue;
-        const auto given = options.given.find(argument.name);
-        if (given == options.given.end()) {
-            if (argument.kind == Body) words.push_back(TRY(read_message()));
-            continue;
-        }
-        if (!argument.is_positional()) {
-            // The command waits for ever with WAIT 0.
-            if (argument.keyword.empty() || (argument.keyword == "WAIT" && given->second[0] == "0"))
-                continue;
-            words.emplace_back(argument.keyword);
-        }
-        words.insert(words.end(), given->second.begin(), given->second.end());
-    }
-    return words;
+    PortValues given = options.given;
+    if (options.command->has_body() && !given.contains("body"))
+        given["body"] = {TRY(read_message())};
+    return words_of(*options.command, given);
 }
 
 class QueueCommand {
@@ -115,11 +104,11 @@ public:
         : options_(options), caller_(caller), client_(std::move(client)) {}
 
     int run(const QueueWords& words) {
-        const std::string_view command = options_.operation->command;
+        const CommandId command = options_.command->id;
         if (const QueueListing* listing = listing_of(command)) return list(*listing, words);
-        if (command == "queue.describe") return describe(words);
-        if (command == "queue.take") return take(words);
-        if (command == "queue.retry") return retry();
+        if (command == CommandId::QueueInfo) return describe(words);
+        if (command == CommandId::QueueTake) return take(words);
+        if (command == CommandId::QueueRetry) return retry();
         const Replied reply = ask(words, Effect::Changes);
         return reply ? report(reply->integer) : reply.error();
     }
@@ -261,9 +250,7 @@ private:
 }  // namespace
 
 int run_queue(const PortOptions& options) {
-    std::string command = options.operation->command;
-    std::ranges::replace(command, '.', ' ');
-    if (!command.starts_with("queue ")) command = "queue " + command;
+    const std::string command(options.command->cli);
     const Caller caller{command.c_str(), "--node", options.json};
     if (options.json && options.given.contains("--raw"))
         return caller.fail(kUsage, "--raw and --json exclude each other");

@@ -33,48 +33,37 @@ Result<std::string> position_in(const PortOptions& options) {
     return "@" + std::to_string(std::max<int64_t>(then, 0));
 }
 
-Result<> add_option(RespClient::Command& words, const PortArgument& argument,
-                    const std::vector<std::string>& values) {
-    const std::string keyword(argument.keyword), name = argument.name;
-    if (name == "--retention" && values[0].find_first_not_of("0123456789") == std::string::npos)
-        return wrong_use("--retention takes a time with a unit, such as 12h or 30d, or -1");
-    if (keyword.contains('.')) {
-        words.insert(words.end(), {"SET", keyword, values.empty() ? "compact" : values[0]});
-        return {};
+// These options stand for settings. They come first, so that --set overrides them.
+Result<> add_settings(PortValues& given) {
+    std::vector<std::string> settings;
+    if (const auto time = given.find("--retention"); time != given.end()) {
+        if (time->second[0].find_first_not_of("0123456789") == std::string::npos)
+            return wrong_use("--retention takes a time with a unit, such as 12h or 30d, or -1");
+        settings.push_back("retention.ms=" + time->second[0]);
     }
-    if (values.empty()) words.push_back(keyword);
-    for (const std::string& value : values) {
-        const size_t equals = value.find('=');
-        if (keyword != "SET" && keyword != "HEADER")
-            words.insert(words.end(), {keyword, value});
-        else if (equals != value.npos)
-            words.insert(words.end(), {keyword, value.substr(0, equals), value.substr(equals + 1)});
-        else
-            return wrong_use(name + " takes NAME=VALUE, not '" + shown(value) + "'");
-    }
+    if (const auto size = given.find("--retention-bytes"); size != given.end())
+        settings.push_back("retention.bytes=" + size->second[0]);
+    if (given.contains("--compact")) settings.emplace_back("cleanup.policy=compact");
+    given["--set"].insert(given["--set"].begin(), settings.begin(), settings.end());
     return {};
 }
 
 // The value of an append is left empty if it is not given.
 Result<RespClient::Command> topic_words_for(const PortOptions& options,
                                             const std::string& position) {
-    const std::string command = options.operation->command;
-    RespClient::Command words{command == "topic.describe" ? "topic.info" : command}, rest;
-    for (const PortArgument& argument : topic_arguments()) {
-        if (!argument.belongs_to(*options.operation)) continue;
-        const auto given = options.given.find(argument.name);
-        if (argument.is_positional())
-            words.push_back(given == options.given.end() ? "" : given->second[0]);
-        else if (given != options.given.end() && !argument.keyword.empty())
-            TRY(add_option(rest, argument, given->second));
-    }
-    if (command == "topic.reset" || command == "topic.trim") {
-        if (position.empty()) return wrong_use("give the position with --to, --since or --last");
-        words.push_back(position);
-    }
-    if (command == "topic.alter" && rest.empty())
+    using enum resp::CommandId;
+    const resp::CommandId command = options.command->id;
+    if ((command == TopicReset || command == TopicTrim) && position.empty())
+        return wrong_use("give the position with --to, --since or --last");
+    PortValues given = options.given;
+    TRY(add_settings(given));
+    given["position"] = {position};
+    // The reader adds these two for each page.
+    given.erase("--from");
+    given.erase("--wait");
+    RespClient::Command words = TRY(words_of(*options.command, given));
+    if (command == TopicAlter && words.size() == 2)
         return wrong_use("give at least one thing to change, such as --partitions or --retention");
-    words.insert(words.end(), rest.begin(), rest.end());
     return words;
 }
 
@@ -131,8 +120,7 @@ json::Object topic_object_in(const resp::Value& map) {
 }
 
 int run_topic(const PortOptions& options) {
-    const std::string whole = options.operation->command, verb = whole.substr(whole.find('.') + 1);
-    const std::string command = "topic " + verb;
+    const std::string command(options.command->cli), verb = command.substr(command.find(' ') + 1);
     const Caller caller{command.c_str(), "--node", options.json};
     if (options.json && options.given.contains("--values"))
         return caller.fail(kUsage, "--values and --json exclude each other");

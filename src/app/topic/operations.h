@@ -5,9 +5,6 @@
 
 namespace asterias::app {
 
-// The positional ones stand in the order of the command.
-std::span<const PortArgument> topic_arguments();
-
 // kCheckFailed: the topic, the partition or the records do not exist.
 int run_topic(const PortOptions& options);
 

@@ -15,6 +15,8 @@ namespace asterias {
     namespace space { std::unique_ptr<edge::Worker> make(edge::Gateway&); }
 #define WORKER_WITH_OPTIONS(order, space, make, member) \
     namespace space { std::unique_ptr<edge::Worker> make(edge::Gateway&, Options); }
+#define HTTP_ROUTES(space, add) \
+    namespace space { void add(edge_http::Api&); }
 #include "edge/all/rows.def"
 // clang-format on
 
@@ -71,10 +73,16 @@ std::vector<WorkerRow> worker_rows(Gateway& gateway, const DoorSettings& setting
     return rows;
 }
 
+DoorHost with_http_routes(DoorHost host) {
+#define HTTP_ROUTES(space, add) host.settings.http.feature_routes.push_back(space::add);
+#include "edge/all/rows.def"
+    return host;
+}
+
 }  // namespace
 
 Doors::Doors(Gateway& gateway, DoorHost host)
-    : gateway_(gateway), host_(std::move(host)), scope_(gateway.shard) {
+    : gateway_(gateway), host_(with_http_routes(std::move(host))), scope_(gateway.shard) {
 #define FEATURE(group, make, joins) gateway.feature(resp::CommandGroup::group, make);
 #include "edge/all/rows.def"
     for (const DoorRow& row : door_rows(gateway, host_)) {

@@ -48,7 +48,7 @@ Sample next_sample(const Sample& before, Reports reports, WallTime at);
 // In microseconds, interpolated within a bucket, or 0 if nothing was counted.
 uint64_t quantile(const Buckets& buckets, double q);
 
-// openapi.json lists the fields. `self` is the node that sampled, or 0.
+// /v1/openapi.json lists the fields. `self` is the node that sampled, or 0.
 std::string sample_json(const Sample& sample, uint64_t self);
 std::string total_json(const Sample& sample);
 

@@ -1,7 +1,7 @@
 #include "edge/http/api.h"
 
-#include "edge/http/calls.h"
 #include "edge/http/openapi.h"
+#include "facet/all/tables.h"
 #include "wire/json/json.h"
 #include "wire/json/writer.h"
 
@@ -91,50 +91,28 @@ port::Task<Response> show_user(const Request& request) {
 
 }  // namespace
 
+void Api::add(std::string path, std::string_view methods, Serve serve) {
+    door_.add({std::move(path), methods, Rule::Data,
+               [calls = calls_, serve](Request& request) { return serve(*calls, request); }});
+}
+
 std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
     options.guard = gateway.options.guard;
     options.count_refusal = std::bind_front(&edge::Recorder::count_refusal, &gateway.recorder);
     auto paths = std::move(options.openapi_paths);
+    const auto features = std::move(options.feature_routes);
     auto door = std::make_unique<Door>(gateway.shard, std::move(options), gateway.log);
-    const auto calls = std::make_shared<Calls>(gateway);
-    const auto add = [&](const char* path, std::string_view methods, auto* serve) {
-        door->add({path, methods, Rule::Data,
-                   [calls, serve](Request& request) { return serve(*calls, request); }});
-    };
-    add("/v1/command", "POST", run_commands);
-    add("/v1/transaction", "POST", run_commands);
-    add("/v1/kv", "GET, PUT, DELETE", list_or_serve_key);
-    add("/v1/kv/", "GET, PUT, DELETE", list_or_serve_key);
-    add("/v1/kv/*", "GET, PUT, DELETE", serve_key);
-    add("/v1/feed", "GET", serve_feed);
-    add("/v1/call/*", "GET, POST, PUT, PATCH, DELETE, OPTIONS", serve_call);
-    for (const char* path : {"/v1/service/list", "/v1/service/find", "/v1/service/watch"})
-        add(path, "GET", serve_services);
-    for (const char* path : {"/v1/service/register", "/v1/service/deregister", "/v1/service/renew",
-                             "/v1/service/link", "/v1/service/unlink"})
-        add(path, "POST", serve_services);
-    for (const char* path : {"/v1/queue/list", "/v1/queue/info", "/v1/queue/peek",
-                             "/v1/exchange/list", "/v1/exchange/bindings", "/v1/vhost/list"})
-        add(path, "GET", serve_queues);
-    for (const char* path :
-         {"/v1/queue/put", "/v1/queue/take", "/v1/queue/ack", "/v1/queue/nack", "/v1/queue/extend",
-          "/v1/queue/create", "/v1/queue/purge", "/v1/queue/delete", "/v1/queue/retry",
-          "/v1/exchange/create", "/v1/exchange/delete", "/v1/exchange/bind", "/v1/exchange/unbind",
-          "/v1/exchange/publish", "/v1/vhost/create", "/v1/vhost/delete"})
-        add(path, "POST", serve_queues);
-    for (const char* path :
-         {"/v1/topic/list", "/v1/topic/info", "/v1/topic/read", "/v1/topic/groups"})
-        add(path, "GET", serve_topics);
-    for (const char* path :
-         {"/v1/topic/append", "/v1/topic/commit", "/v1/topic/create", "/v1/topic/alter",
-          "/v1/topic/delete", "/v1/topic/trim", "/v1/topic/reset", "/v1/topic/forget"})
-        add(path, "POST", serve_topics);
-    add("/v1/flows", "GET, POST", serve_flows);
-    for (const char* path : {"/v1/flows/show", "/v1/flows/wait", "/v1/flows/result"})
-        add(path, "GET", serve_flows);
-    for (const char* path : {"/v1/flows/signal", "/v1/flows/cancel", "/v1/flows/retry",
-                             "/v1/flows/skip", "/v1/flows/delete"})
-        add(path, "POST", serve_flows);
+    Api api(*door, gateway);
+    api.add("/v1/command", "POST", run_commands);
+    api.add("/v1/transaction", "POST", run_commands);
+    api.add("/v1/kv", "GET, PUT, DELETE", list_or_serve_key);
+    api.add("/v1/kv/", "GET, PUT, DELETE", list_or_serve_key);
+    api.add("/v1/kv/*", "GET, PUT, DELETE", serve_key);
+    api.add("/v1/feed", "GET", serve_feed);
+    for (const auto add_routes : features)
+        add_routes(api);
+    for (const grammar::Table table : kv::command_tables())
+        api.add_commands(table, serve_command);
     door->add({"/v1/whoami", "GET", Rule::Data, show_user});
     door->add({"/v1/openapi.json", "GET", Rule::File,
                [&gateway, paths = std::move(paths), page = Response()](Request&) mutable {

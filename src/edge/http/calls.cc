@@ -6,7 +6,6 @@
 #include <cmath>
 
 #include "base/hash.h"
-#include "core/store/reply/map.h"
 #include "edge/http/limits.def"
 #include "edge/shared/rows.h"
 #include "port/sync.h"
@@ -255,16 +254,6 @@ std::optional<Response> check_query(const Request& request,
         return problem(400, why);
     }
     return std::nullopt;
-}
-
-std::string json_of_next(const Request& request, uint64_t limit_usual, const kv::Reply& page,
-                         std::string_view name) {
-    const auto limit = request.query.find("limit");
-    const uint64_t full =
-        limit == request.query.end() ? limit_usual : http::number_of(limit->second).value_or(0);
-    if (page.items.empty() || page.items.size() != full) return "null";
-    const kv::Reply& last = page.items.back();
-    return json_of(last.items.empty() ? last : kv::member_of(last, name));
 }
 
 Response response_of(const edge::Answer& answer, bool transaction) {

@@ -35,23 +35,12 @@ std::optional<Response> check_query(const Request& request,
 bool writes(const edge::Call& call);
 
 std::string json_of(const kv::Reply& reply);
-// A full page names its last item, for `after` of the next request: the member `name` of a map, or
-// else the item itself. Any other page has null.
-std::string json_of_next(const Request& request, uint64_t limit_usual, const kv::Reply& page,
-                         std::string_view name);
 // The result with leader, term and revision, or the problem.
 Response response_of(const edge::Answer& answer, bool transaction = false);
 
-// The handlers of keys.cc, feed.cc, services.cc and messages/. Both arguments outlive the task.
+// The handlers of keys.cc and feed.cc. Both arguments outlive the task.
 port::Task<Response> serve_key(Calls& calls, Request& request);
 port::Task<Response> list_keys(Calls& calls, Request& request);
 port::Task<Response> serve_feed(Calls& calls, Request& request);
-port::Task<Response> serve_services(Calls& calls, Request& request);
-port::Task<Response> serve_queues(Calls& calls, Request& request);
-port::Task<Response> serve_topics(Calls& calls, Request& request);
-port::Task<Response> serve_call(Calls& calls, Request& request);
-port::Task<Response> serve_flows(Calls& calls, Request& request);
-// 202, with the place of the run on the page /v1/flows/PAGE.
-Response accepted_run(std::string_view page, std::string_view name, std::string_view id);
 
 }  // namespace asterias::edge_http

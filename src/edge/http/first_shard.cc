@@ -32,6 +32,7 @@ port::Task<Response> FirstShardRoutes::forward(const Route& route, port::Shard& 
                  request.encrypted,
                  request.user,
                  {},
+                 false,
                  nullptr};
     here.submit(shard_.id(), [this, &route, &answered, asker = here.id(),
                               asked = std::move(copy)]() mutable {

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "wire/json/document.h"
 
 namespace asterias::edge_http {
 namespace {
+
+using Takes = grammar::Kind;
 
 std::unexpected<Error> refuse_member(std::string_view name, std::string_view why) {
     return fail(Errc::InvalidArgument, std::string(name).append(" ").append(why));
@@ -15,39 +18,50 @@ bool is_scalar(const json::Value& one) {
     return one.kind != json::Value::Kind::Null && one.kind < json::Value::Kind::Array;
 }
 
-Result<> add_member(const Member& member, const json::Value& value, resp::Request& words) {
-    using enum Member::Form;
-    const bool is_object = value.kind == json::Value::Kind::Object;
-    const bool is_flat = std::ranges::all_of(value.items, is_scalar);
-    if (member.form == Pairs && (!is_object || !is_flat))
-        return refuse_member(member.name, "takes an object of strings and numbers");
-    if (member.form == Pairs ||
-        (member.form == List && !is_object && is_flat && !value.items.empty())) {
-        for (size_t i = 0; i < value.items.size(); ++i) {
-            if (is_object && i % 2 == 0) words.push_back(Bytes::literal(member.keyword));
-            words.push_back(value.items[i].text);
-        }
-        return {};
+Result<> add_pairs(const grammar::Argument& argument, const json::Value& value,
+                   resp::Request& words) {
+    if (value.kind != json::Value::Kind::Object || !std::ranges::all_of(value.items, is_scalar))
+        return refuse_member(argument.member(), "takes an object of strings and numbers");
+    for (size_t i = 0; i < value.items.size(); ++i) {
+        if (i % 2 == 0) words.push_back(Bytes::literal(argument.keyword()));
+        words.push_back(value.items[i].text);
     }
-    if (member.form == Table) {
-        words.push_back(Bytes::literal(member.keyword));
-        words.push_back(is_scalar(value) ? value.text : Bytes::copy(json::document_of(value)));
-        return {};
-    }
-    if (!is_scalar(value))
-        return refuse_member(member.name, member.form == List
-                                              ? "takes a string, or an array of strings"
-                                              : "takes a single value");
-    const std::string_view text = value.text.view();
-    if (member.form == Flag && (text == "false" || text == "0")) return {};
-    if (member.form == Flag && text != "true" && text != "1" && !text.empty())
-        return refuse_member(member.name, "takes true or false");
-    if (!member.keyword.empty()) words.push_back(Bytes::literal(member.keyword));
-    if (member.form != Flag) words.push_back(value.text);
     return {};
 }
 
-}  // namespace
+Result<> add_member(const grammar::Argument& argument, const json::Value& value,
+                    resp::Request& words) {
+    const Takes kind = argument.type.kind;
+    if (kind == Takes::Pair) return add_pairs(argument, value, words);
+    const bool is_list = argument.repeats() && !argument.is_option();
+    if (is_list && value.kind == json::Value::Kind::Array && !value.items.empty() &&
+        std::ranges::all_of(value.items, is_scalar)) {
+        for (const json::Value& item : value.items)
+            words.push_back(item.text);
+        return {};
+    }
+    const bool is_document = kind == Takes::Json || (kind == Takes::Object && !is_scalar(value));
+    if (!is_document && !is_scalar(value))
+        return refuse_member(argument.member(), is_list ? "takes a string, or an array of strings"
+                                                        : "takes a single value");
+    const std::string_view text = value.text.view();
+    if (argument.traits.omits_zero && text == "0") return {};
+    if (kind == Takes::Switch && (text == "false" || text == "0")) return {};
+    if (kind == Takes::Switch && text != "true" && text != "1" && !text.empty())
+        return refuse_member(argument.member(), "takes true or false");
+    if (argument.is_option()) words.push_back(Bytes::literal(argument.keyword()));
+    if (kind != Takes::Switch)
+        words.push_back(is_document ? Bytes::copy(json::document_of(value)) : value.text);
+    return {};
+}
+
+// curl sends the type of a form if it is given none.
+void add_media_type(std::string_view keyword, const Request& request, resp::Request& words) {
+    const std::string_view type = request.header("content-type").value_or("");
+    if (type.empty() || type == "application/x-www-form-urlencoded") return;
+    words.push_back(Bytes::literal(keyword));
+    words.push_back(Bytes::copy(type));
+}
 
 json::Value members_in_query(const Request& request) {
     using enum json::Value::Kind;
@@ -69,33 +83,33 @@ Result<json::Value> members_in_body(const Request& request) {
     return body;
 }
 
-Result<resp::Request> words_of(std::span<const Member> table, const std::string& operation,
-                               const json::Value& given, const Bytes& body) {
-    using enum Member::Form;
+}  // namespace
+
+Result<resp::Request> words_of(const grammar::Command& command, const Request& request) {
+    const bool is_query = !request.changes() || command.has_body();
+    const json::Value given = is_query ? members_in_query(request) : TRY(members_in_body(request));
     resp::Request words;
-    words.push_back(Bytes::copy(operation));
-    const std::string whole = " " + operation + " ";
-    const std::string verb = " " + whole.substr(whole.find('.') + 1);
-    std::string known = " ";
-    for (const Member& member : table) {
-        if (!member.operations.contains(whole) && !member.operations.contains(verb)) continue;
-        if (member.form == Body) {
-            words.push_back(body);
-            continue;
-        }
-        known.append(member.name).append(" ");
-        const json::Value* value = given.find(member.name);
-        if (value && value->kind != json::Value::Kind::Null)
-            TRY(add_member(member, *value, words));
-        else if (member.form == Required || member.form == List)
-            return refuse_member(member.name, "is missing");
+    words.push_back(Bytes::literal(command.spec().name));
+    std::vector<std::string> known;
+    for (const grammar::Argument* argument : command.arguments()) {
+        const Takes kind = argument->type.kind;
+        if (kind == Takes::Body) words.push_back(request.body);
+        if (kind == Takes::MediaType) add_media_type(argument->keyword(), request, words);
+        if (argument->member().empty()) continue;
+        const std::string& name = known.emplace_back(argument->member());
+        json::Value value = given[name];
+        if (is_query && kind == Takes::Pair) value = json::parse(value.text).value_or(value);
+        if (value.kind != json::Value::Kind::Null)
+            TRY(add_member(*argument, value, words));
+        else if (!argument->is_option() && argument->traits.by_default)
+            words.push_back(Bytes::copy(std::to_string(*argument->traits.by_default)));
+        else if (!argument->is_option())
+            return refuse_member(name, "is missing");
     }
     for (size_t i = 0; i < given.items.size(); i += 2)
-        if (const std::string name = given.items[i].text.str();
-            name.contains(' ') || !known.contains(" " + name + " "))
-            return refuse_member(
-                "'" + name.substr(0, 64) + "'",
-                "is unknown; this request takes:" + known.substr(0, known.size() - 1));
+        if (const std::string name = given.items[i].text.str(); !std::ranges::count(known, name))
+            return refuse_member("'" + name.substr(0, 64) + "'",
+                                 "is unknown; this request takes: " + join_text(known, " "));
     return words;
 }
 

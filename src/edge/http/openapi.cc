@@ -1,58 +1,313 @@
 #include "edge/http/openapi.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <ranges>
 
+#include "base/ascii.h"
+#include "base/check.h"
 #include "edge/shared/rows.h"
+#include "facet/all/tables.h"
+#include "proto/http/message.h"
 #include "proto/resp/command_info.h"
-#include "proto/resp/command_syntax.h"
-#include "wire/json/json.h"
+#include "wire/json/document.h"
 #include "wire/json/writer.h"
 
 namespace asterias::edge_http {
 namespace {
 
-std::string schema_of(const resp::CommandSpec& spec) {
-    std::string title(spec.name);
-    for (char& c : title)
-        c = c == '|' ? ' ' : c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-    json::Array words;
-    for (const auto word : std::views::split(title, ' '))
-        words.add(json::Object().add("const", std::string_view(word)));
-    json::Object schema;
+using json::Array, json::Object;
+using Texts = std::vector<std::string_view>;
+
+Texts parts_of(std::string_view text, char separator) {
+    Texts parts;
+    for (const auto part : std::views::split(text, separator))
+        if (!part.empty()) parts.emplace_back(part);
+    return parts;
+}
+
+// A line of an outline: "WORDS: TYPE -- TEXT", with the lines that are indented below it.
+struct OutlineLine {
+    Texts words;
+    std::string_view type;
+    std::string text;
+    std::vector<OutlineLine> below{};
+
+    Object described(const char* field = "description") const {
+        return text.empty() ? Object() : Object().add(field, text);
+    }
+};
+
+void read_outline(std::string_view text, std::vector<OutlineLine>& top) {
+    for (std::string_view line : parts_of(text, '\n')) {
+        std::vector<OutlineLine>* level = &top;
+        OutlineLine* above = nullptr;
+        while (take_prefix(line, "  "))
+            level = &(above = &level->back())->below;
+        if (line.starts_with('#')) continue;
+        if (above && take_prefix(line, ">")) {
+            above->text.append("\n").append(line.substr(line.empty() ? 0 : 1));
+            continue;
+        }
+        std::string_view type = http::cut(line, " -- ");
+        const std::string_view words = http::cut(type, ": ");
+        level->push_back({parts_of(words, ' '), type, std::string(line)});
+    }
+}
+
+Object object_in(std::string_view text) {
+    const json::Value value = json::parse(Bytes::copy(text)).value();
+    Object object;
+    for (size_t i = 0; i < value.items.size(); i += 2)
+        object.add(value.items[i].text.view(), json::Raw{json::document_of(value.items[i + 1])});
+    return object;
+}
+
+Object reference_to(std::string_view section, std::string_view name) {
+    return Object().add("$ref",
+                        std::string("#/components/").append(section).append("/").append(name));
+}
+
+// Removes the star that marks a name as required.
+bool take_star(std::string_view& name) {
+    return name.ends_with('*') && (name.remove_suffix(1), true);
+}
+
+// `members` belong to the object, or to the objects of the array.
+Object schema_of_type(std::string_view type, const Object& members = {}) {
+    if (type == "any" || type.empty()) return {};
+    if (type.ends_with("[]"))
+        return Object()
+            .add("type", "array")
+            .add("items", schema_of_type(type.substr(0, type.size() - 2), members));
+    if (type.starts_with('(')) {
+        Array choices;
+        for (const std::string_view choice : parts_of(type.substr(1, type.size() - 2), '|'))
+            to_number(choice) ? choices.add(json::Raw{choice}) : choices.add(choice);
+        return Object().add("enum", choices);
+    }
+    const Texts types = parts_of(type, '|');
+    if (type == lower_case(type))
+        return (types.size() > 1 ? Object().add("type", Array::of(types))
+                                 : Object().add("type", type))
+            .merge(members);
+    if (types.size() == 1) return reference_to("schemas", type).merge(members);
+    return Object().add("anyOf", Array::of(types, [](auto one) { return schema_of_type(one); }));
+}
+
+Object schema_of(const OutlineLine& line) {
+    Object properties, members;
+    Array required;
+    for (const OutlineLine& member : line.below)
+        for (std::string_view name : member.words) {
+            if (take_star(name)) required.add(name);
+            properties.add(name, member.described().merge(schema_of(member)));
+        }
+    if (!required.empty()) members.add("required", required);
+    if (!properties.empty()) members.add("properties", properties);
+    std::string_view more = line.type;
+    const Object schema = schema_of_type(http::cut(more, " "), members);
+    return more.empty() ? schema : object_in(more).merge(schema);
+}
+
+Object parameter_of(std::string_view place, std::string_view name, const Object& rest) {
+    Object parameter;
+    if (take_star(name)) parameter.add("required", true);
+    return parameter.add("name", name).add("in", place).merge(rest);
+}
+
+// The last two words are the place and the name.
+Object parameter_of(const OutlineLine& line) {
+    return parameter_of(line.words.end()[-2], line.words.back(),
+                        line.described().add("schema", schema_of(line)));
+}
+
+// A response, or the body of a request.
+Object message_of(const OutlineLine& line) {
+    if (line.type.starts_with('@')) return reference_to("responses", line.type.substr(1));
+    Object message = line.described(), headers, content;
+    for (std::string_view part : parts_of(line.type, ' ')) {
+        if (take_prefix(part, "+")) {
+            headers.add(part, reference_to("headers", part));
+            continue;
+        }
+        const std::string_view media =
+            part.contains('/') ? http::cut(part, "=") : "application/json";
+        content.add(media, part.empty() ? Object() : Object().add("schema", schema_of_type(part)));
+    }
+    if (!headers.empty()) message.add("headers", headers);
+    return content.empty() ? message : message.add("content", content);
+}
+
+Object schema_of(const grammar::Argument& argument, bool is_query) {
+    using grammar::Kind;
+    const grammar::Type& type = argument.type;
+    if (!type.choices.empty()) return schema_of_type("(" + std::string(type.choices) + ")");
+    if (type.is_number()) {
+        Object schema = schema_of_type("integer").add("minimum", type.least);
+        if (type.most < INT64_MAX) schema.add("maximum", type.most);
+        if (argument.traits.by_default || argument.traits.omits_zero)
+            schema.add("default", argument.traits.by_default.value_or(0));
+        return schema;
+    }
+    if (type.kind == Kind::Switch) return schema_of_type("boolean");
+    if (is_query) return schema_of_type("string");
+    if (type.kind == Kind::Pair)
+        return schema_of_type("object").add("additionalProperties",
+                                            schema_of_type("string|number|boolean"));
+    if (argument.repeats() && !argument.is_option())
+        return schema_of_type("string|array").add("items", schema_of_type("string"));
+    return schema_of_type(type.kind == Kind::Json   ? "any"
+                          : type.kind == Kind::Text ? "string"
+                                                    : "object|string");
+}
+
+// Adds what a command table says about an operation. Returns its request body, if it has one.
+Object describe_command(const grammar::Command& command, Array& parameters) {
+    const bool is_query = command.method() == "GET" || command.has_body();
+    Object properties;
+    Array required;
+    for (const grammar::Argument* argument : command.arguments()) {
+        const std::string name = argument->member();
+        if (name.empty()) continue;
+        const bool is_required = !argument->is_option() && !argument->traits.by_default;
+        std::string help(argument->help);
+        if (argument->type.kind == grammar::Kind::Pair) help += ", as a member of a JSON object";
+        Object described = Object().add("description", help);
+        const Object schema = schema_of(*argument, is_query);
+        if (is_required) required.add(name);
+        if (is_query)
+            parameters.add(parameter_of("query", is_required ? name + "*" : name,
+                                        described.add("schema", schema)));
+        else
+            properties.add(name, described.merge(schema));
+    }
+    if (is_query) return command.has_body() ? message_of({{}, "*/*", ""}) : Object();
+    const Object schema =
+        schema_of_type("object").add("required", required).add("properties", properties);
+    return Object()
+        .add("required", true)
+        .add("content", Object().add("application/json", Object().add("schema", schema)));
+}
+
+void add_example(const OutlineLine& line, Object& examples) {
+    examples.add(line.text, json::Raw{line.words[1]});
+}
+
+// `command` is null if no table has the route.
+Object operation_of(const OutlineLine& line, const grammar::Command* command) {
+    Object operation = line.described("summary").add("operationId", line.words[2]);
+    Object body, responses, examples;
+    Array parameters;
+    if (command) {
+        operation.add("summary", command->spec().summary);
+        body = describe_command(*command, parameters);
+    }
+    for (const std::string_view name : parts_of(line.type, ' '))
+        parameters.add(reference_to("parameters", name));
+    bool has_default = false;
+    for (const OutlineLine& part : line.below) {
+        const std::string_view word = part.words[0];
+        has_default |= word == "default";
+        if (word == "note")
+            operation.merge(part.described());
+        else if (word == "json")
+            operation.merge(object_in(part.type));
+        else if (word == "example")
+            add_example(part, examples);
+        else if (word.starts_with("body"))
+            body = message_of(part).add("required", word.ends_with('*'));
+        else if (word == "default" || to_number(word))
+            responses.add(word, message_of(part));
+        else
+            parameters.add(parameter_of(part));
+    }
+    if (!has_default) responses.add("default", reference_to("responses", "Problem"));
+    if (!parameters.empty()) operation.add("parameters", parameters);
+    if (!body.empty()) operation.add("requestBody", body);
+    operation.add("responses", responses);
+    return examples.empty() ? operation : operation.add("x-examples", examples);
+}
+
+Object schema_of(const resp::CommandSpec& spec) {
+    std::string title = upper_case(spec.name);
+    std::ranges::replace(title, '|', ' ');
+    Object schema;
     schema.add("title", title)
         .add("description", spec.summary)
-        .add("x-arguments", resp::syntax_text(spec.id))
+        .add("x-arguments", kv::syntax_of(spec.id))
         .add("x-family", resp::group_name(spec.group))
         .add("x-rights", edge::needs_all_rights(spec) ? "all" : "read")
         .add("minItems", std::abs(spec.arity));
     if (spec.arity > 0) schema.add("maxItems", spec.arity);
-    return schema.add("prefixItems", words).text();
+    const auto constant = [](std::string_view word) { return Object().add("const", word); };
+    return schema.add("prefixItems", Array::of(parts_of(title, ' '), constant));
+}
+
+Array schemas_of_commands() {
+    Array all;
+    for (const resp::CommandSpec& spec : resp::command_table()) {
+        const bool only_groups = !resp::subcommands(spec).empty() && !spec.arity_fits(1);
+        if (!only_groups && !edge::needs_connection(spec)) all.add(schema_of(spec));
+    }
+    return all;
+}
+
+const grammar::Command* command_at(std::string_view method, std::string_view path) {
+    for (const grammar::Table table : kv::command_tables())
+        for (const grammar::Command& command : table)
+            if (command.http.path == path && command.method() == method) return &command;
+    return nullptr;
+}
+
+Object component_of(const OutlineLine& line) {
+    const std::string_view section = line.words[0];
+    if (section == "parameters") return parameter_of(line);
+    if (section == "responses") return message_of(line);
+    if (section == "headers") return line.described().add("schema", schema_of(line));
+    if (section == "securitySchemes") return line.described().merge(object_in(line.type));
+    CHECK(section == "schemas", "an outline has only the lines that its notation lists");
+    Object schema = line.described().merge(schema_of(line));
+    return line.words[1] == "Command" ? schema.add("anyOf", schemas_of_commands()) : schema;
 }
 
 }  // namespace
 
 std::string openapi_document(std::string_view version,
                              const std::map<std::string, std::string>& paths) {
-    std::string commands;
-    for (const resp::CommandSpec& spec : resp::command_table()) {
-        const bool only_groups = !resp::subcommands(spec).empty() && !spec.arity_fits(1);
-        if (only_groups || edge::needs_connection(spec)) continue;
-        commands += (commands.empty() ? "\n" : ",\n") + schema_of(spec);
-    }
-    std::string document(openapi_template());
-    const auto fill = [&document](std::string_view mark, std::string_view text) {
-        document.replace(document.find(mark), mark.size(), text);
+    std::vector<OutlineLine> lines;
+    for (const Outline& outline : openapi_outlines())
+        read_outline(outline.text, lines);
+    Object document, examples, all_paths, components;
+    std::vector<std::pair<std::string_view, Object>> items;  // in the order of their examples
+    std::map<std::string_view, Object> sections;
+    const auto item_of = [&items](std::string_view path) {
+        return std::ranges::find(items, path, [](const auto& item) { return item.first; });
     };
-    fill("\"@version\"", json::quoted(version));
-    fill("\"@commands\"", commands);
-    const json::Value written = json::parse_or_null(openapi_template());
-    std::string added;
+    for (const OutlineLine& line : lines) {
+        const std::string_view word = line.words[0];
+        if (word == "json") {
+            document.merge(object_in(line.type));
+        } else if (word == "info") {
+            document.add(word,
+                         object_in(line.type).add("version", version).merge(line.described()));
+        } else if (word == "example") {
+            add_example(line, examples);
+        } else if (const std::string_view name = line.words[1]; name.starts_with('/')) {
+            if (item_of(name) == items.end()) items.emplace_back(name, Object());
+            item_of(name)->second.add(lower_case(word), operation_of(line, command_at(word, name)));
+        } else {
+            sections[word].add(name, component_of(line));
+        }
+    }
     for (const auto& [path, item] : paths)
-        if (!written["paths"].has(path)) added += json::quoted(path) + ':' + item + ",\n";
-    const std::string first = json::quoted(written["paths"].items.front().text.view());
-    fill(first, added + first);
-    return document;
+        if (item_of(path) == items.end()) all_paths.add(path, json::Raw{item});
+    for (const auto& [path, item] : items)
+        all_paths.add(path, item);
+    for (const auto& [name, section] : sections)
+        components.add(name, section);
+    document.add("paths", all_paths).add("components", components).add("x-examples", examples);
+    return std::move(document).text();
 }
 
 }  // namespace asterias::edge_http

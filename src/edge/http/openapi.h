@@ -1,17 +1,20 @@
-// edge/http/openapi.h: the description of the API in OpenAPI 3.1.
+// edge/http/openapi.h: the description of the API in OpenAPI 3.1. It is made from the command
+// tables and from the outline openapi.txt of each module. The outline here explains the notation.
 #pragma once
 
 #include <map>
 #include <string>
+#include <vector>
 
 namespace asterias::edge_http {
 
-// openapi.json, with the version and a schema for each row of the command table filled in.
-// `paths` has a Path Item for each further path; one that openapi.json describes itself is left
-// out.
+// `paths` has a Path Item for each further path. One that an outline describes is left out.
 std::string openapi_document(std::string_view version,
                              const std::map<std::string, std::string>& paths);
-// openapi.json as it is in the source.
-std::string_view openapi_template();
+
+struct Outline {
+    std::string_view name, text;
+};
+std::vector<Outline> openapi_outlines();
 
 }  // namespace asterias::edge_http

@@ -4,11 +4,14 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "edge/shared/door.h"
 #include "edge/shared/guard.h"
 
 namespace asterias::edge_http {
+
+class Api;
 
 // Which clients may use a protected route without TLS.
 enum class Plain : uint8_t { All, Loopback, None };
@@ -21,6 +24,7 @@ struct Options : edge::DoorOptions {
     std::string names;            // http-names
     std::string open = "orders";  // http-open: changes (or orders), status, probes or none
     std::map<std::string, std::string> openapi_paths{};  // of routes added later, see openapi.h
+    std::vector<void (*)(Api&)> feature_routes{};
     size_t connections_max = 16384;
     size_t head_bytes_max = 16 * 1024;
     size_t body_bytes_max = 32 * 1024 * 1024;

@@ -1,1 +1,2 @@
-module(DEPS wire/errors facet/names facet/rights facet/route service/names edge/shared)
+module(DEPS wire/errors facet/names facet/rights facet/route service/names port
+            edge/flow edge/http edge/shared)

@@ -3,6 +3,7 @@
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/messages.h"
 #include "edge/shared/users/permits.h"
+#include "facet/all/tables.h"
 #include "proto/resp/command_info.h"
 #include "proto/resp/errors.h"
 
@@ -209,7 +210,8 @@ void Session::run_here(const resp::CommandSpec& spec, const resp::Request& reque
 // The gateway answers the commands that do not depend on the protocol.
 void Session::write_local(const resp::CommandSpec& spec, const resp::Request& request,
                           resp::ReplyWriter& out) {
-    if (spec.container == CommandId::Command) return resp::write_command_reply(out, spec, request);
+    if (spec.container == CommandId::Command)
+        return resp::write_command_reply(out, spec, request, kv::syntax_of);
     if (request.size() <= edge::kLocalArgumentsMax) {
         switch (spec.id) {
             case CommandId::Ping:

@@ -5,15 +5,14 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "core/store/arguments.h"
-#include "facet/parse/options.h"
 #include "facet/parse/request.h"
 #include "facet/queue/names.h"
 
 namespace asterias::file_commands {
 namespace {
 
-using kv::number_in, kv::refuse, resp::CommandId;
+using grammar::Argument, grammar::Given, grammar::Kind, grammar::kSwitch, grammar::kText,
+    grammar::refuse, resp::CommandId;
 
 enum class Call : int16_t {
 #define ROWS_OF "facet/file_commands/commands.def"
@@ -23,48 +22,8 @@ enum class Call : int16_t {
 
 constexpr size_t kTypeBytesMax = 255, kEtagBytesMax = 64, kShownBytes = 64;
 
-// clang-format off
-enum class Word : uint8_t {
-    None, Path, Target, Bucket, Value, Part, Tags,
-    Upload, Type, Etag, Offset, Length, Version, After, Count, Queue,
-    IfAbsent, Replace, Recursive, Prefix,
-};
-constexpr kv::Keyword<Word> kKeywords[] = {
-    {Word::Type, "TYPE"}, {Word::Etag, "ETAG"}, {Word::Offset, "OFFSET"}, {Word::Length, "LENGTH"},
-    {Word::Version, "VERSION"}, {Word::After, "AFTER"}, {Word::Upload, "UPLOAD"},
-    {Word::Count, "COUNT"}, {Word::Queue, "QUEUE"}, {Word::IfAbsent, "NX", 0},
-    {Word::Prefix, "PREFIX", 0}, {Word::Replace, "REPLACE", 0}, {Word::Recursive, "RECURSIVE", 0}};
-
-struct Shape {
-    Word fixed[4];
-    Word options[3]{};
-    bool is_prefix = false;
-};
-
-Shape shape_of(CommandId command) {
-    using enum Word;
-    switch (command) {
-        case CommandId::FilePut: return {{Path, Value}, {Type, Etag, IfAbsent}};
-        case CommandId::FileGet: return {{Path}, {Offset, Length, Version}};
-        case CommandId::FileInfo: return {{Path}};
-        case CommandId::FileList: return {{Path}, {After, Count, Recursive}, true};
-        case CommandId::FileDelete: return {{Path}, {Prefix}};
-        case CommandId::FileRename: return {{Path, Target}, {Prefix, Replace}};
-        case CommandId::FileCopy: return {{Path, Target}, {IfAbsent}};
-        case CommandId::FileBegin: return {{Path}, {Type}};
-        case CommandId::FilePart: return {{Path, Upload, Part, Value}, {Etag}};
-        case CommandId::FileComplete: return {{Path, Upload, Tags}, {Etag, IfAbsent}};
-        case CommandId::FileParts:
-        case CommandId::FileAbort: return {{Path, Upload}};
-        case CommandId::FileUploads: return {{Path}, {After, Upload, Count}, true};
-        case CommandId::FileCreate:
-        case CommandId::FileDrop: return {{Bucket}, {}, true};
-        case CommandId::FileBuckets: return {{}, {After, Count}};
-        case CommandId::FileNotify: return {{Path}, {Queue}, true};
-        default: return {};
-    }
-}
-// clang-format on
+template <auto... place>
+constexpr grammar::Store kInto = grammar::store_in<Request, place...>;
 
 std::string in_quotes(std::string_view text) {
     return "'" + without_controls(text.substr(0, kShownBytes)) + "'";
@@ -90,50 +49,26 @@ Result<std::string> etag_in(std::string_view text) {
                   in_quotes(text));
 }
 
-Result<std::string> type_in(std::string_view text) {
-    const auto is_plain = [](char letter) { return letter >= ' ' && letter <= '~'; };
-    if (text.contains('/') && text.size() <= kTypeBytesMax && std::ranges::all_of(text, is_plain))
-        return std::string(text);
-    return refuse("TYPE takes a media type such as text/plain, of at most 255 characters");
-}
-
-Result<> read_number(Word word, const Bytes& text, Request& request) {
-    using enum Word;
-    if (word == Upload)
-        request.upload = TRY(number_in(text, 1, INT64_MAX, "an upload is a number of FILE.BEGIN"));
-    if (word == Version)
-        request.version = TRY(number_in(text, 1, INT64_MAX, "VERSION takes that of FILE.INFO"));
-    if (word == Offset)
-        request.offset = TRY(number_in(text, 0, INT64_MAX, "OFFSET takes a number of bytes"));
-    if (word == Length)
-        request.length =
-            TRY(number_in(text, 0, kReadBytesMax, "LENGTH is 0 to 16777216 (file-read-bytes-max)"));
-    if (word == Count)
-        request.count = TRY(number_in(text, 1, file::kListedMax, "COUNT is 1 to 1000"));
-    if (word == Part)
-        request.part = static_cast<uint32_t>(TRY(number_in(
-            text, 1, file::kPartsMax, "the number of a part is 1 to 10000 (file-parts-max)")));
+template <file::Path Request::* field, bool is_prefix = false>
+Result<> set_path(Request& request, const Given& given) {
+    request.*field = TRY(path_in(given.view()));
+    request.is_prefix = is_prefix;
     return {};
 }
 
-Result<> read_word(Word word, const Bytes& text, Request& request) {
-    using enum Word;
-    if (word == Path || word == Bucket) request.path = TRY(path_in(text.view()));
-    if (word == Bucket && !request.path.key.empty())
-        return refuse("the name of a bucket has no slash, unlike " + in_quotes(text.view()));
-    if (word == Target) request.target = TRY(path_in(text.view()));
-    if (word == Value) request.value = text;
-    if (word == Type) request.type = TRY(type_in(text.view()));
-    if (word == Etag) request.etag = TRY(etag_in(text.view()));
-    if (word == After && text.size() > file::kBucketNameBytesMax + 1 + file::kKeyBytesMax)
-        return refuse("AFTER is longer than any path (file-key-bytes-max)");
-    if (word == After) request.after = text.str();
-    if (word == Queue && (text.empty() || !queue::Name::read(text.view())))
-        return refuse(in_quotes(text.view()) + " is no name of a queue");
-    if (word == Queue) request.queue = text.str();
-    if (word != Tags) return read_number(word, text, request);
-    if (text.empty()) return refuse("name the tag of each part, with commas between them");
-    for (const auto tag : std::views::split(text.view(), ',')) {
+Result<> set_bucket(Request& request, const Given& given) {
+    TRY((set_path<&Request::path, true>(request, given)));
+    if (request.path.key.empty()) return {};
+    return refuse("the name of a bucket has no slash, unlike " + in_quotes(given.view()));
+}
+
+Result<> set_etag(Request& request, const Given& given) {
+    request.etag = TRY(etag_in(given.view()));
+    return {};
+}
+
+Result<> set_tags(Request& request, const Given& given) {
+    for (const auto tag : std::views::split(given.view(), ',')) {
         if (request.tags.size() == file::kPartsMax)
             return refuse("a file has at most 10000 parts (file-parts-max)");
         request.tags.push_back(TRY(etag_in(std::string_view(tag))));
@@ -141,12 +76,107 @@ Result<> read_word(Word word, const Bytes& text, Request& request) {
     return {};
 }
 
-Result<> check_paths(const Shape& shape, const Request& request) {
-    const bool needs_key = shape.fixed[0] == Word::Path && !request.is_prefix;
-    if (needs_key && (request.path.key.empty() ||
-                      (shape.fixed[1] == Word::Target && request.target.key.empty())))
-        return refuse("the path of a file is BUCKET/KEY, such as logs/monday.txt");
-    if (shape.fixed[0] == Word::Path && !request.after.empty() &&
+Result<> set_type(Request& request, const Given& given) {
+    const std::string& text = request.type = given.view();
+    const auto is_plain = [](char letter) { return letter >= ' ' && letter <= '~'; };
+    if (text.contains('/') && text.size() <= kTypeBytesMax && std::ranges::all_of(text, is_plain))
+        return {};
+    return refuse("TYPE takes a media type such as text/plain, of at most 255 characters");
+}
+
+Result<> set_queue(Request& request, const Given& given) {
+    request.queue = given.view();
+    if (!request.queue.empty() && queue::Name::read(request.queue)) return {};
+    return refuse(in_quotes(request.queue) + " is no name of a queue");
+}
+
+// clang-format off
+constexpr grammar::Type
+    kUploadId{Kind::Count, 1, INT64_MAX, "an upload is a number of FILE.BEGIN"},
+    kLastPath{Kind::Text, 0, file::kBucketNameBytesMax + 1 + file::kKeyBytesMax,
+              "AFTER is longer than any path (file-key-bytes-max)"};
+
+constexpr Argument
+    kPath{"key", "path", kText, kInto<set_path<&Request::path>>, "The file, as BUCKET/KEY"},
+    kTarget{"newkey", "target", kText, kInto<set_path<&Request::target>>, "The new path, which may be in another bucket"},
+    kPathPrefix{"prefix", "prefix", kText, kInto<set_path<&Request::path, true>>, "A bucket, or a path prefix"},
+    kBucket{"bucket", "bucket", kText, kInto<set_bucket>, "Name of the bucket"},
+    kValue{"value", "value", {Kind::Body}, kInto<&Request::value>, "The bytes"},
+    kUpload{"upload", "upload", kUploadId, kInto<&Request::upload>, "ID that FILE.BEGIN has returned"},
+    kPart{"number", "part", {Kind::Count, 1, file::kPartsMax, "the number of a part is 1 to 10000 (file-parts-max)"},
+          kInto<&Request::part>, "Number of the part"},
+    kTags{"tags", "tags", {Kind::Text, 1, INT64_MAX, "name the tag of each part, with commas between them"},
+          kInto<set_tags>, "The tags of the parts, separated by commas"},
+    kType{"TYPE type", "type", kText, kInto<set_type>, "Media type, such as text/html"},
+    kEtag{"ETAG tag", "etag", kText, kInto<set_etag>, "Entity tag to store with the bytes"},
+    kIfAbsent{"NX", "if-absent", kSwitch, kInto<&Request::if_absent>, "Do not replace an existing file"},
+    kAsPrefix{"PREFIX", "recursive", kSwitch, kInto<&Request::is_prefix>, "Apply to all files whose paths begin with the path"},
+    kAfter{"AFTER path", "after", kLastPath, kInto<&Request::after>, "Last path of the previous page"},
+    kPageSize{"COUNT count", "limit", {Kind::Count, 1, file::kListedMax, "COUNT is 1 to 1000"}, kInto<&Request::count>,
+              "Maximum number of results on the page", {.by_default = file::kListedMax}};
+
+constexpr Argument kPutOptions[] = {kType, kEtag, kIfAbsent};
+constexpr Argument kGetOptions[] = {
+    {"OFFSET offset", "offset", {Kind::Size, 0, INT64_MAX, "OFFSET takes a number of bytes"},
+     kInto<&Request::offset>, "Position of the first byte to read"},
+    {"LENGTH length", "length", {Kind::Size, 0, kReadBytesMax, "LENGTH is 0 to 16777216 (file-read-bytes-max)"},
+     kInto<&Request::length>, "Number of bytes to read"},
+    {"VERSION version", "version", {Kind::Count, 1, INT64_MAX, "VERSION takes that of FILE.INFO"},
+     kInto<&Request::version>, "Read only if the file still has this version"},
+};
+constexpr Argument kListOptions[] = {
+    kAfter, kPageSize,
+    {"RECURSIVE", "recursive", kSwitch, kInto<&Request::is_recursive>, "Include all files below the folders"},
+};
+constexpr Argument kRenameOptions[] = {
+    kAsPrefix,
+    {"REPLACE", "replace", kSwitch, kInto<&Request::replaces>, "Replace existing files at the new paths"},
+};
+constexpr Argument kUploadListOptions[] = {
+    kAfter,
+    {"UPLOAD upload", "upload", kUploadId, kInto<&Request::upload>, "Last upload of the previous page"},
+    kPageSize,
+};
+constexpr Argument kBucketListOptions[] = {
+    {"AFTER bucket", "after", kLastPath, kInto<&Request::after>, "Last bucket of the previous page"},
+    kPageSize,
+};
+constexpr Argument kNotifyOptions[] = {
+    {"QUEUE queue", "queue", kText, kInto<set_queue>, "Name of the queue; without it, the rule is deleted"},
+};
+constexpr Argument kDeleteOptions[] = {kAsPrefix}, kCopyOptions[] = {kIfAbsent};
+constexpr Argument kBeginOptions[] = {kType}, kPartOptions[] = {kEtag}, kCompleteOptions[] = {kEtag, kIfAbsent};
+
+// No row names an operation or a route: `asterias file` runs transfers of many commands, and HTTP
+// clients use the S3 port.
+constexpr grammar::Command kCommands[] = {
+    {CommandId::FilePut, {kPath, kValue}, kPutOptions},
+    {CommandId::FileGet, {kPath}, kGetOptions},
+    {CommandId::FileInfo, {kPath}},
+    {CommandId::FileList, {kPathPrefix}, kListOptions},
+    {CommandId::FileDelete, {kPath}, kDeleteOptions},
+    {CommandId::FileRename, {kPath, kTarget}, kRenameOptions},
+    {CommandId::FileCopy, {kPath, kTarget}, kCopyOptions},
+    {CommandId::FileBegin, {kPath}, kBeginOptions},
+    {CommandId::FilePart, {kPath, kUpload, kPart, kValue}, kPartOptions},
+    {CommandId::FileParts, {kPath, kUpload}},
+    {CommandId::FileComplete, {kPath, kUpload, kTags}, kCompleteOptions},
+    {CommandId::FileAbort, {kPath, kUpload}},
+    {CommandId::FileUploads, {kPathPrefix}, kUploadListOptions},
+    {CommandId::FileCreate, {kBucket}},
+    {CommandId::FileDrop, {kBucket}},
+    {CommandId::FileBuckets, {}, kBucketListOptions},
+    {CommandId::FileNotify, {kPathPrefix}, kNotifyOptions},
+    {CommandId::FileStats, {}},
+};
+// clang-format on
+
+// A path that the command does not take has no bucket.
+Result<> check_paths(const Request& request) {
+    for (const file::Path* path : {&request.path, &request.target})
+        if (!request.is_prefix && !path->bucket.empty() && path->key.empty())
+            return refuse("the path of a file is BUCKET/KEY, such as logs/monday.txt");
+    if (!request.path.bucket.empty() && !request.after.empty() &&
         !request.after.starts_with(request.path.bucket + "/"))
         return refuse("AFTER takes a path in the same bucket");
     return {};
@@ -154,19 +184,12 @@ Result<> check_paths(const Shape& shape, const Request& request) {
 
 }  // namespace
 
+grammar::Table command_table() { return kCommands; }
+
 Result<Request> read_request(CommandId command, std::span<const Bytes> words) {
-    const Shape shape = shape_of(command);
-    Request request{.command = command, .is_prefix = shape.is_prefix};
-    const auto use = [&](Word word, std::span<const Bytes> given) {
-        request.if_absent |= word == Word::IfAbsent;
-        request.replaces |= word == Word::Replace;
-        request.is_recursive |= word == Word::Recursive;
-        request.is_prefix |= word == Word::Prefix;
-        return given.empty() ? Result<>() : read_word(word, given[0], request);
-    };
-    const kv::Grammar<Word> grammar{kKeywords, shape.fixed, shape.options};
-    TRY(grammar.read(words, use));
-    TRY(check_paths(shape, request));
+    Request request{command};
+    TRY(grammar::read(grammar::find(kCommands, command), words, &request));
+    TRY(check_paths(request));
     return request;
 }
 

@@ -9,9 +9,12 @@
 
 #include "facet/file/calls.h"
 #include "facet/file_commands/limits.def"
-#include "proto/resp/command_table.h"
+#include "facet/parse/grammar.h"
 
 namespace asterias::file_commands {
+
+// The arguments and options of the commands.
+grammar::Table command_table();
 
 struct Request {
     resp::CommandId command{};

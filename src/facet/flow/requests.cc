@@ -17,7 +17,9 @@
 namespace asterias::flow {
 namespace {
 
-using resp::CommandId;
+using grammar::Argument, grammar::Given, grammar::kHidden, grammar::kPair, grammar::kText,
+    resp::CommandId;
+using Takes = grammar::Kind;
 using RequestVerb = Request::Verb;
 
 constexpr uint64_t kTimeMsMost = kTimeMost / milliseconds(1);
@@ -27,61 +29,162 @@ std::unexpected<Error> refuse(std::string_view what, std::string_view why) {
     return fail(Errc::InvalidArgument, std::string("ERR ").append(what).append(" ").append(why));
 }
 
-class WordReader {
-public:
-    explicit WordReader(std::span<const Bytes> words) : left_(words) {}
+struct Reading : Request {
+    json::Value input{json::Value::Kind::Object, {}, {}};
+    QueuedCall queued{};
+    uint64_t timeout_ms = 10'000, patience_ms = 86'400'000;
+};
+template <auto... place>
+constexpr grammar::Store kInto = grammar::store_in<Reading, place...>;
 
-    bool at_end() const { return left_.empty(); }
-    // Consumes the next word if it is this option. `lower` is a literal.
-    bool takes(std::string_view lower) {
-        if (at_end() || !kv::is_word(left_[0], lower)) return false;
-        if (lower != "header" && !seen_.insert(lower).second) return false;
-        left_ = left_.subspan(1);
-        return true;
-    }
-    Result<Bytes> next() {
-        if (at_end()) return refuse("the last option", "needs a value");
-        return std::exchange(left_, left_.subspan(1)).front();
-    }
-    Result<std::string> name(std::string_view what) {
-        const Bytes word = TRY(next());
-        if (!is_name(word.view())) return refuse(what, kNameRule);
-        return word.str();
-    }
-    Result<uint64_t> number(std::string_view what, uint64_t least, uint64_t most) {
-        const auto read = http::number_of(TRY(next()).view());
-        if (read && *read >= least && *read <= most) return *read;
-        return refuse(what, "takes a whole number from " + std::to_string(least) + " to " +
-                                std::to_string(most));
-    }
-    Result<json::Value> data(std::string_view what) {
-        auto value = read_data(TRY(next()));
-        if (!value) return refuse(what, value.error().context);
-        return value;
-    }
-    std::unexpected<Error> unknown(std::string_view options) const {
-        return refuse(
-            "'" + without_controls(left_[0].view().substr(0, 64)) + "'",
-            std::string("is no option here, or is given twice; there are: ").append(options));
-    }
+Result<> copy_name(std::string& field, const Given& given, std::string_view what) {
+    field = given.view();
+    return is_name(field) ? Result<>() : refuse(what, kNameRule);
+}
 
-private:
-    std::span<const Bytes> left_;
-    std::set<std::string_view> seen_;
+Result<> set_flow(Request& r, const Given& given) { return copy_name(r.name, given, "the name"); }
+Result<> set_id(Request& r, const Given& given) { return copy_name(r.id, given, "the ID"); }
+Result<> set_step(Request& r, const Given& given) {
+    return copy_name(r.subject, given, "the step");
+}
+Result<> set_signal(Request& request, const Given& given) {
+    request.data = Bytes::literal("null");
+    return copy_name(request.subject, given, "the signal");
+}
+
+Result<> set_input(Reading& request, const Given& given) {
+    auto input = read_data(given.text());
+    if (!input) return refuse("the input", input.error().context);
+    request.input = std::move(*input);
+    return {};
+}
+
+Result<> set_data(Request& request, const Given& given) {
+    const auto data = read_data(given.text());
+    if (!data) return refuse("the data", data.error().context);
+    request.data = Bytes::copy(json::document_of(*data));
+    return {};
+}
+
+Result<> set_service(Request& request, const Given& given) {
+    TRY(set_flow(request, given));
+    if (names::is_name(request.name)) return {};
+    return refuse("a queued call", "takes the name of a service, such as shop/payment");
+}
+
+Result<> set_method(Reading& request, const Given& given) {
+    request.queued.method = Bytes::copy(upper_case(given.view()));
+    if (http::is_token(given.view())) return {};
+    return refuse("the method", "is a word such as POST");
+}
+
+Result<> set_path(Reading& request, const Given& given) {
+    request.queued.path = given.text();
+    if (http::is_origin_target(given.view())) return {};
+    return refuse("the path", "begins with a slash, and has blanks only in the form %20");
+}
+
+Result<> add_header(Reading& request, const Given& given) {
+    const std::string_view name = given.view();
+    auto& headers = request.queued.headers;
+    if (!http::is_token(name) || !http::is_header_value(given.words[1].view()))
+        return refuse("a header", "takes a name without blanks, and one line of text");
+    if (http::is_framing(http::known_field(name)))
+        return refuse("the header " + std::string(name), "is set by Asterias");
+    if (headers.size() == 2 * kHeadersMax)
+        return refuse("a queued call", "has at most 64 headers (flow-headers-max)");
+    headers.insert(headers.end(), given.words.begin(), given.words.end());
+    return {};
+}
+
+Result<> set_state(Request& request, const Given& given) {
+    for (size_t i = 0; i < std::size(kStateNames); ++i)
+        if (kv::is_word(given.text(), kStateNames[i])) request.state = static_cast<State>(i);
+    if (request.state) return {};
+    return refuse("the state", "is one of running, compensating, stuck, completed and compensated");
+}
+
+Result<> set_after(Request& request, const Given& given) {
+    request.after = http::number_of(given.view(), 16).value_or(0);
+    return request.after ? Result<>() : refuse("AFTER", "takes 'next' of the page before");
+}
+
+// The error of a number names it, and explain_mistake() adds the bounds.
+// clang-format off
+constexpr grammar::Type kWaitTime{Takes::Time, 0, kTimeMsMost, "the time to wait"};
+
+constexpr Argument
+    kFlowName{"key", "name", kText, kInto<set_flow>, "Name of the flow"},
+    kNewFlowName{"key", "name", kText, kInto<set_flow>, "Name of the flow", {.flag = kHidden}},
+    kDefinition{"definition", "definition", {Takes::Object}, kInto<&Request::definition>,
+                "The definition, as `asterias flow check --json` prints it", {.flag = kHidden}},
+    kRunId{"id", "id", kText, kInto<set_id>, "ID of the run"},
+    kSignalName{"signal", "signal", kText, kInto<set_signal>, "Name of the signal"},
+    kWait{"milliseconds", "wait", kWaitTime, kInto<&Request::wait_ms>, "Time to wait", {.flag = kHidden, .by_default = 30'000}},
+    kServiceName{"key", "name", kText, kInto<set_service>, "Name of the service"},
+    kMethod{"method", "method", kText, kInto<set_method>, "HTTP method"},
+    kPath{"path", "path", kText, kInto<set_path>, "Path with its query"},
+    kNewId{"ID id", "id", kText, kInto<set_id>, "ID of the run, which makes it safe to repeat the start"};
+
+constexpr Argument kStartOptions[] = {
+    {"INPUT json", "input", {Takes::Json}, kInto<set_input>, "Input of the run as JSON; by default, {}"},
+    kNewId,
+};
+constexpr Argument kCallOptions[] = {
+    {"BODY bytes", "body", kText, kInto<&Reading::queued, &QueuedCall::body>, "Body of the request"},
+    {"HEADER name value", "header", kPair, kInto<add_header>, "Header of the request"},
+    kNewId,
+    {"TIMEOUT milliseconds", "timeout", {Takes::Time, 1, kCallTimeMost / milliseconds(1), "TIMEOUT"},
+     kInto<&Reading::timeout_ms>, "Time for one attempt; by default, 10s"},
+    {"PATIENCE milliseconds", "patience", {Takes::Time, 0, kTimeMsMost, "PATIENCE"},
+     kInto<&Reading::patience_ms>, "Time for which the call waits for its service; by default, 24h"},
+};
+constexpr Argument kSignalOptions[] = {
+    {"DATA json", "data", {Takes::Json}, kInto<set_data>, "Result of the step as JSON"},
+};
+constexpr Argument kStuckOptions[] = {
+    {"STEP step", "step", kText, kInto<set_step>, "Apply only to the compensation of this step"},
+};
+constexpr Argument kResultOptions[] = {
+    {"WAIT milliseconds", "wait", kWaitTime, kInto<&Request::wait_ms>, "Time to wait for the response", {.by_default = 0}},
+};
+constexpr Argument kListOptions[] = {
+    {"NAME name", "name", kText, kInto<set_flow>, "Name of the flow", {.flag = "name"}},
+    {"STATE state", "state", {.choices = "running|compensating|stuck|completed|compensated"}, kInto<set_state>,
+     "List only the runs in this state: running, compensating, stuck, completed or compensated"},
+    {"AFTER cursor", "after", kText, kInto<set_after>, "`next` of the previous page", {.flag = kHidden}},
+    {"COUNT count", "limit", {Takes::Count, 1, kListCountMax, "COUNT (flow-count-max)"}, kInto<&Request::count>,
+     "Maximum number of runs on the page", {.flag = kHidden, .by_default = kRunsListed}},
 };
 
+constexpr grammar::Command kCommands[] = {
+    {CommandId::FlowStart, {kNewFlowName, kDefinition}, kStartOptions, "flow start", {"/v1/flows"}},
+    {CommandId::FlowCall, {kServiceName, kMethod, kPath}, kCallOptions},
+    {CommandId::FlowSignal, {kFlowName, kRunId, kSignalName}, kSignalOptions, "flow signal", {"/v1/flows/signal"}},
+    {CommandId::FlowCancel, {kFlowName, kRunId}, {}, "flow cancel", {"/v1/flows/cancel"}},
+    {CommandId::FlowRetry, {kFlowName, kRunId}, kStuckOptions, "flow retry", {"/v1/flows/retry"}},
+    {CommandId::FlowSkip, {kFlowName, kRunId}, kStuckOptions, "flow skip", {"/v1/flows/skip"}},
+    {CommandId::FlowDelete, {kFlowName, kRunId}, {}, "flow delete", {"/v1/flows/delete"}},
+    {CommandId::FlowShow, {kFlowName, kRunId}, {}, "flow show", {"/v1/flows/show"}},
+    {CommandId::FlowWait, {kFlowName, kRunId, kWait}, {}, "flow wait", {"/v1/flows/wait"}},
+    {CommandId::FlowResult, {kFlowName, kRunId}, kResultOptions, "", {"/v1/flows/result"}},
+    {CommandId::FlowList, {}, kListOptions, "flow list", {"/v1/flows"}},
+};
+// clang-format on
+
+std::string explain_mistake(const grammar::Mistake& mistake) {
+    if (mistake.what == grammar::Mistake::What::NoValue) return "the last option needs a value";
+    if (mistake.what != grammar::Mistake::What::OutOfBounds)
+        return "'" + without_controls(mistake.keyword.substr(0, 64)) +
+               "' is no option here, or is given twice; there are: " + keywords_of(mistake.command);
+    const grammar::Type& type = mistake.argument->type;
+    return std::string(type.error) + " takes a whole number from " + std::to_string(type.least) +
+           " to " + std::to_string(type.most);
+}
+
 // A value that the input lacks is better named now than after the first steps have run.
-Result<> read_start(WordReader& words, Request& request) {
-    request.definition = TRY(words.next());
-    json::Value input{json::Value::Kind::Object, {}, {}};
-    while (!words.at_end()) {
-        if (words.takes("input"))
-            input = TRY(words.data("the input"));
-        else if (words.takes("id"))
-            request.id = TRY(words.name("the ID"));
-        else
-            return words.unknown("INPUT, ID");
-    }
+Result<> complete_start(Reading& request) {
+    const json::Value& input = request.input;
     const auto definition = read_definition(request.definition);
     if (!definition) return fail(Errc::InvalidArgument, error_text(definition.error()));
     if (!definition->name.empty() && definition->name != request.name)
@@ -97,44 +200,9 @@ Result<> read_start(WordReader& words, Request& request) {
     return {};
 }
 
-Result<> read_header(WordReader& words, QueuedCall& call) {
-    const Bytes name = TRY(words.next());
-    const Bytes value = TRY(words.next());
-    if (!http::is_token(name.view()) || !http::is_header_value(value.view()))
-        return refuse("a header", "takes a name without blanks, and one line of text");
-    if (http::is_framing(http::known_field(name.view())))
-        return refuse("the header " + name.str(), "is set by Asterias");
-    if (call.headers.size() == 2 * kHeadersMax)
-        return refuse("a queued call", "has at most 64 headers (flow-headers-max)");
-    call.headers.insert(call.headers.end(), {name, value});
-    return {};
-}
-
 // A repeated call may have other headers, such as a new traceparent.
-Result<> read_queued_call(WordReader& words, Request& request) {
-    if (!names::is_name(request.name))
-        return refuse("a queued call", "takes the name of a service, such as shop/payment");
-    QueuedCall call;
-    call.method = Bytes::copy(upper_case(TRY(words.next()).view()));
-    call.path = TRY(words.next());
-    if (!http::is_token(call.method.view())) return refuse("the method", "is a word such as POST");
-    if (!http::is_origin_target(call.path.view()))
-        return refuse("the path", "begins with a slash, and has blanks only in the form %20");
-    uint64_t timeout_ms = 10'000, patience_ms = 86'400'000;
-    while (!words.at_end()) {
-        if (words.takes("body"))
-            call.body = TRY(words.next());
-        else if (words.takes("header"))
-            TRY(read_header(words, call));
-        else if (words.takes("id"))
-            request.id = TRY(words.name("the ID"));
-        else if (words.takes("timeout"))
-            timeout_ms = TRY(words.number("TIMEOUT", 1, kCallTimeMost / milliseconds(1)));
-        else if (words.takes("patience"))
-            patience_ms = TRY(words.number("PATIENCE", 0, kTimeMsMost));
-        else
-            return words.unknown("BODY, HEADER, ID, TIMEOUT, PATIENCE");
-    }
+Result<> complete_call(Reading& request) {
+    QueuedCall& call = request.queued;
     request.data = members::encode(call);
     if (request.data.size() > kDataBytesMax)
         return refuse("a queued call", "has at most 1048576 bytes in all (flow-data-bytes-max)");
@@ -145,76 +213,32 @@ Result<> read_queued_call(WordReader& words, Request& request) {
     const json::Object step = json::Object()
                                   .add("name", "call")
                                   .add("call", request.name)
-                                  .add("timeout", std::to_string(timeout_ms) + "ms")
-                                  .add("patience", std::to_string(patience_ms) + "ms");
+                                  .add("timeout", std::to_string(request.timeout_ms) + "ms")
+                                  .add("patience", std::to_string(request.patience_ms) + "ms");
     request.definition = Bytes::copy(json::Object().add("step", step).text());
-    return {};
-}
-
-Result<> read_list(WordReader& words, Request& request) {
-    while (!words.at_end()) {
-        if (words.takes("name")) {
-            request.name = TRY(words.name("the name"));
-        } else if (words.takes("state")) {
-            const Bytes word = TRY(words.next());
-            for (size_t i = 0; i < std::size(kStateNames); ++i)
-                if (kv::is_word(word, kStateNames[i])) request.state = static_cast<State>(i);
-            if (!request.state)
-                return refuse("the state",
-                              "is one of running, compensating, stuck, completed and compensated");
-        } else if (words.takes("after")) {
-            request.after = http::number_of(TRY(words.next()).view(), 16).value_or(0);
-            if (request.after == 0) return refuse("AFTER", "takes 'next' of the page before");
-        } else if (words.takes("count")) {
-            request.count = TRY(words.number("COUNT (flow-count-max)", 1, kListCountMax));
-        } else {
-            return words.unknown("NAME, STATE, AFTER, COUNT");
-        }
-    }
-    return {};
-}
-
-Result<> read_about_run(WordReader& words, Request& request) {
-    request.id = TRY(words.name("the ID"));
-    std::string_view option;
-    if (request.verb == RequestVerb::Signal) {
-        option = "DATA";
-        request.subject = TRY(words.name("the signal"));
-        request.data = Bytes::literal("null");
-        if (words.takes("data"))
-            request.data = Bytes::copy(json::document_of(TRY(words.data("the data"))));
-    } else if (request.verb == RequestVerb::Retry || request.verb == RequestVerb::Skip) {
-        option = "STEP";
-        if (words.takes("step")) request.subject = TRY(words.name("the step"));
-    } else if (request.verb == RequestVerb::Wait || request.verb == RequestVerb::Result) {
-        option = "WAIT";
-        if (request.verb == RequestVerb::Wait || words.takes("wait"))
-            request.wait_ms = TRY(words.number("the time to wait", 0, kTimeMsMost));
-    }
-    if (!words.at_end()) return words.unknown(option);
     return {};
 }
 
 RequestVerb verb_of(CommandId command) {
     using enum CommandId;
     // In the order of the verbs.
-    constexpr CommandId kCommands[] = {FlowStart,  FlowSignal, FlowCancel, FlowRetry,  FlowSkip,
-                                       FlowDelete, FlowShow,   FlowWait,   FlowResult, FlowList};
+    constexpr CommandId kVerbs[] = {FlowStart,  FlowSignal, FlowCancel, FlowRetry,  FlowSkip,
+                                    FlowDelete, FlowShow,   FlowWait,   FlowResult, FlowList};
     if (command == FlowCall) return RequestVerb::Start;
-    return static_cast<RequestVerb>(std::ranges::find(kCommands, command) - std::begin(kCommands));
+    return static_cast<RequestVerb>(std::ranges::find(kVerbs, command) - std::begin(kVerbs));
 }
 
 }  // namespace
 
-Result<Request> read_request(CommandId command, std::span<const Bytes> all) {
-    WordReader words(all);
-    Request request{verb_of(command)};
-    if (command != CommandId::FlowList) request.name = TRY(words.name("the name"));
-    TRY(command == CommandId::FlowList    ? read_list(words, request)
-        : command == CommandId::FlowStart ? read_start(words, request)
-        : command == CommandId::FlowCall  ? read_queued_call(words, request)
-                                          : read_about_run(words, request));
-    return request;
+grammar::Table command_table() { return kCommands; }
+
+Result<Request> read_request(CommandId command, std::span<const Bytes> words) {
+    Reading request{{verb_of(command)}};
+    TRY(grammar::read(grammar::find(kCommands, command), words, &request,
+                      {.explain = explain_mistake, .takes_leading_zeros = true}));
+    if (command == CommandId::FlowStart) TRY(complete_start(request));
+    if (command == CommandId::FlowCall) TRY(complete_call(request));
+    return static_cast<Request&&>(request);
 }
 
 kv::Command command_of(const Request& request) {

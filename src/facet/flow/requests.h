@@ -4,9 +4,14 @@
 
 #include "facet/flow/limits.def"
 #include "facet/flow/work.h"
-#include "proto/resp/command_table.h"
+#include "facet/parse/grammar.h"
 
 namespace asterias::flow {
+
+inline constexpr uint64_t kRunsListed = 100;  // without COUNT
+
+// The arguments and options of the commands.
+grammar::Table command_table();
 
 enum class State : uint8_t { Running, Compensating, Stuck, Completed, Compensated };
 inline constexpr std::string_view kStateNames[] = {"running", "compensating", "stuck", "completed",
@@ -35,7 +40,7 @@ struct Request {
     uint64_t fingerprint = 0;  // of what a repeated start has to repeat
     std::string subject{};     // the signal, or the step
     std::optional<State> state{};
-    uint64_t after = 0, count = 100;
+    uint64_t after = 0, count = kRunsListed;
 
     WIRE_FIELDS(verb, name, id, wait_ms, user, definition, data, call, fingerprint, subject, state,
                 after, count)

@@ -9,6 +9,7 @@
 #include "facet/names/limits.def"
 #include "facet/names/path.h"
 #include "facet/names/where.h"
+#include "facet/parse/grammar.h"
 
 namespace asterias::names {
 
@@ -29,6 +30,9 @@ inline constexpr std::string_view kNoInstance =
 // The timer of the lease of an instance, and the one that removes such instances after a restore.
 std::string timer_of(std::string_view service, std::string_view id);
 inline constexpr std::string_view kSweepTimer = "sweep";
+
+// The arguments and options of the commands.
+grammar::Table command_table();
 
 Result<> check_instance(const Instance& instance);
 // `words` are those behind the name of the command.

@@ -10,7 +10,6 @@ namespace {
 
 using kv::Reply;
 
-constexpr uint64_t kListed = 100, kPeeked = 10;
 constexpr size_t kPeekedBytesMax = 8 * 1024 * 1024;
 
 // The names are literals. A limit that is not set shows as nil.

@@ -3,180 +3,233 @@
 #include <algorithm>
 
 #include "base/ascii.h"
-#include "base/text.h"
-#include "core/store/arguments.h"
-#include "facet/parse/options.h"
 #include "facet/parse/request.h"
 #include "facet/queue/leases.h"
 
 namespace asterias::queue {
 namespace {
 
-using kv::number_in, kv::refuse;
+using grammar::Argument, grammar::Given, grammar::kHidden, grammar::kSwitch, grammar::kText,
+    grammar::refuse, resp::CommandId;
+using Takes = grammar::Kind;
 
-// clang-format off
-enum class Word : uint8_t {
-    None, Queue, Exchange, Host, Destination, Key, Body, Type, Receipt, Prefix, After, DeadLetter,
-    Overflow, Dedup, ContentType, Headers, Arguments,
-    // Numbers.
-    Delay, Priority, Ttl, Count, Lease, Wait, Backoff, BackoffMax, Attempts, MaxLength, MaxBytes,
-    MaxAge, DedupWindow,
-    // These have no argument.
-    Dead, Untried, Transient, AutoDelete, Internal, ToExchange,
+struct Reading : Request {
+    amqp::Properties properties{};
 };
-constexpr kv::Keyword<Word> kKeywords[] = {
-    {Word::Prefix, "PREFIX"}, {Word::After, "AFTER"}, {Word::DeadLetter, "DEADLETTER"},
-    {Word::Overflow, "OVERFLOW"}, {Word::Dedup, "DEDUP"}, {Word::ContentType, "CONTENTTYPE"},
-    {Word::Headers, "HEADERS"}, {Word::Arguments, "ARGUMENTS"}, {Word::Delay, "DELAY"},
-    {Word::Priority, "PRIORITY"}, {Word::Ttl, "TTL"}, {Word::Count, "COUNT"}, {Word::Lease, "LEASE"},
-    {Word::Wait, "WAIT"}, {Word::Backoff, "BACKOFF"}, {Word::BackoffMax, "BACKOFFMAX"},
-    {Word::Attempts, "ATTEMPTS"}, {Word::MaxLength, "MAXLEN"}, {Word::MaxBytes, "MAXBYTES"},
-    {Word::MaxAge, "MAXAGE"}, {Word::DedupWindow, "DEDUPWINDOW"}, {Word::Dead, "DEAD", 0},
-    {Word::Transient, "TRANSIENT", 0}, {Word::AutoDelete, "AUTODELETE", 0},
-    {Word::Internal, "INTERNAL", 0}, {Word::ToExchange, "EXCHANGE", 0},
-    {Word::Untried, "UNTRIED", 0}};
+template <auto... place>
+constexpr grammar::Store kInto = grammar::store_in<Reading, place...>;
 
-struct Shape {
-    Verb verb;
-    Word fixed[3];
-    Word options[13]{};
-};
-
-Shape shape_of(Call call) {
-    using enum Word;
-    switch (call) {
-        case Call::Put: return {Verb::Nothing, {Queue, Body}, {Delay, Priority, Ttl, Dedup, ContentType, Headers}};
-        case Call::Publish:
-            return {Verb::Publish, {Exchange, Key, Body}, {Delay, Priority, Ttl, Dedup, ContentType, Headers}};
-        case Call::Take: return {Verb::Nothing, {Queue}, {Count, Lease, Wait}};
-        case Call::Ack: return {Verb::Nothing, {Queue, Receipt}};
-        case Call::Nack: return {Verb::Nothing, {Queue, Receipt}, {Delay, Dead, Untried}};
-        case Call::Extend: return {Verb::Nothing, {Queue, Receipt, Lease}};
-        case Call::Create:
-            return {Verb::DeclareQueue, {Queue},
-                    {Lease, Backoff, BackoffMax, Attempts, DeadLetter, MaxLength, MaxBytes, Overflow,
-                     MaxAge, DedupWindow, Arguments, Transient, AutoDelete}};
-        case Call::Retry: case Call::Peek: return {Verb::Nothing, {Queue}, {Count}};
-        case Call::List: case Call::ListExchanges: return {Verb::Nothing, {}, {Prefix, After, Count}};
-        case Call::CreateExchange:
-            return {Verb::DeclareExchange, {Exchange, Type}, {Arguments, Transient, AutoDelete, Internal}};
-        case Call::DeleteExchange: return {Verb::DeleteExchange, {Exchange}};
-        case Call::Bind: return {Verb::Bind, {Exchange, Destination, Key}, {ToExchange, Arguments}};
-        case Call::Unbind: return {Verb::Unbind, {Exchange, Destination, Key}, {ToExchange, Arguments}};
-        case Call::Bindings: return {Verb::Nothing, {Exchange}, {After, Count}};
-        case Call::CreateHost: case Call::DeleteHost: return {Verb::Nothing, {Host}};
-        case Call::ListHosts: return {Verb::Nothing, {}, {After, Count}};
-        default: return {Verb::Nothing, {Queue}};
-    }
-}
-// clang-format on
-
-Result<> read_number(Word word, const Bytes& text, Request& request) {
-    using enum Word;
-    const auto time = [&text] {
-        return number_in(text, 0, kTimeMsMax,
-                         "a time is in milliseconds, from 0 to 3650 days (queue-days-max)");
-    };
-    const auto limit = [&]() -> Result<uint64_t> {
-        const uint64_t number =
-            TRY(word == MaxAge
-                    ? time()
-                    : number_in(text, 0, INT64_MAX, "a limit is a whole number, or 0 for none"));
-        return number == 0 ? kNone : number;
-    };
-    if (word == Priority)
-        request.step.priority = TRY(number_in(text, 0, UINT8_MAX, "a priority is 0 to 255"));
-    if (word == Count)
-        request.count = TRY(number_in(text, 1, kCountMax, "COUNT is 1 to 1000 (queue-count-max)"));
-    if (word == Lease)
-        request.lease_ms = TRY(number_in(text, kLeaseMsMin, kTimeMsMax,
-                                         "a lease lasts from 100 milliseconds to 3650 days"));
-    if (word == Ttl)
-        request.step.ttl_ms =
-            TRY(number_in(text, 1, kTimeMsMax, "TTL is 1 millisecond to 3650 days"));
-    if (word == Delay) request.delay_ms = request.step.delay_ms = TRY(time());
-    if (word == Wait) request.wait_ms = TRY(time());
-    if (word == Backoff) request.backoff_ms = TRY(time());
-    if (word == BackoffMax) request.backoff_max_ms = TRY(time());
-    if (word == DedupWindow) request.dedup_ms = TRY(time());
-    if (word == Attempts) request.attempts = TRY(limit());
-    if (word == MaxLength) request.max_length = TRY(limit());
-    if (word == MaxBytes) request.max_bytes = TRY(limit());
-    if (word == MaxAge) request.max_age_ms = TRY(limit());
-    return {};
-}
-
-Result<Bytes> full_name_in(const Bytes& text, bool may_be_empty) {
-    const auto name = Name::read(text.view());
-    if (name && (may_be_empty || !name->local.empty())) return text;
+Result<Bytes> full_name_in(const Given& given, bool may_be_empty) {
+    const auto name = Name::read(given.view());
+    if (name && (may_be_empty || !name->local.empty())) return given.text();
     return refuse(
         "a name has 1 to 255 bytes (queue-name-bytes-max), and is written NAME, or @VHOST/NAME "
         "in a vhost other than /");
 }
 
-Result<Bytes> short_text_in(const Bytes& text, std::string_view what, size_t least) {
-    if (text.size() >= least && text.size() <= kNameBytesMax) return text;
-    return refuse(std::string(what) + " has " + std::to_string(least) + " to 255 bytes");
-}
-
-Result<Bytes> table_in(const Bytes& text) {
-    if (text.size() > kPropertiesBytesMax)
-        return refuse(
-            "headers and arguments have at most 131072 bytes (queue-properties-bytes-max)");
-    auto table = amqp::table_from_json(text);
+Result<Bytes> table_in(const Given& given) {
+    auto table = amqp::table_from_json(given.text());
     if (!table)
         return refuse("headers and arguments are an object of JSON: " + table.error().context);
     return std::move(*table);
 }
 
-Result<> read_text(Word word, const Bytes& text, Request& request, amqp::Properties& properties) {
-    using enum Word;
-    Step& step = request.step;
-    if (word == Queue || word == Exchange) step.name = TRY(full_name_in(text, word == Exchange));
-    if (word == Destination) step.other = TRY(full_name_in(text, false));
-    if (word == DeadLetter) request.dead_queue = TRY(full_name_in(text, false));
-    if (word == Host) step.name = TRY(short_text_in(text, "the name of a vhost", 1));
-    if (word == Key) step.key = TRY(short_text_in(text, "a routing key or pattern", 0));
-    if (word == Dedup) step.dedup = TRY(short_text_in(text, "an ID of deduplication", 1));
-    if (word == Prefix) request.prefix = text;
-    if (word == After) request.after = text;
-    if (word == Arguments) step.arguments = TRY(table_in(text));
-    if (word == Headers) properties[amqp::Property::Headers] = TRY(table_in(text));
-    if (word == ContentType)
-        properties[amqp::Property::ContentType] = TRY(short_text_in(text, "a content type", 1));
-    if (word == Type || word == Overflow) {
-        const std::string lower = lower_case(TRY(short_text_in(text, "a type", 1)).view());
-        word == Type ? void(step.other = Bytes::copy(lower))
-                     : void(request.overflow = overflow_named(lower));
-        if (word == Overflow && !request.overflow)
-            return refuse("OVERFLOW takes reject-publish or drop-head");
-    }
-    if (word == Body) {
-        if (text.size() > kBodyBytesMax)
-            return refuse("a message has at most 16777216 bytes (queue-message-bytes-max)");
-        step.content.body = text;
-    }
-    if (word == Receipt) {
-        if (text.size() != kReceiptDigits)
-            return refuse("this is no receipt; QUEUE.TAKE returns one");
-        request.receipts.push_back(text);
-    }
+template <Bytes Step::* field, bool may_be_empty = false>
+Result<> set_name(Request& request, const Given& given) {
+    request.step.*field = TRY(full_name_in(given, may_be_empty));
     return {};
 }
 
-void read_switch(Word word, Request& request) {
-    uint16_t& flags = request.step.flags;
-    request.is_dead |= word == Word::Dead;
-    request.is_untried |= word == Word::Untried;
-    if (word == Word::Transient) flags &= static_cast<uint16_t>(~flag::kDurable);
-    if (word == Word::AutoDelete) flags |= flag::kAutoDelete;
-    if (word == Word::Internal) flags |= flag::kInternal;
-    if (word == Word::ToExchange) flags |= flag::kToExchange;
+Result<> set_dead_queue(Request& request, const Given& given) {
+    request.dead_queue = TRY(full_name_in(given, false));
+    return {};
 }
 
-Result<> complete(Call call, Request& request, amqp::Properties& properties) {
+template <std::optional<uint64_t> Request::* field>
+void set_limit(Request& request, const Given& given) {
+    request.*field = given.number == 0 ? kNone : given.number;
+}
+
+Result<> set_overflow(Request& request, const Given& given) {
+    request.overflow = overflow_named(lower_case(given.view()));
+    if (!request.overflow) return refuse("OVERFLOW takes reject-publish or drop-head");
+    return {};
+}
+
+void set_type(Request& request, const Given& given) {
+    request.step.other = Bytes::copy(lower_case(given.view()));
+}
+
+// A command starts with the flag kDurable, and gives each switch at most once.
+template <uint16_t bit>
+void flip(Request& request, const Given&) {
+    request.step.flags ^= bit;
+    request.is_declaration |= bit == flag::kDurable || bit == flag::kAutoDelete;
+}
+
+Result<> set_arguments(Request& request, const Given& given) {
+    request.step.arguments = TRY(table_in(given));
+    request.is_declaration = true;
+    return {};
+}
+
+Result<> set_headers(Reading& request, const Given& given) {
+    request.properties[amqp::Property::Headers] = TRY(table_in(given));
+    return {};
+}
+
+void set_content_type(Reading& request, const Given& given) {
+    request.properties[amqp::Property::ContentType] = given.text();
+}
+
+// clang-format off
+constexpr grammar::Type
+    kAnyTime{Takes::Time, 0, kTimeMsMax, "a time is in milliseconds, from 0 to 3650 days (queue-days-max)"},
+    kLeaseTime{Takes::Time, kLeaseMsMin, kTimeMsMax, "a lease lasts from 100 milliseconds to 3650 days"},
+    kCountLimit{Takes::Count, 0, INT64_MAX, "a limit is a whole number, or 0 for none"},
+    kSizeLimit{Takes::Size, 0, INT64_MAX, kCountLimit.error},
+    kCount{Takes::Count, 1, kCountMax, "COUNT is 1 to 1000 (queue-count-max)"},
+    kKeyText{Takes::Text, 0, kNameBytesMax, "a routing key or pattern has 0 to 255 bytes"},
+    kReceiptText{Takes::Text, kReceiptDigits, kReceiptDigits, "this is no receipt; QUEUE.TAKE returns one"},
+    kAmqpTable{Takes::Object, 0, kPropertiesBytesMax,
+               "headers and arguments have at most 131072 bytes (queue-properties-bytes-max)"};
+
+constexpr Argument
+    kQueueName{"key", "name", kText, kInto<set_name<&Step::name>>, "Name of the queue, or @VHOST/NAME"},
+    kExchangeName{"key", "name", kText, kInto<set_name<&Step::name, true>>, "Name of the exchange, or @VHOST/NAME"},
+    kHostName{"name", "name", {Takes::Text, 1, kNameBytesMax, "the name of a vhost has 1 to 255 bytes"},
+              kInto<&Request::step, &Step::name>, "Name of the virtual host"},
+    kExchangeType{"type", "type", {Takes::Text, 1, kNameBytesMax, "a type has 1 to 255 bytes", "direct|fanout|topic|headers"},
+                  kInto<set_type>, "Type of the exchange: direct, fanout, topic or headers"},
+    kDestination{"destination", "destination", kText, kInto<set_name<&Step::other>>, "Name of the queue, or @VHOST/NAME"},
+    kPattern{"pattern", "pattern", kKeyText, kInto<&Request::step, &Step::key>,
+             "Routing key or pattern; '' for fanout and headers"},
+    kRoutingKey{"routing-key", "routing-key", kKeyText, kInto<&Request::step, &Step::key>, "Routing key", {.flag = "key"}},
+    kBody{"body", "body", {Takes::Body, 0, kBodyBytesMax, "a message has at most 16777216 bytes (queue-message-bytes-max)"},
+          kInto<&Request::step, &Step::content, &Content::body>, "The message"},
+    kReceipt{"receipt", "receipt", kReceiptText, kInto<&Request::receipts>, "Receipt that take has returned"},
+    kReceipts{"receipt", "receipt", kReceiptText, kInto<&Request::receipts>, "Receipts that take has returned", {.repeats = true}},
+    kNewLease{"milliseconds", "lease", kLeaseTime, kInto<&Request::lease_ms>, "Time from now after which the lease ends"},
+    kArguments{"ARGUMENTS json", "arguments", kAmqpTable, kInto<set_arguments>, "AMQP arguments, as a JSON object"},
+    kTransient{"TRANSIENT", "transient", kSwitch, kInto<flip<flag::kDurable>>,
+               "Declare it without the AMQP flag durable", {kHidden, kHidden}},
+    kAutoDeleted{"AUTODELETE", "auto-delete", kSwitch, kInto<flip<flag::kAutoDelete>>,
+                 "Declare it with the AMQP flag auto-delete", {kHidden, kHidden}},
+    kAfter{"AFTER name", "after", kText, kInto<&Request::after>, "`next` of the previous page", {.flag = kHidden}},
+    kPageSize{"COUNT count", "limit", kCount, kInto<&Request::count>, "Maximum number of results on the page",
+              {.flag = kHidden, .by_default = kListed}};
+
+constexpr Argument kCreateOptions[] = {
+    {"LEASE milliseconds", "lease", kLeaseTime, kInto<&Request::lease_ms>, "Duration of a lease; by default, 30s"},
+    {"BACKOFF milliseconds", "backoff", kAnyTime, kInto<&Request::backoff_ms>,
+     "Delay after the first failure, which doubles with each further failure; by default, 1s"},
+    {"BACKOFFMAX milliseconds", "backoff-max", kAnyTime, kInto<&Request::backoff_max_ms>, "Longest back-off; by default, 1min"},
+    {"ATTEMPTS count", "attempts", kCountLimit, kInto<set_limit<&Request::attempts>>,
+     "Number of deliveries after which a message becomes a dead letter, or 0 for no limit"},
+    {"DEADLETTER queue", "dead-letter-queue", kText, kInto<set_dead_queue>,
+     "Queue for failed, expired and dropped messages; by default, failed messages go to NAME:dead"},
+    {"MAXLEN count", "max-length", kCountLimit, kInto<set_limit<&Request::max_length>>,
+     "Maximum number of waiting messages, or 0 for no limit"},
+    {"MAXBYTES bytes", "max-bytes", kSizeLimit, kInto<set_limit<&Request::max_bytes>>,
+     "Maximum size of the waiting messages, or 0 for no limit"},
+    {"OVERFLOW word", "overflow", {Takes::Text, 1, kNameBytesMax, kExchangeType.type.error, "reject-publish|drop-head"},
+     kInto<set_overflow>, "What a full queue does: reject-publish (the default) or drop-head"},
+    {"MAXAGE milliseconds", "max-age", kAnyTime, kInto<set_limit<&Request::max_age_ms>>,
+     "Maximum time that a message may wait, or 0 for no limit"},
+    {"DEDUPWINDOW milliseconds", "dedup-window", kAnyTime, kInto<&Request::dedup_ms>,
+     "Time for which an ID for deduplication is kept; by default, 5min"},
+    kArguments, kTransient, kAutoDeleted,
+};
+constexpr Argument kMessageOptions[] = {
+    {"DELAY milliseconds", "delay", kAnyTime, kInto<&Request::delay_ms>, "Delay before the message is delivered"},
+    {"PRIORITY priority", "priority", {Takes::Count, 0, UINT8_MAX, "a priority is 0 to 255"},
+     kInto<&Request::step, &Step::priority>, "Priority from 0 to 255; a higher priority is delivered first"},
+    {"TTL milliseconds", "ttl", {Takes::Time, 1, kTimeMsMax, "TTL is 1 millisecond to 3650 days"},
+     kInto<&Request::step, &Step::ttl_ms>, "Time after which the message expires if it is still waiting"},
+    {"DEDUP id", "dedup", {Takes::Text, 1, kNameBytesMax, "an ID of deduplication has 1 to 255 bytes"},
+     kInto<&Request::step, &Step::dedup>, "ID for deduplication; a repeated message with this ID is ignored"},
+    {"HEADERS json", "headers", kAmqpTable, kInto<set_headers>, "Headers, as a JSON object"},
+    {"CONTENTTYPE type", "content-type", {Takes::MediaType, 1, kNameBytesMax, "a content type has 1 to 255 bytes"},
+     kInto<set_content_type>, "Media type, such as application/json"},
+};
+constexpr Argument kTakeOptions[] = {
+    {"COUNT count", "count", kCount, kInto<&Request::count>, "Maximum number of messages to take", {.by_default = 1}},
+    {"LEASE milliseconds", "lease", kLeaseTime, kInto<&Request::lease_ms>,
+     "Time after which unacknowledged messages are delivered again"},
+    {"WAIT milliseconds", "wait", kAnyTime, kInto<&Request::wait_ms>, "Time to wait for a message", {.omits_zero = true}},
+};
+constexpr Argument kNackOptions[] = {
+    {"DELAY milliseconds", "delay", kAnyTime, kInto<&Request::delay_ms>,
+     "Delay before the message is delivered again, instead of the back-off"},
+    {"DEAD", "dead", kSwitch, kInto<&Request::is_dead>, "Make the message a dead letter", {.is_alternative = true}},
+    {"UNTRIED", "untried", kSwitch, kInto<&Request::is_untried>, "Give the message back as if it had not been delivered", {kHidden, kHidden}},
+};
+constexpr Argument kPeekOptions[] = {
+    {"COUNT count", "count", kCount, kInto<&Request::count>, "Number of messages to show", {.by_default = kPeeked}},
+};
+constexpr Argument kRetryOptions[] = {
+    {"COUNT count", "count", kCount, kInto<&Request::count>, "Number of messages to send back",
+     {.flag = kHidden, .by_default = kCountMax}},
+};
+constexpr Argument kListOptions[] = {
+    {"PREFIX prefix", "prefix", kText, kInto<&Request::prefix>,
+     "List only the names with this prefix; @shop/ selects a virtual host"},
+    kAfter, kPageSize,
+};
+constexpr Argument kHostListOptions[] = {kAfter, kPageSize};
+constexpr Argument kBindingListOptions[] = {{"AFTER cursor", "after", kText, kAfter.store, kAfter.help, kAfter.traits}, kPageSize};
+constexpr Argument kExchangeOptions[] = {
+    kArguments, kTransient, kAutoDeleted,
+    {"INTERNAL", "internal", kSwitch, kInto<flip<flag::kInternal>>, "Accept messages only from other exchanges"},
+};
+constexpr Argument kBindOptions[] = {
+    kArguments,
+    {"EXCHANGE", "to-exchange", kSwitch, kInto<flip<flag::kToExchange>>, "The destination is an exchange"},
+};
+
+constexpr grammar::Command kCommands[] = {
+    {CommandId::QueuePut, {kQueueName, kBody}, kMessageOptions, "queue put", {"/v1/queue/put"}},
+    {CommandId::QueueTake, {kQueueName}, kTakeOptions, "queue take", {"/v1/queue/take", "messages", "", "properties"}},
+    {CommandId::QueueAck, {kQueueName, kReceipts}, {}, "queue ack", {"/v1/queue/ack"}},
+    {CommandId::QueueNack, {kQueueName, kReceipt}, kNackOptions, "queue nack", {"/v1/queue/nack"}},
+    {CommandId::QueueExtend, {kQueueName, kReceipt, kNewLease}, {}, "queue extend", {"/v1/queue/extend"}},
+    {CommandId::QueueCreate, {kQueueName}, kCreateOptions, "queue create", {"/v1/queue/create"}},
+    {CommandId::QueueDelete, {kQueueName}, {}, "queue delete", {"/v1/queue/delete"}},
+    {CommandId::QueuePurge, {kQueueName}, {}, "queue purge", {"/v1/queue/purge"}},
+    {CommandId::QueueRetry, {kQueueName}, kRetryOptions, "queue retry", {"/v1/queue/retry"}},
+    {CommandId::QueuePeek, {kQueueName}, kPeekOptions, "queue peek", {"/v1/queue/peek", "messages", "", "properties"}},
+    {CommandId::QueueInfo, {kQueueName}, {}, "queue describe", {"/v1/queue/info", "", "", "arguments"}},
+    {CommandId::QueueList, {}, kListOptions, "queue list", {"/v1/queue/list", "queues", "name"}},
+    {CommandId::ExchangeCreate, {kExchangeName, kExchangeType}, kExchangeOptions, "queue exchange create", {"/v1/exchange/create"}},
+    {CommandId::ExchangeDelete, {kExchangeName}, {}, "queue exchange delete", {"/v1/exchange/delete"}},
+    {CommandId::ExchangeBind, {kExchangeName, kDestination, kPattern}, kBindOptions, "queue exchange bind", {"/v1/exchange/bind"}},
+    {CommandId::ExchangeUnbind, {kExchangeName, kDestination, kPattern}, kBindOptions, "queue exchange unbind", {"/v1/exchange/unbind"}},
+    {CommandId::ExchangePublish, {kExchangeName, kRoutingKey, kBody}, kMessageOptions, "queue exchange publish", {"/v1/exchange/publish"}},
+    {CommandId::ExchangeList, {}, kListOptions, "queue exchange list", {"/v1/exchange/list", "exchanges", "name", "arguments"}},
+    {CommandId::ExchangeBindings, {kExchangeName}, kBindingListOptions, "queue exchange bindings",
+     {"/v1/exchange/bindings", "bindings", "cursor", "arguments"}},
+    {CommandId::VhostCreate, {kHostName}, {}, "queue vhost create", {"/v1/vhost/create"}},
+    {CommandId::VhostDelete, {kHostName}, {}, "queue vhost delete", {"/v1/vhost/delete"}},
+    {CommandId::VhostList, {}, kHostListOptions, "queue vhost list", {"/v1/vhost/list", "vhosts", "name"}},
+};
+
+Verb verb_of(Call call) {
+    switch (call) {
+        case Call::Publish:        return Verb::Publish;
+        case Call::Create:         return Verb::DeclareQueue;
+        case Call::CreateExchange: return Verb::DeclareExchange;
+        case Call::DeleteExchange: return Verb::DeleteExchange;
+        case Call::Bind:           return Verb::Bind;
+        case Call::Unbind:         return Verb::Unbind;
+        default:                   return Verb::Nothing;
+    }
+}
+// clang-format on
+
+Result<> complete(Call call, Reading& request) {
     Step& step = request.step;
-    if (request.is_dead && request.delay_ms) return refuse("DELAY and DEAD exclude each other");
+    amqp::Properties& properties = request.properties;
+    step.delay_ms = request.delay_ms.value_or(0);
     if (request.is_dead && request.is_untried) return refuse("UNTRIED and DEAD exclude each other");
     if (request.receipts.size() > kCountMax)
         return refuse("a command takes at most 1000 receipts (queue-count-max)");
@@ -200,25 +253,13 @@ Result<> complete(Call call, Request& request, amqp::Properties& properties) {
 
 }  // namespace
 
+grammar::Table command_table() { return kCommands; }
+
 Result<Request> read_request(Call call, std::span<const Bytes> words) {
-    const Shape shape = shape_of(call);
-    Request request{{.verb = shape.verb, .flags = flag::kDurable}};
-    amqp::Properties properties;
-    const auto use = [&](Word word, std::span<const Bytes> given) -> Result<> {
-        request.is_declaration |=
-            word == Word::Arguments || word == Word::Transient || word == Word::AutoDelete;
-        if (given.empty()) return read_switch(word, request), Result<>();
-        return word >= Word::Delay ? read_number(word, given[0], request)
-                                   : read_text(word, given[0], request, properties);
-    };
-    // QUEUE.ACK has further receipts in the place of options.
-    const size_t count = call == Call::Ack ? std::min<size_t>(2, words.size()) : words.size();
-    const kv::Grammar<Word> grammar{kKeywords, shape.fixed, shape.options};
-    TRY(grammar.read(words.first(count), use));
-    for (const Bytes& receipt : words.subspan(count))
-        TRY(read_text(Word::Receipt, receipt, request, properties));
-    TRY(complete(call, request, properties));
-    return request;
+    Reading request{{{.verb = verb_of(call), .flags = flag::kDurable}}};
+    TRY(grammar::read(grammar::find(kCommands, std::to_underlying(call)), words, &request));
+    TRY(complete(call, request));
+    return static_cast<Request&&>(request);
 }
 
 std::vector<Use> destinations_of(const Step& step) {

@@ -4,12 +4,17 @@
 
 #include <span>
 
+#include "facet/parse/grammar.h"
 #include "facet/queue/limits.def"
 #include "facet/queue/settings.h"
 
 namespace asterias::queue {
 
 inline constexpr uint64_t kLeaseMsMin = 100;
+inline constexpr uint64_t kListed = 100, kPeeked = 10;  // without COUNT
+
+// The arguments and options of the commands.
+grammar::Table command_table();
 
 struct Request {
     Step step;

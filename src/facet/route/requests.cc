@@ -1,5 +1,6 @@
 #include "facet/route/requests.h"
 
+#include "base/ascii.h"
 #include "base/text.h"
 #include "core/store/facet.h"
 #include "facet/parse/request.h"
@@ -9,107 +10,131 @@
 namespace asterias::route {
 namespace {
 
-std::unexpected<Error> wrong(const std::string& text) {
-    return fail(Errc::InvalidArgument, "ERR " + text);
+using grammar::Argument, grammar::Given, grammar::kText, grammar::refuse, resp::CommandId;
+using Takes = grammar::Kind;
+
+template <auto... place>
+constexpr grammar::Store kToCall = grammar::store_in<ServiceCall, place...>;
+template <auto... place>
+constexpr grammar::Store kToRule = grammar::store_in<RuleRequest, place...>;
+
+Result<> set_service(ServiceCall& call, const Given& given) {
+    const auto why = check_name(Kind::Service, call.service = given.view());
+    return why ? refuse(*why) : Result<>();
 }
 
-Result<> read_call_option(std::span<const Bytes>& words, ServiceCall& call) {
-    const std::string option = http::lower(words[0].view().substr(0, 16));
-    if (option == "once") {
-        call.is_once = true;
-        words = words.subspan(1);
-        return {};
-    }
-    const size_t taken = option == "header" ? 3 : 2;
-    if (words.size() < taken) return wrong("syntax error");
-    const std::string_view first = words[1].view();
-    if (option == "body") {
-        call.body = words[1];
-    } else if (option == "timeout") {
-        const auto ms = http::number_of(first);
-        if (!ms || *ms == 0 || *ms > static_cast<uint64_t>(kCallTimeMax / milliseconds(1)))
-            return wrong("a timeout is 1 to 86400000 milliseconds (call-timeout-max)");
-        call.timeout = milliseconds(static_cast<int64_t>(*ms));
-    } else if (option == "header") {
-        if (!http::is_token(first) || !http::is_header_value(words[2].view()))
-            return wrong("the header '" + without_controls(first.substr(0, 64)) +
-                         "' has a control character, or a name that is none");
-        if (is_framing(first))
-            return wrong("only the node may write the header " + std::string(first));
-        call.headers.emplace_back(first, http::trimmed(words[2].view()));
-    } else {
-        return wrong("syntax error");
-    }
-    words = words.subspan(taken);
+Result<> set_method(ServiceCall& call, const Given& given) {
+    call.method = upper_case(given.view());
+    if (http::is_token(call.method) && call.method != "CONNECT") return {};
+    return refuse("a call takes a method such as GET or POST");
+}
+
+Result<> set_target(ServiceCall& call, const Given& given) {
+    if (http::is_origin_target(call.target = given.view())) return {};
+    return refuse("a path begins with a slash, and has no blanks; write a blank as %20");
+}
+
+Result<> add_header(ServiceCall& call, const Given& given) {
+    const std::string_view name = given.view(), value = given.words[1].view();
+    if (!http::is_token(name) || !http::is_header_value(value))
+        return refuse("the header '" + without_controls(name.substr(0, 64)) +
+                      "' has a control character, or a name that is none");
+    if (is_framing(name)) return refuse("only the node may write the header " + std::string(name));
+    call.headers.emplace_back(name, http::trimmed(value));
     return {};
 }
 
-Result<> read_page(std::span<const Bytes> words, RuleRequest& request) {
-    for (; words.size() >= 2; words = words.subspan(2)) {
-        const std::string option = http::lower(words[0].view());
-        const auto count = http::number_of(words[1].view());
-        if (option == "after")
-            request.name = words[1].view().substr(0, kRuleBytesMax);
-        else if (option != "count")
-            break;
-        else if (!count || *count < 1 || *count > kListedMax)
-            return wrong("COUNT takes 1 to 1000 (proxy-page-max)");
-        else
-            request.count = *count;
-    }
-    if (!words.empty()) return wrong("syntax error");
+void set_timeout(ServiceCall& call, const Given& given) {
+    call.timeout = milliseconds(given.number);
+}
+
+Result<> set_kind(RuleRequest& request, const Given& given) {
+    const auto kind = kind_of(given.view());
+    if (!kind) return refuse("the kinds of rules are " + join_text(kKindNames, ", "));
+    request.kind = *kind;
     return {};
 }
+
+Result<> set_rule_name(RuleRequest& request, const Given& given) {
+    const auto why = check_name(request.kind, request.name = given.view());
+    return why ? refuse(*why) : Result<>();
+}
+
+void set_after(RuleRequest& request, const Given& given) {
+    request.name = given.view().substr(0, kRuleBytesMax);
+}
+
+constexpr std::string_view kRuleTooLong = "a rule has at most 64 KiB (proxy-rule-bytes-max)";
+
+Result<> set_rule_text(RuleRequest& request, const Given& given) {
+    const auto document = json::parse(given.text());
+    if (!document) return refuse("the rule is not JSON: " + document.error().context);
+    request.text = json::document_of(*document);
+    if (request.text.size() > kRuleBytesMax) return refuse(kRuleTooLong);
+    if (const auto mistake = check(request.kind, request.name, *document))
+        return refuse(key_of(request.kind, request.name) + ": " + mistake->what);
+    return {};
+}
+
+// clang-format off
+constexpr Argument
+    kRuleKind{"kind", "kind", kText, kToRule<set_kind>, "Kind of the rule, such as route"},
+    kRuleName{"name", "name", kText, kToRule<set_rule_name>, "Name of the rule"},
+    kRuleText{"json", "rule", {Takes::Object, 0, 2 * kRuleBytesMax, kRuleTooLong}, kToRule<set_rule_text>, "The rule, as a JSON object"},
+    kServiceName{"key", "name", kText, kToCall<set_service>, "Name of the service, such as shop/pay"},
+    kMethod{"method", "method", kText, kToCall<set_method>, "HTTP method"},
+    kTarget{"path", "path", kText, kToCall<set_target>, "Path with its query"};
+
+constexpr Argument kListOptions[] = {
+    {"AFTER name", "after", kText, kToRule<set_after>, "Last name of the previous page"},
+    {"COUNT count", "limit", {Takes::Count, 1, kListedMax, "COUNT takes 1 to 1000 (proxy-page-max)"},
+     kToRule<&RuleRequest::count>, "Maximum number of rules on the page", {.by_default = kListedMax}},
+};
+constexpr Argument kCallOptions[] = {
+    {"BODY body", "body", kText, kToCall<&ServiceCall::body>, "Body of the request"},
+    {"HEADER name value", "header", grammar::kPair, kToCall<add_header>, "Header of the request"},
+    {"TIMEOUT milliseconds", "timeout",
+     {Takes::Time, 1, kCallTimeMax / milliseconds(1), "a timeout is 1 to 86400000 milliseconds (call-timeout-max)"},
+     kToCall<set_timeout>, "Time for the call, with all its retries"},
+    {"ONCE", "once", grammar::kSwitch, kToCall<&ServiceCall::is_once>,
+     "Do not send the request again once an instance may have received it"},
+};
+
+constexpr grammar::Command kCommands[] = {
+    {CommandId::ProxySet, {kRuleKind, kRuleName, kRuleText}},
+    {CommandId::ProxyDelete, {kRuleKind, kRuleName}},
+    {CommandId::ProxyList, {kRuleKind}, kListOptions},
+    {CommandId::ServiceCall, {kServiceName, kMethod, kTarget}, kCallOptions},
+};
+// clang-format on
+
+std::string explain_mistake(const grammar::Mistake& mistake) {
+    return mistake.what == grammar::Mistake::What::OutOfBounds ? explain(mistake) : "syntax error";
+}
+constexpr grammar::Dialect kDialect{
+    .explain = explain_mistake, .takes_leading_zeros = true, .takes_repeated_options = true};
 
 }  // namespace
 
+grammar::Table command_table() { return kCommands; }
+
 Result<ServiceCall> read_call(std::span<const Bytes> words) {
-    if (words.size() < 3) return wrong("syntax error");
-    ServiceCall call{words[0].str(), words[1].str(), words[2].str()};
-    if (const auto why = check_name(Kind::Service, call.service)) return wrong(*why);
-    for (char& c : call.method)
-        if (c >= 'a' && c <= 'z') c -= 'a' - 'A';
-    if (!http::is_token(call.method) || call.method == "CONNECT")
-        return wrong("a call takes a method such as GET or POST");
-    if (!http::is_origin_target(call.target))
-        return wrong("a path begins with a slash, and has no blanks; write a blank as %20");
-    for (words = words.subspan(3); !words.empty();)
-        TRY(read_call_option(words, call));
+    ServiceCall call;
+    TRY(grammar::read(grammar::find(kCommands, CommandId::ServiceCall), words, &call, kDialect));
     size_t bytes = call.method.size() + call.target.size();
     for (const auto& [name, value] : call.headers)
         bytes += name.size() + value.size() + 4;
     if (bytes > kCallHeadBytesMax || call.headers.size() >= http::kFieldsMax)
-        return wrong(
+        return refuse(
             "the path and the headers have more than 60 KiB (call-head-bytes-max), or the headers "
             "are too many (http-headers-max)");
     return call;
 }
 
 Result<RuleRequest> read_request(Call call, std::span<const Bytes> words) {
-    const auto kind = words.empty() ? std::nullopt : kind_of(words[0].view());
-    if (!kind) {
-        std::string all;
-        for (const std::string_view name : kKindNames)
-            all.append(all.empty() ? "" : ", ").append(name);
-        return wrong("the kinds of rules are " + all);
-    }
-    RuleRequest request{*kind};
-    if (call == Call::List) {
-        TRY(read_page(words.subspan(1), request));
-        return request;
-    }
-    if (words.size() != (call == Call::Set ? 3 : 2)) return wrong("syntax error");
-    request.name = words[1].view();
-    if (const auto why = check_name(*kind, request.name)) return wrong(*why);
-    if (call == Call::Delete) return request;
-    constexpr const char* kTooLong = "a rule has at most 64 KiB (proxy-rule-bytes-max)";
-    if (words[2].size() > 2 * kRuleBytesMax) return wrong(kTooLong);
-    const auto document = json::parse(words[2]);
-    if (!document) return wrong("the rule is not JSON: " + document.error().context);
-    request.text = json::document_of(*document);
-    if (request.text.size() > kRuleBytesMax) return wrong(kTooLong);
-    if (const auto mistake = check(*kind, request.name, *document))
-        return wrong(key_of(*kind, request.name) + ": " + mistake->what);
+    RuleRequest request;
+    TRY(grammar::read(grammar::find(kCommands, std::to_underlying(call)), words, &request,
+                      kDialect));
     return request;
 }
 

@@ -4,6 +4,7 @@
 
 #include <span>
 
+#include "facet/parse/grammar.h"
 #include "facet/route/limits.def"
 #include "facet/route/rules.h"
 #include "proto/http/request.h"
@@ -15,6 +16,9 @@ enum class Call : int16_t {
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
 };
+
+// The arguments and options of the commands.
+grammar::Table command_table();
 
 struct ServiceCall {
     std::string service, method, target;

@@ -1,137 +1,157 @@
 #include "facet/topic_commands/requests.h"
 
-#include <algorithm>
-
 #include "base/check.h"
-#include "base/text.h"
-#include "core/store/arguments.h"
 #include "facet/consumer/calls.h"
-#include "facet/parse/options.h"
 #include "facet/parse/request.h"
 
 namespace asterias::topic_commands {
 namespace {
 
-using kv::number_in, kv::refuse, resp::CommandId;
+using grammar::Argument, grammar::Given, grammar::kHidden, grammar::Kind, grammar::kPair,
+    grammar::kSwitch, grammar::kText, grammar::refuse, records::Record, resp::CommandId;
 
 constexpr int64_t kWaitMsMax = int64_t{365} * 24 * 3600 * 1000;
 constexpr size_t kKeyspaceNameBytesMax = 255;
 
-// clang-format off
-enum class Word : uint8_t {
-    None, Name, Value, Offsets, If, From, Group, Prefix, After, Keyspace, Key, Partition,
-    Partitions, Count, Wait, Time, Header, Set, Unset, Tombstone, Uncommitted,
-};
-constexpr kv::Keyword<Word> kKeywords[] = {
-    {Word::If, "IF"}, {Word::From, "FROM"}, {Word::Group, "GROUP"}, {Word::Prefix, "PREFIX"},
-    {Word::After, "AFTER"}, {Word::Keyspace, "KEYSPACE"}, {Word::Key, "KEY"},
-    {Word::Partition, "PARTITION"}, {Word::Partitions, "PARTITIONS"}, {Word::Count, "COUNT"},
-    {Word::Wait, "WAIT"}, {Word::Time, "TIME"}, {Word::Header, "HEADER", 2, true},
-    {Word::Set, "SET", 2, true}, {Word::Unset, "UNSET", 1, true},
-    {Word::Tombstone, "TOMBSTONE", 0}, {Word::Uncommitted, "UNCOMMITTED", 0}};
-
-struct Shape {
-    Word fixed[3];
-    Word options[6]{};
-};
-
-Shape shape_of(CommandId command) {
-    using enum Word;
-    switch (command) {
-        case CommandId::TopicAppend:
-            return {{Name, Value}, {Key, Partition, Time, Header, Tombstone}};
-        case CommandId::TopicCommit: return {{Name, Group, Offsets}, {If}};
-        case CommandId::TopicRead:
-            return {{Name}, {From, Group, Partition, Count, Wait, Uncommitted}};
-        case CommandId::TopicCreate: return {{Name}, {Partitions, Keyspace, Set}};
-        case CommandId::TopicAlter: return {{Name}, {Partitions, Set, Unset}};
-        case CommandId::TopicTrim: return {{Name, From}, {Partition}};
-        case CommandId::TopicList: return {{}, {Prefix, After, Count}};
-        case CommandId::TopicGroups: return {{Name}, {Group, After, Count}};
-        case CommandId::TopicReset: return {{Name, Group, From}, {Partition}};
-        case CommandId::TopicForget: return {{Name, Group}};
-        default: return {{Name}};
-    }
-}
-// clang-format on
+template <auto... place>
+constexpr grammar::Store kInto = grammar::store_in<Request, place...>;
 
 Result<> as_reply(const Result<>& checked) {
     return checked ? checked : refuse(checked.error().context);
 }
 
-Result<std::string> name_in(const Bytes& text, size_t bytes_max, std::string_view error) {
-    if (text.empty() || text.size() > bytes_max) return refuse(error);
-    return text.str();
+Result<> set_topic(Request& request, const Given& given) {
+    request.name = given.view();
+    return as_reply(topic::check_name(request.name));
 }
 
-Result<> read_number(Word word, const Bytes& text, Request& request) {
-    using enum Word;
-    if (word == Partition)
-        request.partition = static_cast<int32_t>(TRY(number_in(
-            text, 0, topic::kTopicPartitionsMax - 1, "a partition is a number from 0 to 4095")));
-    if (word == Partitions)
-        request.partitions = static_cast<int32_t>(
-            TRY(number_in(text, 1, topic::kTopicPartitionsMax,
-                          "a topic has 1 to 4096 partitions (topic-partitions-max)")));
-    if (word == Count)
-        request.count = static_cast<size_t>(
-            TRY(number_in(text, 1, kCountMax, "COUNT is 1 to 1000 (topic-count-max)")));
-    if (word == Wait)
-        request.wait_ms = TRY(
-            number_in(text, 0, kWaitMsMax, "WAIT takes milliseconds up to a year, or 0 for ever"));
-    if (word == Time)
-        request.record.timestamp =
-            TRY(number_in(text, 0, INT64_MAX, "TIME takes milliseconds since 1970"));
+template <Cursor Request::* field, int64_t least>
+Result<> set_cursor(Request& request, const Given& given) {
+    request.*field = TRY(read_cursor(given.view(), least));
     return {};
 }
 
-Result<> read_word(Word word, std::span<const Bytes> given, Request& request) {
-    using enum Word;
-    records::Record& record = request.record;
-    if (word == Uncommitted) request.reads_committed = false;
-    if (word == Tombstone && !std::exchange(record.value, std::nullopt).value_or(Bytes()).empty())
-        return refuse("a TOMBSTONE has no value; give an empty one");
-    if (given.empty()) return {};
-    const Bytes& text = given[0];
-    if (word == Name) {
-        TRY(as_reply(topic::check_name(text.view())));
-        request.name = text.str();
-    }
-    if (word == Group)
-        request.group =
-            TRY(name_in(text, consumer::kNameBytesMax,
-                        "the name of a group has 1 to 255 bytes (consumer-name-bytes-max)"));
-    if (word == Keyspace)
-        request.keyspace =
-            TRY(name_in(text, kKeyspaceNameBytesMax, "KEYSPACE takes the name of a keyspace"));
-    if (word == Value) record.value = text;
-    if (word == Key) record.key = text;
-    if (word == Header) record.headers.push_back({text, given[1]});
-    if (record.headers.size() > records::kHeadersMax)
-        return refuse("a record has at most 4096 headers (topic-headers-max)");
-    if (word == Offsets) request.offsets = TRY(read_cursor(text.view()));
-    if (word == If) request.expected = TRY(read_cursor(text.view(), kNoOffset));
-    if (word == From) request.place = TRY(read_place(text.view()));
-    if (word == Prefix) request.prefix = text.str();
-    if (word == After) request.after = text.str();
-    if (word == Set) return as_reply(topic::set(request.settings, text.view(), given[1].view()));
-    if (word == Unset) {
-        request.unset.push_back(text.str());
-        return as_reply(topic::unset(request.settings, text.view()));
-    }
-    return read_number(word, text, request);
+Result<> set_place(Request& request, const Given& given) {
+    request.place = TRY(read_place(given.view()));
+    return {};
 }
 
+Result<> add_header(Request& request, const Given& given) {
+    if (request.record.headers.size() == records::kHeadersMax)
+        return refuse("a record has at most 4096 headers (topic-headers-max)");
+    request.record.headers.push_back({given.words[0], given.words[1]});
+    return {};
+}
+
+Result<> set_tombstone(Request& request, const Given&) {
+    if (std::exchange(request.record.value, std::nullopt).value_or(Bytes()).empty()) return {};
+    return refuse("a TOMBSTONE has no value; give an empty one");
+}
+
+void set_uncommitted(Request& request, const Given&) { request.reads_committed = false; }
+
+Result<> set_setting(Request& request, const Given& given) {
+    return as_reply(topic::set(request.settings, given.view(), given.words[1].view()));
+}
+
+Result<> unset_setting(Request& request, const Given& given) {
+    request.unset.emplace_back(given.view());
+    return as_reply(topic::unset(request.settings, given.view()));
+}
+
+// clang-format off
+constexpr grammar::Type
+    kGroupName{Kind::Text, 1, consumer::kNameBytesMax, "the name of a group has 1 to 255 bytes (consumer-name-bytes-max)"},
+    kPartitionCount{Kind::Count, 1, topic::kTopicPartitionsMax, "a topic has 1 to 4096 partitions (topic-partitions-max)"};
+
+constexpr Argument
+    kTopicName{"key", "name", kText, kInto<set_topic>, "Name of the topic"},
+    kValue{"value", "value", {Kind::Body}, kInto<&Request::record, &Record::value>, "The value"},
+    kGroup{"group", "group", kGroupName, kInto<&Request::group>, "Name of the consumer group"},
+    kOffsets{"cursor", "cursor", kText, kInto<set_cursor<&Request::offsets, 0>>, "The offsets, such as 0:12,1:40"},
+    kPosition{"position", "position", kText, kInto<set_place>,
+              "Position: earliest, latest, an offset, -N for the last N records of each partition, "
+              "@TIME in milliseconds since 1970, or a cursor such as 0:12,1:40", {.flag = kHidden}},
+    kPartition{"PARTITION partition", "partition",
+               {Kind::Count, 0, topic::kTopicPartitionsMax - 1, "a partition is a number from 0 to 4095"},
+               kInto<&Request::partition>, "Use only this partition; the first is 0"},
+    kSetting{"SET name value", "set", kPair, kInto<set_setting>, "Kafka setting, such as retention.ms", {.member = "settings"}},
+    kPageSize{"COUNT count", "limit", {Kind::Count, 1, kCountMax, "COUNT is 1 to 1000 (topic-count-max)"},
+              kInto<&Request::count>, "Maximum number of results", {.flag = kHidden, .by_default = kCountUsual}};
+
+constexpr Argument kCreateOptions[] = {
+    {"PARTITIONS count", "partitions", kPartitionCount, kInto<&Request::partitions>, "Number of partitions", {.by_default = 1}},
+    {"KEYSPACE name", "keyspace", {Kind::Text, 1, kKeyspaceNameBytesMax, "KEYSPACE takes the name of a keyspace"},
+     kInto<&Request::keyspace>, "Append each change of this keyspace to the topic; the keyspace needs a history",
+     {.flag = "--from-keyspace"}},
+    kSetting,
+};
+constexpr Argument kAlterOptions[] = {
+    {"PARTITIONS count", "partitions", kPartitionCount, kInto<&Request::partitions>, "Number of partitions"},
+    kSetting,
+    {"UNSET name", "unset", kText, kInto<unset_setting>, "Reset this setting to its default", {.repeats = true}},
+};
+constexpr Argument kAppendOptions[] = {
+    {"KEY key", "key", kText, kInto<&Request::record, &Record::key>, "Key of the record, which chooses its partition"},
+    kPartition,
+    {"TIME milliseconds", "time", {Kind::Time, 0, INT64_MAX, "TIME takes milliseconds since 1970"},
+     kInto<&Request::record, &Record::timestamp>, "Time of the record, since 1970", {.flag = kHidden}},
+    {"HEADER name value", "header", kPair, kInto<add_header>, "Header", {.member = "headers"}},
+    {"TOMBSTONE", "tombstone", kSwitch, kInto<set_tombstone>,
+     "Add a record without a value, which deletes its key in a compacted topic"},
+};
+constexpr Argument kReadOptions[] = {
+    {"FROM position", "from", kText, kInto<set_place>,
+     "Position: earliest (the default), latest, an offset, -N for the last N records of each partition, "
+     "@TIME in milliseconds since 1970, or a cursor such as 0:12,1:40"},
+    {"GROUP group", "group", kGroupName, kInto<&Request::group>,
+     "Begin at the offsets of this consumer group, in the partitions where it has one"},
+    kPartition, kPageSize,
+    {"WAIT milliseconds", "wait", {Kind::Time, 0, kWaitMsMax, "WAIT takes milliseconds up to a year, or 0 for ever"},
+     kInto<&Request::wait_ms>, "Time to wait for the first record", {.omits_zero = true}},
+    {"UNCOMMITTED", "uncommitted", kSwitch, kInto<set_uncommitted>, "Include the records of open and aborted transactions"},
+};
+constexpr Argument kCommitOptions[] = {
+    {"IF cursor", "if", kText, kInto<set_cursor<&Request::expected, kNoOffset>>,
+     "The offsets that the group must have now; -1 for none"},
+};
+constexpr Argument kListOptions[] = {
+    {"PREFIX prefix", "prefix", kText, kInto<&Request::prefix>, "List only the names with this prefix"},
+    {"AFTER name", "after", kText, kInto<&Request::after>, "`next` of the previous page", {.flag = kHidden}},
+    kPageSize,
+};
+constexpr Argument kGroupListOptions[] = {
+    {"GROUP group", "group", kGroupName, kInto<&Request::group>, "Show only this group, with each partition"},
+    {"AFTER group", "after", kText, kInto<&Request::after>, "`next` of the previous page", {.flag = kHidden}},
+    kPageSize,
+};
+constexpr Argument kPartitionOption[] = {kPartition};
+
+constexpr grammar::Command kCommands[] = {
+    {CommandId::TopicAppend, {kTopicName, kValue}, kAppendOptions, "topic append", {"/v1/topic/append"}},
+    {CommandId::TopicCommit, {kTopicName, kGroup, kOffsets}, kCommitOptions, "", {"/v1/topic/commit"}},
+    {CommandId::TopicRead, {kTopicName}, kReadOptions, "topic read", {"/v1/topic/read"}},
+    {CommandId::TopicCreate, {kTopicName}, kCreateOptions, "topic create", {"/v1/topic/create"}},
+    {CommandId::TopicAlter, {kTopicName}, kAlterOptions, "topic alter", {"/v1/topic/alter"}},
+    {CommandId::TopicDelete, {kTopicName}, {}, "topic delete", {"/v1/topic/delete"}},
+    {CommandId::TopicTrim, {kTopicName, kPosition}, kPartitionOption, "topic trim", {"/v1/topic/trim"}},
+    {CommandId::TopicList, {}, kListOptions, "topic list", {"/v1/topic/list", "topics", "name"}},
+    {CommandId::TopicInfo, {kTopicName}, {}, "topic describe", {"/v1/topic/info"}},
+    {CommandId::TopicGroups, {kTopicName}, kGroupListOptions, "topic groups", {"/v1/topic/groups", "groups", "name"}},
+    {CommandId::TopicReset, {kTopicName, kGroup, kPosition}, kPartitionOption, "topic reset", {"/v1/topic/reset"}},
+    {CommandId::TopicForget, {kTopicName, kGroup}, {}, "topic forget", {"/v1/topic/forget"}},
+};
+// clang-format on
+
 }  // namespace
+
+grammar::Table command_table() { return kCommands; }
 
 Result<Request> read_request(CommandId command, std::span<const Bytes> words) {
     if (command == CommandId::TopicAlter && words.size() == 1)
         return refuse("give at least one of PARTITIONS, SET and UNSET");
-    const Shape shape = shape_of(command);
     Request request{command};
-    const kv::Grammar<Word> grammar{kKeywords, shape.fixed, shape.options};
-    TRY(grammar.read(words,
-                     [&](Word word, auto given) { return read_word(word, given, request); }));
+    TRY(grammar::read(grammar::find(kCommands, command), words, &request));
     for (const auto& [partition, offset] : request.expected)
         if (!request.offsets.contains(partition))
             return refuse("IF names the partition " + std::to_string(partition) +

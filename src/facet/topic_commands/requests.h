@@ -6,9 +6,9 @@
 
 #include <span>
 
+#include "facet/parse/grammar.h"
 #include "facet/topic_commands/cursor.h"
 #include "facet/topic_commands/limits.def"
-#include "proto/resp/command_table.h"
 
 namespace asterias::topic_commands {
 
@@ -19,6 +19,9 @@ enum class Call : int16_t {
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
 };
+
+// The arguments and options of the commands.
+grammar::Table command_table();
 
 struct Request {
     resp::CommandId command{};

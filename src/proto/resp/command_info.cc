@@ -117,10 +117,10 @@ void write_info(ReplyWriter& out, const CommandSpec& spec) {
         write_info(out, child);
 }
 
-void write_docs(ReplyWriter& out, const CommandSpec& spec) {
+void write_docs(ReplyWriter& out, const CommandSpec& spec, SyntaxOf syntax_of) {
     const auto children = spec.is_subcommand() ? std::span<const CommandSpec>() : subcommands(spec);
     out.bulk(spec.name);
-    const auto syntax = command_syntax(spec.id);
+    const auto syntax = parse_syntax(syntax_of(spec.id));
     out.map(2 + !syntax.empty() + !children.empty());
     out.bulk("summary");
     out.bulk(spec.summary);
@@ -134,7 +134,7 @@ void write_docs(ReplyWriter& out, const CommandSpec& spec) {
     out.bulk("subcommands");
     out.map(children.size());
     for (const auto& child : children)
-        write_docs(out, child);
+        write_docs(out, child, syntax_of);
 }
 
 std::vector<const CommandSpec*> named_or_all(const Request& request) {
@@ -164,13 +164,13 @@ void write_infos(ReplyWriter& out, const Request& request) {
         spec ? write_info(out, *spec) : out.null();
 }
 
-void write_all_docs(ReplyWriter& out, const Request& request) {
+void write_all_docs(ReplyWriter& out, const Request& request, SyntaxOf syntax_of) {
     if (too_many_names(out, request)) return;
     auto specs = named_or_all(request);
     std::erase(specs, nullptr);  // COMMAND DOCS leaves out what it does not know
     out.map(specs.size());
     for (const auto* spec : specs)
-        write_docs(out, *spec);
+        write_docs(out, *spec, syntax_of);
 }
 
 void write_keys(ReplyWriter& out, const Request& request) {
@@ -266,7 +266,8 @@ void write_help(ReplyWriter& out, const CommandSpec& container) {
     }
 }
 
-void write_command_reply(ReplyWriter& out, const CommandSpec& spec, const Request& request) {
+void write_command_reply(ReplyWriter& out, const CommandSpec& spec, const Request& request,
+                         SyntaxOf syntax_of) {
     switch (spec.id) {
         case CommandId::Command:
         case CommandId::CommandInfo:
@@ -274,7 +275,7 @@ void write_command_reply(ReplyWriter& out, const CommandSpec& spec, const Reques
         case CommandId::CommandCount:
             return out.integer(static_cast<int64_t>(top_level_count()));
         case CommandId::CommandDocs:
-            return write_all_docs(out, request);
+            return write_all_docs(out, request, syntax_of);
         case CommandId::CommandGetKeys:
             return write_keys(out, request);
         case CommandId::CommandHelp:

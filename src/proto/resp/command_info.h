@@ -11,9 +11,13 @@
 
 namespace asterias::resp {
 
+// Returns the syntax of a command, as kv::syntax_of() does.
+using SyntaxOf = std::string (*)(CommandId);
+
 // Answers COMMAND and COMMAND COUNT|DOCS|GETKEYS|HELP|INFO|LIST, also their errors. `spec` is what
 // resolve_command() gave for `request`.
-void write_command_reply(ReplyWriter& out, const CommandSpec& spec, const Request& request);
+void write_command_reply(ReplyWriter& out, const CommandSpec& spec, const Request& request,
+                         SyntaxOf syntax_of);
 
 // Those of ACL rules, such as "@read".
 std::vector<std::string_view> categories(const CommandSpec& spec);

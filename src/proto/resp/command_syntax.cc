@@ -17,6 +17,7 @@ struct Syntax {
     CommandId id;
     std::string_view text;
 };
+constexpr std::string_view kInTable;  // kv::syntax_of() has the syntax of such a command
 constexpr Syntax kSyntaxes[] = {
     {CommandId::AclCat, "[category]"},
     {CommandId::AclDelUser, "username..."},
@@ -217,14 +218,14 @@ void write_part(ReplyWriter& out, const SyntaxPart& p) {
 
 }  // namespace
 
-std::string_view syntax_text(CommandId id) {
+std::string syntax_text(CommandId id) {
     for (const auto& syntax : kSyntaxes)
-        if (syntax.id == id) return syntax.text;
+        if (syntax.id == id) return std::string(syntax.text);
     return "";
 }
 
-std::vector<SyntaxPart> command_syntax(CommandId id) {
-    return SyntaxParser(syntax_text(id)).sequence();
+std::vector<SyntaxPart> parse_syntax(std::string_view text) {
+    return SyntaxParser(text).sequence();
 }
 
 size_t words_at_least(const std::vector<SyntaxPart>& parts) {

@@ -20,10 +20,10 @@ struct SyntaxPart {
     std::vector<SyntaxPart> parts;  // of a block or a oneof
 };
 
-// As people write it: "key value [NX|XX]".
-std::string_view syntax_text(CommandId id);
+// As people write it: "key value [NX|XX]". Empty for a command that has a table in its facet.
+std::string syntax_text(CommandId id);
 // Empty: the command (or container) takes none of its own.
-std::vector<SyntaxPart> command_syntax(CommandId id);
+std::vector<SyntaxPart> parse_syntax(std::string_view text);
 // How many words it takes at least.
 size_t words_at_least(const std::vector<SyntaxPart>& parts);
 // The value of "arguments".

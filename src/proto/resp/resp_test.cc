@@ -360,7 +360,9 @@ std::string command_reply(ProtocolVersion version, const Words& words) {
     const auto resolved = resolve_command(request);
     const auto* spec = std::get_if<const CommandSpec*>(&resolved);
     if (!spec) return "refused";
-    return parsed(written(version, [&](auto& out) { write_command_reply(out, **spec, request); }))
+    return parsed(written(version, [&](auto& out) {
+               write_command_reply(out, **spec, request, syntax_text);
+           }))
         .describe();
 }
 
@@ -396,22 +398,6 @@ TEST(RespCommandInfo, RepliesHaveTheShapesOfRedis) {
     for (const auto version : {ProtocolVersion::Resp2, ProtocolVersion::Resp3})
         for (const auto* sub : {"docs", "info", "list", "help", "count"})
             EXPECT_NE(command_reply(version, {"command", sub}), "refused");
-}
-
-TEST(RespCommandInfo, TheSyntaxThatIsToldFitsTheArityThatIsChecked) {
-    const std::function<bool(const SyntaxPart&)> varies = [&](const SyntaxPart& p) {
-        return p.optional || p.multiple || std::any_of(p.parts.begin(), p.parts.end(), varies);
-    };
-    for (const auto& spec : command_table()) {
-        if (!subcommands(spec).empty()) continue;
-        const auto syntax = command_syntax(spec.id);
-        const size_t name = spec.is_subcommand() ? 2 : 1;
-        EXPECT_EQ(name + words_at_least(syntax), static_cast<size_t>(std::abs(spec.arity)))
-            << spec.name;
-        const bool open = std::any_of(syntax.begin(), syntax.end(), varies);
-        if (!open) EXPECT_GE(spec.arity, spec.id == CommandId::Quit ? -1 : 0) << spec.name;
-        if (open) EXPECT_LT(spec.arity, 0) << spec.name;
-    }
 }
 
 TEST(RespGlob, MatchesAsRedisDoes) {

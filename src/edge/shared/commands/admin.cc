@@ -8,6 +8,7 @@
 #include "edge/shared/commands/client_search.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/users/acl.h"
+#include "facet/all/tables.h"
 #include "proto/resp/command_info.h"
 #include "proto/resp/errors.h"
 #include "proto/resp/reply_parser.h"
@@ -163,8 +164,9 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         case CommandId::Debug:
             return debug(spec, request);
         case CommandId::Command:
-            return from_table(
-                [&](auto& writer) { resp::write_command_reply(writer, spec, request); });
+            return from_table([&](auto& writer) {
+                resp::write_command_reply(writer, spec, request, kv::syntax_of);
+            });
         case CommandId::Function:
         case CommandId::Script:
             return help_of(spec.container);

@@ -1,12 +1,17 @@
 // /v1/call/NAME/PATH: a request to a service, as SERVICE.CALL, or as FLOW.CALL if it is queued.
+#include "edge/flow/http.h"
+
 #include <algorithm>
 
-#include "edge/http/calls.h"
+#include "edge/http/api.h"
 #include "port/sync.h"
 #include "wire/errors/kinds.h"
 
-namespace asterias::edge_http {
+namespace asterias::edge_names {
 namespace {
+
+using edge_http::Calls, edge_http::problem, edge_http::Request, edge_http::Response,
+    edge_http::response_of;
 
 constexpr std::string_view kCallPrefix = "/v1/call/";
 
@@ -78,8 +83,7 @@ Response relayed(const kv::Reply& reply, bool is_head) {
     return response;
 }
 
-}  // namespace
-
+// Both arguments outlive the task.
 port::Task<Response> serve_call(Calls& calls, Request& request) {
     std::string_view rest = std::string_view(request.path).substr(kCallPrefix.size());
     const std::string service = http::percent_decoded(http::cut(rest, "/")).value_or("");
@@ -94,8 +98,14 @@ port::Task<Response> serve_call(Calls& calls, Request& request) {
                         [&answered](edge::Answer answer) { answered.set(std::move(answer)); });
     const edge::Answer answer = co_await answered;
     if (answer.failed()) co_return call_refusal(answer);
-    co_return is_queued ? accepted_run("result", service, answer.reply.text.view())
+    co_return is_queued ? edge_flow::accepted_run("result", service, answer.reply.text.view())
                         : relayed(answer.reply, request.method == "HEAD");
 }
 
-}  // namespace asterias::edge_http
+}  // namespace
+
+void add_routes(edge_http::Api& api) {
+    api.add("/v1/call/*", "GET, POST, PUT, PATCH, DELETE, OPTIONS", serve_call);
+}
+
+}  // namespace asterias::edge_names
