@@ -38,7 +38,7 @@ await claim("a node that is cut off or frozen serves nothing, and no write is lo
 await claim("the page outlives all nodes, and gives no verdict that it cannot check", async () => {
   await page.goto(places.dev);
   await press("Stop node 1");
-  await see("1 node away");
+  await see("1 node unreachable");
   assert.equal(await redis("SET", "outlives", "yes"), "OK");
   await press("Kill node 2");
   await press("Kill node 3");

@@ -34,7 +34,7 @@ await claim("buckets are created and browsed; files are downloaded and deleted",
   assert.deepEqual([...(await readFile(await download.path()))], [255, 0]);
   await press("Delete site/<i>/<b>x");
   await confirm("Delete");
-  await see("No file is here");
+  await see("This folder has no files");
   await press("Delete site");
   await confirm("Delete");
   await see("No bucket is found");

@@ -25,7 +25,7 @@ await claim("a run is drawn as it goes on, and a stuck compensation can be retri
   const definition = JSON.stringify({ step: STEPS });
   await redis("FLOW.START", "<i>order", definition, "ID", "7", "INPUT", '"<b>x</b>"');
   await page.goto(`${places.dev}#flows`);
-  await press("Look at <i>order 7");
+  await press("Show <i>order 7");
   const run = card("Run <i>order 7");
   const box = (name) =>
     run.locator("g.step").filter({ has: page.getByText(name, { exact: true }) });

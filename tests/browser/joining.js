@@ -13,7 +13,7 @@ await claim("a node that joins appears with its zone, and is drained and used ag
     await press("Drain node 4");
     await confirm("Drain");
     await see("draining", row);
-    await press("Use again node 4");
+    await press("Cancel drain of node 4");
     await see(/^up$/, row);
   } finally {
     node.kill("SIGKILL");

@@ -12,8 +12,8 @@ await claim("in a cut only the mode ap answers everywhere, and then it converges
   await see("Diverged by", card("Mode ap"));
   await see("Refuses or waits", row("cp", 1));
   await see("Refuses or waits", row("sync", 2));
-  await see("Takes writes", row("cp", 2));
-  for (const node of [1, 2, 3]) await see("Takes writes", row("ap", node));
+  await see("Accepts writes", row("cp", 2));
+  for (const node of [1, 2, 3]) await see("Accepts writes", row("ap", node));
   await audit();
   await screenshot("modes", { height: 900 });
   await press("Heal 1–2");

@@ -20,7 +20,7 @@ import { startProxy } from "./proxy.js";
 
 const PAGES = {
   Overview: "Break it",
-  Nodes: "Where the copies are",
+  Nodes: "Replica placement",
   Keyspaces: "on the disks of 2 of 3",
   Data: "Choose a key",
   Queues: "No queue is found",
@@ -29,10 +29,10 @@ const PAGES = {
   MQTT: "No device has a session",
   Files: "No bucket is found",
   Flows: "No run is found",
-  Programs: "No program runs",
+  Jobs: "No job is running",
   Locks: "No lock is in use",
   Services: "No service is registered",
-  Agents: "No agent has reported",
+  Agents: "No agent is registered",
   etcd: "No client has used the etcd port",
   Users: "Clients need no password",
   Events: "The cluster started",
@@ -127,7 +127,7 @@ await claim(
     await page.goto(places.nodes[1]);
     await see("nodes up");
     await keys("Tab", "Tab", "Tab", "Tab", "Enter");
-    await see("Every keyspace promises");
+    await see("Guarantees of every keyspace");
     await keys("Tab", "Enter", ..."shop", "Enter");
     await see("follows", card("shop"));
     assert.equal(await page.getByText("on the disks of 2 of 3").count(), 1);
@@ -152,7 +152,7 @@ await claim(
     await press("Cancel");
     await see("2 GiB", card("shop"));
 
-    await press("Transfer lead", card("shop"));
+    await press("Change leader", card("shop"));
     const [node] = await dialog.getByRole("combobox").selectOption({ index: 1 });
     await confirm("Transfer");
     await see(`Node ${node} leads`, card("shop"));

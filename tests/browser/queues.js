@@ -36,7 +36,7 @@ await claim("queues show their figures, bindings and messages; dead letters go b
   await cell("jobs:dead", "Ready", /^2$/);
   await cell("jobs", "In/s", "0.0");
   await see("order.<i>.*", card("Bindings"));
-  await press("Look into jobs:dead");
+  await press("Show jobs:dead");
   for (const text of ["<b>x</b>", "\\xff\\x00", "rejected in jobs (1)"])
     await see(text, card("Messages in jobs:dead"));
   for (const size of [NARROW, WIDE]) {
@@ -45,7 +45,7 @@ await claim("queues show their figures, bindings and messages; dead letters go b
   }
   await press("Retry jobs:dead");
   await confirm("Retry");
-  await see("No message waits", card("Messages in jobs:dead"));
+  await see("No message is waiting", card("Messages in jobs:dead"));
   await cell("jobs", "Ready", /^2$/);
 });
 

@@ -55,9 +55,9 @@ await claim("an edit of an untouched form does not prolong a key", async () => {
 
 await claim("an edit does not replace what another client has added", async () => {
   for (const story of [
-    [HASH, "Add field", { Field: "c", Value: "9" }, ["HSET", KEY, "c", "3"], "field exists"],
-    [ZSET, "Add member", { Member: "c", Score: "9" }, ["ZADD", KEY, 3, "c"], "member exists"],
-    [SET, "Edit a", { Member: "c" }, ["SADD", KEY, "c"], "member exists"],
+    [HASH, "Add field", { Field: "c", Value: "9" }, ["HSET", KEY, "c", "3"], "already exists"],
+    [ZSET, "Add member", { Member: "c", Score: "9" }, ["ZADD", KEY, 3, "c"], "already exists"],
+    [SET, "Edit a", { Member: "c" }, ["SADD", KEY, "c"], "already exists"],
   ])
     await expectRefusal(story);
 });

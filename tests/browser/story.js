@@ -11,7 +11,7 @@ await claim("from the card: kill the leader, see gap and verdict, read why, rest
   const { leader } = await (await fetch(`${places.nodes[0]}v1/replica?keyspace=default`)).json();
   await press("Kill the leader");
   await see(`You killed node ${leader}`, card("Timeline"));
-  await see("Serving, with 1 node away");
+  await see("Serving, with 1 node unreachable");
   await assert.rejects(fetch(`${places.nodes[leader - 1]}livez`));
   await see(new RegExp(`Node [^${leader}] leads default`), card("Timeline"));
   await page.getByLabel("Writes fail or wait").first().waitFor();

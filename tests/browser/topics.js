@@ -26,7 +26,7 @@ await claim("topics show their partitions, lag and records; offsets can be reset
   await page.goto(`${places.dev}#topics`);
   await cell("Topics", "Records", /^2$/);
   await cell("Topics", "In/s", "0.0");
-  await press("Look into orders");
+  await press("Show orders");
   await cell("Partitions of orders", "End", /^2$/);
   await cell("Groups of orders", "Lag", /^1$/);
   for (const text of ["<b>x</b>", "\\xff\\x00", "<i>"]) await see(text, card("Records of orders"));
@@ -38,7 +38,7 @@ await claim("topics show their partitions, lag and records; offsets can be reset
   await press("Read");
   await cell("Records of orders", "Offset", /^1$/);
   await press("Next records");
-  await see("No record is here", card("Records of orders"));
+  await see("No records", card("Records of orders"));
   await press("Reset <u>mailer");
   await confirm("Reset");
   await cell("Groups of orders", "Lag", /^2$/);

@@ -88,7 +88,7 @@ function cards({ instances, next }) {
     return card(
       "Network",
       null,
-      empty("No agent has reported", "Try asterias agent --node HOST:PORT."),
+      empty("No agent is registered", "Try asterias agent --node HOST:PORT."),
     );
   }
   const order = new Intl.Collator("en", { numeric: true }).compare;
@@ -106,7 +106,7 @@ function cards({ instances, next }) {
       "Members",
       null,
       table("Agents", ["Name", "Address", "State", "Site", "Tags"], agents.map(agentRow)),
-      next && h("p", "There are more. Use asterias peers list."),
+      next && h("p", "More agents exist. Use asterias peers list."),
     ),
   ];
 }
@@ -114,7 +114,7 @@ function cards({ instances, next }) {
 export function agentsPage() {
   if (Date.now() >= known.due) refresh();
   return [
-    heading("Agents", "The machines around the cluster, as their super peers report them."),
+    heading("Agents", "The machines that run an agent, as reported by each site's super peers."),
     known.trouble && notice("warning", sentence(known.trouble)),
     known.found && cards(known.found),
   ];

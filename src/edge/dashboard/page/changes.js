@@ -17,7 +17,7 @@ async function poll(mine, changed) {
     const { cursor, events } = await runIn(mine.db)(...ask);
     // A page that cannot keep up begins again, so that it shows the present.
     mine.cursor = events.length < PAGE ? cursor : "";
-    mine.trouble = mine.cursor ? "" : "Too many keys change, so this is a sample.";
+    mine.trouble = mine.cursor ? "" : "Too many keys change, so some are not shown.";
     const at = new Date().toLocaleTimeString();
     const latest = events.slice(-SHOWN_MAX).map((event) => ({ ...event, at }));
     mine.events = [...latest.reverse(), ...mine.events].slice(0, SHOWN_MAX);

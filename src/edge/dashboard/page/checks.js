@@ -25,7 +25,7 @@ export async function expectRow(item, row) {
 export async function expectAbsent({ db, key, type }, row) {
   const { current, unit } = TYPES[type];
   if ((await current(runIn(db), key, row)) === null) return;
-  throw new Error(`Nothing was done: this ${unit} exists. Choose another name, or edit it.`);
+  throw new Error(`Nothing was done: this ${unit} already exists. Edit it, or use a new name.`);
 }
 
 export async function expectDeadline(item) {

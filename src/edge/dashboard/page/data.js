@@ -122,7 +122,7 @@ function keysCard() {
       keys.length === 0 &&
       empty(
         "No keys",
-        list.text ? "No key matches. Letter case counts." : "Create the first one with New key.",
+        list.text ? "No key matches. Searches are case-sensitive." : "Press New key to create one.",
       ),
   );
 }

@@ -77,7 +77,7 @@ export function createKey(db, done) {
     async commands(form) {
       const key = cellOf(form, "key");
       if (await runIn(db)("EXISTS", key))
-        throw new Error("This key exists. Choose another name, or edit it.");
+        throw new Error("This key already exists. Edit it, or use a new name.");
       const { add, create = add } = TYPES[form.type];
       return create(
         key,
@@ -157,7 +157,7 @@ export function setExpiry(item, done) {
     body: field(
       "Expires in",
       input("time", { value }),
-      "Such as 90 s, 15 min or 2 days. Leave it empty for never.",
+      "For example 90 s, 15 min or 2 days. Leave the field empty for no expiry.",
     ),
     async commands(form) {
       const time = form.time.trim();

@@ -43,7 +43,7 @@ const ofLink = ([a, b]) => ({
 
 export function findingsCard(most) {
   if (!live.findings)
-    return card("Why", null, empty("No answer yet", "The nodes are being asked."));
+    return card("Why", null, empty("No answer yet", "Waiting for the nodes to answer."));
   // A finding about a whole node is usually the cause of those about its keyspaces.
   const rank = (f) => 2 * SEVERITIES.indexOf(f.severity) + (f.keyspace ? 1 : 0);
   const sorted = [...brokenLinks().map(ofLink), ...live.findings].sort((a, b) => rank(a) - rank(b));

@@ -73,7 +73,7 @@ function verdict({ state, verified, lost, wrong, current }) {
       lost > 0
         ? `${plural(lost, "acknowledged write")} lost`
         : `${plural(wrong, "write")} repeated, out of order, or stored although refused`,
-      "This is a bug of Asterias, unless you changed or flushed the keys asterias-checker-*.",
+      "This is a bug in Asterias, unless you changed or flushed the keys asterias-checker-*.",
     );
   }
   if (verified === 0 || !current) {

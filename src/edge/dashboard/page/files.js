@@ -70,7 +70,7 @@ const create = () =>
     async submit({ name }) {
       const isNew = await run("FILE.CREATE", name.trim());
       await refresh();
-      return isNew ? `Created the bucket ${name}.` : `The bucket ${name} exists already.`;
+      return isNew ? `Created the bucket ${name}.` : `The bucket ${name} already exists.`;
     },
   });
 
@@ -109,7 +109,7 @@ const bucketRow = ({ name, files, bytes, arrivals }) => [
     : "–",
   actions(
     small("Open", name, () => go([{ prefix: `${name}/`, after: "" }])),
-    small("Delete", name, () => remove("FILE.DROP", name, "Only an empty bucket is deleted.")),
+    small("Delete", name, () => remove("FILE.DROP", name, "The bucket must be empty.")),
   ),
 ];
 
@@ -140,14 +140,14 @@ function filesCard({ trail, page }) {
       button("Next", () => open(prefix, page.next), { label: "Next files", off: !page?.next }),
     ),
     rows.length > 0 && table("List of files", ["Path", "Size", "Stored", "Actions"], rows),
-    page && rows.length === 0 && empty("No file is here", "Try asterias file put."),
+    page && rows.length === 0 && empty("This folder has no files", "Try asterias file put."),
     page?.files.some(({ bytes }) => bytes > DOWNLOAD_MOST) &&
-      h("p", "asterias file get fetches files of more than 16 MiB."),
+      h("p", "To download a file of more than 16 MiB, use asterias file get."),
   );
 }
 
 function bucketsCard({ buckets, totals }) {
-  const columns = ["Name", "Files", "Size", "Arrivals", "Actions"];
+  const columns = ["Name", "Files", "Size", "Notifications", "Actions"];
   const onsubmit = attempt((event) => open(new FormData(event.target).get("prefix")));
   return card(
     "Buckets",
@@ -156,8 +156,8 @@ function bucketsCard({ buckets, totals }) {
       facts({
         "All files": `${count(totals.files)}, of ${size(totals.bytes)}`,
         "Unfinished uploads": count(totals.uploads),
-        "Waiting for the collector": count(totals.garbage),
-        "Arrivals not yet queued": count(totals.arrivals),
+        "Waiting for cleanup": count(totals.garbage),
+        "Notifications not yet queued": count(totals.arrivals),
       }),
     h(
       "form.search",
@@ -174,7 +174,7 @@ export function filesPage() {
   if (Date.now() >= due) refresh();
   // Each part keeps its place, so that a half-typed search survives the coming of another part.
   return [
-    heading("Files", "Buckets of files, which S3 also serves.", button("Create a bucket", create)),
+    heading("Files", "Buckets of files, also served over S3.", button("Create a bucket", create)),
     h("div", !!trouble && notice("warning", sentence(trouble))),
     h("div", known.trail.length > 0 && filesCard(known)),
     bucketsCard(known),

@@ -130,9 +130,9 @@ const runRow = (run) => [
   dateOf(run.started_ms),
   run.ended_ms ? millis(run.ended_ms - run.started_ms) : "–",
   actions(
-    button("Look", () => choose(run), {
+    button("Show", () => choose(run), {
       kind: "small",
-      label: `Look at ${shown(run.name)} ${shown(run.id)}`,
+      label: `Show ${shown(run.name)} ${shown(run.id)}`,
     }),
   ),
 ];
@@ -142,7 +142,7 @@ function runsCard({ page, name, state, cursors }) {
     const form = new FormData(event.target);
     return refresh({ name: form.get("name").trim(), state: form.get("state"), cursors: [] });
   });
-  const columns = ["Flow", "ID", "State", "Started", "Took", "Actions"];
+  const columns = ["Flow", "ID", "State", "Started", "Duration", "Actions"];
   return card(
     "Runs",
     actions(

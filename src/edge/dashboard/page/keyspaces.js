@@ -37,7 +37,7 @@ async function refresh() {
 async function change(page, query, message) {
   const { done } = await order(page, query);
   await refresh();
-  return done ? message : "The change is under way and continues by itself.";
+  return done ? message : "The change is in progress and continues in the background.";
 }
 
 function create() {
@@ -51,7 +51,7 @@ function create() {
         "The keyspace cart holds the keys that begin with cart: and has its own leader.",
       ),
       field(
-        "Copies",
+        "Replicas",
         input("copies", {
           type: "number",
           required: true,
@@ -91,9 +91,9 @@ function limit(keyspace) {
       field(
         "Maximum size",
         input("most", { value: most ? exact : "" }),
-        "Such as 512 MiB. Leave it empty for no limit.",
+        "For example 512 MiB. Leave the field empty for no limit.",
       ),
-      checkbox("evict", "Beyond it, evict unused keys instead of refusing writes", evict),
+      checkbox("evict", "At the limit, evict unused keys instead of refusing writes", evict),
     ],
     verb: "Save",
     async submit(form) {
@@ -155,18 +155,18 @@ function drop(keyspace) {
 function transfer({ name, nodes, leader }) {
   const others = nodes.filter((node) => node !== leader).map((node) => [node, `Node ${node}`]);
   dialog({
-    title: `Transfer the lead of ${name}`,
+    title: `Transfer the leadership of ${name}`,
     body: field(
       "New leader",
       select("node", [["", "The best other node"], ...others]),
-      "Commands wait for a moment meanwhile.",
+      "Commands wait briefly during the transfer.",
     ),
     verb: "Transfer",
     submit: ({ node }) =>
       change(
         "replica",
         { op: "transfer", keyspace: name, node },
-        `Transferred the lead of ${name}.`,
+        `Transferred the leadership of ${name}.`,
       ),
   });
 }
@@ -177,21 +177,21 @@ export const lacksLeader = ({ leader, mode }) => !leader && mode !== "ap";
 function condition(keyspace) {
   const { up, wanted } = keyspace;
   if (lacksLeader(keyspace)) return badge("critical", "no leader");
-  return badge(up < wanted ? "warning" : "good", `${up} of ${wanted} copies up`);
+  return badge(up < wanted ? "warning" : "good", `${up} of ${wanted} replicas up`);
 }
 
 function copy({ node, role, witness, heard }, leader) {
   if (node === leader) return badge("accent", `Node ${node} leads`);
-  if (!heard) return badge("critical", `Node ${node} is silent`);
+  if (!heard) return badge("critical", `Node ${node} does not answer`);
   return badge(
     "note",
-    `Node ${node} ${witness ? "is a witness" : { voter: "follows", learner: "catches up", leaving: "leaves" }[role]}`,
+    `Node ${node} ${witness ? "is a witness" : { voter: "follows", learner: "is catching up", leaving: "is leaving" }[role]}`,
   );
 }
 
 function purposeOf(name) {
-  if (name === "system") return "The cluster's own records. Clients do not use it.";
-  if (name.startsWith("@")) return "The cluster made it for this service. It has no keys of users.";
+  if (name === "system") return "The cluster's own data. Clients do not use this keyspace.";
+  if (name.startsWith("@")) return "This keyspace stores the data of a feature, not Redis keys.";
   return name === "default"
     ? "All keys that belong to no other keyspace."
     : `All keys that begin with ${name}:`;
@@ -241,7 +241,7 @@ function keyspaceCard(keyspace) {
     actions(
       !divided &&
         !isRing &&
-        button("Transfer lead", () => transfer(keyspace), { off: !leader || nodes.length < 2 }),
+        button("Change leader", () => transfer(keyspace), { off: !leader || nodes.length < 2 }),
       entry && !isRing && !name.startsWith("@") && button("Partitions", () => divide(entry)),
       entry && button("Limit", () => limit(entry)),
       entry && name !== "default" && button("Drop", () => drop(entry)),
@@ -279,7 +279,7 @@ function keyspaceCard(keyspace) {
                   ...(group?.bytes !== undefined && { Size: size(group.bytes) }),
                 }),
           ),
-          group ? promise("Its promise", own) : h("p", "Its leader has not answered yet."),
+          group ? promise("Guarantees", own) : h("p", "The leader has not answered yet."),
         ),
     entry && spread(entry),
   );
@@ -314,17 +314,17 @@ export function keyspacesPage() {
   return [
     heading(
       "Keyspaces",
-      "A keyspace is a set of keys with its own copies and its own leader.",
+      "A keyspace is a set of keys with its own replicas and its own leader.",
       button("Create keyspace", create, { kind: "primary" }),
     ),
     h(
       "div.stack",
       !!details.trouble &&
-        notice("warning", "Limits and promises may be out of date", sentence(details.trouble)),
+        notice("warning", "Limits and guarantees may be out of date", sentence(details.trouble)),
       refusal &&
         notice("note", `An earlier change of ${refusal.name} was refused`, sentence(refusal.why)),
     ),
     inOrder().map(keyspaceCard),
-    promise("Every keyspace promises", sharedPromise()),
+    promise("Guarantees of every keyspace", sharedPromise()),
   ];
 }

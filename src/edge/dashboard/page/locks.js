@@ -26,7 +26,7 @@ const revoke = ({ name }) =>
     title: `Revoke ${name}`,
     verb: "Revoke",
     danger: true,
-    body: h("p", "The leases of its holders end, with all their other locks."),
+    body: h("p", "The holders lose their leases, and all other locks under those leases."),
     async submit() {
       const { revoked } = await order("lock", { op: "revoke", name });
       await refresh();
@@ -50,7 +50,7 @@ function row(lock) {
 export function locksPage() {
   if (Date.now() >= known.due) refresh();
   const { locks, trouble } = known;
-  const columns = ["Name", "Mode", "Holding", "Waiting", "First holder", "For", "Action"];
+  const columns = ["Name", "Mode", "Holders", "Waiting", "First holder", "Held for", "Action"];
   return [
     heading("Locks", "Locks, semaphores, barriers and elections that are held or waited for."),
     trouble && notice("warning", sentence(trouble)),
@@ -61,7 +61,7 @@ export function locksPage() {
         locks.length
           ? table("Locks in use", columns, locks.slice(0, SHOWN).map(row))
           : empty("No lock is in use", "Try asterias lock run NAME -- COMMAND."),
-        locks.length > SHOWN && h("p", "There are more. Use asterias lock list --prefix."),
+        locks.length > SHOWN && h("p", "More locks exist. Use asterias lock list --prefix."),
       ),
   ];
 }

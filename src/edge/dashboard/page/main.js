@@ -43,7 +43,8 @@ const PAGES = {
   users: usersPage,
   events: eventsPage,
 };
-const titleOf = (name) => ({ etcd: "etcd", mqtt: "MQTT", sql: "SQL" })[name] ?? sentence(name);
+const TITLES = { etcd: "etcd", mqtt: "MQTT", programs: "Jobs", sql: "SQL" };
+const titleOf = (name) => TITLES[name] ?? sentence(name);
 const main = document.querySelector("main");
 const root = document.documentElement;
 
@@ -125,7 +126,7 @@ function lostNotice() {
     "critical",
     sentence(trouble) || `${location.host} does not answer`,
     "This page keeps trying. ",
-    sample && `It shows the state of ${clock(sample.total.at)}. `,
+    sample && `It shows the state as of ${clock(sample.total.at)}. `,
     others.map((node) => [linkTo(node, `Open node ${node.node}`), " "]),
   );
 }

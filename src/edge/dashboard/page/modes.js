@@ -8,10 +8,10 @@ import { actions, badge, button, card, heading, notice, table } from "./parts.js
 import { live } from "./stream.js";
 
 const MODES = {
-  cp: "A majority acknowledges. The smaller side of a cut refuses, and nothing diverges.",
-  sync: "Every copy acknowledges. While one is cut off, all sides refuse.",
-  async: "The primary acknowledges alone. If it is cut off, its last writes are lost.",
-  ap: "Every side takes writes. The copies diverge, and merge when the cut heals.",
+  cp: "A majority acknowledges each write. In a network split, the minority refuses writes.",
+  sync: "Every replica acknowledges each write. While one is cut off, all nodes refuse writes.",
+  async: "The leader alone acknowledges each write. If it is cut off, its last writes are lost.",
+  ap: "Every side of a network split accepts writes. The replicas diverge, and merge afterwards.",
 };
 
 let starting = false;
@@ -48,7 +48,7 @@ function verdict({ mode, nodes, agrees_since_ms: since }) {
 }
 
 function answer({ answers, trouble }) {
-  if (answers) return badge("good", "Takes writes");
+  if (answers) return badge("good", "Accepts writes");
   if (!trouble) return "–";
   return h("span", { title: trouble }, badge("critical", "Refuses or waits"));
 }
@@ -62,7 +62,7 @@ function modeCard([mode, text]) {
     node.reads ? count(node.sees) : "–",
     node.reads && node.lacks > 0 ? badge("warning", count(node.lacks)) : node.reads ? "0" : "–",
   ];
-  const columns = ["Through", "Now", "Acknowledged", "Reads", "Lacks"];
+  const columns = ["Through", "Now", "Acknowledged", "Reads", "Missing"];
   return card(
     `Mode ${mode}`,
     side && verdict(side),
@@ -78,7 +78,7 @@ export function modesPage() {
       heading(...title),
       notice(
         "note",
-        "This page needs a cluster whose links it may cut",
+        "This page needs a development cluster",
         "Run asterias dev --nodes 3, and open the dashboard that it names.",
       ),
     ];
@@ -103,8 +103,8 @@ export function modesPage() {
         nodes.length < 3
           ? "The modes differ with three nodes or more: run asterias dev --nodes 3. "
           : "Start writing, and then cut all links of one node. ",
-        "Each client counts up ten times a second, and reads the sum of all clients back. " +
-          "Lacks counts the acknowledged writes that this read has missed. " +
+        "Each client increments a counter ten times a second, and reads the sum of all clients. " +
+          "The column Missing counts the acknowledged writes that this read did not see. " +
           "The keyspaces try-cp, try-sync, try-async and try-ap stay until you drop them.",
       ),
     ),

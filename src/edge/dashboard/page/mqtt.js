@@ -6,7 +6,7 @@ import { button, card, dialog, empty, heading, notice, table } from "./parts.js"
 
 const REFRESH_MS = 2e3;
 const SESSION_COLUMNS = ["Client", "User", "At", "For", "Filters", "Waiting", "Dropped", "Action"];
-const FEED_COLUMNS = ["Name", "Filter", "Into", "Waiting", "Moved", "Trouble", "Action"];
+const FEED_COLUMNS = ["Name", "Filter", "Target", "Waiting", "Moved", "Problem", "Action"];
 
 // It is fetched only while this page is open.
 const known = { totals: null, trouble: "", due: 0 };
@@ -41,7 +41,7 @@ function deleteButton(name, query) {
 const sessionRow = (one) => [
   one.client,
   one.user,
-  one.node ? `node ${one.node}` : "away",
+  one.node ? `node ${one.node}` : "offline",
   `${count(one.age_s)} s`,
   count(one.subscriptions),
   count(one.waiting),
@@ -75,16 +75,16 @@ export function mqttPage() {
         null,
         h("p", summary(totals)),
         sessions.length
-          ? table("Sessions of MQTT", SESSION_COLUMNS, sessions.map(sessionRow))
+          ? table("MQTT sessions", SESSION_COLUMNS, sessions.map(sessionRow))
           : empty("No device has a session", "Start the nodes with --mqtt-port 1883."),
-        more && h("p", "There are more. Use asterias mqtt list --prefix."),
+        more && h("p", "More sessions exist. Use asterias mqtt list --prefix."),
       ),
     totals &&
       card(
         "Feeds",
         null,
         feeds.length
-          ? table("Feeds of MQTT", FEED_COLUMNS, feeds.map(feedRow))
+          ? table("MQTT feeds", FEED_COLUMNS, feeds.map(feedRow))
           : empty("No filter feeds a queue or a topic", "Try asterias mqtt feed --help."),
       ),
   ];

@@ -131,7 +131,7 @@ export const linkTo = (node, text) => h("a", { href: `${location.protocol}//${no
 function drain(node) {
   dialog({
     title: `Drain node ${node}`,
-    body: h("p", "Its copies move to other nodes while they serve. It stays in the cluster."),
+    body: h("p", "The node stays in the cluster, and its replicas move to other nodes."),
     verb: "Drain",
     submit: () => order("node", { op: "drain", node }).then(() => `Node ${node} is draining.`),
   });
@@ -139,9 +139,9 @@ function drain(node) {
 
 const drainButton = ({ node, state }) =>
   state === "draining"
-    ? button("Use again", () => order("node", { op: "cancel", node }), {
+    ? button("Cancel drain", () => order("node", { op: "cancel", node }), {
         kind: "small",
-        label: `Use again node ${node}`,
+        label: `Cancel drain of node ${node}`,
       })
     : button("Drain", () => drain(node), { kind: "small", label: `Drain node ${node}` });
 
@@ -159,7 +159,7 @@ function copiesCard({ nodes, keyspaces }) {
       keyspaces.filter((k) => k.leader !== node && k.nodes.includes(node)),
     ),
   ]);
-  return card("Where the copies are", null, table("Copies", ["Node", "Leads", "Also holds"], rows));
+  return card("Replica placement", null, table("Replicas", ["Node", "Leads", "Also holds"], rows));
 }
 
 export function nodesPage() {
@@ -180,7 +180,7 @@ export function nodesPage() {
   };
   const rows = nodes.map((node) => Object.values(columns).map((cell) => cell(node)));
   return [
-    heading("Nodes", "Every node takes every command and passes it to the leader of its keyspace."),
+    heading("Nodes", "Any node accepts any command, and forwards it to the keyspace's leader."),
     card(plural(nodes.length, "node"), null, table("Nodes", Object.keys(columns), rows)),
     copiesCard(live.sample),
   ];

@@ -12,7 +12,7 @@ import { live } from "./stream.js";
 const CHARTS = [
   {
     title: "Commands per second",
-    series: { commands_per_second: "in all", errors_per_second: "timed out" },
+    series: { commands_per_second: "total", errors_per_second: "timed out" },
     format: count,
     least: 10,
     hint: "Commands on keys, through all nodes.",
@@ -40,9 +40,9 @@ function headline({ nodes, keyspaces }) {
   if (live.connection !== "open") return ["note", "The state is not known"];
   if (away === nodes.length) return ["critical", "No node answers"];
   if (leaderless > 0) return ["critical", `${plural(leaderless, "keyspace")} without a leader`];
-  if (away > 0) return ["warning", `Serving, with ${plural(away, "node")} away`];
+  if (away > 0) return ["warning", `Serving, with ${plural(away, "node")} unreachable`];
   if (worst) return [worst, "The cluster needs attention"];
-  if (live.findings?.some((f) => f.open)) return ["warning", "Serving, but open to strangers"];
+  if (live.findings?.some((f) => f.open)) return ["warning", "Serving, but not secured"];
   const refuses = live.findings?.some((f) => f.code === "limit-refused");
   if (refuses) return ["note", "Serving, but a limit has refused requests"];
   return ["good", "All is well"];

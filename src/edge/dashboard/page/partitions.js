@@ -57,16 +57,16 @@ function partsTable(name, parts, wanted) {
       size(part.bytes),
       count(part.commands_per_second),
     ]);
-  const columns = ["Partition", "Slots", "Leader", "Copies up", "Size", "Commands/s"];
+  const columns = ["Partition", "Slots", "Leader", "Replicas up", "Size", "Commands/s"];
   return [
     table(`Partitions of ${name}`, columns, rows),
     parts.length > ROWS_MAX &&
-      h("p.soft", `Not listed: ${plural(parts.length - ROWS_MAX, "partition")} with less to tell.`),
+      h("p.soft", `Not listed: ${plural(parts.length - ROWS_MAX, "less notable partition")}.`),
   ];
 }
 
 function keyName({ name, is_tag: isTag }) {
-  if (name === undefined) return h("span.soft", "You may not read it");
+  if (name === undefined) return h("span.soft", "You may not read this key");
   return h("code.stored", isTag ? `{${name}}` : name);
 }
 

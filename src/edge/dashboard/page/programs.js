@@ -40,9 +40,9 @@ function killButton({ name }) {
   async function submit() {
     await command("JOB.KILL", name);
     await refresh();
-    return "The program is being stopped.";
+    return "The job is being stopped.";
   }
-  const body = h("p", "Its copies are stopped, and do not start again.");
+  const body = h("p", "All copies of the job are stopped, and do not start again.");
   const ask = () => dialog({ title: `Kill ${name}`, verb: "Kill", danger: true, body, submit });
   return button("Kill", ask, { kind: "small", label: `Kill ${name}` });
 }
@@ -72,10 +72,10 @@ const nodeRow = (node) => [
 export function programsPage() {
   if (Date.now() >= due) refresh();
   const { page, cursors, trouble } = known;
-  const columns = ["Program", "State", "Nodes", "Restarts", "Command", "Note", "Actions"];
+  const columns = ["Job", "State", "Nodes", "Restarts", "Command", "Note", "Actions"];
   const turn = (text, to, off) => button(text, () => refresh({ cursors: to }), { off });
   return [
-    heading("Programs", "Programs and cron entries that have not ended."),
+    heading("Jobs", "Jobs and cron entries that have not ended."),
     h("div", !!trouble && notice("warning", sentence(trouble))),
     card(
       "List",
@@ -83,15 +83,14 @@ export function programsPage() {
         turn("Previous", cursors.slice(0, -1), !cursors.length),
         turn("Next", [...cursors, page?.next], !page?.next),
       ),
-      page?.programs.length > 0 &&
-        table("List of programs", columns, page.programs.map(programRow)),
-      page?.programs.length === 0 && empty("No program runs", "Try asterias run -- COMMAND."),
+      page?.programs.length > 0 && table("List of jobs", columns, page.programs.map(programRow)),
+      page?.programs.length === 0 && empty("No job is running", "Try asterias run -- COMMAND."),
     ),
     page?.nodes.length > 0 &&
       card(
-        "Room",
+        "Capacity",
         null,
-        table("Room of the nodes", ["Node", "State", "Copies", "Memory"], page.nodes.map(nodeRow)),
+        table("Node capacity", ["Node", "State", "Copies", "Memory"], page.nodes.map(nodeRow)),
       ),
   ];
 }

@@ -115,7 +115,7 @@ function queueRow(one) {
     one.ready ? millis(one.oldest_ms) : "–",
     count(one.consumers),
     actions(
-      button("Look", () => choose(one.name), { kind: "small", label: `Look into ${name}` }),
+      button("Show", () => choose(one.name), { kind: "small", label: `Show ${name}` }),
       one.has_dead_letters === 1 &&
         button("Retry", () => retry(one), { kind: "small", label: `Retry ${name}` }),
     ),
@@ -141,7 +141,7 @@ function messagesCard({ info, messages }) {
   return card(
     `Messages in ${shown(info.name)}`,
     actions(
-      button("Look again", () => choose(info.name)),
+      button("Refresh", () => choose(info.name)),
       button("Close", close),
     ),
     facts({
@@ -154,7 +154,7 @@ function messagesCard({ info, messages }) {
     }),
     messages.length
       ? table("Next messages", columns, messages.map(messageRow))
-      : empty("No message waits", "Messages that are out with a client are not shown."),
+      : empty("No message is waiting", "Messages that a client has taken are not shown."),
   );
 }
 

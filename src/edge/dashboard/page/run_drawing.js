@@ -68,7 +68,7 @@ export function runDrawing({ steps }) {
   const links = (step) => step.after.map((other) => link(places.get(other), places.get(step.name)));
   return h(
     "div.scroll",
-    { tabindex: 0, role: "group", "aria-label": "Drawing of the run" },
+    { tabindex: 0, role: "group", "aria-label": "Diagram of the run" },
     h(
       "svg.run",
       { width, height, viewBox: `0 0 ${width} ${height}` },

@@ -85,7 +85,7 @@ const deregister = ({ name, id }) =>
     title: `Deregister ${id}`,
     verb: "Deregister",
     danger: true,
-    body: h("p", "It leaves DNS and all watches, until it is registered again."),
+    body: h("p", "The instance is removed from DNS and watches until it registers again."),
     async submit() {
       await run("SERVICE.DEREGISTER", name, id);
       await refresh();
@@ -100,7 +100,7 @@ const holdBreaker = (name) =>
     body: field(
       "State",
       select("state", BREAKER_CHOICES, proxy.held.get(name) ?? "auto"),
-      "It holds on all nodes. An open breaker refuses every call.",
+      "The state applies to all nodes. An open breaker refuses every call.",
     ),
     async submit({ state }) {
       if (state === "auto") await run("PROXY.DELETE", "breaker", name);
@@ -167,7 +167,7 @@ const routesCard = (routes) =>
     routes.length
       ? table("Routes", ["Name", "Requests for", "Service", "With"], routes.map(routeRow))
       : empty("No route", "Try asterias route add NAME --service NAME."),
-    routes.length === SHOWN && h("p", "There may be more. Use asterias route list."),
+    routes.length === SHOWN && h("p", "More routes may exist. Use asterias route list."),
   );
 
 const instanceRow = (one) => [
@@ -182,14 +182,14 @@ const instanceRow = (one) => [
 ];
 
 function instancesCard({ chosen, found }) {
-  const columns = ["ID", "Address", "Health", "Proven by", "Attributes", "Action"];
+  const columns = ["ID", "Address", "Health", "Checked by", "Attributes", "Action"];
   return card(
     `Instances of ${chosen}`,
     null,
     found.instances.length
       ? table("Instances", columns, found.instances.map(instanceRow))
-      : empty("No instance", "This name leads to none."),
-    found.next && h("p", "There are more. Use asterias service find."),
+      : empty("No instance", "No instance is registered under this name."),
+    found.next && h("p", "More instances exist. Use asterias service find."),
   );
 }
 
@@ -197,9 +197,9 @@ export function servicesPage() {
   if (Date.now() >= known.due) refresh();
   const { list, found, trouble } = known;
   return [
-    heading("Services", "The names as this node knows them, and the calls that pass through it."),
+    heading("Services", "The services that this node knows, and the calls that it forwards."),
     trouble && notice("warning", sentence(trouble)),
-    list?.stale === 1 && notice("warning", "This node follows no leader, so the list may be old."),
+    list?.stale === 1 && notice("warning", "This node reaches no leader. The list may be stale."),
     found && instancesCard(known),
     list &&
       card(
@@ -212,7 +212,7 @@ export function servicesPage() {
               list.services.map(serviceRow),
             )
           : empty("No service is registered", "Try asterias service register NAME ADDRESS:PORT."),
-        list.next && h("p", "There are more. Use asterias service list --under."),
+        list.next && h("p", "More services exist. Use asterias service list --under."),
       ),
     proxy.routes && routesCard(proxy.routes),
   ];

@@ -53,10 +53,10 @@ function serverCard({ id, attributes }) {
   return card(
     name,
     null,
-    !primary && notice("critical", "It has no primary, so new connections wait."),
+    !primary && notice("critical", "The server has no primary, so new connections wait."),
     h("p", `Databases: ${databases.join(", ")}. Last base backup: ${backup}.`),
-    h("p", `Copies: ${copies.length} of ${attributes.copies}.`),
-    table(`Copies of ${name}`, ["Node", "Role", "Lag", "Trouble"], rows),
+    h("p", `Replicas: ${copies.length} of ${attributes.copies}.`),
+    table(`Replicas of ${name}`, ["Node", "Role", "Lag", "Problem"], rows),
   );
 }
 

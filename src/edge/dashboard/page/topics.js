@@ -107,7 +107,7 @@ const reset = (topic, group) =>
     body: [
       h("p", `The group then reads records of ${topic} again, or skips them.`),
       field(
-        "Go on at",
+        "Resume at",
         select("to", [
           ["earliest", "the earliest record"],
           ["latest", "the end"],
@@ -139,7 +139,7 @@ const topicRow = (one) => [
   count(one.records),
   size(one.bytes),
   perSecond(one.name),
-  actions(button("Look", () => choose(one), { kind: "small", label: `Look into ${one.name}` })),
+  actions(button("Show", () => choose(one), { kind: "small", label: `Show ${one.name}` })),
 ];
 
 function partitionsCard({ name, settings, logs, keyspace }) {
@@ -160,7 +160,7 @@ function partitionsCard({ name, settings, logs, keyspace }) {
       Cleanup: settings["cleanup.policy"],
       Retention: deletes ? limit(settings["retention.ms"], millis) : "no limit",
       "Size of a partition": deletes ? limit(settings["retention.bytes"], size) : "no limit",
-      "Keeps the changes of": keyspace ?? "no keyspace",
+      "Captures the changes of": keyspace ?? "no keyspace",
     }),
     table(
       "List of partitions",
@@ -219,7 +219,7 @@ function recordsCard({ name, page }) {
       h("button", "Read"),
     ),
     page?.records.length > 0 && table("List of records", columns, page.records.map(row)),
-    page?.records.length === 0 && empty("No record is here", "Next looks for new ones."),
+    page?.records.length === 0 && empty("No records", "Press Next to check for new records."),
   );
 }
 

@@ -168,7 +168,7 @@ export function usersPage() {
       "div.stack",
       !!known.trouble && notice("warning", "The users cannot be read", sentence(known.trouble)),
       known.open &&
-        notice("warning", "Clients need no password", "Turn the user default off to end that."),
+        notice("warning", "Clients need no password", "To require one, turn off the user default."),
     ),
     known.users.length > 0 && cards(),
   ];
