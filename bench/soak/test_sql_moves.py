@@ -57,7 +57,7 @@ def return_behind_the_retention(site: Site) -> None:
     poll(lambda: len(site.json("sql", "list", "shop")["backups"]) == 1, PATIENCE, "the retention")
     node.start()
     site.whole()
-    assert "made anew" in site.run("logs", f"sql/shop/{node.number}").stderr
+    assert "rebuilt" in site.run("logs", f"sql/shop/{node.number}").stderr
 
 
 def switch_over_twice(site: Site) -> None:

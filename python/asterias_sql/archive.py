@@ -82,7 +82,7 @@ def fetch(link: Connection, file: dict[str, Any], target: IO[bytes]) -> None:
             packed = unpacker.unconsumed_tail
     target.write(unpacker.flush())
     if not unpacker.eof:
-        raise AsteriasError(f"{file['path'].decode()} is cut off")
+        raise AsteriasError(f"{file['path'].decode()} is truncated")
 
 
 def is_running_standby() -> bool:

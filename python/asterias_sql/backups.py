@@ -148,7 +148,7 @@ class Refill:
         if state.keys.get("leader", own) == own or own in state.synchronous().values():
             return
         if self.is_torn or (state.role == "standby" and self._is_left_behind()):
-            say("this copy cannot follow the primary, and is made anew")
+            say("this replica cannot follow the primary, so it is being rebuilt")
             with contextlib.suppress(ConnectionRefusedError):  # Patroni is starting
                 patroni_api.ask(self.home, "POST", "/reinitialize", {})
                 self.is_torn = False

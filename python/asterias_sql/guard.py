@@ -55,7 +55,7 @@ def call(client: Any, method: str, fields: Message, retry: Any = None) -> Any:
     if put and decoded(put["key"]).endswith("/leader"):
         answer = take_lead(client, transaction, retry)
         if method == "/kv/put" and not answer.get("succeeded"):  # Patroni would not look at it
-            say("another copy has become the primary, so this one starts anew")
+            say("another replica has become the primary, so this replica restarts")
             os._exit(1)
         return answer
     try:

@@ -65,6 +65,6 @@ class Home:
         version = self.secrets["version"]
         if not (PROGRAMS / version / "bin/postgres").exists():
             raise Refusal(
-                f"node {self.node} lacks a package; run there: apt install postgresql-{version}"
+                f"node {self.node} lacks a package; on it, run: apt install postgresql-{version}"
             )
         return str(PROGRAMS / version / "bin" / name)

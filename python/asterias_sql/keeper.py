@@ -48,7 +48,7 @@ def settle(home: Home, etcd: Etcd) -> None:
     if draft or not identity.exists():
         secrets = home.secrets or json.loads(os.environ.get("SQL_SECRETS", "{}"))
         if not secrets:
-            say("this copy has lost its directory, and waits for a primary that makes it anew")
+            say("this replica has lost its directory, and waits to be rebuilt from a primary")
             sys.exit(LACKS_SECRETS)
         member = f"node{home.node}_{os.urandom(4).hex()}"
         write_durably(identity, json.dumps([member, secrets]))
@@ -105,14 +105,14 @@ def repeat(state: State, name: str, failure: str, seconds: float, duty: Callable
 def begin_duties(state: State) -> None:
     stored, relays = backups.Backups(state), outbox.Relays(state)
     repeat(state, "report", "cannot report its role", 0.5, state.refresh)
-    repeat(state, "orders", "takes no orders", 1, orders.Orders(state, stored, relays).listen)
-    repeat(state, "placing", "cannot place its copies", 1, placing.Placing(state).run)
-    repeat(state, "settings", "cannot change Patroni", 1, lambda: parameters.keep_shared(state))
+    repeat(state, "orders", "cannot take requests", 1, orders.Orders(state, stored, relays).listen)
+    repeat(state, "placing", "cannot place its replicas", 1, placing.Placing(state).run)
+    repeat(state, "settings", "cannot configure Patroni", 1, lambda: parameters.keep_shared(state))
     repeat(state, "room", "cannot watch its disk", 0.5, room.Room(state).run)
-    repeat(state, "names", "cannot name a database", 10, lambda: placing.list_databases(state))
+    repeat(state, "names", "cannot register a database", 10, lambda: placing.list_databases(state))
     repeat(state, "backup", "cannot make a base backup", 10, stored.run)
     repeat(state, "archive", "cannot archive its WAL", 5, lambda: backups.watch_archive(state))
-    repeat(state, "refill", "cannot be made anew", 10, backups.Refill(state).run)
+    repeat(state, "refill", "cannot be rebuilt", 10, backups.Refill(state).run)
     repeat(state, "outbox", "cannot empty an outbox", 5, relays.run)
 
 

@@ -103,7 +103,7 @@ def deliver(link: Connection, bookmarks: str, outbox: Outbox, rows: list[Any]) -
     """`rows` ascend, and each has a batch, an ID, a body and a key."""
     taken = link.call("QUEUE.TAKE", bookmarks, "LEASE", BOOKMARK_LEASE_MS, "WAIT", 12_000)
     if not taken:
-        raise Refusal("its bookmark is missing; if that was deleted, run asterias sql outbox again")
+        raise Refusal("its progress record is missing; if deleted, run asterias sql outbox again")
     bookmark = fields(taken[0])
     last = tuple(map(int, bookmark["body"].split()))
     commands: list[Command] = [("MULTI",), ("QUEUE.ACK", bookmarks, bookmark["receipt"])]
@@ -169,7 +169,7 @@ class Relay(threading.Thread):
             if len(rows) > 1 or is_error(error, "NOLEASE"):
                 return
             if is_error(error, "NOPERM"):
-                raise Refusal("it may not write its target; run asterias sql outbox") from None
+                raise Refusal("it may not write to its target; run asterias sql outbox") from None
             raise Refusal(f"row {rows[0][1]}: {error}" if rows else error) from None
         self.rows_at_once = min(2 * self.rows_at_once, BATCH_ROWS)
         self.trouble, self.renew_at = "", time.monotonic() + RENEWAL_SECONDS

@@ -40,7 +40,7 @@ def check(home: Home, postgres: Postgres, name: str, value: str) -> None:
             if not os.path.exists(home.tool(f"../lib/{library}.so")):
                 raise Refusal(f"the library {library} is not installed")
     elif value and name in LEAST and not (value.isdecimal() and int(value) >= LEAST[name]):
-        raise Refusal(f"{name} takes a number from {LEAST[name]} on")
+        raise Refusal(f"{name} must be a number of at least {LEAST[name]}")
     elif name == "wal_level" and value.lower() == "minimal":
         raise Refusal("standbys and backups need the wal_level replica or logical")
     elif value:

@@ -120,7 +120,7 @@ class Placing:
         return list(nodes.values())
 
     def _add(self, node: int) -> None:
-        say(f"adding a copy on node {node}")
+        say(f"adding a replica on node {node}")
         settings = self.state.settings
         description: dict[str, Any] = json.loads(os.environ["SQL_PROGRAM"])
         description |= {name: int(settings[name]) for name in ("memory_bytes", "disk_bytes")}
@@ -148,7 +148,7 @@ class Placing:
         elif program["state"] == "ended":
             self.link.call("JOB.RUN", name, json.dumps({"erase": True}))
         elif not is_erasure and program["state"] != "stopping":
-            say(f"removing the copy on node {node}")
+            say(f"removing the replica on node {node}")
             self.link.call("JOB.KILL", name)
 
 

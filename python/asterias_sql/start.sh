@@ -7,7 +7,7 @@ has $modules/etcd || missing="$missing python3-etcd"
 has $modules/psycopg2 || missing="$missing python3-psycopg2"
 has /usr/bin/openssl || missing="$missing openssl"
 if [ -n "$missing" ]; then
-    echo "asterias: node $JOB_NODE lacks a package; run there: apt install$missing" >&2
+    echo "asterias: node $JOB_NODE lacks a package; on it, run: apt install$missing" >&2
     exit 5
 fi
 mkdir /tmp/lib && ln -s "$PWD" /tmp/lib/asterias_sql && cd /tmp || exit

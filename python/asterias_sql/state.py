@@ -107,7 +107,7 @@ class State:
         except psycopg2.Error:
             role, self.postgres = "starting", None
         if role != self.role:
-            say(f"this copy is now {role}")
+            say(f"the role of this replica is now {role}")
         self.role = role
         if role != "primary":
             self.lags, self.positions = {}, Positions()

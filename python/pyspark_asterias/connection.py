@@ -43,7 +43,7 @@ def address_of(node: str) -> tuple[str, int]:
     if not colon or node.endswith("]"):
         host, port = node, "6379"
     if not host or not port.isdecimal() or not 0 < int(port) < 65536:
-        raise AsteriasError(f"the nodes are Redis ports such as 10.0.0.1:6379, not '{node}'")
+        raise AsteriasError(f"a node must be a Redis port such as 10.0.0.1:6379, not '{node}'")
     return host.strip("[]"), int(port)
 
 
@@ -135,7 +135,7 @@ class Connection:
             self.turn += 1
             if time.monotonic() >= deadline:
                 raise AsteriasError(
-                    f"no node of {self.access.nodes} has served within {self.access.patience} s "
+                    f"no node of {self.access.nodes} has answered within {self.access.patience} s "
                     f"(the options nodes and timeout): {trouble}"
                 )
             time.sleep(pause)

@@ -61,7 +61,7 @@ def check_java(spark: str) -> None:
         raise AsteriasError("Spark needs Java 17 or 21: apt install default-jre-headless")
     said = subprocess.run([java, "-Xmx32m", "-version"], capture_output=True, text=True).stderr
     if not (found := re.search(r'version "(?:1\.)?(\d+)', said)):
-        raise AsteriasError(f"{java} does not tell its version: {said.strip()}")
+        raise AsteriasError(f"{java} does not report its version: {said.strip()}")
     jars = " ".join(os.listdir(f"{spark}/jars"))
     hadoop = re.search(r"hadoop-client-api-(\d+)\.(\d+)\.(\d+)", jars)
     is_old = hadoop and tuple(map(int, hadoop.groups())) < HADOOP_FOR_NEW_JAVA

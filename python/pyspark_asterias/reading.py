@@ -145,7 +145,7 @@ def ranges(topic: str, start: Offsets, end: Offsets) -> list[tuple[str, int, int
         if end.get(partition, -1) < offset:
             raise AsteriasError(
                 f"partition {partition} of {topic} ends before the offset {offset} that was read "
-                "earlier, so the topic was restored or made anew; use a new checkpoint"
+                "earlier, so the topic was restored or recreated; use a new checkpoint"
             )
     return [(one, start.get(one, 0), last) for one, last in end.items() if start.get(one, 0) < last]
 

@@ -225,7 +225,7 @@ class StreamWriter(Writer, DataSourceStreamArrowWriter):
     def commit(self, messages: list[Any], batchId: int) -> None:
         if messages:
             if not messages[0].query:
-                raise AsteriasError("this version of Spark does not tell its tasks the query's ID")
+                raise AsteriasError("this version of Spark does not pass the query ID to its tasks")
             self.end(messages[0].query, messages, batchId)
 
     def abort(self, messages: list[Any], batchId: int) -> None:

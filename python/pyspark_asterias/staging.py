@@ -143,8 +143,8 @@ class Ledger:
             if self.read()[0] != old:
                 return
             raise AsteriasError(
-                f"{error}. A part of batch {state['batch']} may be written, and the next run goes "
-                f"on with the rest. To write all of the batch again instead, delete {self.key}"
+                f"{error}. A part of batch {state['batch']} may be written, and the next run "
+                f"writes the rest. To write the whole batch again instead, delete {self.key}"
             ) from None
         self.replace(old, state | {"stages": []})
         if self.read()[1]["stages"] != state["stages"]:

@@ -38,7 +38,7 @@ def test_a_primary_that_wakes_does_not_overwrite_its_successor(cluster):
     (node,) = cluster.nodes
     done = play(node, FAILOVER + 'old._client.put(old.leader_path, "old")')
     (held,) = serving(node.etcd).ask("kv/range", {"key": b64("/service/s/leader")})["kvs"]
-    assert held["value"] == b64("new") and "starts anew" in done.stderr
+    assert held["value"] == b64("new") and "replica restarts" in done.stderr
 
 
 def test_it_does_not_take_the_place_of_a_successor_that_is_down(cluster):
