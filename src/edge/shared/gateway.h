@@ -76,7 +76,7 @@ private:
     friend class Caller;
     void on_turn_end() override;
 
-    static constexpr size_t kGroups = std::to_underlying(resp::CommandGroup::Transactions) + 1;
+    static constexpr size_t kGroups = std::to_underlying(resp::CommandGroup::End);
     std::array<std::unique_ptr<Feature>, kGroups> features_;
     std::list<Caller> calls_, ended_calls_;
     uint64_t last_client_ = 0;

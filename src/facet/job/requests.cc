@@ -1,101 +1,98 @@
 #include "facet/job/requests.h"
 
 #include "base/ascii.h"
-#include "base/text.h"
-#include "core/store/arguments.h"
 #include "facet/names/path.h"
 #include "facet/parse/request.h"
 
 namespace asterias::job {
 namespace {
 
-using resp::CommandId;
+using grammar::Argument, grammar::Given, grammar::kSwitch, grammar::kText, resp::CommandId;
+using Takes = grammar::Kind;
 
-constexpr uint64_t kWaitMsMost = uint64_t{365} * 24 * 3600 * 1000;
+constexpr int64_t kWaitMsMost = int64_t{365} * 24 * 3600 * 1000;
 
-Result<uint64_t> number_in(const Bytes& word, std::string_view what, uint64_t least,
-                           uint64_t most) {
-    const auto number = to_number(word.view());
-    if (number && *number >= least && *number <= most) return *number;
-    return fail(Errc::InvalidArgument, std::string(what) + " takes a whole number from " +
-                                           std::to_string(least) + " to " + std::to_string(most));
+template <auto... place>
+constexpr grammar::Store kInto = grammar::store_in<Request, place...>;
+
+Result<> set_name(Request& request, const Given& given) {
+    request.name = given.view();
+    if (names::is_name(request.name)) return {};
+    return grammar::refuse(
+        "the name of a program is like that of a service: at most 128 bytes, in parts of a-z, "
+        "0-9, '-' and '_' with '/' between them, such as shop/web");
 }
 
-Result<> read_option(std::string_view option, const Bytes& value, Request& request) {
-    if (option == "prefix")
-        request.name = value.str();
-    else if (option == "count")
-        request.count = TRY(number_in(value, "COUNT (job-count-max)", 1, kListCountMax));
-    else if (option == "wait")
-        request.wait_ms = TRY(number_in(value, "WAIT", 0, kWaitMsMost));
-    else if (request.verb == Request::Verb::List)
-        request.after = value.str();
-    else
-        request.cursor = TRY(number_in(value, "the cursor", 0, UINT64_MAX));
-    return {};
-}
-
-Result<> read_options(std::span<const Bytes> words, std::vector<std::string_view> known,
-                      Request& request) {
-    std::string all;
-    for (const std::string_view option : known)
-        all.append(all.empty() ? "" : ", ").append(option);
-    for (size_t at = 0; at < words.size(); ++at) {
-        const auto found =
-            std::ranges::find_if(known, [&](auto name) { return kv::is_word(words[at], name); });
-        if (found == known.end())
-            return fail(Errc::InvalidArgument,
-                        "'" + without_controls(words[at].view().substr(0, 64)) +
-                            "' is no option here, or is given twice; there are: " + all);
-        const std::string_view option = *found;
-        known.erase(found);
-        if (option == "all")
-            request.with_ended = true;
-        else if (option == "now")
-            request.is_at_once = true;
-        else if (++at == words.size())
-            return fail(Errc::InvalidArgument, "the last option needs a value");
-        else
-            TRY(read_option(option, words[at], request));
-    }
-    return {};
-}
-
-Result<> read_cron(std::span<const Bytes> words, Request& request) {
-    request.schedule = TRY(read_schedule(words[0].view()));
-    request.when = words[0].str();
-    request.spec = TRY(read_spec(words[1]));
+Result<> set_spec(Request& request, const Given& given) {
+    auto spec = read_spec(given.text());
+    if (!spec) return grammar::refuse(spec.error().context);
+    request.spec = std::move(*spec);
     const Demand& demand = request.spec.demand;
-    if (demand.copies > 1 || demand.on_every_node || demand.restarts || request.spec.is_followed)
-        return fail(Errc::InvalidArgument,
-                    "a cron entry starts one copy for each tick, so it excludes 'copies', "
-                    "'every_node', 'restart', 'erase' and 'follow'");
+    if (request.verb == Request::Verb::Cron &&
+        (demand.copies > 1 || demand.on_every_node || demand.restarts || request.spec.is_followed))
+        return grammar::refuse(
+            "a cron entry starts one copy for each tick, so it excludes 'copies', 'every_node', "
+            "'restart', 'erase' and 'follow'");
     return {};
 }
+
+Result<> set_schedule(Request& request, const Given& given) {
+    const auto schedule = read_schedule(given.view());
+    if (!schedule) return grammar::refuse(schedule.error().context);
+    request.schedule = *schedule;
+    request.when = given.view();
+    return {};
+}
+
+Result<> set_cursor(Request& request, const Given& given) {
+    const auto cursor = to_number(given.view());
+    if (!cursor) return grammar::refuse("the cursor is a whole number that JOB.LOGS has returned");
+    request.cursor = *cursor;
+    return {};
+}
+
+// clang-format off
+constexpr Argument
+    kJobName{"key", "name", kText, kInto<set_name>, "Name of the job"},
+    kDescription{"description", "description", kText, kInto<set_spec>, "Description of the job, as JSON"};
+
+constexpr Argument kKillOptions[] = {
+    {"NOW", "now", kSwitch, kInto<&Request::is_at_once>, "Kill the job at once, without a grace period"},
+};
+constexpr Argument kLogsOptions[] = {
+    {"AFTER cursor", "after", kText, kInto<set_cursor>, "Cursor of the previous reply"},
+    {"WAIT milliseconds", "wait", {Takes::Time, 0, kWaitMsMost, "WAIT takes a whole number from 0 to 31536000000"},
+     kInto<&Request::wait_ms>, "Time to wait for output, or 0 for no limit"},
+};
+constexpr Argument kListOptions[] = {
+    {"PREFIX prefix", "prefix", kText, kInto<&Request::name>, "List only the names with this prefix"},
+    {"AFTER name", "after", kText, kInto<&Request::after>, "Last name of the previous page"},
+    {"COUNT count", "limit", {Takes::Count, 1, kListCountMax, "COUNT (job-count-max) takes a whole number from 1 to 1000"},
+     kInto<&Request::count>, "Maximum number of jobs on the page", {.by_default = 100}},
+    {"ALL", "all", kSwitch, kInto<&Request::with_ended>, "List the jobs that have ended, too"},
+};
+
+// In the order of Request::Verb.
+constexpr grammar::Command kCommands[] = {
+    {CommandId::JobRun, {kJobName, kDescription}},
+    {CommandId::JobCron, {kJobName, {"schedule", "schedule", kText, kInto<set_schedule>, "Schedule, as in a crontab"}, kDescription}},
+    {CommandId::JobKill, {kJobName}, kKillOptions},
+    {CommandId::JobDelete, {kJobName}},
+    {CommandId::JobSeen, {kJobName, {"cursor", "cursor", kText, kInto<set_cursor>, "Cursor that JOB.LOGS has returned"}}},
+    {CommandId::JobShow, {kJobName}},
+    {CommandId::JobLogs, {kJobName}, kLogsOptions},
+    {CommandId::JobList, {}, kListOptions},
+};
+// clang-format on
 
 }  // namespace
 
+grammar::Table command_table() { return kCommands; }
+
 Result<Request> read_request(CommandId command, std::span<const Bytes> words) {
-    using enum CommandId;
-    // In the order of the verbs.
-    constexpr CommandId kCommands[] = {JobRun,  JobCron, JobKill, JobDelete,
-                                       JobSeen, JobShow, JobLogs, JobList};
-    Request request{
-        static_cast<Request::Verb>(std::ranges::find(kCommands, command) - std::begin(kCommands))};
-    if (command != JobList) {
-        if (!names::is_name(words[0].view()))
-            return fail(Errc::InvalidArgument,
-                        "the name of a program is like that of a service: at most 128 bytes, in "
-                        "parts of a-z, 0-9, '-' and '_' with '/' between them, such as shop/web");
-        request.name = words[0].str();
-        words = words.subspan(1);
-    }
-    if (command == JobRun) request.spec = TRY(read_spec(words[0]));
-    if (command == JobCron) TRY(read_cron(words, request));
-    if (command == JobSeen) TRY(read_option("after", words[0], request));
-    if (command == JobKill) TRY(read_options(words, {"now"}, request));
-    if (command == JobLogs) TRY(read_options(words, {"after", "wait"}, request));
-    if (command == JobList) TRY(read_options(words, {"prefix", "after", "count", "all"}, request));
+    const grammar::Command& row = grammar::find(kCommands, command);
+    Request request{static_cast<Request::Verb>(&row - kCommands)};
+    TRY(grammar::read(row, words, &request, {.takes_leading_zeros = true}));
     return request;
 }
 
@@ -118,7 +115,7 @@ namespace asterias::kv {
 
 Translation parse_job(const CommandWords& asked) {
     auto request = job::read_request(asked.spec.id, asked.words.arguments().subspan(1));
-    if (!request) return Refused{"ERR " + request.error().context};
+    if (!request) return Refused{request.error().context};
     request->user = asked.limits.user;
     return Translated{job::command_of(*request)};
 }

@@ -6,7 +6,7 @@
 #include "facet/job/schedule.h"
 #include "facet/job/spec.h"
 #include "facet/job/work.h"
-#include "proto/resp/command_table.h"
+#include "facet/parse/grammar.h"
 
 namespace asterias::job {
 
@@ -32,7 +32,8 @@ struct Request {
                 with_ended, only_troubled)
 };
 
-// `words` follow the name of the command, and fit its arity. Errors: InvalidArgument.
+grammar::Table command_table();
+// `words` follow the name of the command, and fit its arity. Errors: as grammar::refuse().
 Result<Request> read_request(resp::CommandId command, std::span<const Bytes> words);
 kv::Command command_of(const Request& request);
 // Requires: command_of() has made it from a request.

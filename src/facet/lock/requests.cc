@@ -1,9 +1,5 @@
 #include "facet/lock/requests.h"
 
-#include <algorithm>
-#include <span>
-
-#include "core/store/arguments.h"
 #include "core/store/fence.h"
 #include "core/store/lease.h"
 #include "facet/parse/request.h"
@@ -11,145 +7,106 @@
 namespace asterias::lock {
 namespace {
 
-enum class Word : uint8_t {
-    None,
-    Name,
-    Lease,
-    Ttl,
-    Value,
-    Label,
-    Message,
-    Prefix,
-    AfterName,
-    AfterToken,
-    Position,
-    Count,
-    Wait,
-    Permits,
-    Parties,
-    Shared,  // these two have no argument
-    Stay,
+using grammar::Argument, grammar::Given, grammar::kSwitch, grammar::kText, grammar::Type,
+    resp::CommandId;
+using Takes = grammar::Kind;
+
+template <auto... place>
+constexpr grammar::Store kInto = grammar::store_in<Request, place...>;
+
+Result<> set_lease(Request& request, const Given& given) {
+    request.lease = given.text();
+    return check_lease(request.lease);
+}
+
+Result<> set_token(Request& request, const Given& given) {
+    request.after = given.text();
+    if (kv::is_token(given.view())) return {};
+    return grammar::refuse("AFTER takes a token of 26 digits");
+}
+
+template <Mode mode>
+void set_mode(Request& request, const Given& given) {
+    request.mode = mode;
+    request.limit = given.number;
+}
+
+// clang-format off
+constexpr std::string_view kNameError = "a name has 1 to 512 bytes (lock-name-bytes-max)";
+constexpr Type
+    kWholeName{Takes::Text, 1, kv::kLockNameBytesMax, kNameError},
+    kPartOfName{Takes::Text, 0, kv::kLockNameBytesMax, kNameError},
+    kValueText{Takes::Text, 0, kClaimValueBytesMax, "a value or label has at most 1024 bytes (lock-value-bytes-max)"},
+    kMessageText{Takes::Text, 0, kMessageBytesMax, "a message has at most 65536 bytes (group-message-bytes-max)"},
+    kLeaseTime{Takes::Time, kLeaseMsMin, kLeaseDaysMax * 24 * 3600 * 1000,
+               "a lease lasts from 100 milliseconds to 30 days (lease-ms-min, lease-days-max)"},
+    kWaitTime{Takes::Time, 0, kv::kLeaseMsMost, "WAIT takes milliseconds, or 0 to wait for ever"},
+    kPageSize{Takes::Count, 1, kListedMax, "COUNT is 1 to 1000 (lock-list-max)"},
+    kHolderCount{Takes::Count, 1, kLockClaimsMax, "the number of holders is 1 to 10000 (lock-claims-max)"},
+    kEventNumber{Takes::Count, 0, INT64_MAX, "a position is 0 or more"};
+
+constexpr Argument
+    kNameArgument{"key", "name", kWholeName, kInto<&Request::name>, "Name of the lock, barrier, election or process group"},
+    kLeaseArgument{"lease", "lease", kText, kInto<set_lease>, "ID of the lease"},
+    kValueOption{"VALUE value", "value", kValueText, kInto<&Request::value>, "Value that other clients can read, such as an address"},
+    kCountOption{"COUNT count", "limit", kPageSize, kInto<&Request::count>, "Maximum number of items in the reply", {.by_default = 100}},
+    kWaitOption{"WAIT milliseconds", "wait", kWaitTime, kInto<&Request::wait_ms>, "Time to wait, or 0 for no limit"},
+    kStayOption{"STAY", "stay", kSwitch, kInto<&Request::stays>, "Keep the place in the queue if the wait times out"};
+
+constexpr Argument kGrantOptions[] = {
+    {"LABEL text", "label", kValueText, kInto<&Request::value>, "Text that identifies the client"},
+};
+constexpr Argument kAcquireOptions[] = {
+    {"SHARED", "shared", kSwitch, kInto<set_mode<Mode::Shared>>, "Take a shared lock"},
+    {"LIMIT count", "limit", kHolderCount, kInto<set_mode<Mode::Semaphore>>, "Take one of this many permits", {.is_alternative = true}},
+    kValueOption, kWaitOption, kStayOption,
+};
+constexpr Argument kListOptions[] = {
+    {"PREFIX prefix", "prefix", kPartOfName, kInto<&Request::name>, "List only the names with this prefix"},
+    {"AFTER name", "after", kPartOfName, kInto<&Request::after>, "Last name of the previous page"},
+    kCountOption,
+};
+constexpr Argument kQueueingOptions[] = {kWaitOption, kStayOption};
+constexpr Argument kLeaderOptions[] = {
+    {"AFTER token", "after", kText, kInto<set_token>, "Return only a leader with a later token"},
+    kWaitOption,
+};
+constexpr Argument kJoinOptions[] = {kValueOption};
+constexpr Argument kReadOptions[] = {
+    {"AFTER position", "after", kEventNumber, kInto<&Request::position>, "Return only the events after this position"},
+    kCountOption, kWaitOption,
 };
 
-struct Option {
-    std::string_view keyword;
-    Word word = Word::None;
+constexpr grammar::Command kCommands[] = {
+    {CommandId::LeaseGrant, {{"milliseconds", "ttl", kLeaseTime, kInto<&Request::ttl_ms>, "Duration of the lease"}}, kGrantOptions},
+    {CommandId::LeaseRenew, {kLeaseArgument}},
+    {CommandId::LeaseRevoke, {kLeaseArgument}},
+    {CommandId::LeaseTtl, {kLeaseArgument}},
+    {CommandId::LockAcquire, {kNameArgument, kLeaseArgument}, kAcquireOptions},
+    {CommandId::LockRelease, {kNameArgument, kLeaseArgument}},
+    {CommandId::LockDescribe, {kNameArgument}},
+    {CommandId::LockList, {}, kListOptions},
+    {CommandId::LockToken, {kNameArgument, kLeaseArgument}},
+    {CommandId::BarrierEnter, {kNameArgument, kLeaseArgument,
+     {"count", "count", kHolderCount, kInto<set_mode<Mode::Barrier>>, "Number of leases that must enter"}}, kQueueingOptions},
+    {CommandId::ElectionCampaign, {kNameArgument, kLeaseArgument,
+     {"value", "value", kValueText, kInto<&Request::value>, kValueOption.help}}, kQueueingOptions},
+    {CommandId::ElectionLeader, {kNameArgument}, kLeaderOptions},
+    {CommandId::GroupJoin, {kNameArgument, kLeaseArgument}, kJoinOptions},
+    {CommandId::GroupLeave, {kNameArgument, kLeaseArgument}},
+    {CommandId::GroupSend, {kNameArgument, kLeaseArgument,
+     {"message", "message", kMessageText, kInto<&Request::value>, "Bytes of the message"}}},
+    {CommandId::GroupRead, {kNameArgument, kLeaseArgument}, kReadOptions},
+    {CommandId::GroupAck, {kNameArgument, kLeaseArgument,
+     {"position", "position", kEventNumber, kInto<&Request::position>, "Position of the last event to acknowledge"}}},
+    {CommandId::GroupMembers, {kNameArgument}},
 };
-struct Shape {
-    Word fixed[3];
-    Option options[5]{};
-};
+// clang-format on
 
-Shape shape_of(Call call) {
-    using enum Word;
-    constexpr Option kWait{"wait", Wait}, kStay{"stay", Stay}, kCount{"count", Count};
-    switch (call) {
-        case Call::Grant:
-            return {{Ttl}, {{"label", Label}}};
-        case Call::Revoke:
-            return {{Lease}};
-        case Call::Acquire:
-            return {{Name, Lease},
-                    {{"shared", Shared}, {"limit", Permits}, {"value", Value}, kWait, kStay}};
-        case Call::List:
-            return {{}, {{"prefix", Prefix}, {"after", AfterName}, kCount}};
-        case Call::Enter:
-            return {{Name, Lease, Parties}, {kWait, kStay}};
-        case Call::Campaign:
-            return {{Name, Lease, Value}, {kWait, kStay}};
-        case Call::Leader:
-            return {{Name}, {{"after", AfterToken}, kWait}};
-        case Call::Join:
-            return {{Name, Lease}, {{"value", Value}}};
-        case Call::Send:
-            return {{Name, Lease, Message}};
-        case Call::Read:
-            return {{Name, Lease}, {{"after", Position}, kCount, kWait}};
-        case Call::Ack:
-            return {{Name, Lease, Position}};
-        case Call::Describe:
-        case Call::Members:
-        case Call::Evict:
-            return {{Name}};
-        default:
-            return {{Name, Lease}};
-    }
-}
-
-std::unexpected<Error> refuse(std::string_view text) {
-    return fail(Errc::InvalidArgument, std::string(text));
-}
-
-Result<int64_t> number_in(const Bytes& text, int64_t least, int64_t most, std::string_view error) {
-    int64_t number = 0;
-    if (!kv::parse_integer(text.view(), number) || number < least || number > most)
-        return refuse(error);
-    return number;
-}
-
-Result<> read_number(Word word, const Bytes& text, Request& request) {
-    if (word == Word::Ttl) {
-        request.ttl_ms = TRY(number_in(
-            text, kLeaseMsMin, kLeaseDaysMax * 24 * 3600 * 1000,
-            "ERR a lease lasts from 100 milliseconds to 30 days (lease-ms-min, lease-days-max)"));
-    } else if (word == Word::Position) {
-        request.position = TRY(number_in(text, 0, INT64_MAX, "ERR a position is 0 or more"));
-    } else if (word == Word::Count) {
-        request.count =
-            TRY(number_in(text, 1, kListedMax, "ERR COUNT is 1 to 1000 (lock-list-max)"));
-    } else if (word == Word::Wait) {
-        request.wait_ms = TRY(number_in(text, 0, kv::kLeaseMsMost,
-                                        "ERR WAIT takes milliseconds, or 0 to wait for ever"));
-    } else {
-        request.limit = TRY(number_in(text, 1, kLockClaimsMax,
-                                      "ERR the number of holders is 1 to 10000 (lock-claims-max)"));
-    }
-    return {};
-}
-
-Result<> read_word(Word word, const Bytes& text, Request& request) {
-    using enum Word;
-    if (word == Shared || word == Permits || word == Parties) {
-        if (request.mode != Mode::Exclusive)
-            return refuse("ERR SHARED and LIMIT exclude each other");
-        request.mode = word == Shared    ? Mode::Shared
-                       : word == Permits ? Mode::Semaphore
-                                         : Mode::Barrier;
-    }
-    switch (word) {
-        case Name:
-        case Prefix:
-        case AfterName:
-            if ((text.empty() && word == Name) || text.size() > kv::kLockNameBytesMax)
-                return refuse("ERR a name has 1 to 512 bytes (lock-name-bytes-max)");
-            (word == AfterName ? request.after : request.name) = text;
-            return {};
-        case Lease:
-            request.lease = text;
-            return check_lease(text);
-        case Value:
-        case Label:
-            if (text.size() > kClaimValueBytesMax)
-                return refuse("ERR a value or label has at most 1024 bytes (lock-value-bytes-max)");
-            request.value = text;
-            return {};
-        case Message:
-            if (text.size() > kMessageBytesMax)
-                return refuse("ERR a message has at most 65536 bytes (group-message-bytes-max)");
-            request.value = text;
-            return {};
-        case AfterToken:
-            if (!kv::is_token(text.view())) return refuse("ERR AFTER takes a token of 26 digits");
-            request.after = text;
-            return {};
-        case Stay:
-            request.stays = true;
-            return {};
-        case Shared:
-            return {};
-        default:
-            return read_number(word, text, request);
-    }
+std::string explain_mistake(const grammar::Mistake& mistake) {
+    using enum grammar::Mistake::What;
+    const bool is_named = mistake.what == OutOfBounds || mistake.what == Excluded;
+    return is_named ? grammar::explain(mistake) : "syntax error";
 }
 
 Bytes bell_of(char kind, const Bytes& name) { return Bytes::copy(kind + name.str()); }
@@ -162,30 +119,19 @@ kv::Command command_of(Call call, std::vector<Bytes> words) {
 
 Result<> check_lease(const Bytes& id) {
     if (id.size() == kLeaseIdBytes) return {};
-    return refuse("ERR this is no ID of a lease; LEASE.GRANT returns one");
+    return grammar::refuse("this is no ID of a lease; LEASE.GRANT returns one");
 }
 
+grammar::Table command_table() { return kCommands; }
+
 Result<Request> read_request(const kv::CommandView& command) {
-    const Shape shape = shape_of(static_cast<Call>(command.number));
+    auto call = static_cast<Call>(command.number);
+    // The two internal calls have the arguments of these commands.
+    if (call == Call::Withdraw) call = Call::Release;
+    if (call == Call::Evict) call = Call::Describe;
     Request request;
-    std::span<const Bytes> words = command.values;
-    const auto take = [&](Word word) -> Result<> {
-        if (word >= Word::Shared) return read_word(word, {}, request);
-        if (words.empty()) return refuse(kv::kSyntaxError);
-        return read_word(word, std::exchange(words, words.subspan(1)).front(), request);
-    };
-    for (const Word word : shape.fixed)
-        if (word != Word::None) TRY(take(word));
-    for (uint32_t seen = 0; !words.empty();) {
-        const Option* option = std::ranges::find_if(shape.options, [&](const Option& one) {
-            return one.word != Word::None && kv::is_word(words.front(), one.keyword);
-        });
-        const uint32_t bit = 1u << (option - shape.options);
-        if (option == std::end(shape.options) || seen & bit) return refuse(kv::kSyntaxError);
-        seen |= bit;
-        words = words.subspan(1);
-        TRY(take(option->word));
-    }
+    TRY(grammar::read(grammar::find(kCommands, std::to_underlying(call)), command.values, &request,
+                      {.explain = explain_mistake}));
     return request;
 }
 

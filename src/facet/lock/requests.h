@@ -9,6 +9,7 @@
 #include "core/store/calls.h"
 #include "core/store/command.h"
 #include "facet/lock/limits.def"
+#include "facet/parse/grammar.h"
 
 namespace asterias::lock {
 
@@ -38,6 +39,7 @@ struct Request {
     std::optional<int64_t> wait_ms{};  // 0 is for ever
     bool stays = false;
 };
+grammar::Table command_table();
 // Errors: InvalidArgument, with a whole error reply.
 Result<Request> read_request(const kv::CommandView& command);
 Result<> check_lease(const Bytes& id);

@@ -25,26 +25,21 @@ struct GroupRow {
 constexpr GroupRow kGroupRows[] = {
     {CommandGroup::Bitmap, "bitmap", "@bitmap"},
     {CommandGroup::Connection, "connection", "@connection"},
-    {CommandGroup::File, "file", "@file"},
-    {CommandGroup::Flow, "flow", "@flow"},
     {CommandGroup::Generic, "generic", ""},
     {CommandGroup::Geo, "geo", "@geo"},
     {CommandGroup::Hash, "hash", "@hash"},
     {CommandGroup::HyperLogLog, "hyperloglog", "@hyperloglog"},
-    {CommandGroup::Job, "job", "@job"},
     {CommandGroup::List, "list", "@list"},
-    {CommandGroup::Lock, "lock", "@lock"},
     {CommandGroup::PubSub, "pubsub", ""},
-    {CommandGroup::Queue, "queue", "@queue"},
     {CommandGroup::Scripting, "scripting", "@scripting"},
     {CommandGroup::Server, "server", ""},
-    {CommandGroup::Service, "service", "@service"},
     {CommandGroup::Set, "set", "@set"},
     {CommandGroup::SortedSet, "sorted-set", "@sortedset"},
     {CommandGroup::Stream, "stream", "@stream"},
     {CommandGroup::String, "string", "@string"},
-    {CommandGroup::Topic, "topic", "@topic"},
     {CommandGroup::Transactions, "transactions", "@transaction"},
+#define COMMAND_GROUP(id, name) {CommandGroup::id, name, "@" name},
+#include "facet/all/commands.def"
 };
 
 const GroupRow& row_of(CommandGroup group) {

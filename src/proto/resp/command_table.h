@@ -177,26 +177,22 @@ enum CommandFlags : uint32_t {
 enum class CommandGroup : uint8_t {
     Bitmap,
     Connection,
-    File,
-    Flow,
     Generic,
     Geo,
     Hash,
     HyperLogLog,
-    Job,
     List,
-    Lock,
     PubSub,
-    Queue,
     Scripting,
     Server,
-    Service,
     Set,
     SortedSet,
     Stream,
     String,
-    Topic,
-    Transactions
+    Transactions,
+#define COMMAND_GROUP(id, name) id,
+#include "facet/all/commands.def"
+    End,
 };
 
 // What a command touches, and so who decides it
