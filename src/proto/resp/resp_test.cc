@@ -360,9 +360,9 @@ std::string command_reply(ProtocolVersion version, const Words& words) {
     const auto resolved = resolve_command(request);
     const auto* spec = std::get_if<const CommandSpec*>(&resolved);
     if (!spec) return "refused";
-    return parsed(written(version, [&](auto& out) {
-               write_command_reply(out, **spec, request, syntax_text);
-           }))
+    return parsed(
+               written(version,
+                       [&](auto& out) { write_command_reply(out, **spec, request, syntax_text); }))
         .describe();
 }
 
