@@ -1,6 +1,7 @@
 #include "edge/amqp/channel.h"
 
 #include "edge/amqp/declarations.h"
+#include "edge/shared/gateway.h"
 
 namespace asterias::edge_amqp {
 namespace {
