@@ -80,7 +80,7 @@ std::optional<std::string> refusal_of(const View& view, const kv::Command& comma
     return std::nullopt;
 }
 
-// The operations at the front of a key's queue that are sent to a replica together.
+// One batch of operations from the front of a key's queue, sent to a replica together.
 struct Quorums::Turn {
     ViewPtr view;
     Bytes key;
@@ -93,7 +93,7 @@ struct Quorums::Turn {
     Bytes from{};            // where a partly finished first operation resumes
     Duration trying_left{};  // the remaining time to wait for awaited replicas
     bool removes = false, needs_whole_key = false, has_failed = false;
-    // The replica, if any, that has merged the parts that the commands touch, or the whole key.
+    // The replica, if any, into which a read has merged the touched parts, or the whole key.
     const RingCopy *has_parts = nullptr, *has_whole_key = nullptr;
 
     Order order(Verb verb) const {
@@ -127,7 +127,7 @@ struct Quorums::Route {
     size_t majority() const { return owners.size() / 2 + 1; }
     bool is_stand_in(size_t at) const { return at >= owners_up && at < owners_up + stand_ins; }
     execute::Evidence evidence(LogIndex index) const {
-        // A stand-in deletes the data that it hands off, so a token must not name a stand-in.
+        // A stand-in (hinted handoff) deletes what it hands off, so no token may name one.
         return {.leader = first()->node,
                 .index = index,
                 .group = owners_up > 0 ? first()->group() : GroupId(),
@@ -446,7 +446,7 @@ std::shared_ptr<Quorums::Spread> Quorums::spread(Turn& turn, const Route& route,
     return spread;
 }
 
-// Returns false if no cell was confirmed. Under unsynced_max, other writes wait for this call.
+// Returns false if no cell was confirmed. With unsynced_max set, other writes wait meanwhile.
 port::Task<bool> Quorums::synchronise(const Turn& turn, const RingCopy* copy,
                                       std::vector<Item> cells, Instant deadline) {
     const bool is_first =

@@ -117,7 +117,7 @@ port::Task<Result<Bytes>> ClusterAccess::call(catalogue::Member member, std::str
                                               Bytes payload, Duration within) {
     rpc::CallBody body{std::string(name), std::move(payload)};
     if (member.node != identity_.node) {
-        // A node with a damaged directory makes calls to request its renewal before it has shards.
+        // A node with a damaged data directory asks peers for a rebuild before it has any shards.
         const bool has_shards = !shards_.empty() && shards_[0];
         const port::Address address =
             has_shards ? first().peers().locate(member) : address_of(member.peer);

@@ -46,7 +46,7 @@ public:
 
     // Errors: NotFound, with a message that lists all keyspaces.
     Result<GroupId> group_named(const std::string& keyspace) const;
-    // Returns the group of the keyspace of a facet, or 0 if that keyspace does not exist.
+    // Returns the group of a facet's built-in keyspace (such as @locks), or 0 if there is none.
     GroupId group_of(kv::Facet facet) const;
     // Returns true if the facet's keyspace exists and this node knows no leader for it.
     bool lacks_leader(kv::Facet facet) const;

@@ -60,7 +60,7 @@ struct Feature {
     port::Task<Result<std::string>> (*metrics)(ClusterAccess&, std::string prefix,
                                                MayRead) = nullptr;
 
-    // `asterias verify` and the scrub call `verify` when the replicas of the keyspace are equal.
+    // `asterias verify` and the scrub call `verify` once all replicas prove to have the same data.
     // `asterias why` then shows a fault under the code `fault`, until a later run finds none.
     port::Task<Result<std::optional<ContentFault>>> (*verify)(ClusterAccess&,
                                                               ComparePace) = nullptr;

@@ -37,7 +37,7 @@ port::Task<Result<admin::LockList>> list_locks(ClusterAccess& access, std::strin
 port::Task<Result<admin::Lock>> describe_lock(ClusterAccess& access, std::string name);
 // Ends the leases of the lock's holders, and returns their number. Errors: also Timeout.
 port::Task<Result<uint64_t>> revoke_holders(ClusterAccess& access, std::string name);
-// Invalidates all leases and fencing tokens, and returns the new era. Errors: also Conflict.
+// Invalidates all leases and fencing tokens, and returns their new epoch. Errors: also Conflict.
 port::Task<Result<uint64_t>> begin_era(ClusterAccess& access);
 
 }  // namespace asterias::node

@@ -9,7 +9,7 @@
 namespace asterias::node {
 
 port::Task<Result<admin::MqttSurvey>> survey_mqtt(ClusterAccess& access, mqtt::Survey survey);
-// Returns whether something has changed. Only a new feed creates the keyspace.
+// Returns whether anything has changed. Only adding a feed creates the MQTT keyspace.
 port::Task<Result<bool>> change_mqtt(ClusterAccess& access, mqtt::Change change);
 
 }  // namespace asterias::node

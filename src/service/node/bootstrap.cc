@@ -12,7 +12,7 @@
 namespace asterias::node {
 namespace {
 
-// Stores the new address, as the evidence of a move may vanish before the catalogue is updated.
+// This file keeps a moved node's new address, as a restart may lack other evidence of the move.
 constexpr const char* kMovedFile = "moved";
 constexpr Duration kJoinInterval = milliseconds(100);
 constexpr Duration kJoinTimeout = seconds(2);

@@ -22,7 +22,7 @@ std::vector<std::unique_ptr<port::Scope>> scopes_of(const std::vector<port::Shar
     return scopes;
 }
 
-// This key stores the last start of the node with a version that maintains the indexes.
+// This key records the node's last start with a release that updates key counts and samples.
 Bytes indexed_key() { return kv::meta_key(GroupId(0), "indexed"); }
 
 }  // namespace
@@ -73,7 +73,7 @@ port::Task<Result<catalogue::ClusterSettings>> Node::enter() {
         !probe)
         co_return std::unexpected(probe.error());
     if (auto known = co_await bootstrap_.run(); !known) co_return std::unexpected(known.error());
-    // Do not renew a damaged directory that is not allowed to start at this address.
+    // Do not rebuild a damaged data directory if the node may not start at this address.
     if (!options_.damage.empty())
         if (auto here = co_await bootstrap_.check_address(); !here)
             co_return std::unexpected(here.error());
@@ -96,8 +96,8 @@ port::Task<Result<void>> Node::start() {
     if (count_of(own.incarnation) == kStartsMax)
         co_return fail(Errc::Limit, "the node in " + options_.directory +
                                         " has been started too often, and cannot start again");
-    // Record the previous start, because peers that saw it check that this directory knows it.
-    // After a replacement, the first record is the moment at which the Replacer granted it.
+    // Remember the previous start, which peers check to detect a stale copy of the data directory.
+    // For a replacement node, the first entry is the moment at which the Replacer admitted it.
     if (own.incarnation) own.earlier.push_back(own.incarnation);
     if (own.earlier.size() > kEarlierStarts) own.earlier.erase(own.earlier.begin());
     own.incarnation = next_start(own.incarnation, draw_nonzero(*shards_[0]));

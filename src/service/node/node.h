@@ -80,7 +80,7 @@ public:
     // on shard 0. Errors: NotFound (the cursor is lost, or there is no such node), Unavailable.
     port::Task<Result<Bytes>> fetch_cursor(uint64_t node, int bits, uint64_t cursor);
 
-    // Returns the cache use of the engine plus the leaders. Call on any shard, after start().
+    // Sums the engine's cache and the leaders' record caches. Call on any shard, after start().
     port::CacheUse cache_use() const;
 
 private:

@@ -154,8 +154,8 @@ private:
         return fail(Errc::AlreadyExists, "the restore of " + view.restoring + " is not finished");
     }
 
-    // A ring keyspace has no consistent view, so this only checks for an unfinished restore. Only
-    // the ring's own group knows of a restore, and the ring is saved even if that group is down.
+    // An `ap` keyspace has no consistent view, so this only checks for an unfinished restore. Only
+    // its Raft group knows of a restore, and the keys are saved even if that group is down.
     Result<> check_ring(const LiveKeyspace& ring) {
         FrozenView view = FrozenView::of(ring.groups.front());
         const auto reply = closer_.ask(view.command(kv::ViewStep::Open));

@@ -25,7 +25,7 @@ std::vector<LiveGroup> groups_of(const LiveKeyspace& keyspace, const json::Value
     return groups;
 }
 
-// Earlier versions list no mode. Excused nodes are not saved, as they are specific to this cluster.
+// Earlier versions list no mode. Excused nodes are not saved, as their ids fit no other cluster.
 void take_mode(const json::Value& listed, archive::Keyspace& saved) {
     if (listed.has("mode")) saved.mode = listed.string("mode");
     if (listed.has("consistency") && listed.string("consistency") != "default")

@@ -25,7 +25,7 @@ struct LiveKeyspace {
     archive::Keyspace settings;  // the name and settings, without content
     std::string id, generation, state;
     bool settled = false;
-    bool knows_cuts = false;          // the cluster supports cuts (core/store/items.h)
+    bool knows_cuts = false;          // all groups can be frozen at one moment
     std::vector<LiveGroup> groups{};  // ascending by slot
 
     // A keyspace also serves requests while its partitions change.
@@ -67,7 +67,7 @@ public:
     Result<std::map<std::string, std::string>> settings();
     // Sends an idempotent POST. Returns the reason if it was refused, or an empty string.
     Result<std::string> order(const std::string& path);
-    // Returns the era of fencing tokens, or 0 if none has begun or the node is too old.
+    // Returns the era (epoch) of fencing tokens, or 0 if none has begun or the node is too old.
     Result<uint64_t> era();
     // Invalidates all leases and fencing tokens, and returns the new era. The era is greater than
     // `after`, unless the node runs an earlier version.

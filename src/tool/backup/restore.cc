@@ -88,7 +88,7 @@ bool is_renamed(const BackupOptions& options) {
     return !options.as.empty() && options.as != options.keyspace;
 }
 
-// The keyspaces of files or topics must be restored together, or they would be inconsistent.
+// The keyspaces that hold files, or topics, are consistent only if restored together.
 Result<> check_units(const archive::Manifest& manifest, const BackupOptions& options) {
     const std::string_view wanted = options.keyspace;
     if (catalogue::unit_of(wanted) != wanted)
@@ -156,7 +156,7 @@ std::unexpected<Error> not_empty(const Part& part) {
             part.saved->name + " --as NEW_NAME");
 }
 
-// A ring keyspace must be new, not just empty, because tombstones would hide the restored keys.
+// An `ap` keyspace must be new, not just empty, because tombstones would hide the restored keys.
 std::unexpected<Error> not_new(const Part& part) {
     return fail(
         Errc::Conflict,
@@ -271,8 +271,8 @@ public:
 private:
     void note(const std::string& text) { caller_.tell(notes_.emplace_back(text)); }
 
-    // Ends all leases, and returns a token of the new era. Skipped for a restore under a new name,
-    // which undoes no write of a lock holder, and before finalization, when no tokens exist.
+    // Ends all leases, and returns a fencing token of the new epoch. Skipped for a restore under a
+    // new name, which undoes no lock holder's write, and before `upgrade finalize` (no tokens).
     Result<Bytes> begin_era(const archive::Manifest& manifest) {
         if (is_renamed(options_) || !parts_.front().live->knows_cuts) return Bytes();
         const uint64_t saved = std::max(manifest.began_ms, manifest.era);
@@ -304,8 +304,8 @@ private:
         return kv::is_log(facet) ? topic::restored(saved, now_ms_) : part.renamed(saved);
     }
 
-    // Runs when files are available again but the restore can still be resumed. A refusal, such as
-    // an exceeded quota, must not keep the keyspaces closed.
+    // Uploads the PostgreSQL files that were saved after the keys, while the restore can still be
+    // resumed. A refusal, such as an exceeded quota, must not keep the keyspaces closed.
     Result<> add_late_files(const archive::Manifest& manifest) {
         if (manifest.late_files.empty() || !options_.keyspace.empty()) return {};
         FileClient files(cluster_.link().doors());
@@ -326,7 +326,7 @@ private:
         return {};
     }
 
-    // Unlike Finish, Seal can tell a repeated request from a cancelled restore.
+    // Ends the loading. Unlike Finish, Seal can tell a repeated request from a cancelled restore.
     Result<> seal(const Part& part, Target& target) {
         TRY(step(part, target, What::Seal));
         if (target.state.label != part.label || !target.state.sealed) return taken(part, target);
@@ -567,7 +567,7 @@ Result<archive::Manifest> choose(BackupDirectory& directory, const BackupOptions
     return manifest;
 }
 
-// Drops a ring keyspace that the restore has created.
+// Drops an `ap` keyspace that the restore has created.
 Result<> drop_ring(BackupCluster& cluster, const std::string& name) {
     const std::string refusal =
         TRY(cluster.order("/v1/keyspace?op=drop&force=1&name=" + percent_encoded(name)));
@@ -640,7 +640,7 @@ Result<int> restore_backup(const BackupOptions& options, const Caller& caller) {
     if (!link) return link.error();
     BackupCluster cluster(std::move(*link), options);
     Restore restore(options, caller, cluster, *directory, parts);
-    // Check the late files now. They are loaded when --cancel can no longer undo everything.
+    // Check the files saved after the keys first, as they are loaded too late for --cancel.
     for (const archive::LateFile& file : manifest.late_files)
         if (options.keyspace.empty()) {
             TRY(directory->check_present({&file.content, 1}));

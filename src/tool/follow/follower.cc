@@ -91,7 +91,7 @@ Result<> Follower::check_may_replace() {
 }
 
 // After a Redis failover, the new primary shares the old history only up to some offset. That
-// offset covers the bookmark, but maybe not the later writes that some keyspaces have applied.
+// offset covers the resume position, but maybe not later writes that some keyspaces have applied.
 Result<std::unique_ptr<Replication>> Follower::connect() {
     const Bookmark from = target_.resume();
     const StopAsked gives_up = [this] {

@@ -105,8 +105,8 @@ Result<> Lane::start_anew(Mark mark) {
     return fail(Errc::Conflict, "the cluster refused: " + outcome.error);
 }
 
-// The mark is written last, so that it survives a FLUSHALL among the steps. The connection stays in
-// the same database, whether or not the transaction ran.
+// The progress mark is written last, so that it survives a FLUSHALL among the steps. The connection
+// stays in the same database, whether or not the transaction ran.
 Result<Lane::Outcome> Lane::transact(std::span<const Step> steps, Mark next) {
     Commands commands = {{"MULTI"}, {"ASTERIAS.EXPECT", key_, stored_}};
     uint64_t selected = home();
@@ -138,7 +138,7 @@ Result<Lane::Outcome> Lane::transact(std::span<const Step> steps, Mark next) {
     const resp::Value& reply = replies[0];
     if (reply.is_error()) {
         if (reply.text.view() != kv::kUnexpected) return Outcome{.error = reply.text.str()};
-        // An earlier attempt whose reply was lost may have written this same mark.
+        // An earlier attempt whose reply was lost may have written this same progress mark.
         if (TRY(read_mark()) != text) return Outcome{.is_outdated = true};
     } else if (reply.items.size() != width - 2) {
         return refusal(reply);

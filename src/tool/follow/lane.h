@@ -13,7 +13,7 @@
 
 namespace asterias::app::follow {
 
-// The mark's key, in the last database. Keyspaces other than `default` prefix it with "NAME:".
+// The key of the progress mark, in the last database. Outside `default`, its prefix is "NAME:".
 inline constexpr std::string_view kMarkKey = "asterias-follow";
 
 class Lane {
@@ -24,7 +24,7 @@ public:
     // Takes the place of an earlier importer, and returns false if there was none.
     Result<bool> take_over();
     const Mark& mark() const { return mark_; }
-    // Overwrites the keyspace's mark with a mark that has no steps or doubts.
+    // Resets the keyspace's progress mark, with no steps applied and no keys to copy again.
     Result<> start_anew(Mark mark);
 
     // Applies the steps in as few transactions as possible. The last transaction stores `resume`.
@@ -36,7 +36,7 @@ public:
 
 private:
     struct Outcome {
-        bool is_outdated = false;  // the keyspace had a different mark
+        bool is_outdated = false;  // the keyspace had a different progress mark
         std::string error{};       // a command's error, or empty if the transaction took effect
     };
 

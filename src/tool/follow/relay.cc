@@ -136,7 +136,7 @@ Result<> Relay::apply() {
     return {};
 }
 
-// Copies doubtful keys as of one Redis offset, once the cluster has reached exactly that offset.
+// Copies keys that may differ from Redis, once the cluster has reached the offset of their dump.
 Result<> Relay::settle_doubts() {
     const std::vector<KeyName> names = target_.some_doubts(kSettledAtOnce);
     if (names.empty()) return {};

@@ -81,7 +81,7 @@ Result<bool> Target::has_keys() {
     return false;
 }
 
-// Resets `default` first, because clearing its history invalidates the marks of all keyspaces.
+// Resets `default` first, because that invalidates the progress marks of all keyspaces.
 Result<> Target::start_anew(const std::string& source, const StopAsked& stop_asked) {
     for (Lane& lane : lanes_)
         TRY(lane.start_anew({.layout = layout(), .source = source}));
@@ -89,7 +89,7 @@ Result<> Target::start_anew(const std::string& source, const StopAsked& stop_ask
     return flush(std::nullopt, stop_asked);
 }
 
-// Writes `default` last, because its mark holds the resume position for all keyspaces.
+// Writes `default` last, because it stores the resume position for all keyspaces.
 Result<> Target::apply(std::vector<Step> steps, const Bookmark& resume) {
     std::map<size_t, std::vector<Step>> by_lane;
     for (Step& step : steps)
@@ -101,8 +101,8 @@ Result<> Target::apply(std::vector<Step> steps, const Bookmark& resume) {
     return lanes_[0].commit(by_lane[0], resume);
 }
 
-// With several keyspaces, a flush cannot be part of a transaction. Outside a transaction it would
-// delete the marks, and a delayed duplicate could delete later writes.
+// With several keyspaces, a flush cannot be part of a transaction. Outside one, it would delete the
+// importer's progress marks, and a delayed duplicate could delete later writes.
 Result<> Target::flush(std::optional<uint64_t> database, const StopAsked& stop_asked) {
     const uint64_t databases = link_.cluster().databases;
     if (lanes_.size() == 1 && database != databases - 1)

@@ -59,7 +59,7 @@ port::Task<Result<void>> Reporter::round() {
     if (!sent) {
         sent_.clear();
         renew_at_ = {};
-        // Step back, because another agent may have the permissions that this one lacks.
+        // Step back as reporter, as another agent may have the permissions that this one lacks.
         if (sent.error().code == Errc::Conflict) unfit_until_ = now() + seconds(600);
     }
     site_.set_reaches_servers(sent && now() >= unfit_until_);

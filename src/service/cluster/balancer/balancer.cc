@@ -50,7 +50,7 @@ ReplicaChange order_of(const Move& move) {
     return order;
 }
 
-// A replica created with its keyspace has no life in its ID, so the catalogue supplies the life.
+// A life numbers a node's data directories. An initial replica's life is in the catalogue only.
 bool is_of_lost_directory(const catalogue::Catalogue& known, GroupId group, raft::Member copy) {
     uint64_t life = raft::life_of(copy.replica);
     if (const catalogue::Keyspace* keyspace = known.of(group))
@@ -60,7 +60,7 @@ bool is_of_lost_directory(const catalogue::Catalogue& known, GroupId group, raft
     return member && life < member->life;
 }
 
-// A keyspace or replica created while a node's directory is being replaced may still name the lost
+// A replica assigned while a node's data directory is being replaced may still name the lost
 // directory. Such a replica never answers although its node is up, so each leader removes it.
 port::Task<> remove_lost_copies(ClusterAccess& access, CataloguePtr known) {
     if (std::ranges::none_of(known->nodes, &catalogue::Member::life)) co_return;

@@ -69,7 +69,7 @@ void Surveyor::count_commands(const std::vector<ShardStatus>& shards, Duration p
     measured_ = std::move(measured);
 }
 
-// Estimates replica sizes, oldest first. Followers do too, so a new leader knows its size at once.
+// Estimates replica sizes, stalest first. Followers do too, so a new leader knows its size.
 port::Task<> Surveyor::weigh(std::vector<ShardStatus> shards) {
     // A new or fast-growing replica is estimated at once, because its old size would be far off.
     const auto is_urgent = [this](const replica::Status& g) {

@@ -40,7 +40,7 @@ public:
             ring_copies_away(state->second);
     }
 
-    // A ring's own group holds no keys, so losing its majority does not affect clients.
+    // The Raft group of an `ap` keyspace holds no keys, so clients do not need its majority.
     void look_at_own_group(const replica::Status& g) {
         if (!g.restoring.empty() && g.raft.role == raft::Role::Leader)
             say(FindingCode::RestoreUnfinished,

@@ -99,7 +99,7 @@ port::Task<admin::NodeStatus> node_status(ClusterAccess& access) {
     for (const ShardStatus& shard : shards) {
         for (const replica::Status& group : shard.groups) {
             const catalogue::Keyspace* ring = ring_keyspace_of(*known, group.group);
-            if (ring && ring->group() == group.group) continue;  // a ring's own group has no keys
+            if (ring && ring->group() == group.group) continue;  // this Raft group holds no keys
             auto& row = out.groups.emplace_back(group_status(group, *known, reached));
             if (ring)
                 show_ring(*known, *ring, rings[group.group], row);

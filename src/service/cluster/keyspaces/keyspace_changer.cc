@@ -162,8 +162,8 @@ Result<admin::KeyspacePlan> plan_of(const Catalogue& now, const catalogue::Keysp
     return plan;
 }
 
-// Advances revisions by 100 log entries per millisecond of the era, which no group can outpace. A
-// feed position needs 16 more bits for the command, so the count starts in 2020 to save bits.
+// Raises revisions by 100 log entries per ms of the era (a timestamp), which no group can outpace.
+// A change feed position needs 16 more bits, so the count starts in 2020 to save bits.
 void raise_revisions(catalogue::Catalogue& known, std::string_view keyspace) {
     constexpr uint64_t kFirstEra = 1'577'836'800'000, kEntriesPerMs = 100;
     constexpr uint64_t kEntriesMost = uint64_t{1} << 46;
@@ -222,7 +222,7 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
                                                " nodes, but --copies asks for " +
                                                std::to_string(wish.copies) +
                                                ". List one node for each replica");
-    // A facet's keyspace needs only a majority, so its first command works while a node is down.
+    // A built-in keyspace needs only a majority, so its first command works with a node down.
     const kv::Facet facet = kv::facet_of(change.name);
     const size_t needed = facet == kv::Facet::None ? wish.copies : wish.copies / 2 + 1;
     if (nodes.size() < needed && wish.copies <= all)
@@ -235,7 +235,7 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
     Catalogue next = TRY(catalogue::with(now, wish));
     in(next, next.find(change.name)->id).settings.terms = terms_of(change, {});
     TRY(set_mode(next, change.name, change.mode, nodes));
-    // Leases need an era, so creating a facet's keyspace starts the first era if there is none.
+    // Leases need an era (the epoch of fencing tokens), so start the first one if there is none.
     if (facet == kv::Facet::None || era_of(next) != 0) return next;
     return with_next_era(next, access_.wall().millis());
 }
@@ -263,7 +263,7 @@ port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::apply(KeyspaceChang
             return with_partitions(changed, change.name, *change.partitions);
         }));
     const auto* made = next.find(change.name);
-    // An older version may have dropped only the first keyspace of a unit, such as @files.
+    // Of a set of keyspaces such as @files, an older version may have dropped only the first.
     if (const auto rest = members_of_unit(next, change.name); !made && !rest.empty())
         made = rest.front();
     CHECK(made, "an order leaves its keyspace in the catalogue");
@@ -313,7 +313,7 @@ port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name, 
     admin::KeyspaceList list = keyspace_list(recorded.catalogue, name);
     const Catalogue& known = recorded.catalogue;
     if (with_usage) {
-        // The usage of a unit, such as @files, sums all of its keyspaces, as its limit does.
+        // Keyspaces that share a size limit, such as those of @files, report their summed usage.
         const auto unit = members_of_unit(known, name);
         const GroupUses uses = co_await usage_.read(
             name.empty() || unit.size() > 1 ? KeyspaceId() : known.find(name)->id);
@@ -327,7 +327,7 @@ port::Task<Result<admin::KeyspaceList>> KeyspaceChanger::list(std::string name, 
         }
     }
     if (name.empty()) co_return list;
-    // A ring's own group gives clients no guarantees and may lack a majority, so it is not asked.
+    // The Raft group of an `ap` keyspace serves no client and may lack a majority, so skip it.
     if (const catalogue::Keyspace* k = known.find(name); k->settings.mode == dial::Mode::Ap) {
         admin::GroupMembers none;
         none.keyspace = name;

@@ -54,12 +54,12 @@ public:
                                                  MayRead may_read = {});
     // Returns what apply() would do for a Set, without doing it. Errors: those of apply().
     port::Task<Result<admin::KeyspacePlan>> plan(KeyspaceChange change);
-    // Creates the keyspace of a facet in the background, unless it exists.
+    // Creates a facet's built-in keyspace (such as @locks) in the background, unless it exists.
     void create_for(kv::Facet facet);
-    // Ends all leases and fencing tokens after a restore, and returns the new era. The backup may
-    // come from another cluster, so the new era is later than `saved_era` and than every era that a
-    // cluster has begun by this time. The revisions of `keyspace`, or of all keyspaces if it is
-    // empty, jump ahead with the era. Errors: InvalidArgument, Conflict, Unavailable, Closed.
+    // Ends all leases and fencing tokens after a restore, and returns the new era (token epoch).
+    // The backup may come from another cluster, so the era is later than `saved_era` and any era
+    // begun by this time. The revisions of `keyspace`, or of all keyspaces if it is empty, jump
+    // ahead with the era. Errors: InvalidArgument, Conflict, Unavailable, Closed.
     port::Task<Result<uint64_t>> begin_restored_era(uint64_t saved_era, std::string keyspace);
 
 private:

@@ -29,7 +29,7 @@ int64_t read_size(wire::Reader& in) {
     return static_cast<int64_t>(std::min<uint64_t>(in.varint(), uint64_t{1} << 52));
 }
 
-// Orders that answer a claim are left out, because they are not sent to other nodes.
+// Encodes each partition's share of the size limit. Answers to claims stay on this node.
 Bytes encode_share_orders(KeyspaceId owner, const std::vector<ShareOrder>& orders) {
     wire::Writer out;
     out.varint(owner.value);

@@ -159,7 +159,7 @@ port::Task<bool> Lifecycle::clear(const Case& c) {
             for (auto& [key, value] : slice->pairs)
                 order.items.push_back(
                     {std::move(key), Bytes::copy(value.view().substr(0, kv::kHeadBytes))});
-            // The first order is sent even without keys, because it ends the tracking of changes.
+            // Send the first batch even if it is empty, because it ends the tracking of changes.
             const bool needed = !order.items.empty() || what.from.empty();
             if (needed && !co_await c.orders.give(what.group, std::move(order))) co_return false;
             what.from = slice->next;
@@ -234,7 +234,7 @@ Lifecycle::Next Lifecycle::next_of(const Case& c) {
                           .has_value();
             break;
         case State::Clearing:
-            // `default` never held keys of a facet, or of a keyspace created with the cluster.
+            // `default` never held keys of a built-in keyspace, or of one created with the cluster.
             is_done = k.is_of_facet() ||
                       is_founding_group(access_.identity().founding, k.group()) ||
                       co_await clear(c);

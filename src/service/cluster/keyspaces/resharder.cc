@@ -13,7 +13,7 @@ using catalogue::Catalogue;
 using catalogue::Tenure;
 using What = catalogue::Order::What;
 
-// Longer than any command takes, so that gateways learn of the retirement from the group itself.
+// A retired group outlives any command, so that it can tell gateways that its keys have moved.
 constexpr Duration kRetiredTime = seconds(15);
 
 Orders::Sides with_tenure(const Catalogue& now, KeyspaceId owner, Tenure tenure) {

@@ -37,7 +37,7 @@ GroupUse use_of(const replica::Replica& held, const replica::Status& status, Nod
     return use;
 }
 
-// Estimates a ring's size under its own group ID, allowing for `owners` replicas of each key.
+// Estimates the size of an `ap` keyspace, allowing for the `owners` replicas of each key.
 void add_up_ring(const catalogue::Keyspace& k, GroupUses& uses) {
     GroupUse sum;
     for (const catalogue::RingCopy& copy : k.ring.copies)

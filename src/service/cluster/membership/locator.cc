@@ -77,7 +77,7 @@ Result<Bytes> Locator::answer(const Bytes& payload) {
     return encode(own());
 }
 
-// A node started on an old copy of a directory must not divert calls from the connected node.
+// A node started on a stale copy of a data directory must not divert calls from the real node.
 void Locator::note(const Whereabouts& said) {
     const CataloguePtr known = access_.catalogue();
     const catalogue::Member* member = known->find(said.node);

@@ -12,7 +12,7 @@ namespace {
 
 constexpr Duration kPlaceAnswerTime = seconds(1);
 
-// Majorities of two different member lists may not overlap, so the catalogue also checks the life.
+// Rechecks the life (data directory number), as majorities of two member lists may not overlap.
 Result<catalogue::Catalogue> with_new_life(const catalogue::Catalogue& now,
                                            const JoinRequest& request, uint64_t life) {
     catalogue::Member member = TRY(member_named(now, request.replace));
@@ -71,7 +71,7 @@ port::Task<Result<Incarnation>> Replacer::last_start_of(NodeId node) {
     co_return last;
 }
 
-// Each life of a node belongs to one directory. If two directories ask for it, the first wins.
+// Reserves a life (data directory number) of `node`. If two directories ask for it, the first wins.
 port::Task<Result<void>> Replacer::note_place(NodeId node, Offer offer) {
     if (access_.closing()) co_return fail(Errc::Unavailable, "this node is stopping");
     const bool again = offers_[node] == offer && store_.last_start(node) == offer.before;
@@ -138,7 +138,7 @@ port::Task<Result<Joined>> Replacer::give_place(JoinRequest request) {
     // Remove the lost directory's replicas first, so that no group relies on its data or its votes.
     CO_TRY(co_await roster_.vacate(node));
     const Incarnation last = std::max({said, store_.last_start(node), before_life(place->life)});
-    // A directory that retries, because too few nodes recorded the offer, gets the same offer.
+    // A new node that retries, because too few nodes recorded its offer, gets the same offer.
     const bool again = offers_[node] == Offer{last, request.nonce};
     if (!again && life_of(last) == kLivesMax)
         co_return fail(Errc::Conflict, "the place of " + name +

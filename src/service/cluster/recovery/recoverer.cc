@@ -218,7 +218,7 @@ port::Task<Result<admin::Recovery>> Recoverer::recover(RecoveryOrder order) {
         const bool repeated =
             !order.stopped.empty() && !recovery::record_of(known).incarnations.empty() &&
             std::ranges::all_of(order.stopped, [&](NodeId n) { return known.has_removed(n); });
-        // The recovery may have sent keyspaces back to an earlier step.
+        // The recovery may have made a move of keys between groups start again.
         const bool waits =
             is_under_way(known, census.survivors) || (repeated && has_keys_on_their_way(known));
         reply.outcome = waits ? "under way" : repeated ? "done" : "not needed";

@@ -63,7 +63,7 @@ admin::Recovery::Keyspace describe_fate(const Fate& fate, WallTime now) {
     return told;
 }
 
-// Describes the recovery of a ring. Its own group has no keys, and surviving replicas are kept.
+// Describes the recovery of an `ap` keyspace, whose surviving replicas are all kept.
 void describe_ring(const catalogue::Catalogue& next, const catalogue::Keyspace& k,
                    admin::Recovery::Keyspace& told) {
     const auto is_gone = [&next](const catalogue::RingCopy& copy) { return is_lost(next, copy); };

@@ -36,7 +36,7 @@ const Doubt* Ledger::doubt_about(GroupId group) const {
 
 Result<void> Ledger::add(Repair repair) {
     if (repair.life) {
-        // Carry over the replicas that an unfinished earlier renewal of this node was to rebuild.
+        // Carry over the replicas left unbuilt by an earlier rebuild of this node's data directory.
         if (const Repair* earlier = open_renewal(repair.node))
             for (const FaultyCopy& copy : earlier->copies)
                 if (!std::ranges::count(repair.copies, copy.group, &FaultyCopy::group))

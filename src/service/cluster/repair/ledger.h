@@ -26,7 +26,7 @@ struct FaultyCopy {
 // The rebuild of one replica on `node`, or of the node's whole directory (a renewal).
 struct Repair {
     NodeId node;
-    std::optional<uint64_t> life{};  // in a renewal, the life of the damaged directory
+    std::optional<uint64_t> life{};  // in a renewal, the number of the damaged directory
     int64_t at_ms = 0;
     std::string why{};
     std::vector<FaultyCopy> copies{};
@@ -67,7 +67,7 @@ struct Ledger {
     // or directory is ended. Errors: Limit (kRepairsInADayMax).
     Result<void> add(Repair repair);
     void finish(const Repair& repair);
-    // Adds the doubt, replacing any earlier doubt about the same group.
+    // Records an unrepaired fault, replacing any earlier one of the same group.
     void add(Doubt doubt);
     void clear_doubt(GroupId group);
     // Drops old entries, and entries about nodes or groups that no longer exist.

@@ -83,7 +83,7 @@ port::Task<bool> Mender::round(Ledger ledger) {
     co_return at_work;
 }
 
-// The survey predates the member list, so a membership change in between gets the request refused.
+// `seen` is read before the member list, so a membership change in between causes a refusal.
 port::Task<Next> Mender::mend_copy(const ClusterView& seen, Repair repair) {
     const FaultyCopy& copy = repair.copies[0];
     const placement::Group* group = group_in(seen, copy.group);
@@ -143,7 +143,7 @@ port::Task<> Mender::give(const ClusterView& seen, GroupId group, ReplicaChange 
     if (!answer) co_await access_.pause(kMenderAtWork * 4);
 }
 
-// Drops the doubts about replicas that an operator has removed, and other outdated entries.
+// Drops outdated ledger entries, such as faults of replicas that an operator has removed.
 port::Task<> Mender::review(Ledger ledger) {
     std::vector<Doubt> settled;
     for (const Doubt& doubt : ledger.doubts) {

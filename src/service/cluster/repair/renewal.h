@@ -15,9 +15,9 @@ namespace asterias::node {
 
 inline constexpr std::string_view kSetAsidePrefix = "set-aside-";
 
-// Picks an unused set-aside folder. `disk` outlives the task. Errors: Conflict (kSetAsideMax).
+// Picks an unused folder for damaged data. `disk` outlives the task. Errors: Conflict (too many).
 port::Task<Result<std::string>> free_folder(port::Disk& disk, std::string directory);
-// Records the decision to renew the directory (step 2). `shard` outlives the task.
+// Records the decision to rebuild the node's data directory. `shard` outlives the task.
 port::Task<Result<void>> decide_renewal(port::Shard& shard, std::string directory, std::string why);
 
 // Call this before opening the engine and journals. Does nothing unless Options::damage is set or a

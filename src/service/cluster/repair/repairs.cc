@@ -31,7 +31,7 @@ Finding finding_of(const Repair& repair, const catalogue::Catalogue& known, Wall
 
 Finding finding_of(const Doubt& doubt, const ClusterAccess& access) {
     const std::string keyspace = keyspace_name(*access.catalogue(), doubt.group);
-    // A doubt that names no replica comes from a feature's content check.
+    // A recorded fault that names no replica was found by Feature::verify.
     const Feature* feature = doubt.replicas.empty() ? access.features().of(keyspace) : nullptr;
     const FindingCode code = feature ? feature->fault : FindingCode::DamageNotRepaired;
     return {code, doubt.node, doubt.group, keyspace, doubt.what, doubt.next};
@@ -74,7 +74,7 @@ port::Task<> Repairs::watch() {
             const auto has_doubt = [this, group = copy.first] {
                 return ledger_of(*access_.catalogue()).doubt_about(group) != nullptr;
             };
-            // Retry at once if a verification has found a healthy quorum and cleared the doubt.
+            // Retry at once if a verification has found a healthy quorum and cleared the fault.
             const bool due = attempt.next <= access_.now() || (attempt.doubted && !has_doubt());
             if (!due || access_.closing() || renewing_) continue;
             const Instant began = access_.now();
@@ -94,7 +94,7 @@ port::Task<> Repairs::heal(GroupId group) {
             if (read.error().code != Errc::Corrupt) co_return;
             engine_damage_ = access_.options().directory + "/engine: " + read.error().context;
         }
-    // A ring replica has no identical peer to compare with. Only a directory renewal rebuilds it.
+    // An `ap` replica has no identical peer, so only rebuilding the data directory repairs it.
     if (access_.catalogue()->ring_copy(group)) {
         if (engine_damage_.empty() || access_.closing()) co_return;
         if (const auto renewed = co_await renew(engine_damage_); !renewed)

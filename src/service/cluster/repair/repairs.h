@@ -31,7 +31,7 @@ public:
     // Spawns the background tasks. Requires: the shards are open.
     void start();
     void tune(RepairOptions options) { options_ = std::move(options); }
-    // Sets the callback that restarts the node. Without one, a renewal calls Shard::fatal.
+    // Sets the callback that restarts the node to rebuild its data. The default is Shard::fatal.
     void on_renewal(std::function<void()> restart) { restart_ = std::move(restart); }
 
     Comparer& comparer() { return comparer_; }
@@ -42,7 +42,7 @@ private:
     struct Attempt {
         Instant next;
         Backoff backoff{seconds(1), seconds(60)};
-        bool doubted = false;  // the last attempt left a doubt about the group in the ledger
+        bool doubted = false;  // the last attempt recorded an unrepaired fault in the ledger
     };
     port::Task<> watch();
     port::Task<> heal(GroupId group);

@@ -33,7 +33,7 @@ Result<void> Sponsor::check(const RenewRequest& request) const {
     if (!options_.repairs())
         return fail(Errc::Conflict,
                     "the setting repair is off on node " + to_string(access_.self()));
-    // A newer directory of this node may be intact, unless the node never started on it.
+    // The node may have a newer, intact data directory, unless it never started on that one.
     const Incarnation last = store_.last_start(request.node);
     if (last > request.start && count_of(last) > 0)
         return fail(Errc::Conflict,

@@ -179,7 +179,7 @@ port::Task<Result<void>> Verifier::order_repairs(Comparison found, bool own_copy
         CO_TRY(co_await change_ledger(access_,
                                       [repair](Ledger& ledger) { return ledger.add(repair); }));
     }
-    // Clear any doubt from an earlier report, so that nodes with damaged replicas retry the repair.
+    // Clear any fault recorded earlier, so that nodes with damaged replicas retry the repair.
     co_return co_await change_ledger(access_,
                                      [group = found.group](Ledger& ledger) -> Result<void> {
                                          ledger.clear_doubt(group);

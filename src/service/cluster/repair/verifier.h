@@ -55,7 +55,7 @@ public:
 
     // Runs scrub passes whenever this node leads the system group, until the node closes.
     port::Task<> scrub();
-    // Returns a doubt about the system group that is not stored because its leader may be faulty.
+    // Returns a fault of the system group that is not stored because its leader may be faulty.
     const Doubt* own_doubt() const;
 
 private:
@@ -68,8 +68,8 @@ private:
     port::Task<Result<void>> order_repairs(Comparison found, bool own_copy);
     port::Task<Result<void>> move_system_lead(Comparison found);
     port::Task<> note_doubt(Comparison found, std::string what, std::string next);
-    // Lets a feature check the content of equal replicas, and keeps a doubt while it finds a fault.
-    // `feature` outlives the task.
+    // Runs the feature's own check on data that all replicas agree on, and keeps any fault in the
+    // repair ledger. `feature` outlives the task.
     port::Task<admin::VerifiedKeyspace> check_content(const Feature& feature, GroupId group,
                                                       ComparePace pace,
                                                       admin::VerifiedKeyspace report);

@@ -19,7 +19,7 @@ constexpr int kFirstElections = 20;  // attempts, with pauses that grow by kSoon
 // The pause between scans, per replica. Checking a replica takes about 1% of this time.
 constexpr Duration kLookPauseEach = microseconds(200);
 
-// Bulk groups have large entries, which must be purged soon so that the journal can reuse segments.
+// Groups with large values (bulk groups) purge their log early, to free journal segments.
 constexpr uint64_t kBulkCompactEntries = 2;
 // Bulk groups get a smaller buffer and a longer timeout, since they are many and often stall.
 constexpr size_t kBulkUnwrittenBytesMax = size_t{8} * 1024 * 1024;
@@ -35,7 +35,7 @@ bool is_neighbour_of_bulk(const catalogue::Keyspace* keyspace) {
     return kv::row_of(facet).unit == kv::Facet::None || kv::is_bulk(facet);
 }
 
-// The low bits of a large replica id hold the node's life, so large node ids are shifted past them.
+// The low bits of a large replica id number the node's data directory, so large node ids skip them.
 ReplicaId first_replica(NodeId node) {
     return ReplicaId(node.value >> raft::kLifeBits ? node.value << raft::kLifeBits : node.value);
 }
@@ -441,7 +441,7 @@ const recovery::Record& ReplicaSet::recoveries() {
     return recoveries_;
 }
 
-// Whether this node still has to create the seed replica, or advance it to the seed's index.
+// Whether this node has yet to create or advance the replica from which a recovery restarts.
 bool ReplicaSet::is_due(const recovery::Seed& seed) const {
     if (seed.node != context_.identity.node) return false;
     const replica::Replica* replica = find(seed.group);
@@ -520,8 +520,8 @@ void ReplicaSet::create_if_new(GroupId group, ReplicaId replica) {
     if (may_create(group, replica)) context_.scope.spawn("node.create", create(group, replica));
 }
 
-// A replica id that was used on this node is never reused (Raft rule 47). An id that was given to
-// another life of this node is refused too, because it may have been used there (ADR 0015).
+// A replica id that was used on this node is never reused (Raft rule 47). An id given to another
+// data directory of this node is refused too, because it may have been used there (ADR 0015).
 bool ReplicaSet::may_create(GroupId group, ReplicaId replica) const {
     if (context_.closing || changing_.contains(group)) return false;
     if (!is_listed(catalogue_.durable(), group)) return false;

@@ -37,7 +37,7 @@ void Leases::look_at(const Bytes& id, Timed& lease, Instant when) {
     looks_.emplace(lease.next_look = when, id);
 }
 
-// Clients renew after a third of the TTL, so the remaining time is first persisted later than that.
+// Restarts the timer. The time left is stored at 2/5 of the TTL, after a client's usual renewal.
 void Leases::start_anew(const Bytes& id, Timed& lease) {
     const Instant now = this->now();
     const Duration whole = milliseconds(lease.timer.ttl_ms);

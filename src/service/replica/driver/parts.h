@@ -42,8 +42,8 @@ struct Incoming {
     uint64_t sequence = 0;  // 0 for a read
     Instant deadline;
     kv::Command command;
-    // Set by turn_away() if the request or its reply does not fit, which frees the command's bytes.
-    // The request is refused only in its turn, so that the refusal holds for all its duplicates.
+    // Set by turn_away(), which frees the command, if the request or its reply exceeds a limit. The
+    // request is refused only in its turn, so that the refusal holds for all its duplicates.
     bool turned_away = false;
     size_t bytes = 0;  // memory held while queued, set by submit()
     // Set by the replica if the command deletes keys that a long read found expired at `now_ms`.
@@ -145,7 +145,7 @@ struct Parts {
     uint64_t log_retained_bytes_max = 64 * 1024 * 1024;
     // This much of the retained log stays in memory while the group is active. The rest is on disk.
     uint64_t log_memory_bytes = 2 * 1024 * 1024;
-    // Above this journal size, logs are compacted in small steps, since there may be many groups.
+    // Above this journal size, compact in smaller steps, as many short logs can fill the journal.
     uint64_t long_journal_bytes = 256 * 1024 * 1024;
     SnapshotPace snapshot_pace{};
     // Limits on concurrent snapshots, shared by the replicas of a shard, or nullptr for no limit.

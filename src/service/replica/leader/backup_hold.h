@@ -24,7 +24,7 @@ public:
     bool is_of(int64_t view) const { return view == view_ && stops_transactions(); }
     bool has_lasted(int64_t view) const { return view == view_ && state_ == State::Released; }
 
-    // A delayed duplicate of the command does not restart the hold.
+    // A delayed duplicate of the command does not restart the backup's pause of writes.
     void begin(const kv::Command& hold) {
         if (hold.number2 == view_ || stops_transactions()) return;
         const std::string_view text = hold.values[0].view();

@@ -128,7 +128,7 @@ void BackupViews::serve(const Incoming& request) {
     group_.scope.spawn("replica.backup", read(request.origin, found->second, command.values[0]));
 }
 
-// The evaluator has already applied this command to the hold, so only the result is reported here.
+// The evaluator has already applied this step of the write pause, so only report the result.
 kv::Reply BackupViews::take_cut_step(const kv::Command& command) {
     const int64_t view = command.number2;
     if (kv::is_backup_step(command, kv::CutStep::Freeze))

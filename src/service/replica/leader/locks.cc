@@ -12,7 +12,7 @@ namespace asterias::replica {
 namespace {
 
 constexpr Duration kLookInterval = milliseconds(40), kDoubtInterval = milliseconds(200);
-// A suspect coordinator gets a short timeout, because its queued steps take their locks one by one.
+// A coordinator that went silent gets a short timeout, as each of its queued steps would wait anew.
 constexpr Duration kSuspectedFor = seconds(3), kSuspectedPatience = kLookInterval;
 
 // A command outside a transaction detects locks on unnamed keys while it runs (PagedView::mind).
@@ -21,7 +21,7 @@ bool touches_any_key(const kv::Command& command) {
            (Locks::is_first_step(command) && kv::reads_unnamed_keys(command));
 }
 
-// Opening a backup view or starting a hold waits for locks like a read of all keys.
+// Opening a backup view, or pausing writes for one, waits for locks like a read of all keys.
 bool reads_all_keys(const kv::Command& command) {
     return command.op == kv::Op::Backup ? kv::is_backup_step(command, kv::ViewStep::Open) ||
                                               kv::is_backup_step(command, kv::CutStep::Hold)
@@ -153,7 +153,7 @@ void Locks::tick() {
         if (!one.anchor && !applier_.ledger().is_committed(one.id) &&
             !MUTANT(transaction_proposed_decision_told))
             continue;
-        // Suspect the coordinator only once, since the delay may be due to the anchor group.
+        // Suspect the coordinator only once, as the group that stores the decision may be slow.
         if (!is_suspected && one.anchor && times.next_doubt == Instant()) suspect(one.id.node);
         times.next_doubt = now + kDoubtInterval;
         group_.parts.host.on_doubt(group_.id(), one);

@@ -11,8 +11,8 @@ constexpr uint64_t kFindWork = 512, kPairWork = 64;           // costs in the ov
 constexpr uint64_t kReadWork = 2048, kScannedPairWork = 256;  // costs in the engine
 // Bounds on one engine scan. A scan reads ahead, because the next command often continues there.
 constexpr size_t kScannedLeast = 32, kScannedMost = 1024, kScannedBytesMost = 256 * 1024;
-// Leaving the shard means copying all unwritten changes. So a command that reads at least kRunLeast
-// consecutive records, as consumers of a backlog do, also prefetches for the next commands.
+// Reading on another thread means copying all unwritten changes. So a command that reads kRunLeast
+// or more consecutive records, as backlog consumers do, also prefetches for the next commands.
 constexpr size_t kRunLeast = 16, kRunFactor = 32;
 constexpr port::ScanLimit kRunMost{.entries = 4096, .bytes = 1024 * 1024};
 
