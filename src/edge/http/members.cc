@@ -55,7 +55,7 @@ Result<> add_member(const grammar::Argument& argument, const json::Value& value,
     return {};
 }
 
-// curl sends the type of a form if it is given none.
+// Ignores the form content type, because curl sends that type when its user gives none.
 void add_media_type(std::string_view keyword, const Request& request, resp::Request& words) {
     const std::string_view type = request.header("content-type").value_or("");
     if (type.empty() || type == "application/x-www-form-urlencoded") return;

@@ -7,9 +7,8 @@
 
 namespace asterias::edge_http {
 
-// The named arguments of a change are a JSON object in the body. They stand in the query for a
-// read, and for a command that takes the body itself.
-// Errors: InvalidArgument, with the name of the member.
+// A write has its named arguments in a JSON object in the body. A read has them in the query
+// string, and so does a command that takes the whole body as its value. Errors: InvalidArgument.
 Result<resp::Request> words_of(const grammar::Command& command, const Request& request);
 
 }  // namespace asterias::edge_http

@@ -26,7 +26,7 @@ Texts parts_of(std::string_view text, char separator) {
     return parts;
 }
 
-// A line of an outline: "WORDS: TYPE -- TEXT", with the lines that are indented below it.
+// A line "WORDS: TYPE -- TEXT" of an openapi.txt file, with the lines indented below it.
 struct OutlineLine {
     Texts words;
     std::string_view type;
@@ -73,7 +73,7 @@ bool take_star(std::string_view& name) {
     return name.ends_with('*') && (name.remove_suffix(1), true);
 }
 
-// `members` belong to the object, or to the objects of the array.
+// Returns the JSON Schema of a type. `members` describe the object, or each object of an array.
 Object schema_of_type(std::string_view type, const Object& members = {}) {
     if (type == "any" || type.empty()) return {};
     if (type.ends_with("[]"))
@@ -116,13 +116,13 @@ Object parameter_of(std::string_view place, std::string_view name, const Object&
     return parameter.add("name", name).add("in", place).merge(rest);
 }
 
-// The last two words are the place and the name.
+// The line's last two words are the parameter's location (such as "query") and its name.
 Object parameter_of(const OutlineLine& line) {
     return parameter_of(line.words.end()[-2], line.words.back(),
                         line.described().add("schema", schema_of(line)));
 }
 
-// A response, or the body of a request.
+// Returns the OpenAPI description of a response or of a request body.
 Object message_of(const OutlineLine& line) {
     if (line.type.starts_with('@')) return reference_to("responses", line.type.substr(1));
     Object message = line.described(), headers, content;
@@ -194,7 +194,7 @@ void add_example(const OutlineLine& line, Object& examples) {
     examples.add(line.text, json::Raw{line.words[1]});
 }
 
-// `command` is null if no table has the route.
+// `command` is null if the route belongs to no command of a command table.
 Object operation_of(const OutlineLine& line, const grammar::Command* command) {
     Object operation = line.described("summary").add("operationId", line.words[2]);
     Object body, responses, examples;

@@ -8,7 +8,7 @@
 
 namespace asterias::edge_http {
 
-// `paths` has a Path Item for each further path. One that an outline describes is left out.
+// `paths` maps extra paths to OpenAPI Path Items. Paths that an openapi.txt describes are skipped.
 std::string openapi_document(std::string_view version,
                              const std::map<std::string, std::string>& paths);
 

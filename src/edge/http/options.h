@@ -23,14 +23,14 @@ struct Options : edge::DoorOptions {
     std::function<void(std::string_view)> count_refusal = [](std::string_view) {};
     std::string names;            // http-names
     std::string open = "orders";  // http-open: changes (or orders), status, probes or none
-    std::map<std::string, std::string> openapi_paths{};  // of routes added later, see openapi.h
+    std::map<std::string, std::string> openapi_paths{};  // for extra routes; see openapi.h
     std::vector<void (*)(Api&)> feature_routes{};
     size_t connections_max = 16384;
     size_t head_bytes_max = 16 * 1024;
     size_t body_bytes_max = 32 * 1024 * 1024;
-    size_t buffers_bytes_max = 256 * 1024 * 1024;  // of all bodies, and as much of unread answers
+    size_t buffers_bytes_max = 256 * 1024 * 1024;  // one limit for bodies, one for unsent output
     Duration request_timeout = seconds(10);
-    // Longer than proxies keep an idle connection, or they would send requests into closing ones.
+    // Exceeds the idle timeout of proxies, so that they never reuse a connection as it closes.
     Duration idle_timeout = seconds(120);
 
     bool changes_are_open() const { return open == "changes" || open == "orders"; }

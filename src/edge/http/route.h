@@ -1,4 +1,4 @@
-// edge/http/route.h: requests, responses, and the routes that make one of the other.
+// edge/http/route.h: HTTP requests, responses, and the routes that map paths to handlers.
 #pragma once
 
 #include <functional>
@@ -18,14 +18,14 @@ inline constexpr std::string_view kProblem = "application/problem+json";
 inline constexpr std::string_view kText = "text/plain";
 
 struct Request : http::Head {
-    std::map<std::string, std::string> query;  // decoded; of a repeated name the last value
+    std::map<std::string, std::string> query;  // decoded; the last value of a repeated name wins
     Bytes body;
     port::PeerIdentity peer;
     bool encrypted = false;
     edge::User user;
     std::string evidence;  // header lines for the response, if a command has run on keys
-    bool has_run = false;  // it has passed Gateway::run(), which counts its refusals
-    // A handler that may wait for long sets this. It is called when the client has gone.
+    bool has_run = false;  // Gateway::run() ran the request, and counted any refusal
+    // Called when the client disconnects. A handler that may block sets this callback.
     std::move_only_function<void()> give_up;
 };
 
@@ -33,7 +33,7 @@ struct Request : http::Head {
 class Viewer {
 public:
     virtual size_t unsent() const = 0;
-    // These two may end the connection, which destroys the source later.
+    // send_event() and finish() may close the connection. The EventSource is destroyed later.
     virtual void send_event(const Bytes& text) = 0;
     virtual void finish() = 0;
 
@@ -41,42 +41,42 @@ protected:
     ~Viewer() = default;
 };
 
-// Makes the events of one connection, which owns it.
+// Produces the server-sent events of one connection. The connection owns this object.
 class EventSource {
 public:
     virtual ~EventSource() = default;
     virtual void start(Viewer& viewer) = 0;
-    // Whether a user with these new rights may go on reading.
+    // Returns true if a user whose rights have changed to these may keep reading the stream.
     virtual bool is_within(const users::Rights& /*rules*/) const { return true; }
 };
 
 struct Response {
     int code = 200;
-    std::string_view type;  // a literal
+    std::string_view type;  // the Content-Type; must be a string literal
     Bytes body;
-    std::string headers;       // further lines, each with its CR LF
-    bool took_effect = false;  // so a shortage of memory must not turn it into TRYAGAIN
-    bool stream = false;       // the connection then receives the events of `source`,
-    std::shared_ptr<EventSource> source{};  // or else those of its door
-    bool omits_body = false;  // it answers HEAD, and `headers` have the length if it is known
+    std::string headers;                    // further lines, each with its CR LF
+    bool took_effect = false;               // if set, running out of memory must not yield TRYAGAIN
+    bool stream = false;                    // the response is a stream of server-sent events
+    std::shared_ptr<EventSource> source{};  // if null, a stream gets the door's events
+    bool omits_body = false;  // for HEAD; `headers` then has the Content-Length, if known
 };
 
 Response json_response(std::string json, int code = 200);
-// RFC 9457. A first word of `detail` in capitals is also the member `code`. `members` are further
-// ones.
+// Builds an error response (RFC 9457) with the extra JSON fields `members`. If `detail` begins with
+// a word in capitals, that word also becomes the field `code`.
 Response problem(int code, std::string_view detail, const json::Object& members = {});
-// For a handler that does not wait.
+// Wraps a response in a task, for a handler that does not wait.
 port::Task<Response> at_once(Response response);
 
-// Which requests reach a route; see gate.h.
+// The access check that a request must pass to reach a route (see gate.h).
 enum class Rule : uint8_t {
-    Probe,     // open, as Options::open says
-    Status,    // the same, until the cluster stores a user
-    Order,     // GET as Status; a POST must not come from a web page
-    File,      // a known Host
-    Operator,  // a known Host, no other origin, a user with asterias.view or asterias.operate
-    Users,     // the same, but with ACL LIST or ACL SETUSER
-    Data,      // the same, but the commands check the rights
+    Probe,     // needs no login, if Options::open allows that
+    Status,    // like Probe, until the cluster stores a user
+    Order,     // a GET is checked like Status; a POST must not come from a web page
+    File,      // needs a known Host header
+    Operator,  // needs a known Host, the same origin, and asterias.view or asterias.operate
+    Users,     // like Operator, but needs the right to ACL LIST or ACL SETUSER
+    Data,      // like Operator, but each command checks the user's rights
 };
 
 // The request outlives the task.
@@ -89,10 +89,10 @@ struct Route {
     Handler handler;
 };
 
-// A file of the program. `type` and `content` live for ever.
+// Serves a file that is built into the program. `type` and `content` must stay valid for ever.
 Route file_route(std::string path, std::string_view type, std::string_view content);
 
-// Whether the value of If-None-Match names this tag.
+// Returns true if `condition`, the value of an If-None-Match header, matches the ETag `tag`.
 bool names_tag(std::string_view condition, std::string_view tag);
 
 }  // namespace asterias::edge_http

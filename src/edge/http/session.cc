@@ -9,9 +9,9 @@
 namespace asterias::edge_http {
 namespace {
 
-// A connection may hold so much in any case, so that large requests never keep out small ones.
+// Each connection may always buffer this much, so that large requests cannot starve small ones.
 constexpr size_t kSmallBytes = 64 * 1024;
-constexpr size_t kBodyStepBytes = 256 * 1024;  // each has http-request-timeout
+constexpr size_t kBodyStepBytes = 256 * 1024;  // must arrive within http-request-timeout
 constexpr Duration kFirstLook = microseconds(200), kLongestLook = milliseconds(100);
 
 constexpr std::string_view kNoMemory =
@@ -24,8 +24,8 @@ void charge(size_t& total, size_t& share, size_t bytes) {
     total += bytes - std::exchange(share, bytes);
 }
 
-// The events are made once for all viewers, and only `findings` can name things of applications.
-// Its data is one line.
+// Filters the shared event stream for one user. Only the event `findings`, whose data is one line,
+// can contain names from applications that the user may not see.
 Bytes visible_events(const Bytes& events, const edge::User& user) {
     constexpr std::string_view kOpening = "event: findings\ndata: ";
     const std::string_view text = events.view();
@@ -111,7 +111,7 @@ port::Consumed Session::on_data(const Bytes& available) {
             return {at, 0};
     if (request_.give_up) {
         at = std::min(available.view().find_first_not_of("\r\n", at), available.size());
-        // Otherwise a waiting BLPOP could take an element for a client that has gone unnoticed.
+        // Stop waiting, or a BLPOP could pop an element for a client that disconnects unnoticed.
         if (at < available.size()) request_.give_up();
     }
     if (at < available.size() && stage_ != Stage::Ended) connection_->pause_reading(true);
@@ -169,7 +169,7 @@ port::Task<> Session::authenticate() {
     refusal ? reject(*refusal) : admit();
 }
 
-// A handler that runs still answers: the gateway ends its commands itself.
+// Rechecks the user's rights. A running handler still responds, as the gateway ends its commands.
 void Session::review() {
     if (!is_admitted_ || stage_ == Stage::Ended) return;
     const bool is_allowed = door_.gate.review(request_, route_->rule);
@@ -183,7 +183,7 @@ void Session::admit() {
     if (closing_) return end();
     enter(Stage::Body);
     size_t at = 0;
-    if (read_body({}, at)) return;  // its length is refused
+    if (read_body({}, at)) return;  // the declared body length was refused
     http_.send_continue(connection_->out());
 }
 
@@ -226,7 +226,7 @@ void Session::reject_and_close(const Response& refusal) {
 }
 
 void Session::answer(const Response& response) {
-    // A missing page and a failed probe, which answers in plain text, are no refusals.
+    // A missing page or a failed health probe (in plain text) does not count as a refusal.
     if (response.code >= 400 && response.code != 404 && response.type != kText && !request_.has_run)
         door_.options.count_refusal(response.body.view());
     if (lost_) return end();
@@ -239,7 +239,7 @@ void Session::answer(const Response& response) {
     if (streams) {
         enter(Stage::Streaming);
         if ((source_ = response.source)) {
-            Request kept;  // only a little, because a stream may last for long
+            Request kept;  // keep only a few fields, because a stream may stay open for long
             kept.peer = request_.peer;
             kept.user = request_.user;
             kept.method = request_.method;
@@ -270,7 +270,7 @@ void Session::send_event(const Bytes& text) {
     http_.send(connection_->out(), text);
 }
 
-// A connection reports progress only around its high mark, so the session looks for itself.
+// Polls how much the client has read, as a socket reports that only near its high-water mark.
 void Session::watch_output() {
     const size_t unsent = connection_->unsent();
     const Instant now = door_.shard.clock().now();

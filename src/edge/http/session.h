@@ -18,11 +18,11 @@ public:
             bool encrypted);
     ~Session() override;
 
-    // It owes nothing, and may be destroyed.
+    // Returns true if no request or output is pending, so that the session may be destroyed.
     bool idle() const { return stage_ == Stage::Head && connection_->unsent() == 0; }
     // Takes no more requests, and ends when it has answered the present one.
     void finish() override;
-    // The users have changed: ends a stream or a request that its user may no longer have.
+    // Called when the users change. Ends a stream or request for which the user has lost the right.
     void review();
     bool finishing() const { return closing_ && stage_ != Stage::Streaming; }
 
@@ -32,7 +32,7 @@ private:
         Body,
         Working,    // a task uses the session
         Sending,    // the client has to read before its next request is taken
-        Streaming,  // events
+        Streaming,  // the response is a stream of server-sent events
         Ended,
     };
 
@@ -41,7 +41,7 @@ private:
     void on_closed(const Error&) override;
     void on_drained() override;
 
-    // These return false if they need more bytes.
+    // read_head() and read_body() return false if they need more bytes.
     bool read_head(const Bytes& input, size_t& at);
     bool read_body(const Bytes& input, size_t& at);
     std::optional<Response> route();
@@ -64,7 +64,7 @@ private:
     const bool encrypted_;
     Stage stage_ = Stage::Head;
     bool closing_ = false, lost_ = false;
-    bool is_admitted_ = false;  // the present request, so it has its user
+    bool is_admitted_ = false;  // the current request has passed the access check
     edge::Seat seat_;
     http::ServerConnection http_{http::ServerConnection::KeepAlive::ToAllClients};
     Request request_;
@@ -85,7 +85,7 @@ struct DoorParts {
     std::deque<Route> routes{};
     size_t body_bytes = 0, unread_bytes = 0;
     int64_t date_second = -1;
-    std::string date{}, head{};  // the text for that second; the buffer of write()
+    std::string date{}, head{};  // the cached Date header; a scratch buffer for write()
     std::map<uint64_t, Session> sessions{};
     port::Scope scope{shard};
 

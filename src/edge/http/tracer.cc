@@ -13,7 +13,7 @@ std::string_view part_of(std::string_view header, char letter) {
     return header.substr(kForm.find(letter), kForm.rfind(letter) + 1 - kForm.find(letter));
 }
 
-// A later version may add fields.
+// Reads the sampled flag of a W3C traceparent header. Versions after 00 may append fields.
 bool is_sampled(std::string_view header) {
     if (header.size() < kForm.size() || header.starts_with("ff")) return false;
     if (header.size() > kForm.size() && (header.starts_with("00") || header[kForm.size()] != '-'))

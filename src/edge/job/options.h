@@ -32,7 +32,7 @@ struct Options {
 
     // The members below are not settings. Without a launcher, the node runs no jobs.
     std::shared_ptr<port::Launcher> launcher{};
-    std::string host{};  // the host at which others reach the ports of jobs
+    std::string host{};  // the host name or address at which jobs on this node are reached
     std::function<Membership()> membership{};
 };
 

@@ -105,7 +105,7 @@ void Runner::exchange_in(Duration delay) {
         timer_.start(std::max(Duration(), *next_at_ - gateway_.now()), [this] { exchange(); });
 }
 
-// The copies take turns at reporting first, so that one with much output cannot starve the rest.
+// Job copies take turns at reporting first, so one with much output cannot starve the rest.
 void Runner::add_reports(job::Exchange& exchange) {
     size_t left = kOutputBytesGoal;
     auto at = copies_.upper_bound(last_served_);

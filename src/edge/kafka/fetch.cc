@@ -1,5 +1,5 @@
-// Fetch. It reads all log groups in parallel, and rereads a group that reports new records.
-// The door keeps no fetch sessions, so clients name all their partitions in each request.
+// Kafka's Fetch request. It reads the Raft groups that hold the partitions in parallel, and rereads
+// one that reports new records. There are no fetch sessions, so each request names all partitions.
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
 #include "edge/kafka/slots.h"
@@ -59,7 +59,7 @@ void take_fetched(const Share& share, const kv::Reply& reply) {
     }
 }
 
-// Reads the partitions of all shares in parallel. The references must outlive the task.
+// Sends one read per Share (partitions of one group) in parallel. References outlive the task.
 port::Task<> read_shares(Exchange& exchange, const FetchTerms& terms,
                          std::vector<const Share*> shares) {
     Parts& parts = exchange.parts;
@@ -98,7 +98,7 @@ bool resume(const Resting& resting, const FetchTerms& terms, Instant now, Slots&
     return true;
 }
 
-// Saves the positions in `resting`. Returns false for too many slots, or one with unread records.
+// Caches the read positions in `resting`. Fails for too many partitions, or if records are unread.
 bool rest(Resting& resting, const FetchTerms& terms, const Slots& slots) {
     if (slots.all.size() > kRestingSlotsMax) return false;
     Bytes name;

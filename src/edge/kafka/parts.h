@@ -41,7 +41,7 @@ struct Parts {
     size_t checked_bytes = 0;
     Instant checked_at{};
     std::optional<Instant> reported_at, refusal_reported_at;
-    // The door stops this scope together with `bells`, and then awaits its tasks.
+    // The door's coroutines. On closing, the door stops this scope and then awaits them.
     port::Scope& scope;
 };
 

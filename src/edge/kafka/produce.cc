@@ -7,7 +7,7 @@
 namespace asterias::edge_kafka {
 namespace {
 
-// The reply for this many partitions is small enough to be stored for a repeated command.
+// Limits on one append command. Its reply must be small enough to store for deduplicating retries.
 constexpr size_t kAppendedMax = 64, kAppendBytes = 1024 * 1024;
 // All connections together validate about this many bytes in one turn of the event loop.
 constexpr size_t kCheckedBytesOfTurn = 4 * 1024 * 1024;

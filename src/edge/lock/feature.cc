@@ -77,7 +77,7 @@ bool LockWait::take(kv::Reply& reply, const execute::Listing*) {
         if (is_nil && ended_by_) reply = *ended_by_;
         if ((is_nil || failed) && waiting_.give_up && was != State::GivingUp)
             reply = kv::Reply::error(kStillQueued);
-        // A failed withdrawal leaves the client queued, so "nothing was done" would mislead.
+        // If leaving the queue fails, the client stays queued, so "nothing was done" misleads.
         if (was == State::GivingUp && errors::is_passing(reply))
             reply = kv::Reply::error(kStillQueued);
         if (was == State::Resting) restarted = gateway_.now();

@@ -16,7 +16,7 @@ void recount(size_t& sum, size_t& own, size_t bytes) {
     sum += own = bytes > kSmallBytes ? bytes : 0;
 }
 
-// Builds a sample topic for a rights check. Wildcards become long text, so that rules need a *.
+// Builds a sample topic for a rights check. Wildcards become long text, which only ACL's * allows.
 std::string example_of(std::string_view pattern) {
     constexpr size_t kLevelBytes = 64;
     std::string topic;

@@ -1,4 +1,4 @@
-// edge/mqtt/door.h: the door for MQTT. The gateway outlives it.
+// edge/mqtt/door.h: the MQTT server of one shard. The gateway must outlive the server.
 #pragma once
 
 #include "edge/shared/door.h"

@@ -138,7 +138,7 @@ void Holder::add(Link& link, mqtt::Step step) {
     flush_later();
 }
 
-// Removes the link's unsent messages of QoS 1 and 2. The link has ended, so its Disconnect remains.
+// Drops the unsent QoS 1 and 2 messages of an ended connection, but keeps its Disconnect step.
 void Holder::withdraw_messages(Link& link) {
     link.steps_.remove_if([&](const mqtt::Step& step) {
         if (step.verb != mqtt::Verb::Publish || step.message->qos == 0) return false;
@@ -148,7 +148,7 @@ void Holder::withdraw_messages(Link& link) {
     });
 }
 
-// Builds the next request batch. A link stays in `writers` until its steps have run.
+// Builds the next batch for the store. A connection stays in `writers` until its steps have run.
 void Holder::form_orders() {
     std::deque<uint64_t>& writers = lease_->writers;
     std::vector<mqtt::Step>& steps = lease_->orders.steps;
@@ -173,8 +173,8 @@ void Holder::form_orders() {
     send_orders(grows ? mqtt::Call::Orders : mqtt::Call::FrugalOrders);
 }
 
-// If space runs out, retries as FrugalOrders. That call returns the report of an earlier attempt
-// that did run, so its refusals are definite.
+// Sends the batch. If the disk or quota is full, resends it as FrugalOrders, which still runs but
+// refuses new messages. If an earlier attempt did run, the store returns that attempt's result.
 void Holder::send_orders(mqtt::Call call) {
     lease_->writes.run(command_of(call, lease_->orders), [this, call](const kv::Reply& reply) {
         if (lease_->held.is_lost_by(reply)) return;

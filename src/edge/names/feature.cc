@@ -114,7 +114,7 @@ void NameSearch::refresh() {
     });
 }
 
-// Searches share the time slices of the feed's readers, so many searches cannot stall the shard.
+// Searches share a time budget with change feed readers, so that they cannot stall the shard.
 void NameSearch::take_turn() {
     gateway_.readers.take_turn([weak = anchor_.weak()]() -> size_t {
         return weak.get() && !weak.get()->is_over_ ? weak.get()->look() : 0;
@@ -191,8 +191,8 @@ void NameSearch::finish(kv::Reply reply) {
     if (!client_.ended) client_.on_outcome(tag, {std::move(reply)});
 }
 
-// Returns an error if health checks may not reach the instance's address. Each check tests that
-// again. The audit event is an inspection, so that deployments do not evict operators' changes.
+// Returns an error if health checks may not contact the instance's address. The audit log files
+// this as an inspection, so that frequent deployments do not evict the changes by operators.
 std::optional<std::string> admit_check(Client& client, const names::Instance& one) {
     const std::string target = port::Address{one.address.text(), one.check.port}.describe();
     const bool is_allowed = client.gateway.about.names->read(

@@ -15,7 +15,8 @@ using edge_http::Calls, edge_http::problem, edge_http::Request, edge_http::Respo
 
 constexpr std::string_view kCallPrefix = "/v1/call/";
 
-// These are meant for the node. A cookie of its address may belong to any program on that host.
+// Returns true for headers that are not forwarded to the service. Cookies are among them, because a
+// browser also sends the cookies of other programs on the node's host.
 bool stays_here(const Request& request, const std::string& name) {
     constexpr std::string_view kOwn[] = {"authorization", "cookie", "asterias-timeout",
                                          "asterias-page"};
@@ -60,8 +61,8 @@ Response call_refusal(const edge::Answer& answer) {
     return response;
 }
 
-// The response has the origin of the dashboard, so it must not act as a page of it, or set anything
-// for it.
+// Builds the HTTP response from the service's reply. A browser gives it the dashboard's origin, so
+// it must not run as a web page, or set cookies or other state for that origin.
 Response relayed(const kv::Reply& reply, bool is_head) {
     constexpr std::string_view kLeftOut[] = {"date",
                                              "set-cookie",

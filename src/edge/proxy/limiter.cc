@@ -127,7 +127,7 @@ void Limiter::take_answer(const std::string& key, size_t count, const kv::Reply&
         done(wait);
 }
 
-// Refuses the requests beyond `places`. If they kept waiting, a busy queue would grow for ever.
+// Refuses the waiting requests after the first `places`, so that the queue cannot grow for ever.
 void Limiter::refuse_surplus(const std::string& key, size_t places, size_t asked) {
     Line& line = lines_.at(key);
     const auto from = line.waiting.begin() + static_cast<ptrdiff_t>(places),

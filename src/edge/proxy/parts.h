@@ -19,9 +19,9 @@ public:
     Guest(const Guest&) = delete;
     virtual ~Guest() = default;
 
-    // Returns true if no response is pending, so that the guest may be destroyed.
+    // Returns true if no response is pending, so that this object may be destroyed.
     virtual bool is_idle() const { return false; }
-    // Called when the node stops. The guest ends after it has sent its current response.
+    // Called when the node stops. This object ends after it has sent its current response.
     virtual void finish() = 0;
     // Called when the users have changed, to check the rights again.
     virtual void review() {}

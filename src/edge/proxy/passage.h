@@ -14,7 +14,7 @@ namespace asterias::edge_proxy {
 // The client's connection, as the passage uses it. These methods must not destroy the passage.
 class Outlet {
 public:
-    // `head` holds the status line and the headers without framing. The outlet may append to it.
+    // `head` holds the status line and the headers without framing. The callee may append to it.
     virtual void begin_answer(std::string& head, int status, std::optional<uint64_t> length) = 0;
     // Returns false if the output is full. The outlet calls Passage::resume() when it has room.
     virtual bool send_piece(const Bytes& piece) = 0;
@@ -47,7 +47,7 @@ public:
     void resume() { exchange.pause(false); }
     // Returns false if the user has lost the right to make this request.
     bool review() { return !login_ || login_->review(); }
-    // Ends all work on the request. The outlet gets no further calls.
+    // Ends all work on the request. The client's connection gets no further callbacks.
     void cancel();
     // Releases the route and the cache entry after the client has received the response.
     void release();

@@ -87,7 +87,7 @@ void Reuse::take_head(const http::Message& request, const http::Message& respons
     for (const std::string& name : names)
         bytes += name.size() +
                  filled_->varies.emplace_back(name, values_of(request, name)).second.size();
-    // The proxy itself adds this header, so the cache cannot tell clients apart by it.
+    // A response that varies by X-Forwarded-For is not cached, as the proxy adds that header later.
     const bool is_personal = names.contains("x-forwarded-for");
     if (freshness_ == Duration() || is_personal || !parts_.board.cache.charge(*filled_, bytes))
         finish(nullptr, std::min(longest_, kPassTimeMax));

@@ -12,7 +12,7 @@ using resp::CommandId;
 namespace {
 
 constexpr Duration kSilence = milliseconds(5);
-// The longest time to refuse a pipeline. A connection that never pauses has independent callers.
+// A pipeline is refused for at most this long, as an endless one must come from unrelated callers.
 constexpr Duration kPipelineMost = seconds(1);
 constexpr Duration kAnswersHeld = milliseconds(50);
 

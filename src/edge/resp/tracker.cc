@@ -113,7 +113,7 @@ void Tracker::configure(Client& client, const resp::Request& request) {
 void Tracker::turn_on(Client& client, Options wanted,
                       const std::optional<std::string>& user_of_target) {
     if (!user_of_target) return client.refuse(kNoTarget);
-    // Otherwise a user could flood another user's connection until it is closed as too slow.
+    // Redirecting to another user could flood that connection until it is closed as too slow.
     if (client.user.restrictions() && *user_of_target != client.user.name)
         return client.refuse("NOPERM REDIRECT takes only a connection of the same user");
     if (!client.gateway.about.feed || !client.gateway.about.feed->is_released())

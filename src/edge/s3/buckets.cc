@@ -7,7 +7,7 @@
 namespace asterias::edge_s3 {
 namespace {
 
-// Objects have no owners, but some clients need the element.
+// Objects have no owners here, but some S3 clients require an owner element in the XML.
 void add_owner(s3::Document& document, std::string_view element, std::string_view name) {
     document.open(element).text("ID", name).text("DisplayName", name).close();
 }

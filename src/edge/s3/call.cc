@@ -6,7 +6,7 @@
 namespace asterias::edge_s3 {
 namespace {
 
-// A document up to this size is read even if the door has reached kDocumentsBytesMax.
+// An XML request body up to this size is read even if the door has reached kDocumentsBytesMax.
 constexpr size_t kSmallDocumentBytes = size_t{16} * 1024;
 
 const resp::CommandSpec& command_of(Right right) {

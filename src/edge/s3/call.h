@@ -17,7 +17,7 @@ struct Parts {
     edge::Files& files;
     const edge::Logins logins;
     edge::WrongPasswordLog wrong_keys;
-    size_t document_bytes = 0;  // the total size of the documents of running requests
+    size_t document_bytes = 0;  // the total size of the XML bodies of running requests
 };
 
 // Each right corresponds to a FILE.* command that the user's rules must allow.

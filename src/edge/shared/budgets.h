@@ -52,7 +52,7 @@ private:
     bool exceeded_by(size_t replies) const {
         return replies > 0 && (replies + 1) * reply_bytes_ > gateway_.options.replies_bytes_max;
     }
-    // Omits commands that wait for a leader, so that they cannot block commands for other groups.
+    // Counts pending replies. Omits commands whose group has no leader, lest they block the others.
     size_t awaited() const { return owed_ - std::min(owed_, gateway_.strategy.stranded()); }
     void watch_room();
     void call_waiting();

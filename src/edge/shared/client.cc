@@ -212,7 +212,7 @@ void Client::start_numbered(const resp::Request& request) {
 void Client::execute(uint32_t tag, kv::Command&& command, size_t held, bool may_be_stale) {
     const Sent sent{tag, static_cast<uint32_t>(execute::bytes_of(command) + held),
                     command.is_write()};
-    // The command stays charged until its answer arrives, even if the client disconnects.
+    // The command counts against the memory budget until answered, even if the client disconnects.
     gateway.command_budget.charge(sent.bytes);
     gateway.reply_budget.asked();
     const bool info = command.op == kv::Op::Count && command.number == 1;

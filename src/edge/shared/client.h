@@ -75,7 +75,7 @@ public:
     // Starts a command that needs the store or other shards. Its reply comes through one of the
     // methods below. Returns false, and does nothing, for any other command.
     bool start(const resp::CommandSpec& spec, const resp::Request& request);
-    // The first reply to a numbered request is final, so such a request cannot wait.
+    // A request inside ASTERIAS.REQUEST cannot block, because its first reply is stored as final.
     bool may_block(const resp::CommandSpec& spec, const kv::Command& command) const {
         return spec.flags & resp::kBlocking && may_wait && command.request.client.empty();
     }
@@ -110,7 +110,7 @@ public:
     virtual void on_outcome(uint32_t tag, execute::Outcome&& outcome) = 0;
     // Receives a delayed answer of ask_listeners() or ask_shards().
     virtual void on_answer(kv::Reply reply) = 0;
-    // These three end a wait: for a pause, for ReplyBudget and for TurnBudget, in that order.
+    // Called when a pause ends (resume), or ReplyBudget (on_room) or TurnBudget (on_turn) has room.
     virtual void resume(const resp::CommandSpec& spec, resp::Request&& request) = 0;
     virtual void on_room() = 0;
     virtual void on_turn() = 0;

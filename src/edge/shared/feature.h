@@ -8,7 +8,7 @@
 
 namespace asterias::edge {
 
-// A bell is a key of a facet's change feed. An event on it wakes the commands that wait.
+// The notification key that a blocked command waits on. An event on that key wakes the command.
 struct Bell {
     std::string key;
     uint64_t wait_ms = 0;  // 0 means no time limit
@@ -22,8 +22,8 @@ public:
     // By default, the command goes to the store, and waits as bell_of() describes.
     virtual void start(Client& client, const resp::CommandSpec& spec, kv::Command&& command,
                        Show show);
-    // Returns the bell of a blocking command, or nothing if the command does not ask to wait. While
-    // the store answers nil, the command runs again after each event on the bell's key.
+    // Returns the notification key of a blocking command, or nothing if it does not ask to wait.
+    // While the store answers nil, the command runs again after each event on that key.
     virtual std::optional<Bell> bell_of(const kv::Command&) const { return std::nullopt; }
 
     // If intercepts() returns true, the request goes to intercept() instead of the store. The

@@ -26,7 +26,7 @@ Session::Session(Parts& parts, uint64_t id, sql::Wish wish,
       wish_(wish),
       client_(std::move(client),
               {std::bind_front(&Session::take_opening, this),
-               // A cancel request continues, since some clients disconnect right after it.
+               // A disconnect does not abort a cancel request, as some clients leave at once.
                [this] { opening_.kind == Kind::Cancel ? void() : end(); }}) {
     parts_.connections.add(1);
     deadline_.start(seconds(kOpeningSecondsMax), [this] {

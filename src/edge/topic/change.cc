@@ -50,8 +50,8 @@ void TopicChange::begin() {
     });
 }
 
-// Takes the feed's cursor first, so the topic gets every change after the reply. The feed command
-// checks the user's rights.
+// Reads the change feed's cursor first, so that the new topic gets every change made after the
+// reply. ASTERIAS.FEED checks the user's rights.
 void TopicChange::create_from_keyspace() {
     Call call{.peer = client_.peer(), .door = client_.door_name(), .user = client_.user};
     resp::Request& words = call.commands.emplace_back();
@@ -128,7 +128,7 @@ void TopicChange::trim(const Cursor& targets) {
         }
         finish(bulk_of(topic_commands::text_of(first)));
     };
-    // Each group trims independently, so after a failure some partitions may be trimmed.
+    // Each Raft group trims on its own, so after a failure only some partitions may be trimmed.
     topics_.trim(order, [next = then(take)](Result<std::vector<topic::Position>> all) mutable {
         if (!all)
             all.error().context =

@@ -12,7 +12,7 @@ constexpr std::string_view kNoTopicsInTime =
     "TRYAGAIN nothing was done: the keyspace @topics did not answer in time (command-timeout). "
     "Run asterias why to see the reason";
 
-// The position of an append's or a commit's reply. A commit has no partition.
+// Locates the reply of a TOPIC.APPEND or TOPIC.COMMIT in a batch. Only an append has a partition.
 struct Shaping {
     size_t reply_at;
     std::optional<int32_t> partition;

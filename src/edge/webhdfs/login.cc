@@ -9,7 +9,7 @@ namespace {
 
 constexpr int kTokenSeconds = 24 * 3600;
 
-// Refuses guests that a web page may have sent here under its own host name (DNS rebinding).
+// Refuses an anonymous request that may come from a foreign web page through DNS rebinding.
 Answered<edge::User> unless_lured(edge::User user, const edge_web::Exchange& exchange) {
     if (auto why = user.is_guest ? exchange.doubt_about_page() : std::nullopt)
         return problem(Trouble::Denied, std::move(*why));

@@ -7,7 +7,7 @@ namespace asterias::kv {
 
 std::vector<grammar::Table> command_tables();
 
-// The syntax of any command, from its table or else from its row.
+// Returns a command's syntax, from its feature's command table or else from its CommandSpec.
 std::string syntax_of(resp::CommandId id);
 
 }  // namespace asterias::kv

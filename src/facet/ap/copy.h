@@ -31,13 +31,13 @@ public:
     struct Head {
         uint64_t unsynced = 0;  // the number of unsynchronised writes
         bool is_sealed = false;
-        uint64_t generation = 0;  // of the newest catalogue that moved cells to this replica
+        uint64_t generation = 0;  // the newest catalogue version that moved cells to this replica
         bool operator==(const Head&) const = default;
         WIRE_FIELDS(unsynced, is_sealed, generation)
     };
 
     explicit Copy(kv::Run& run);
-    // Stores the head, if anything has changed.
+    // Stores the replica's Head record, if anything has changed.
     void finish();
 
     std::optional<Bytes> get(Shelf shelf, const Bytes& id);

@@ -181,7 +181,7 @@ std::optional<Bytes> Key::remove_all(const Bytes& from, bool is_tracked, HybridT
     return std::nullopt;
 }
 
-// A removal adds no version dot, so replicas that expire a key independently get equal cells.
+// A removal gets no new version, so replicas that each expire a key stay identical.
 bool Key::expire() {
     const auto next =
         is_expired() ? remove_all(record_.expired_to, false, head_.lapse()) : std::nullopt;
@@ -220,7 +220,7 @@ void Key::show_elements(Kind kind) {
     if (!remove.values.empty()) run(std::move(remove));
 }
 
-// Rebuilds the next slice of the ordinary key from the cells. Requires: built_to is set.
+// Rebuilds the next slice of the client-visible key from its CRDT cells. Requires: built_to is set.
 void Key::rebuild(Kind kind) {
     size_t cells = 0, bytes = 0;
     const auto add = [&](const Bytes& id, const Bytes& value) {
@@ -239,7 +239,7 @@ void Key::rebuild(Kind kind) {
 void Key::show() {
     const Kind kind = is_expired() && !is_revived() ? Kind::None : this->kind();
     const int64_t deadline_ms = is_revived() ? 0 : deadline_ms_;
-    // The leader deletes the ordinary key at its deadline, and its clock may go back afterwards.
+    // The leader deletes the client-visible key on expiry, and its clock may go back afterwards.
     const bool is_there = kind_before_ != Kind::None &&
                           (!deadline_before_ || run({.op = kv::Op::Exists}).integer != 0);
     const bool is_whole = is_there || (kind_before_ != Kind::None && !record_.built_to.empty() &&

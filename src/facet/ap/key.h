@@ -19,8 +19,8 @@ namespace asterias::ap {
 
 // The state that a replica keeps for a cell and never sends to other replicas.
 struct Own {
-    // The replica's actor ID for this cell, or 0 until it writes. The ID is forgotten with the
-    // cell, so the replica never treats an own write that the cell lacks as already seen.
+    // The replica's writer ID for this cell, or 0 before it writes. A dropped cell gets a new ID,
+    // so that new writes do not claim to have seen the replica's writes from before the drop.
     uint64_t epoch = 0;
     uint64_t writes = 0, weight = 0;  // unconfirmed writes, and the weight of their increments
     uint64_t mark = 0;                // a random number drawn at the last unconfirmed write
@@ -77,7 +77,7 @@ public:
     // key then includes the expired values, and is used only for listing and counting.
     bool is_revived() const { return is_expired() && record_.written > head_.lapse(); }
     bool is_built() const { return record_.built_to.empty(); }
-    // Returns true if the ordinary key cannot be read until a sweep has continued the work.
+    // Returns true if the client-visible key is unreadable until background work has updated it.
     bool is_unfinished() const { return !is_built() || is_revived(); }
     // Returns the reply to Op::Version, which is equal on all replicas with the same cells.
     kv::Reply version() const;

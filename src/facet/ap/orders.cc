@@ -1,4 +1,4 @@
-// Evaluates the request batch (the orders) of one call on a replica.
+// Evaluates a batch of requests (orders) that a coordinator has sent to one replica.
 #include "facet/ap/orders.h"
 
 #include <algorithm>
@@ -63,7 +63,7 @@ uint64_t witness_of(Copy& copy, const Key& key, const std::vector<Bytes>& remove
     return witness;
 }
 
-// Returns the digest of the cells that the commands touch, and the outline of the key.
+// Returns the digest of the cells that the commands touch, and a summary of the whole key.
 Report digests_for(Copy& copy, Key& key, const std::vector<kv::Command>& commands) {
     Report report{.is_large = key.record().has_buckets};
     const uint64_t head = digest_of(key.id(), key.record().head.state);
@@ -249,7 +249,7 @@ Report seal(Copy& copy) {
 
 Report evaluate(Copy& copy, const Order& order) {
     if (copy.head.is_sealed && order.verb >= Verb::Write) return {.stop = Stop::Sealed};
-    // These orders run even without budget: the sender limits their size and would resend them.
+    // These requests ignore the work budget: the sender limits their size and would resend them.
     const bool is_whole = order.verb == Verb::Digest || order.verb == Verb::Branches ||
                           order.verb == Verb::Segments || order.verb == Verb::Buckets ||
                           order.verb == Verb::Agree ||

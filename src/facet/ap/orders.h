@@ -118,13 +118,13 @@ struct Report {
     WIRE_FIELDS(stop, replies, items, unsynced, next, number, is_large, needs_all, outline)
 };
 
-// A quota refuses only Grow. Upkeep may safely run twice.
+// A full quota refuses only the call Grow. The call Upkeep is idempotent.
 enum class Call : int16_t {
 #define ROWS_OF "facet/ap/commands.def"
 #define CALL_ID(number, id) id = (number),
 #include "facet/all/commands.def"
 };
-// Builds the call that sends the encoded `orders` to a replica.
+// Builds the call that sends a batch of encoded requests (`orders`) to a replica.
 kv::Command call_of(Call call, KeyspaceId copy, std::vector<Bytes> orders);
 inline bool is_for_copy(const kv::CommandView& command) {
     return command.op == kv::Op::Call && command.number >= static_cast<int64_t>(Call::Read) &&

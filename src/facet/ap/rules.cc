@@ -36,7 +36,7 @@ std::optional<std::string> excess_of(const kv::Command& command) {
                          "ap-command-arguments-max");
     size_t bytes = 0;
     for (const Bytes& value : command.values) {
-        // The key counts once for each value, because the id of each cell contains it.
+        // The key is stored again with each value, so its size counts once per value.
         bytes += value.size() + command.keys[0].size();
         if (value.size() > kCellValueBytesMax)
             return too_large("the bytes of a value are", kCellValueBytesMax, "ap-value-bytes-max");
@@ -82,7 +82,7 @@ std::optional<std::string> refusal_of(const kv::Command& whole) {
     if (!whole.request.client.empty())
         return needs_coordination("a request that takes effect once needs one place that knows it");
     const kv::CallRow* call = command.op == Op::Call ? kv::find_call(command.number) : nullptr;
-    // DUMP has this flag only because of how it reads its single key, so it is allowed.
+    // DUMP is flagged `unnamed_keys`, but reads only its one named key, so it is allowed.
     const bool has_unnamed_keys = call && call->unnamed_keys && name_of(command) != "dump";
     if (command.op == Op::Batch || command.op == Op::Version || has_unnamed_keys)
         return because(Effect::Transaction);
@@ -125,7 +125,7 @@ std::vector<Bytes> parts_of(const kv::Command& whole) {
         {Kind::SortedSet, " zscore zmscore zrem "},
         {Kind::SortedSet, " zadd zincrby ", 1, 2},
     };
-    // The id of each part repeats the key. Above these limits, comparing the whole key is cheaper.
+    // Each element's ID repeats the key, so above these limits comparing the whole key is cheaper.
     constexpr size_t kPartsMost = 1024, kPartBytesMost = 256 * 1024;
     const kv::Command& command = main_of(whole);
     const Bytes key = key_id(command.database, command.keys[0].view());

@@ -13,7 +13,7 @@ namespace asterias::ap {
 namespace {
 
 using kv::Reply;
-// Empty if the order stops before the command is finished. The report then has the reason.
+// A command's reply, or nullopt if the command had to stop early. Report::stop then says why.
 using Result = std::optional<Reply>;
 
 constexpr std::string_view kBadContext =
@@ -61,7 +61,7 @@ public:
         if (rules_.writes_max && copy_.head.unsynced >= rules_.writes_max) {
             report_.unsynced =
                 unsynced_cells(copy_, Mask::of([](size_t) { return true; }), {}).items;
-            copy_.spend(2 * kPageCells, 0);  // keeps later orders from listing the same cells
+            copy_.spend(2 * kPageCells, 0);  // so later requests do not list these cells again
             return stop(Stop::Unsynced);
         }
         if (!rules_.has_read && judges_whole_key(command) && !MUTANT(ap_part_judges_key))
@@ -389,7 +389,7 @@ Report write(Copy& copy, const Order& order, const std::vector<kv::Command>& com
     Key key(copy, key_id(first.database, first.keys[0].view()));
     Writer writer(copy, key, order, report);
     for (const kv::Command& command : commands) {
-        // Stop at the bound: unsynchronised cells can be listed only after key.finish().
+        // Stop at the limit on unsynchronised writes. They can be listed only after key.finish().
         const bool is_bound =
             order.rules.writes_max && copy.head.unsynced >= order.rules.writes_max;
         if (!report.replies.empty() && (is_bound || !copy.has_budget())) {

@@ -10,7 +10,7 @@ namespace {
 
 static_assert(group(kGroups - 1) == kv::Facet::Chunks8);
 
-// The checksum covers the place, so it also detects a chunk that is stored under a wrong key.
+// The checksum also covers the chunk's address, to detect a chunk stored under a wrong key.
 uint32_t checksum_of(Place place, std::string_view content) {
     return crc32c(content, crc32c(members::encode(place).view()));
 }

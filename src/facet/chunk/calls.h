@@ -34,7 +34,7 @@ constexpr kv::Facet group(size_t number) {
 size_t group_number(Place place);
 constexpr uint64_t chunks_in(uint64_t bytes) { return (bytes + kChunkBytes - 1) / kChunkBytes; }
 
-// The stored form of a chunk is its content, and then a CRC-32C of its place and its content.
+// A stored chunk is its content, followed by a CRC-32C of its address (Place) and its content.
 Bytes seal(Place place, BytesBuilder content);
 // Returns the content of a stored chunk, or nullopt if its checksum is wrong.
 std::optional<Bytes> unseal(Place place, const Bytes& stored);
@@ -47,7 +47,7 @@ kv::Command get(Place place);
 // Deletes the chunks of blobs. The reply counts the leading blobs that have no chunk left here.
 struct Drop {
     std::vector<uint64_t> blobs{};
-    uint64_t horizon = 0;  // all blobs with lower IDs are closed for good
+    uint64_t horizon = 0;  // no blob with a lower ID accepts further chunks
     WIRE_FIELDS(blobs, horizon)
 };
 kv::Command drop(size_t number, const Drop& drop);

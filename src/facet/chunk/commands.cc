@@ -51,7 +51,7 @@ Reply get_chunk(Store& store, const Place& place) {
     return stored ? Reply::bulk(std::move(*stored)) : Reply::nil();
 }
 
-// Blobs below the horizon are refused anyway, so their Dropped marks can be deleted.
+// Blobs with IDs below `horizon` accept no chunks anyway, so their tombstones can be deleted.
 void raise_horizon(Store& store, uint64_t horizon) {
     if (horizon <= store.head.horizon) return;
     constexpr size_t kMarksOfStep = 4 * kDroppedMax;
@@ -59,7 +59,7 @@ void raise_horizon(Store& store, uint64_t horizon) {
                                    key_of(Table::Dropped, horizon), kMarksOfStep);
     for (const kv::Pair& mark : marks)
         store.remove(mark.key.view());
-    // If marks remain, the next Drop resumes after the last removed one.
+    // If tombstones remain, the next Drop resumes after the last removed one.
     store.head.horizon = marks.size() < kMarksOfStep
                              ? horizon
                              : members::decode<Place>(marks.back().value).value().blob + 1;

@@ -165,7 +165,7 @@ struct Assignment {
 };
 using AwaitAssignment = FromSender<Call::AwaitAssignment, Assignment>;
 
-// A heartbeat is only a read. The command of renewal_of() keeps the session alive.
+// A heartbeat is only a read. A separate command, from renewal_of(), keeps the session alive.
 using Heartbeat = FromSender<Call::Heartbeat, Done>;
 
 // Removes a member. A static member can also be named by its instance ID alone.

@@ -8,7 +8,7 @@
 namespace asterias::etcd {
 namespace {
 
-// A wrong clock must not use up the revisions, so one jump takes at most a quarter of the rest.
+// One jump takes at most a quarter of the unused revisions, so a wrong clock cannot use them up.
 constexpr int64_t kJumpShare = 4;
 
 void jump(Head& head, int64_t revisions) {

@@ -12,7 +12,7 @@ void announce(Store& store, const Bucket& bucket, const Entry& entry);
 kv::Reply take_arrivals(Store& store, const TakeArrivals& call);
 // Returns up to `count` outboxes whose queue names sort after `after`.
 std::vector<Outbox> outboxes(Store& store, const std::string& after, size_t count);
-// Requires: the outbox holds the arrival with this number.
+// Requires: the outbox holds the message with this number.
 Arrival arrival_in(Store& store, const Outbox& outbox, uint64_t number);
 
 }  // namespace asterias::file

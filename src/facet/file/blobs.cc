@@ -58,7 +58,7 @@ Outcome<Nothing> seal(Store& store, const Extent& extent) {
     if ((extent.blob == 0) != (extent.bytes == 0)) return refuse(Refusal::Invalid);
     if (extent.blob == 0) return Nothing();
     const auto open = store.get_as<Open>(key_of(Table::Open, extent.blob));
-    // A restore or a recovery starts a new era, and may have lost acknowledged chunks of the blob.
+    // Refuse a blob opened before the last restore or recovery, which may have lost its chunks.
     if (!open || (open->era != 0 && open->era < store.run().context.era))
         return refuse(Refusal::Expired);
     close_blob(store, extent.blob);

@@ -332,15 +332,15 @@ struct Totals {
     uint64_t open_blobs = 0;  // uploads that are writing chunks
     uint64_t retired = 0;     // deleted objects that readers may still be reading
     uint64_t garbage = 0;     // blobs that wait for the collector
-    uint64_t arrivals = 0;    // messages that wait for their queue
+    uint64_t arrivals = 0;    // new-object messages that wait for their queue
     bool operator==(const Totals&) const = default;
     WIRE_FIELDS(buckets, objects, bytes, multiparts, open_blobs, retired, garbage, arrivals)
 };
 struct Surveyed {
     Totals totals{};
-    // The times at which the oldest garbage and the oldest arrival began to wait, or 0.
+    // When the oldest garbage blob and the oldest new-object message began to wait, or 0.
     int64_t now_ms = 0, garbage_since_ms = 0, arrival_since_ms = 0;
-    std::string arrival_queue{};  // the queue of the oldest arrival
+    std::string arrival_queue{};  // the queue of the oldest new-object message
     WIRE_FIELDS(totals, now_ms, garbage_since_ms, arrival_since_ms, arrival_queue)
 };
 struct Survey {

@@ -37,7 +37,7 @@ struct Garbage {
     int64_t since_ms = 0;
     WIRE_FIELDS(number, extent, since_ms)
 };
-// The arrivals that wait for one queue. Their numbers are in the range [first, end).
+// The new-object messages that wait for one queue. Their numbers are in [first, end).
 struct Outbox {
     std::string queue{};
     uint64_t id = 0;  // a later outbox of the same queue has a different ID
@@ -47,7 +47,7 @@ struct Outbox {
 struct Chores {
     Totals totals{};
     std::vector<Garbage> garbage{};  // the oldest entries of the garbage list
-    uint64_t horizon = 0;            // all blobs with lower IDs are closed for good
+    uint64_t horizon = 0;            // no blob with a lower ID accepts further chunks
     Outbox outbox{};                 // its queue name is empty if there is no outbox
     std::vector<Bytes> messages{};   // the first messages of the outbox
     WIRE_FIELDS(totals, garbage, horizon, outbox, messages)

@@ -40,7 +40,7 @@ Result<file::Path> path_in(std::string_view text) {
     return file::Path{std::string(bucket), std::string(key)};
 }
 
-// A tag and a type are later sent as headers of HTTP.
+// ETags and content types are validated because they are later sent as HTTP headers.
 Result<std::string> etag_in(std::string_view text) {
     if (!text.empty() && text.size() <= kEtagBytesMax &&
         text.find_first_not_of("0123456789abcdefghijklmnopqrstuvwxyz-") == std::string_view::npos)
@@ -147,8 +147,8 @@ constexpr Argument kNotifyOptions[] = {
 constexpr Argument kDeleteOptions[] = {kAsPrefix}, kCopyOptions[] = {kIfAbsent};
 constexpr Argument kBeginOptions[] = {kType}, kPartOptions[] = {kEtag}, kCompleteOptions[] = {kEtag, kIfAbsent};
 
-// No row names an operation or a route: `asterias file` runs transfers of many commands, and HTTP
-// clients use the S3 port.
+// These commands have no CLI operation or HTTP route, because `asterias file` combines many
+// commands into one transfer, and HTTP clients use the S3 port.
 constexpr grammar::Command kCommands[] = {
     {CommandId::FilePut, {kPath, kValue}, kPutOptions},
     {CommandId::FileGet, {kPath}, kGetOptions},
@@ -171,7 +171,7 @@ constexpr grammar::Command kCommands[] = {
 };
 // clang-format on
 
-// A path that the command does not take has no bucket.
+// A path with an empty bucket name is one that the command does not use, and is not checked.
 Result<> check_paths(const Request& request) {
     for (const file::Path* path : {&request.path, &request.target})
         if (!request.is_prefix && !path->bucket.empty() && path->key.empty())

@@ -18,7 +18,7 @@ grammar::Table command_table();
 
 struct Request {
     resp::CommandId command{};
-    file::Path path{}, target{};  // the key of a prefix may be empty, and that of a bucket is
+    file::Path path{}, target{};  // the key is empty for a bucket, and may be for a prefix
     Bytes value{};
     std::string after{}, type{}, etag{}, queue{};
     std::vector<std::string> tags{};
@@ -26,14 +26,14 @@ struct Request {
     std::optional<uint64_t> length{};
     uint32_t part = 0;
     bool if_absent = false, replaces = false, is_recursive = false;
-    bool is_prefix = false;  // the paths stand for all that begin with them
+    bool is_prefix = false;  // the paths are prefixes, not names of single files
 };
-// `words` follow the name of the command. Errors: InvalidArgument, with a whole error reply.
+// Parses the arguments after the command's name. Errors: InvalidArgument, with a full reply.
 Result<Request> read_request(resp::CommandId command, std::span<const Bytes> words);
-// Requires: the command is the translation of a command FILE.*.
+// Requires: `command` was translated from a FILE.* command.
 Request request_in(const kv::Command& command);
 
-// BUCKET/KEY, which is the name that rights judge.
+// Returns "BUCKET/KEY", the name against which the user's rights are checked.
 inline std::string text_of(const file::Path& path) { return path.bucket + "/" + path.key; }
 
 }  // namespace asterias::file_commands

@@ -10,7 +10,7 @@ namespace {
 using kv::Reply;
 using Verb = Request::Verb;
 
-// Each write also handles a few due timers, so that a flood of starts cannot outrun the removals.
+// Starting a run also fires a few due timers, so that removing old runs keeps up with new ones.
 constexpr size_t kTimersOfCall = 256, kTimersOfStart = 4;
 
 constexpr std::string_view kNoRun =

@@ -109,7 +109,7 @@ private:
         form_.refuse("call", compensates_
                                  ? "or transaction, queue or exchange is missing"
                                  : "or transaction, queue, exchange, sleep or signal is missing");
-        return "call";  // reading on as a call lets a mistyped member name be reported
+        return "call";  // parse on as a call, so that a mistyped member name is reported
     }
 
     void read_attempts() {

@@ -10,11 +10,11 @@
 namespace asterias::edge_kafka {
 namespace {
 
-constexpr size_t kSilencesKeptMost = 1024;  // further ones are notified again later
+constexpr size_t kSilencesKeptMost = 1024;  // silent transactions examined at once
 
 bool is_failure(const kv::Reply& reply) { return reply.kind == kv::Reply::Kind::Error; }
 
-// Writes a decided transaction's markers, then completes it. The store must outlive the task.
+// Writes the commit or abort markers, then completes the transaction. `store` outlives the task.
 port::Task<bool> mark_and_complete(Store& store, execute::StreamId stream,
                                    consumer::Decision decision) {
     const records::Producer producer{decision.producer.id, decision.producer.epoch};
@@ -140,7 +140,7 @@ private:
     edge::Gateway& gateway_;
     Store store_;
     std::list<feed::Subscription> bells_;
-    std::set<Bytes> silences_;  // the notifications that are being examined
+    std::set<Bytes> silences_;  // notifications about silent transactions, under examination
     std::optional<Stranded> stranded_;
     bool is_called_ = false, is_finishing_ = false;
     port::Scope scope_;

@@ -45,7 +45,7 @@ port::Task<Coded<consumer::Grant>> grant_producer(Exchange& exchange, consumer::
         if (!exchange.permits(resp::CommandId::TopicAppend, users::kWrite, std::nullopt))
             co_return std::unexpected(Code::ClusterAuthorizationFailed);
         const auto plain = co_await consult(exchange, init);
-        // On this code the Java producer would look up the coordinator of an ID that it lacks.
+        // On this code, a Java producer without a transactional ID would seek its coordinator.
         if (code_in(plain) == Code::CoordinatorNotAvailable)
             co_return std::unexpected(Code::CoordinatorLoadInProgress);
         co_return plain;

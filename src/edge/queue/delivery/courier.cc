@@ -17,7 +17,7 @@ constexpr uint64_t kFailuresReported = 5;
 constexpr Duration kFailureRemembered = seconds(600);
 constexpr int64_t kRetryAfterSecondsMax = 3600;
 
-// These statuses mean that the message itself is bad. A deployment may fix others, such as 404.
+// These HTTP statuses blame the message itself. Others, such as 404, may end with a deployment.
 bool is_hopeless(int64_t status) {
     return status == 400 || status == 413 || status == 415 || status == 422;
 }
@@ -49,7 +49,7 @@ bool Courier::has_service() const {
     });
 }
 
-// Watches all names, because the name may be a link, and so any change can add an instance.
+// Waits for an instance. Watches all service names, because this name may link to another one.
 void Courier::await_service() {
     recover();
     watcher_.emplace(*parts_.gateway.about.names, "",

@@ -1,5 +1,5 @@
-// The worker that runs the deliveries. It starts and stops their couriers and feed pumps as the
-// rules change. If the node stops, its messages return to their queues when their leases end.
+// The worker that runs the delivery rules, with a Courier (queue to service) and a FeedPump (change
+// feed to queue). If the node stops, its messages return to their queues when their leases end.
 #include <list>
 #include <map>
 
@@ -94,7 +94,7 @@ private:
     edge::Gateway& gateway_;
     Figures figures_;
     std::map<std::string, Running> running_;
-    Movers leaving_;  // movers of changed rules, which are finishing their calls
+    Movers leaving_;  // the workers of changed rules, which are finishing their calls
     std::optional<names::View::Watcher> watcher_;
     edge::Timer look_;
 };

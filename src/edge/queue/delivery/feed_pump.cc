@@ -42,7 +42,7 @@ void FeedPump::start() {
     });
 }
 
-// All nodes try this at the same time. The deduplication ID admits only one cursor.
+// All nodes try to queue the first cursor at once. The deduplication ID admits only one.
 void FeedPump::make_first_cursor() {
     ask({feed_words()}, [this](const kv::Reply& page) {
         if (is_error(page)) return pause(page);
@@ -75,7 +75,7 @@ void FeedPump::take_page(const kv::Reply& page) {
     std::vector<Words> puts;
     for (const kv::Reply& event : member_of(page, "events").items)
         puts.push_back(put_words(edge::json_of_event(event)));
-    // A cursor advances even without events, and must be stored before the history drops it.
+    // The change feed's cursor advances even without events. Store it before it expires.
     if (const Bytes& next = member_of(page, "cursor").text; next != cursor_ || !puts.empty()) {
         const size_t count = puts.size();
         return store(std::move(puts), next, [this, count] { parts_.figures.events.add(count); });
@@ -119,7 +119,7 @@ void FeedPump::store(std::vector<Words> puts, const Bytes& cursor,
     });
 }
 
-// Returns the cursor. If the transaction did commit, the NACK fails and the new lease expires.
+// Puts the cursor back into its queue. If the transaction did commit, this NACK just fails.
 void FeedPump::let_go(const kv::Reply& error) {
     ask({{"QUEUE.NACK", cursors_, std::exchange(receipt_, {}), "UNTRIED"}});
     pause(error);

@@ -41,7 +41,7 @@ edge::GiveUp Mover::ask(std::vector<Words> commands, Then then) {
     edge::Call call;
     call.transaction = commands.size() > 1;
     call.door = "delivery";
-    // Real user names contain no space, so no change to the users can affect this one.
+    // Real user names contain no space, so no ACL change can affect this internal user.
     call.user.name = "delivery " + parts_.name;
     for (Words& words : commands) {
         resp::Request& request = call.commands.emplace_back();

@@ -123,7 +123,7 @@ kv::Reply help_of(CommandId container) {
 
 kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::Request& request) {
     Gateway& gateway = client.gateway;
-    // COMMAND has limits of its own.
+    // COMMAND is exempt from this limit on arguments, because it has limits of its own.
     if (request.size() > kLocalArgumentsMax && spec.container != CommandId::Command)
         return kv::Reply::error(kTooManyArguments);
     switch (spec.container) {

@@ -53,7 +53,7 @@ bool ask_listeners(Client& client, Queued& command, bool admitted) {
     auto& [spec, request, verdict, answer] = command;
     pubsub::Messages* messages = client.gateway.about.messages;
     if (answer || !messages || !asks_listeners(command)) return true;
-    // A queued message stays charged until it is sent, even if its sender has disconnected.
+    // A queued message counts against the memory budget until sent, even if its sender has left.
     const size_t bytes = is_publish(spec->id) ? request.content_bytes() : 0;
     const auto later = [gateway = client.gateway.anchor.weak(), sender = client.anchor.weak(),
                         bytes](auto said) {

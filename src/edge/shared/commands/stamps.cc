@@ -23,7 +23,7 @@ kv::Reply Stamps::stamp_after(std::string_view given) {
     int64_t after = 0;
     if (!kv::parse_integer(given, after) || after < 0)
         return kv::Reply::error("ERR this is no stamp that ASTERIAS.TIME has returned");
-    // Without this limit, one wrong stamp would push this clock ahead permanently.
+    // Without this limit, one wrong timestamp would push the node's hybrid clock ahead for good.
     if (static_cast<uint64_t>(after) >> kCounterBits > wall() + kStampAheadSecondsMax * 1'000'000)
         return kv::Reply::error(
             "ERR the stamp is over 60 s ahead of this node (stamp-ahead-seconds-max)");

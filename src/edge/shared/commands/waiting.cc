@@ -66,7 +66,7 @@ std::vector<Awaited> awaited_by(const resp::CommandSpec& spec, const kv::Command
 
 class Wait final : public Steps, private Blocked, private Waiter {
 public:
-    // If no `bell` is given, the command waits for changes of its own keys.
+    // The command waits for a notification on the key in `bell`, or else on its own keys.
     Wait(Client& client, const resp::CommandSpec& spec, kv::Command command,
          std::optional<Bell> bell = {})
         : gateway_(client.gateway),

@@ -61,7 +61,7 @@ std::expected<FeedQuestion, std::string_view> parse_feed(const Client& client,
     return question;
 }
 
-// Builds one page of events, on the shard that keeps the feed selection.
+// Builds one page of change feed events, on the shard that holds the selected events.
 class PageReader final : public Readers::Guest {
 public:
     using Done = std::function<void(kv::Reply)>;
@@ -177,7 +177,7 @@ private:
     Client& client_;
     const FeedQuestion question_;
     const ShardId keeper_;
-    std::optional<PageReader> reader_;  // used if this shard is the keeper, else guest_ and self_
+    std::optional<PageReader> reader_;  // set if this shard holds the events
     uint64_t guest_ = 0;
     std::shared_ptr<FeedPage*> self_;  // other shards pass it on, but never dereference it
     bool waits_ = false;

@@ -87,7 +87,7 @@ void Pump::ask_feed(const std::vector<std::string>& options,
     });
 }
 
-// A cursor advances even without events, and must be stored before the history drops it.
+// The change feed's cursor advances even without events. Store it before it expires.
 void Pump::take_page(const kv::Reply& page) {
     if (const auto reason = edge::reason_of_gap(page)) return report_gap(*reason);
     if (page.kind == kv::Reply::Kind::Error) return pause(page.text.view());

@@ -1,4 +1,4 @@
-// The worker that runs a pump for each topic with a source, while this node leads @topics.
+// The worker that copies change feeds into their topics, while this node leads @topics.
 #include "edge/shared/worker.h"
 
 #include "edge/topic/capture/pump.h"
