@@ -9,7 +9,7 @@
 
 namespace asterias::app {
 
-// Each row declares its function where it calls it. app/parser/README.md describes the rows.
+// Declares a row's function and calls it. app/parser/README.md describes the rows of cli.def.
 #define CLI_CALL(function)            \
     [](cli::Command& command) {       \
         void function(cli::Command&); \

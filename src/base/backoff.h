@@ -16,7 +16,7 @@ public:
 
     // Returns the pause before the next try.
     constexpr Duration next() { return next_within(longest_); }
-    // Like next(), but capped at `limit`, for a kind of failure that ends sooner.
+    // Like next(), but the pause is at most `limit`. Meant for failures that pass quickly.
     constexpr Duration next_within(Duration limit) {
         return last_ = last_ == Duration() ? first_ : std::min(2 * last_, limit);
     }

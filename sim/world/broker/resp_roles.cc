@@ -85,7 +85,7 @@ void QueueWorker::settle() {
     ask_for_change(Asked::Ack, std::move(command));
 }
 
-// The worker delays under a short lease, so the lease often ends before the acknowledgement.
+// With a short lease, the worker often skips its turn, so the lease ends before it acknowledges.
 void QueueWorker::step() {
     if (asked_ != Asked::Nothing || !books_.is_declared) return;
     if (configured_ < kBrokerQueues.size())

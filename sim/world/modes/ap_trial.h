@@ -62,7 +62,7 @@ private:
     void judge_quorum(uint32_t machine, Duration begun, const execute::Outcome& outcome, Fate fate);
     size_t begin_story();
     void continue_stories();
-    // Runs `steps` steps of the story, each right after the reply to the previous step.
+    // Runs `steps` commands of a story (a script for one key), each right after the previous reply.
     void continue_story(size_t number, uint32_t machine, size_t steps);
     static kv::Command command_of(size_t story, const KeyStory::Step& step);
     static std::string answer_in(const kv::Reply& reply);
@@ -84,7 +84,7 @@ private:
     int64_t bounded_sum_ = 0;  // the sum of the acknowledged increments
     uint64_t own_writes_ = 0;
     std::vector<ToldKey> stories_;
-    std::vector<size_t> told_;  // the stories that are still running
+    std::vector<size_t> told_;  // indexes of the key scripts that are still running
     std::vector<uint32_t> were_running_;
     Duration wall_offset_{}, next_break_{};
     bool are_clocks_right_ = true;

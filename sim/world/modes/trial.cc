@@ -146,7 +146,7 @@ std::optional<std::vector<kv::Reply>> Trial::read_all(const std::vector<kv::Comm
         for (size_t i = 0; i < reads.size(); ++i)
             if (!replies->contains(i))
                 ask(any_running(), reads[i], {}, [replies, i](const auto& outcome, Fate fate) {
-                    // A node unaware that a partition has ended may ask only fallback replicas.
+                    // A node unaware that a network split has ended may ask only fallback replicas.
                     const execute::Evidence& evidence = outcome.evidence;
                     const bool is_sloppy = evidence.mode == dial::Mode::Ap && !evidence.is_strict;
                     if (fate == Fate::Done && !is_sloppy) replies->emplace(i, outcome.reply);

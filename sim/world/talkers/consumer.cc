@@ -62,7 +62,7 @@ void Consumer::take_event(const resp::Value& event) {
     values.insert(value);
 }
 
-// A named request that is repeated may have taken effect at its first attempt.
+// A request with a client-chosen ID that is resent may have taken effect at its first attempt.
 std::string Consumer::missing() const {
     if (cursor_.empty()) return "a consumer of the feed has no cursor";
     for (const Op& op : merge_requests(seen_.recorder.history())) {

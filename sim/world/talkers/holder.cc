@@ -102,7 +102,7 @@ void LockHolder::take_token(const std::string& token) {
 void LockHolder::take_error(Asked asked, std::string_view error) {
     if (errors::is(error, errors::Fenced)) {
         ++(error == kv::kEarlierEra ? all_.fenced_by_era : all_.fenced);
-        // The holder keeps writing for a while, because other lists may be in new groups.
+        // The client keeps writing, because groups that have not seen a newer token may accept it.
         writes_left_ = std::min<uint64_t>(writes_left_, 40);
     } else if (errors::is(error, errors::NoLease) && asked != Asked::Release) {
         const bool is_recovered = recovered_before_grant_ < recoveries_in(*all_.catalogue());

@@ -83,7 +83,7 @@ struct Operation {
     std::string footer{};
     bool changes = false;
     bool http_only = false;         // true for an internal step of another CLI operation
-    bool tells_users_more = false;  // users see more, so the CLI tries admin_path() first
+    bool tells_users_more = false;  // logged-in users see more, so the CLI tries admin_path() first
     std::vector<Parameter> parameters{};
     // Both arguments outlive the task.
     AdminReply (*handler)(const AdminTarget&, const Arguments&) = nullptr;
@@ -98,7 +98,7 @@ struct Operation {
 enum class Rights : uint8_t {
     Operator,  // a user with asterias.view, or with asterias.operate for changes
     Users,     // a user who may run ACL LIST, or ACL SETUSER for changes
-    HttpOpen,  // as the setting http-open says; only for routes that were released without users
+    HttpOpen,  // follows the setting http-open; only for routes released before logins existed
 };
 
 struct AdminCommand {

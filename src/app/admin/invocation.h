@@ -28,7 +28,6 @@ Parameter no_wait_parameter(std::string help = "Do not wait until the change is 
 Parameter timeout_parameter(std::string fallback = "600",
                             std::string help = "Seconds to wait; the change continues after that");
 
-// Returns the exit code.
 int run_admin(const AdminOptions& options);
 
 class Invocation {

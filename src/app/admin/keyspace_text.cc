@@ -108,7 +108,7 @@ std::string content_text(const admin::KeyspaceList::Keyspace& k) {
     return (bytes ? fmt::format("  It holds about {}.\n", rough_size(bytes)) : "") + serves;
 }
 
-// Formats the keyspace's settings as the options that would set them.
+// Formats the keyspace's settings as the command-line options that would set them.
 std::string terms_text(const admin::KeyspaceList::Keyspace& k) {
     std::string text;
     if (k.consistency != "default") text += " --consistency " + k.consistency;

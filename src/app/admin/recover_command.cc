@@ -19,7 +19,6 @@ using admin::Recovery;
 
 constexpr Duration kRecoveryLook = milliseconds(200);
 
-// Splits the text at commas and spaces.
 std::set<std::string> listed_words(const std::string& text) {
     std::set<std::string> words;
     for (size_t from = 0; from < text.size();) {

@@ -83,7 +83,7 @@ AdminCommand status_command() {
         .operations = {{.handler = answer_status, .print = print_status}}};
 }
 
-// Clients use this list to fail over when this node is down.
+// Clients use the list of nodes to fail over when their current node is down.
 AdminCommand nodes_command() {
     return {.name = "nodes",
             .help = "List the HTTP ports of this node, and of the nodes that are connected to it",

@@ -235,7 +235,7 @@ Result<void> update_profile(const std::string& user, const std::string& password
     return write_profile(path, profile);
 }
 
-// Patterns do not apply to a role's commands, because a forgotten ~* would then open all keys.
+// Key patterns do not restrict a role's commands, or a forgotten ~* would open all keys to them.
 void warn_of_idle_patterns(const Arguments& arguments) {
     const auto rules = users::join_selectors(users::split_rules(arguments.text("rules")));
     if (!arguments.has("role") || !rules) return;

@@ -65,7 +65,7 @@ public:
     int run() {
         if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
         Arguments query{{{"id", call_.arguments.text("id")}}};
-        // A node forgets its verification when it restarts, for example to rebuild its directory.
+        // Starts again if the node has restarted, because a restart loses the running verification.
         for (int starts = 0; starts < kVerifyStartsMax; ++starts) {
             if (!call_.arguments.has("id")) {
                 const auto id = start();

@@ -115,7 +115,7 @@ void declare_map(cli::Command& command) {
     command.run = [&] { return run_map(options); };
 }
 
-// The other operations of `user` are rows of app/admin.
+// The other subcommands of `asterias user` are defined in app/admin.
 void declare_user(cli::Command& command) {
     auto& user = command.state<UserOptions>();
     auto& hash = command.add(

@@ -11,7 +11,7 @@
 namespace asterias::app {
 namespace {
 
-// Rewrites a count or a size as a whole number. Returns an error text, or an empty one.
+// Rewrites a count or a size as a whole number. Returns an error message, or "" on success.
 std::string check_port_number(grammar::Kind kind, std::string& text) {
     using enum grammar::Kind;
     if (const auto time = cli::seconds_of(text); kind == Time && time >= 0 && time <= 1e9)

@@ -21,12 +21,12 @@ using PortValues = std::map<std::string, std::vector<std::string>>;
 // Adds the arguments of `command` that have a flag. `values` outlives `op`.
 void add_arguments(cli::Command& op, const grammar::Command& command, PortValues& values);
 void add_argument(cli::Command& op, const grammar::Argument& argument, PortValues& values);
-// A fixed argument without a value is an empty word. Errors: InvalidArgument.
+// Builds the request. A positional argument without a value becomes "". Errors: InvalidArgument.
 Result<RespClient::Command> words_of(const grammar::Command& command, const PortValues& values);
-// Lets an option with an empty value count as not given.
+// Removes the options whose value is empty, so that they count as not given.
 PortValues without_empty(PortValues values);
 
-// What an operation says to people.
+// The texts that the command line shows for one operation.
 struct PortOperation {
     resp::CommandId command;
     const char* help;
@@ -52,7 +52,7 @@ struct PortOptions {
     bool json = false;
 };
 
-// The spans are constant data.
+// The spans must refer to static data.
 struct PortFeature {
     grammar::Table table;
     std::span<const PortOperation> operations;

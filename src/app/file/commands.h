@@ -17,14 +17,13 @@ struct FileOptions {
     bool recursive = false, if_absent = false, replaces = false, uploads = false, off = false;
     bool quiet = false, json = false;
 };
-// kCheckFailed: a file or bucket is missing, or a target exists.
+// Returns kCheckFailed if a file or bucket is missing, or if the target already exists.
 int run_file(const FileOptions& options);
 
-// A path of the cluster, without the prefix files: or s3:// that it may have.
+// Returns the path of a stored file without its optional prefix files: or s3://.
 std::string stored_path(std::string_view text);
-// The path with a slash at its end.
+// Returns the path with a trailing slash.
 std::string as_folder(const std::string& path);
-// These two are in transfer.cc.
 Result<> put_files(FileClient& client, const FileOptions& options);
 Result<> get_files(FileClient& client, const FileOptions& options);
 

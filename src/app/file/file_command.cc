@@ -69,7 +69,7 @@ Result<> list_files(FileClient& client, const FileOptions& options) {
         return fail(Errc::InvalidArgument, "--recursive and --uploads need a bucket");
     if (prefix.empty()) return list_buckets(client, options);
     if (options.uploads) return list_uploads(client, options, prefix);
-    bool is_found = prefix.find('/') >= prefix.size() - 1;  // an empty bucket is no failure
+    bool is_found = prefix.find('/') >= prefix.size() - 1;  // listing an empty bucket succeeds
     TRY(client.list(prefix, options.recursive, [&](const FileInfo& file) -> Result<> {
         is_found = true;
         json::Object object = bytes_field("path", file.path).add("folder", file.is_folder);

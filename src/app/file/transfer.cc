@@ -62,7 +62,7 @@ private:
     std::string last_;
 };
 
-// A folder gives its content to the target, and a file goes into a target that is a folder.
+// Lists the files to upload, each with its destination. A source folder contributes its content.
 Result<std::vector<Copied>> files_to_put(const FileOptions& options) {
     const std::string target = stored_path(options.paths.back());
     const bool is_into = options.paths.size() > 2 || target.ends_with('/') || !target.contains('/');
@@ -90,7 +90,7 @@ Result<std::vector<Copied>> files_to_put(const FileOptions& options) {
     return all;
 }
 
-// A stored key is any text, and must not lead out of the folder or to the place of another key.
+// Refuses a file name that would escape the local folder or collide with another file's path.
 Result<> check_relative(const std::string& relative, const std::string& path) {
     const std::string_view parts = relative.empty() ? "/" : std::string_view(relative);
     for (const auto part : std::views::split(parts, '/'))
@@ -102,7 +102,7 @@ Result<> check_relative(const std::string& relative, const std::string& path) {
     return {};
 }
 
-// The name of the partial file says which version it belongs to, so a later run can go on with it.
+// Downloads into a partial file named after the version, so that a later run can resume it.
 Result<> get_one(FileClient& client, const FileInfo& file, const fs::path& local, Tally& tally) {
     const FileProgress progress = tally.progress_of(file.path, file.size);
     std::error_code error;

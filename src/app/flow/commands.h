@@ -15,16 +15,16 @@ struct FlowOptions {
     AccessOptions access;
     std::string file;  // `-` is standard input
     PortValues values;
-    std::string name, id;  // of the run; run_flow() sets them
-    double timeout_s = 0;  // of a wait, or 0 for none
+    std::string name, id;  // identify the workflow run; run_flow() sets them
+    double timeout_s = 0;  // how long to wait for the run, or 0 for no limit
     uint64_t limit = 50;
     bool json = false;
 };
-// kCheckFailed: there is no such run, its state does not allow the change, or a run that was waited
-// for is compensated or stuck.
+// Returns kCheckFailed if the run does not exist, if its state does not allow the change, or if an
+// awaited run ends up compensated (rolled back) or stuck.
 int run_flow(const FlowOptions& options);
 
-// The command that an operation sends. Requires: the operation is not `check`.
+// Returns the server command that the operation sends. Requires: the operation is not `check`.
 const grammar::Command& flow_command_of(const std::string& op);
 
 // These format the documents that FLOW.SHOW and FLOW.LIST return.

@@ -19,7 +19,7 @@ namespace {
 
 using FlowClock = std::chrono::steady_clock;
 
-// A wait is cut into slices, so that a node that hangs is noticed.
+// A long wait is split into requests of this length, so that a hung node is noticed.
 constexpr Duration kWaitSlice = seconds(3);
 
 struct FlowFile {
@@ -48,7 +48,7 @@ Result<RespClient::Command> flow_words_of(FlowOptions& options) {
         const FlowFile file = TRY(read_flow_file(options.file));
         values["name"] = {file.name};
         values["definition"] = {file.definition};
-        // With an ID, the start can be sent again.
+        // The run always gets an ID, so that resending the request cannot start a second run.
         values["id"] = values.try_emplace("--id", 1, runtime::random_hex(8)).first->second;
     }
     for (const grammar::Argument& option : command.options)

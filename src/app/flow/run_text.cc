@@ -33,7 +33,7 @@ std::string history_text(const json::Value& run) {
 
 }  // namespace
 
-// The store has replaced the control characters of errors, and names have none.
+// Needs no escaping: the store has escaped control characters in errors, and names have none.
 std::string flow_run_text(const json::Value& run, bool with_history) {
     const std::string which = run.string("name") + " " + run.string("id");
     const std::string error = run.string("error");

@@ -14,7 +14,7 @@ AdminReply answer_locks(const AdminTarget& target, const Arguments& arguments) {
         co_return fail(Errc::NotFound, "this user has no right to read a lock of this name");
     if (arguments.has("name"))
         co_return json_or_error(co_await node::describe_lock(access, arguments.text("name")));
-    // The client continues after the last name, so a page with `more` must not be empty.
+    // The client resumes after the page's last name, so a page that has `more` set needs a name.
     for (std::string after = arguments.text("after");;) {
         auto page = co_await node::list_locks(access, arguments.text("prefix"), after);
         if (!page || page->locks.empty()) co_return json_or_error(page);

@@ -34,7 +34,7 @@ struct LockRunOptions {
 };
 
 constexpr Duration kHoldStep = milliseconds(20), kHoldRetry = milliseconds(100);
-constexpr Duration kAskWait = seconds(1);  // per request; the queue position is kept
+constexpr Duration kAskWait = seconds(1);  // per request; the place in line is kept
 // The time between SIGTERM and SIGKILL for processes that the program leaves behind.
 constexpr Duration kLeftoverTime = seconds(10);
 constexpr Duration kReleasePatience = seconds(5);

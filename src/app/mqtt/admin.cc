@@ -33,7 +33,7 @@ template <mqtt::Survey::Kind Kind>
 AdminReply answer_mqtt(const AdminTarget& target, const Arguments& arguments) {
     const bool is_one = Kind == mqtt::Survey::Kind::OneSession;
     mqtt::Survey asked{Kind, arguments.text(is_one ? "client" : "prefix"), arguments.text("after")};
-    // The client continues after the last name, so a page with `more` must not be empty.
+    // The client resumes after the page's last name, so a page that has `more` set needs a name.
     while (true) {
         auto survey = co_await node::survey_mqtt(target.access, asked);
         if (!survey) co_return json_or_error(survey);

@@ -18,10 +18,10 @@
 namespace asterias::app {
 namespace {
 
-constexpr Duration kBeyondCall = seconds(5);  // so that the node's own answer arrives
+constexpr Duration kBeyondCall = seconds(5);  // extra time for the node's reply to arrive
 constexpr Duration kResultSlice = seconds(10);
 
-// What a URL cannot hold is escaped, and escapes that it has already stay.
+// Builds the URL path. Escapes the characters that a URL forbids, and keeps existing %XX escapes.
 std::string call_target_of(const CallOptions& options) {
     std::string target = "/v1/call/" + percent_encoded(options.name);
     if (!options.path.starts_with('/')) target += '/';
@@ -133,7 +133,7 @@ int print_queued(const HttpAnswer& answer, const CallOptions& options, const Cal
     return kDone;
 }
 
-// The wait is cut into slices, since a node limits the time of a request.
+// Waits with several short requests, because a node limits the duration of one request.
 int fetch_result(const CallOptions& options, const Caller& caller) {
     const auto door = door_of(options.access.nodes, caller);
     if (!door) return door.error();

@@ -97,7 +97,7 @@ void add_service_run(cli::Command& service) {
     op.run = [&] { return run_as_service(run); };
 }
 
-// An operation on rules of one kind. Its options are bound to the RuleOptions of its parent.
+// Adds a subcommand for routing rules. Its options are stored in the RuleOptions of `parent`.
 cli::Command& add_rule_operation(cli::Command& parent, const char* name, const char* what,
                                  const char* footer, const char* kind = nullptr) {
     auto& rule = parent.state<RuleOptions>();
@@ -112,7 +112,7 @@ cli::Command& add_rule_operation(cli::Command& parent, const char* name, const c
     return op;
 }
 
-// An option for a member of a rule. Without a unit, a time is in seconds, as in all commands.
+// Adds an option that sets one field of a rule. A time without a unit is in seconds.
 void add_member_option(cli::Command& op, const char* option, const std::string& member,
                        const char* help, const std::string& type = "TEXT") {
     auto& rule = op.parent->state<RuleOptions>();
@@ -139,7 +139,7 @@ void add_set_option(cli::Command& op, RuleOptions& rule) {
         .type("MEMBER=VALUE");
 }
 
-// For an operation that changes a stored rule. Requires: its other options are declared.
+// Adds the options for changing a stored rule. Requires: the other options of `op` are declared.
 void add_change_options(cli::Command& op, RuleOptions& rule, const char* removal) {
     add_set_option(op, rule);
     op.option("--unset", rule.unset, "Reset a field to its default (repeatable)").type("MEMBER");

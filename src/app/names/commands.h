@@ -14,18 +14,18 @@ struct ServiceOptions {
     AccessOptions access;
     PortValues values;
     std::string id, address;  // the address is HOST:PORT
-    double seconds = 0;       // watch; 0: no end
-    uint64_t count = 0;       // watch: changes; 0: no end
+    double seconds = 0;       // how long `watch` runs, or 0 for no limit
+    uint64_t count = 0;       // `watch` ends after this many changes, or never if 0
     bool json = false;
 };
-// kCheckFailed: find has found nothing, or there was nothing to remove.
+// Returns kCheckFailed if `find` finds nothing, or if there is nothing to remove.
 int run_service(const ServiceOptions& options);
-// The command that an operation sends.
+// Returns the server command that the operation sends.
 const grammar::Command& service_command_of(const std::string& op);
-// The words of SERVICE.REGISTER. Errors: InvalidArgument.
+// Builds the SERVICE.REGISTER request. Errors: InvalidArgument.
 Result<RespClient::Command> registration_of(const ServiceOptions& options);
 
-// Each member is a path with dots and a JSON value.
+// Fields of a rule, each as a dotted path and a JSON value.
 using RuleMembers = std::vector<std::pair<std::string, std::string>>;
 
 struct RuleOptions {
@@ -34,24 +34,24 @@ struct RuleOptions {
     std::string command;
     AccessOptions access;
     std::string kind = "route", name;
-    RuleMembers members;                  // from the flags of the usual members
+    RuleMembers members;                  // the fields set by their own options
     std::vector<std::string> set, unset;  // MEMBER=VALUE, and MEMBER
-    std::string state;                    // of a breaker
+    std::string state;                    // the state to set on a circuit breaker
     std::string file;                     // `-` is standard input
-    bool removes = false;                 // policy, drain, deliver
+    bool removes = false;                 // used by policy, drain and deliver
     bool prune = false, dry_run = false;
     bool json = false;
 };
-// kCheckFailed: there is no such rule.
+// Returns kCheckFailed if the rule does not exist.
 int run_rules(const RuleOptions& options);
-// kCheckFailed: a node did not answer.
+// Returns kCheckFailed if a node did not answer.
 int run_service_stats(const RuleOptions& options);
 
 struct CallOptions {
     AccessOptions access;
     std::string name, path, method;
     std::vector<std::string> headers;  // NAME: VALUE
-    std::optional<std::string> body;   // this, or the file
+    std::optional<std::string> body;   // the request body, unless `file` supplies it
     std::string file;                  // `-` is standard input
     std::string idempotency_key;
     std::string result;  // the ID of a queued call, whose response is fetched
@@ -60,7 +60,7 @@ struct CallOptions {
     bool include = false;
     bool json = false;
 };
-// kCheckFailed: the status is not 2xx. kUnreachable: it was not sent. kFailed: it may have run.
+// Returns kCheckFailed (status not 2xx), kUnreachable (not sent) or kFailed (may have run).
 int run_call(const CallOptions& options);
 
 struct ServiceRunOptions {

@@ -24,7 +24,7 @@ struct ProgramPipe {
     runtime::Fd from, into;
 };
 
-// The process stays a zombie, so that the number of its group cannot be used again yet.
+// Leaves the child a zombie, so that its process group ID cannot be reused yet.
 bool has_exited(pid_t child) {
     siginfo_t info{};
     return ::waitid(P_PID, static_cast<id_t>(child), &info, WEXITED | WNOHANG | WNOWAIT) != 0 ||
@@ -60,7 +60,7 @@ ProgramRun run_once(const Launch& launch, std::string_view input, Duration deadl
         sigset_t none;
         ::sigemptyset(&none);
         ::sigprocmask(SIG_SETMASK, &none, nullptr);
-        // It is in the background of the terminal, and may still write its errors there.
+        // Lets the child write errors to the terminal although it is a background process.
         ::signal(SIGTTOU, SIG_IGN);
         ::dup2(in.from.get(), STDIN_FILENO);
         ::dup2(out.into.get(), STDOUT_FILENO);
@@ -72,7 +72,7 @@ ProgramRun run_once(const Launch& launch, std::string_view input, Duration deadl
     ::fcntl(out.from.get(), F_SETFL, O_NONBLOCK);
     using enum ProgramRun::End;
     ProgramRun run;
-    // The exit mostly follows right behind the end of the output, so the looks begin short then.
+    // A child usually exits right after closing its output, so polling starts at short intervals.
     for (int look_ms = 1; run.end == NotStarted;) {
         pollfd ends[] = {{in.into.get(), POLLOUT, 0}, {out.from.get(), POLLIN, 0}};
         look_ms = ::poll(ends, 2, look_ms) > 0 ? 1 : std::min(2 * look_ms, kProgramLookMsMax);
@@ -85,7 +85,7 @@ ProgramRun run_once(const Launch& launch, std::string_view input, Duration deadl
         if (run.output.size() > kProgramBodyBytesMax) run.end = TooMuch;
     }
     ::kill(-child, SIGKILL);
-    ::kill(child, SIGKILL);  // it may have left its group
+    ::kill(child, SIGKILL);  // the child may have left its process group
     int status = 0;
     ::waitpid(child, &status, 0);
     run.exit_code = WIFEXITED(status) ? WEXITSTATUS(status) : kBySignal + WTERMSIG(status);

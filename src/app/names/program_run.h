@@ -22,7 +22,7 @@ struct ProgramRun {
     std::string output{};
 };
 
-// `deadline` is an uptime(). The run also ends as too late once `aborts` is set.
+// `deadline` is a value of uptime(). Setting `aborts` ends the run as if it had timed out.
 ProgramRun run_once(const Launch& launch, std::string_view input, Duration deadline,
                     const std::atomic<bool>& aborts);
 

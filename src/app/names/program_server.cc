@@ -14,8 +14,8 @@
 namespace asterias::app {
 namespace {
 
-constexpr Duration kVisitPatience = seconds(10);  // for the head, and for the response to leave
-constexpr Duration kVisitLinger = seconds(1);     // for a refused request to end
+constexpr Duration kVisitPatience = seconds(10);  // to read headers, or to send a response
+constexpr Duration kVisitLinger = seconds(1);     // to drain a refused request
 constexpr Duration kVisitLook = milliseconds(50);
 constexpr std::string_view kBodyTooLong = "a body has at most 16 MiB (service-run-bytes-max)";
 constexpr int kBadInput = 65;  // EX_DATAERR of sysexits.h
@@ -92,7 +92,7 @@ private:
         return response_to(run_once(launch, (*body)->view(), deadline_, server_.aborts_));
     }
 
-    // Calls `next` until it has a result. That is empty if the input ends or the time is over.
+    // Calls `next` until it has a result. Returns an empty result at end of input or on a timeout.
     template <typename Next>
     auto read(Next next) -> decltype(next()) {
         while (true) {
@@ -147,7 +147,7 @@ private:
 
     ProgramServer& server_;
     const runtime::Fd socket_;
-    Duration deadline_;  // an uptime()
+    Duration deadline_;  // a value of uptime()
     http::ServerConnection http_;
     std::string input_;
     size_t at_ = 0;
@@ -172,7 +172,7 @@ void ProgramServer::accept_for(Duration time) {
     while (visits_.size() < kVisitsMax) {
         runtime::Fd socket(::accept4(waiting.fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
         if (!socket.valid()) {
-            if (errno != EAGAIN) std::this_thread::sleep_for(time);  // no descriptor is left
+            if (errno != EAGAIN) std::this_thread::sleep_for(time);  // out of file descriptors
             return;
         }
         Visit& visit = visits_.emplace_back();

@@ -20,13 +20,13 @@ public:
     explicit ProgramServer(const ServiceRunOptions& options)
         : options_(options), places_(options.concurrency) {}
 
-    // Returns the address with its port. Errors: InvalidArgument, Unavailable.
+    // Returns the bound address, including the port. Errors: InvalidArgument, Unavailable.
     Result<port::Address> listen(const port::Address& address);
-    // Takes the connections that wait, or that come within this time.
+    // Accepts the pending connections, and those that arrive within `time`.
     void accept_for(Duration time);
-    // Refuses further connections. The requests that it has taken go on.
+    // Refuses new connections. Requests that were already accepted continue.
     void close() { listener_.reset(); }
-    // Kills their programs.
+    // Kills the programs that are serving requests.
     void abort() { aborts_ = true; }
     size_t requests();
 
@@ -39,9 +39,9 @@ private:
 
     const ServiceRunOptions& options_;
     runtime::Fd listener_;
-    std::counting_semaphore<> places_;  // for programs
+    std::counting_semaphore<> places_;  // limits how many programs run at once
     std::atomic<bool> aborts_{false};
-    std::list<Visit> visits_;  // last: the threads use the other members
+    std::list<Visit> visits_;  // declared last, because its threads use the other members
 };
 
 }  // namespace asterias::app

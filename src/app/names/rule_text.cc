@@ -15,13 +15,13 @@ namespace {
 constexpr size_t kMistakesShown = 20;
 constexpr auto kTable = json::Value::Kind::Object;
 
-// As the reader of a rule does, this ignores the letter case and takes _ for -.
+// Compares field names like the rule parser does, ignoring case and treating _ as -.
 bool is_same_member(std::string_view a, std::string_view b) {
     const auto fold = [](unsigned char c) { return c == '_' ? '-' : std::tolower(c); };
     return std::ranges::equal(a, b, {}, fold, fold);
 }
 
-// Sets the member at a path with dots. A null value removes it. Returns whether it was there.
+// Sets the field at a dotted path, or removes it if the value is null. Returns true if it existed.
 bool set_member(json::Value& table, std::string_view path, json::Value value) {
     if (table.kind != kTable) table = {kTable, {}, {}};
     const std::string_view name = path.substr(0, path.find('.'));
@@ -44,7 +44,7 @@ bool set_member(json::Value& table, std::string_view path, json::Value value) {
     return was_there;
 }
 
-// A value of TOML, the content of @FILE, or else the text itself.
+// Parses the text as a TOML value, reads the file for @FILE, or else returns the text as a string.
 Result<json::Value> member_value_of(std::string_view text) {
     std::string plain(text);
     if (text.starts_with('@')) {

@@ -9,11 +9,11 @@
 
 namespace asterias::app {
 
-// The documents by kind and name.
+// A RuleSet holds the document of each rule under the rule's kind and name.
 using RuleKey = std::pair<route::Kind, std::string>;
 using RuleSet = std::map<RuleKey, json::Value>;
 
-// The other kinds are what an operator holds by hand for a while.
+// The kinds of rules in a rules file. The other kinds are an operator's temporary overrides.
 inline constexpr route::Kind kKindsOfFiles[] = {route::Kind::Route, route::Kind::Service,
                                                 route::Kind::Delivery};
 
@@ -23,12 +23,12 @@ inline std::string_view word_of(route::Kind kind) {
 
 // Checks every rule. The error has a line "FILE:LINE: what" for each rule with a mistake.
 Result<RuleSet> read_rules_file(std::string_view text, const std::string& file_name);
-// The file that read_rules_file() reads as these rules.
+// Formats the rules as a TOML file that read_rules_file() can read back.
 std::string rules_as_toml(const RuleSet& rules);
-// {"route": {"NAME": {...}}, ...}, which has the shape of the file.
+// Formats the rules as {"route": {"NAME": {...}}, ...}, the same structure as the TOML file.
 std::string rules_as_json(const RuleSet& rules);
 
-// `document` with the members that the options set, and without those that they unset.
+// Returns `document` after setting and unsetting the fields that the options name.
 Result<json::Value> with_options(json::Value document, const RuleOptions& options);
 
 }  // namespace asterias::app

@@ -20,7 +20,7 @@ using route::Kind;
 constexpr size_t kAppliedMax = edge::kTransactionCommandsMax;
 constexpr size_t kOtherMembersColumns = 60;
 
-// The members that `list` gives a column of their own.
+// Returns the fields of a rule that `list` prints as separate columns.
 std::vector<std::string> columns_of(Kind kind) {
     if (kind == Kind::Route) return {"host", "path", "port", "service"};
     if (kind == Kind::Delivery) return {"queue", "feed", "service"};
@@ -60,7 +60,7 @@ RespClient::Command delete_words(const RuleKey& key) {
     return {"PROXY.DELETE", std::string(word_of(key.first)), key.second};
 }
 
-// Each method returns the exit code, or has it as its error. The reason is printed then.
+// Each method returns an exit code, as its value or its error, after printing any failure.
 class RuleCommand {
 public:
     RuleCommand(const RuleOptions& options, const Caller& caller, RespClient client)
@@ -115,7 +115,7 @@ private:
         return rules;
     }
 
-    // The page begins behind the greatest text that is less than the name.
+    // Fetches one rule by listing from a name that sorts just before the rule's name.
     Or<std::optional<json::Value>> find() {
         std::string before = key_.second;
         --before.back();
@@ -288,7 +288,7 @@ int run_rules(const RuleOptions& options) {
     const Caller caller{options.command.c_str(), "--node", options.json};
     const auto file = rules_in_file(options.file);
     if (!file) return caller.fail(kUsage, file.error().context);
-    // A command before a pipe that has failed leaves an empty input.
+    // Empty input may come from a failed command in a pipe, and --prune would delete all rules.
     if (options.prune && options.file == "-" && file->empty())
         return caller.fail(
             kUsage, "standard input has no rule. To remove all rules, name /dev/null as the file");

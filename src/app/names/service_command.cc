@@ -23,7 +23,7 @@ using Words = RespClient::Command;
 constexpr size_t kIdBytesMost = 63;
 constexpr std::chrono::milliseconds kServiceRetry{100};
 
-// All arrays in an instance or a service are maps.
+// Converts an instance or a service to JSON. Every nested array in such a reply is a map.
 json::Object object_in(const resp::Value& map) {
     return object_of_map(map, [](json::Object& object, auto name, const resp::Value& value) {
         if (value.kind == resp::ValueKind::Bulk)
@@ -51,7 +51,7 @@ std::vector<std::string> service_row(const resp::Value& one) {
     return {text_in(one, "name"), text_in(one, "instances"), text_in(one, "healthy"), ""};
 }
 
-// An address of IPv6 can be written in many ways.
+// Returns the canonical form of the host, because an IPv6 address has many spellings.
 std::string usual_form(const std::string& host) {
     in6_addr address{};
     char text[INET6_ADDRSTRLEN];
@@ -161,7 +161,7 @@ private:
         return std::move(answers->front());
     }
 
-    // It goes on through the loss of nodes, once it has had an answer.
+    // Prints changes as they happen. After the first reply, the watch survives node failures.
     int watch() {
         using std::chrono::steady_clock;
         const auto began = steady_clock::now();
@@ -197,7 +197,7 @@ private:
 
     bool has_enough() const { return options_.count && changes_ >= options_.count; }
 
-    // After a reset, only the differences from what was printed are news.
+    // After a reset the node resends all instances, and only those that differ are printed.
     void take(const resp::Value& page) {
         if (part_of(page, "reset").integer)
             for (const auto& [id, one] : seen_)
@@ -233,7 +233,7 @@ private:
     const Caller& caller_;
     RedisDoors doors_;
     ReadLink link_{doors_};
-    std::map<std::string, std::string> seen_;  // by ID, as JSON
+    std::map<std::string, std::string> seen_;  // the JSON of each instance, by its ID
     std::set<std::string> unconfirmed_;
     bool is_first_ = true;
     uint64_t changes_ = 0;

@@ -45,7 +45,7 @@ Result<port::Address> listening_address_of(std::string text) {
     auto address = port::Address::parse(text);
     if (address) return address;
     address = port::Address::parse(text + ":1");
-    // An address of IPv6 has at least two colons, and a name has none.
+    // An IPv6 address has at least two colons, and a host name has none.
     if (!address || std::ranges::count(text, ':') == 1)
         return fail(Errc::InvalidArgument,
                     "--listen takes HOST, PORT or HOST:PORT, not '" + shown(text) + "'");
@@ -125,10 +125,10 @@ private:
     const Duration ttl_;
     bool is_troubled_ = false;
     std::atomic<bool> has_ended_{false};
-    std::jthread keeper_;  // last: it uses the other members
+    std::jthread keeper_;  // declared last, because this thread uses the other members
 };
 
-// Blocks the signals that end the command. One that was ignored stays so, as under nohup.
+// Blocks the signals that end the command. An ignored signal stays ignored, as under nohup.
 sigset_t block_ending_signals() {
     sigset_t signals;
     ::sigemptyset(&signals);
@@ -158,7 +158,7 @@ int serve_until_signal(ProgramServer& server, Registration& registration, const 
     return second ? kBySignal + second : kDone;
 }
 
-// The words of the registration. Errors: InvalidArgument, Unavailable.
+// Starts listening, and returns the SERVICE.REGISTER request. Errors: InvalidArgument, Unavailable.
 Result<RespClient::Command> open_server(ProgramServer& server, const ServiceRunOptions& options) {
     if (!can_be_run(options.command[0]))
         return fail(Errc::InvalidArgument,
@@ -193,7 +193,7 @@ int run_as_service(const ServiceRunOptions& options) {
     auto client = doors->enter();
     if (!client) return client.error();
     ::signal(SIGPIPE, SIG_IGN);  // a program need not read its input
-    ::signal(SIGCHLD, SIG_DFL);  // or its exit code would be lost
+    ::signal(SIGCHLD, SIG_DFL);  // ignoring SIGCHLD would discard the child's exit code
     const sigset_t signals = block_ending_signals();
     const auto answer = client->call(*words);
     if (!answer) return caller.fail(kFailed, answer.error().context);

@@ -26,7 +26,7 @@ Result<json::Value> stats_at(const port::Address& address, const Access& access,
     return json::parse(answer.text);
 }
 
-// The Redis ports by node. `entered` is the one that is known to be reachable from here.
+// Returns the Redis address of each node. `entered` is an address known to be reachable.
 std::map<uint64_t, port::Address> redis_ports_around(const port::Address& entered,
                                                      const Caller& caller) {
     const auto http = http_port_at(entered);

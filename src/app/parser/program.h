@@ -7,7 +7,7 @@
 
 namespace asterias::app {
 
-// A row of a cli.def. README.md describes the rows.
+// Describes one command, as listed in a cli.def file. README.md describes the fields.
 struct CommandRow {
     const char* name;  // an underscore stands for a hyphen
     void (*declare)(cli::Command&) = nullptr;
@@ -19,7 +19,7 @@ struct CommandRow {
 // Parses the arguments, runs the command that they name, and returns its exit code.
 int run_program(std::span<const CommandRow> rows, const cli::Words& arguments);
 
-// Adds the rows of app/admin. A row with the name of an existing command adds its operations to it.
+// Adds the commands of app/admin. If a command already exists, adds the operations to it.
 void declare_admin_commands(cli::Command& program);
 
 }  // namespace asterias::app

@@ -20,7 +20,7 @@ using TextRows = std::vector<std::vector<std::string>>;
 constexpr Duration kBeyondWait = seconds(10);
 constexpr size_t kBodyColumns = 60;
 
-// "250 ms", "90 s", "15 min": rounded down, with at least two of the unit.
+// Formats a time as "250 ms", "90 s" or "15 min", in the largest unit that fits at least twice.
 std::string span_text(int64_t ms) {
     for (const auto& [unit, name] :
          {std::pair{86'400'000, " days"}, {3'600'000, " h"}, {60'000, " min"}, {1000, " s"}})
@@ -218,7 +218,7 @@ private:
         return acked ? kDone : acked.error();
     }
 
-    // It sends as many as waited at first, so it ends even if they keep coming back.
+    // Moves only as many messages as were ready at first, so it ends even if they fail again.
     int retry() {
         const Replied info = ask({"queue.info", name()}, Effect::Reads);
         if (!info) return info.error();

@@ -5,7 +5,7 @@
 
 namespace asterias::app {
 
-// kCheckFailed: no message came, or the queue, the exchange or the lease does not exist.
+// Returns kCheckFailed if no message arrived, or if the queue, exchange or lease does not exist.
 int run_queue(const PortOptions& options);
 
 }  // namespace asterias::app

@@ -192,7 +192,7 @@ void Gateways::visit(ShardId from, std::vector<ShardId> route,
         });
 }
 
-// Runs on shard 0. Samples limit usage in advance, so that a blocked shard cannot delay /metrics.
+// Runs on shard 0. Samples limit usage in advance, so that a busy shard cannot delay /metrics.
 void Gateways::sample_uses() {
     for (size_t i = 0; i < opened_.size(); ++i)
         home().submit(ShardId(i), [this, i] {

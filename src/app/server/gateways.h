@@ -26,7 +26,7 @@ public:
         const config::Settings& settings;  // the settings at startup
         const config::Loaded& running;     // the current settings; read only on shard 0
         ConnectionLimits limits;
-        std::shared_ptr<runtime::Tls> tls;  // for the doors; its certificate may be set later
+        std::shared_ptr<runtime::Tls> tls;  // for client ports; the certificate may be set later
         edge::Guard& guard;
         Parameters& parameters;
         Registry& registry;
@@ -36,7 +36,7 @@ public:
 
     explicit Gateways(Parts parts);
 
-    // Call on `shard` after the node has started. The doors do not listen yet.
+    // Call on `shard` after the node has started. Creates its protocol servers without listening.
     edge::Doors& open(ShardId shard);
     // Call on `shard`: first on shard 0, and on the others after every open() has been submitted.
     std::expected<void, edge::Doors::Failure> listen_on(ShardId shard);

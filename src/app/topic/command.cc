@@ -16,7 +16,7 @@ std::unexpected<Error> wrong_use(std::string why) {
     return fail(Errc::InvalidArgument, std::move(why));
 }
 
-// It is empty if none is given.
+// Returns the position given by --from, --to, --since or --last, or an empty string.
 Result<std::string> position_in(const PortOptions& options) {
     std::string position, given_by;
     for (const std::string name : {"--from", "--to", "--since", "--last"}) {
@@ -33,7 +33,7 @@ Result<std::string> position_in(const PortOptions& options) {
     return "@" + std::to_string(std::max<int64_t>(then, 0));
 }
 
-// These options stand for settings. They come first, so that --set overrides them.
+// Turns options into topic settings, and puts them first so that --set overrides them.
 Result<> add_settings(PortValues& given) {
     std::vector<std::string> settings;
     if (const auto time = given.find("--retention"); time != given.end()) {
@@ -48,7 +48,7 @@ Result<> add_settings(PortValues& given) {
     return {};
 }
 
-// The value of an append is left empty if it is not given.
+// Builds the request. For an append without a value, the value argument is left empty.
 Result<RespClient::Command> topic_words_for(const PortOptions& options,
                                             const std::string& position) {
     using enum resp::CommandId;
@@ -58,7 +58,7 @@ Result<RespClient::Command> topic_words_for(const PortOptions& options,
     PortValues given = options.given;
     TRY(add_settings(given));
     given["position"] = {position};
-    // The reader adds these two for each page.
+    // The record reader adds --from and --wait itself, for each page.
     given.erase("--from");
     given.erase("--wait");
     RespClient::Command words = TRY(words_of(*options.command, given));

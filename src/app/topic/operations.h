@@ -5,7 +5,7 @@
 
 namespace asterias::app {
 
-// kCheckFailed: the topic, the partition or the records do not exist.
+// Returns kCheckFailed if the topic, the partition or the records do not exist.
 int run_topic(const PortOptions& options);
 
 }  // namespace asterias::app

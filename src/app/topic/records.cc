@@ -19,12 +19,12 @@ namespace {
 constexpr size_t kValueWord = 2, kLinesTogether = 1000;
 constexpr uint64_t kFollowWaitMs = 10'000;
 constexpr Duration kBeyondReadWait = seconds(10);
-// A reader that follows tries again for so long before it gives up.
+// A reader that follows a topic gives up after retrying for this long.
 constexpr std::chrono::seconds kFollowSilence{20};
 constexpr std::chrono::milliseconds kFollowRetry{100};
 constexpr const char* kValueTooLong = "a record has less than 8 MiB (topic-batch-bytes-max)";
 
-// Adds what standard input has now, so a slow pipe is not kept waiting. Returns false at its end.
+// Appends the available bytes of standard input without waiting for more. Returns false at EOF.
 Result<bool> read_input(std::string& input) {
     if (input.size() > records::kBatchBytesMax) return fail(Errc::Limit, kValueTooLong);
     char part[65536];
@@ -34,7 +34,7 @@ Result<bool> read_input(std::string& input) {
     return count != 0;
 }
 
-// Takes whole lines from the front of `rest`, and at the end of the input also a last one.
+// Makes an append command of each line of `rest`. An unterminated line counts only at EOF.
 std::vector<RespClient::Command> appends_of_lines(const RespClient::Command& words,
                                                   std::string_view& rest, bool has_more) {
     std::vector<RespClient::Command> commands;
@@ -48,7 +48,7 @@ std::vector<RespClient::Command> appends_of_lines(const RespClient::Command& wor
     return commands;
 }
 
-// Lines that come together are one transaction, so no line is added behind a refused one.
+// Sends the lines as one transaction, so that no line is appended after a refused line.
 Replied append_together(TopicSession& session, std::vector<RespClient::Command> commands) {
     commands.insert(commands.begin(), RespClient::Command{"MULTI"});
     commands.push_back({"EXEC"});
@@ -104,7 +104,7 @@ private:
     std::string position_;
 };
 
-// A read changes nothing, so a reader that follows asks the next node if one fails.
+// Reads are safe to repeat, so a reader that follows the topic tries the next node on failure.
 Replied RecordReader::next_page(uint64_t count, uint64_t wait_ms) {
     RespClient::Command words = session_.words;
     if (!position_.empty()) words.insert(words.end(), {"FROM", position_});
@@ -148,7 +148,7 @@ int RecordReader::run() {
     const uint64_t wanted = session_.number("--count", UINT64_MAX);
     const bool follows = session_.has("--follow");
     uint64_t printed = 0;
-    // The first read does not wait, so a position such as `latest` is fixed before a node can fail.
+    // The first read does not block, so `latest` is resolved to an offset before any failover.
     for (bool is_first = true, has_waited = false; printed < wanted; is_first = false) {
         const uint64_t first_wait = printed == 0 && !has_waited ? session_.number("--wait", 0) : 0;
         const uint64_t wait_ms = is_first ? 0 : follows ? kFollowWaitMs : first_wait;

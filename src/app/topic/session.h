@@ -11,7 +11,7 @@ struct TopicSession {
     const Caller& caller;
     RedisDoors& doors;
     RespClient client;
-    RespClient::Command words;  // of the command on the Redis port
+    RespClient::Command words;  // the request to send to the Redis port
 
     bool has(const char* argument) const { return options.given.contains(argument); }
     const std::string& text(const char* argument) const { return options.given.at(argument)[0]; }
@@ -23,10 +23,10 @@ struct TopicSession {
     }
 };
 
-// A reply that is a map, with its nested maps.
+// Converts a map reply, including its nested maps, to JSON.
 json::Object topic_object_in(const resp::Value& map);
 
-// `position` is that of --from, --since or --last. These are in records.cc and survey.cc.
+// `position` is the value of --from, --since or --last.
 int read_records(TopicSession& session, const std::string& position);
 int append_records(TopicSession& session);
 int list_topics(TopicSession& session);

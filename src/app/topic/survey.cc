@@ -14,14 +14,14 @@ namespace {
 
 using Surveyed = std::expected<std::vector<resp::Value>, int>;
 
-constexpr size_t kTopicPage = 1000, kGroupPage = 16;  // a group may have 4096 partitions
+constexpr size_t kTopicPage = 1000, kGroupPage = 16;  // a consumer group may have 4096 partitions
 
 Surveyed all_rows(TopicSession& session, size_t count) {
     const auto ask = [&session](const auto& words) { return session.ask(words, Effect::Reads); };
     return TRY(all_pages(session.words, "name", count, ask)).items;
 }
 
-// With --rates it reads twice, and gives each row the member `per_second` of its `counter`.
+// With --rates, reads twice and adds to each row `per_second`, the growth rate of `counter`.
 Surveyed with_rates(const TopicSession& session, const char* identity, const char* counter,
                     const std::function<Surveyed()>& read) {
     Surveyed rows = read();

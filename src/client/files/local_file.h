@@ -15,7 +15,6 @@ namespace asterias::app {
 
 class LocalFile {
 public:
-    // Opens the file for reading.
     static Result<LocalFile> open(const std::string& path);
     // Opens or creates the file for reading and writing, without truncating it.
     static Result<LocalFile> create(const std::string& path);

@@ -18,7 +18,7 @@ void require(bool condition) {
     if (!condition) std::abort();
 }
 
-// Each write of a key goes to the target that has its slot.
+// Distributes the writes among the target groups of a move, by the hash slot of each key.
 void sort_writes(const std::vector<kv::Write>& writes) {
     const Move move{{{GroupId(2)}}, {{GroupId(3), {0, 8192}}, {GroupId(4), {8192, kv::kSlots}}}};
     Sorter sorter(move, move.sources.front());

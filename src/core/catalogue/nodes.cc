@@ -223,7 +223,7 @@ bool is_pinned(const Catalogue& catalogue, GroupId group) {
 
 uint32_t wanted_copies(const Catalogue& catalogue, GroupId group) {
     const Keyspace* k = catalogue.of(group);
-    // A ring's own group has no keys, but must be available to remove or replace a node.
+    // The group of an AP keyspace has no keys, but is needed to remove or replace a node.
     return k && k->settings.mode != dial::Mode::Ap ? k->copies : catalogue.system_copies;
 }
 

@@ -20,7 +20,7 @@ inline constexpr size_t kMoveSourcesMax = 8;
 
 // Returns a name such as "cart~12", which is not a valid name for a keyspace.
 std::string partition_name(std::string_view owner, KeyspaceId id);
-// Checks a decoded catalogue: the holders of each keyspace cover every slot exactly once.
+// Checks that each hash slot of each keyspace belongs to exactly one group.
 bool has_each_slot_once(const Catalogue& catalogue);
 bool has_tenure(const Catalogue& catalogue, KeyspaceId owner, Tenure tenure);
 // Errors: Limit.
@@ -41,8 +41,8 @@ std::vector<kv::Slots> held_slots(const Catalogue& catalogue, KeyspaceId owner);
 std::vector<kv::Slots> next_targets(const Catalogue& catalogue, const Keyspace& owner);
 // Returns the slot range of each move that is needed to reach `partitions` partitions.
 std::vector<kv::Slots> moves_towards(std::vector<kv::Slots> held, uint32_t partitions);
-// A recovery sets `retired_at` on a holder that is still closed or retired, or that tracks a move
-// unknown to the catalogue. The mark stays until the holder is open again.
+// After a recovery, `retired_at` marks a group that owns slots but is still closed or retired, or
+// tracks a move unknown to the catalogue. The mark stays until the group is open again.
 inline bool is_to_be_reopened(const Keyspace& k) { return k.holds() && k.retired_at; }
 bool has_move(const Catalogue& catalogue, KeyspaceId owner);
 // Returns true if the keyspace has the wanted partitions. Retired partitions may remain.
@@ -53,8 +53,8 @@ bool may_begin_move(const Catalogue& catalogue, const Keyspace& owner);
 // A move's targets are pinned if its first source is pinned. Requires: `targets` is not empty.
 const Keyspace& first_source(const Catalogue& catalogue, KeyspaceId owner,
                              const std::vector<kv::Slots>& targets);
-// Begins a move. Requires: may_begin_move(); the targets ascend without gaps, and cover whole
-// holders. Replicas go to `nodes`. Errors: Limit, Unavailable (too few nodes).
+// Begins a move. Requires: may_begin_move(); the target ranges ascend without gaps and split no
+// source group. Replicas go to `nodes`. Errors: Limit, Unavailable (too few nodes).
 Result<Catalogue> with_move(const Catalogue& catalogue, KeyspaceId owner,
                             const std::vector<kv::Slots>& targets, const std::vector<Birth>& nodes);
 
@@ -73,7 +73,7 @@ struct Move {
     // Returns the name under which the sources track the move (Order::What::Track).
     std::string tracked_name() const { return prefix.empty() ? std::string(kAllKeys) : prefix; }
 };
-// Returns the move whose targets have this tenure, or an empty Move.
+// Returns the move whose target groups are in the given state (Tenure), or an empty Move.
 Move move_of(const Catalogue& catalogue, KeyspaceId owner, Tenure of_targets);
 // Returns the move of keys from `default` into a keyspace that is being created.
 Move move_into(const Catalogue& catalogue, const Keyspace& created);
@@ -82,7 +82,7 @@ Move move_into(const Catalogue& catalogue, const Keyspace& created);
 Catalogue with_tenure(const Catalogue& catalogue, KeyspaceId owner, Tenure before, Tenure after);
 // Sets entries_before of the targets. The sources change no moved key after the indexes `ends`.
 void number_behind(Catalogue& catalogue, const Move& move, const std::vector<LogIndex>& ends);
-// Makes the targets the holders, and retires the sources at the log indexes `retired_at`.
+// Gives the slots to the target groups, and retires the sources at the log indexes `retired_at`.
 Catalogue handed_over(const Catalogue& catalogue, const Move& move,
                       const std::vector<LogIndex>& retired_at);
 Catalogue without_partitions(const Catalogue& catalogue, const std::vector<Move::Side>& gone);

@@ -39,13 +39,13 @@ struct Restorer {
     uint16_t collections = 0;
 
     Result<> take(const RestoreStep& step) {
-        // A first-release node stops at a restore entry in its log, even after the restore ends.
+        // A first-release node cannot apply a restore entry, even after the restore has ended.
         if (context.level == kv::Level::Strings)
             return fail(Errc::Conflict,
                         "the earlier version cannot read a restore. Run asterias "
                         "upgrade finalize first, or restore into a new cluster");
         Restoring& state = boundary.restoring;
-        // The group of `default` keeps the scripts when it has retired.
+        // The group of `default` still stores the scripts after its keys have moved to partitions.
         const bool is_moving = boundary.retired_at
                                    ? place.keyspace != kDefault
                                    : std::ranges::count(boundary.tracked, kAllKeys) > 0;

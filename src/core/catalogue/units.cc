@@ -15,7 +15,7 @@ Facet first_of_unit(Facet facet) { return kv::row_of(facet).unit; }
 // count, because shortening a retention must work when the limit is reached.
 bool holds_content(Facet facet) { return kv::has_flag(facet, kv::FacetRow::kHoldsContent); }
 
-// Returns the first keyspace of the unit if `keyspace` shares its size limit, or else null.
+// Keyspaces of one feature (a unit) may share a size limit. Returns the one that has it, or null.
 const Keyspace* limiting_unit(const Catalogue& catalogue, const Keyspace& keyspace) {
     if (!keyspace.name.starts_with('@') || !holds_content(keyspace.facet())) return nullptr;
     const Keyspace* first = catalogue.find(unit_of(keyspace.name));
@@ -48,7 +48,7 @@ Result<Catalogue> without_unit(const Catalogue& catalogue, std::string_view name
     const std::string unit(unit_of(name)), content(content_of_unit(name));
     const auto members = members_of_unit(catalogue, unit);
     if (content.empty() || members.empty()) return without(catalogue, name, force);
-    // Without --force, only the empty keyspaces of the unit would be dropped.
+    // These keyspaces must go together, but without --force only the empty ones would be dropped.
     if (name != unit || !force)
         return fail(Errc::Conflict, "keyspace " + std::string(name) +
                                         " is one of the keyspaces that hold the " + content +

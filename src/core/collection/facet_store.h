@@ -89,7 +89,6 @@ public:
         std::optional<Record>& value = load(store, key);
         return value ? &*value : nullptr;
     }
-    // Writes the records that have changed.
     void write_back(FacetStore& store) const {
         for (const auto& [key, entry] : entries) {
             Bytes now =

@@ -30,7 +30,7 @@ struct Choice {
     std::optional<uint32_t> age_ms{}, lag{};
     // For Mode::Ap: N, R and W. By default, R and W are majorities of N.
     std::optional<uint8_t> copies{}, reads{}, writes{};
-    // Only owners count for R and W, and a command fails if too few of them can be reached.
+    // Fallback replicas do not count for R and W, so a command fails if too few owners answer.
     std::optional<bool> is_strict{};
     // Bounds the absolute sum of the acknowledged increments that any owner of a counter lacks.
     std::optional<uint64_t> deviation{};
@@ -72,14 +72,14 @@ public:
     static constexpr size_t kMarksMax = kTokenMarksMax;
 
     void note(Mark mark);
-    // Records a write that no single mark describes, which makes the token partial.
+    // Records a write whose log position is unknown, which makes the token partial.
     void note_unknown();
     void merge(const Token& other);
 
     // Returns the index that a replica needs to serve a read, or nullopt if only the leader may.
     std::optional<LogIndex> needs(GroupId group) const;
     const std::vector<Mark>& marks() const { return marks_; }
-    // A partial token may also cover writes in groups for which it has no mark.
+    // A partial token may also cover writes in groups for which it has no log position.
     bool is_partial() const { return is_partial_; }
     bool operator==(const Token&) const = default;
 

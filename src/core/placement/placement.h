@@ -61,7 +61,7 @@ struct Group : Report {
     GroupId id{};
     std::string name{};
     uint32_t wanted = 3;
-    bool pinned = false;   // placed by hand, so replicas leave only draining or lost nodes
+    bool pinned = false;   // replicas were placed by hand, and leave only draining or lost nodes
     bool refused = false;  // the group's last move just failed, so other groups go first
     bool resting = false;  // the group's leadership was transferred recently
 };

@@ -53,8 +53,8 @@ Record record_of(const catalogue::Catalogue& catalogue);
 
 enum class Verdict : uint8_t {
     Adopt,    // the same incarnation, or a later one in which the node takes part
-    LeftOut,  // the cluster was recovered without this directory
-    Ignore,   // an earlier incarnation, or one that another recovery derived from an earlier one
+    LeftOut,  // the cluster was recovered without this node's data directory
+    Ignore,   // an earlier incarnation, or one from a rival recovery of an earlier one
 };
 // Decides what node `self`, whose catalogue is `own`, does with the newer catalogue `offered`.
 Verdict judge(const catalogue::Catalogue& own, const catalogue::Catalogue& offered, Survivor self);

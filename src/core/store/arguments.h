@@ -28,7 +28,7 @@ inline constexpr std::string_view kOutOfRange = "ERR value is out of range";
 bool is_word(const Bytes& argument, std::string_view lower);
 Reply error_of(std::string_view text);
 Reply wrong_arity(const Run& run);
-// Returns an error if the timeout of a blocking command is invalid. The door does the waiting.
+// Returns an error if a blocking command's timeout is invalid. The protocol server does the wait.
 std::optional<Reply> timeout_error(const Bytes& argument);
 // Returns true if the name of a field or member is too long to be part of a key.
 bool is_too_long(const Bytes& name);

@@ -28,7 +28,7 @@ struct FacetRow {
     enum Flag : uint8_t {
         kNotBackedUp = 1,
         kBulk = 2,            // the group has large values, and yields to other groups
-        kHoldsContent = 4,    // the bytes count against the --bytes-max of the unit
+        kHoldsContent = 4,    // the bytes count against the feature's --bytes-max
         kWatchedByNodes = 8,  // the subscribers are nodes, so the client metric omits them
     };
     Facet facet;

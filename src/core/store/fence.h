@@ -28,10 +28,10 @@ uint64_t era_of(std::string_view token);
 // Encodes Command::fence. Errors: InvalidArgument, whose text is a complete error reply.
 Result<Bytes> make_fence(std::string_view lock, std::string_view token);
 bool is_fence(const Bytes& fence);
-// Returns the name that a prepared transaction locks, so that no later lock holder overtakes it.
+// Returns the lock name that a prepared transaction reserves, so no newer token overtakes it.
 Bytes locked_name_of(const Bytes& fence);
 
-// Returns the key prefix of all marks of a keyspace. The value of each mark is a token.
+// Returns the key prefix of a keyspace's marks. A mark is the highest token seen for a lock.
 Bytes marks_prefix(KeyspaceId keyspace);
 // Returns the key prefix of the marks of locks, which excludes era_key().
 Bytes lock_marks_prefix(KeyspaceId keyspace);
@@ -50,12 +50,12 @@ struct MarkWrites {
     bool drops_all = false;   // the writes first delete the marks of an earlier era
     int64_t added_bytes = 0;  // the size of the mark if the lock had none before
 };
-// Returns the writes that raise the mark to an accepted command's token, or none if it is equal.
+// Returns the writes that store the command's token as its lock's highest, or none if unchanged.
 MarkWrites raise_mark(const Command& command, const Marks& marks);
-// Deletes all marks, and stores the era in their place.
+// Deletes the stored tokens of all locks, and stores `era` (raised by a restore or recovery).
 std::vector<Write> begin_marks(KeyspaceId keyspace, uint64_t era);
 
-// Returns the leader's command that deletes the marks of earlier eras. Its fence names no lock.
+// Returns the command that deletes the tokens from before `era`. Its fence names no lock.
 Command era_notice(uint64_t era);
 bool is_era_notice(const Command& command);
 

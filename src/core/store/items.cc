@@ -27,7 +27,7 @@ bool is_loadable(const Record& record) {
     return size > 0 && (!record.in_pieces || size <= kValueBytesMax);
 }
 
-// Doors send a stored reply unchecked, and a router would follow a stored MOVED as a redirect.
+// A stored reply reaches clients unchecked, and a router would follow a stored MOVED redirect.
 bool is_loadable(const Reply& reply) {
     using enum Reply::Kind;
     const std::string_view text = reply.text.view();

@@ -33,7 +33,7 @@ bool is_loadable(const Item& item);
 
 // Returns the spaces in which collections store elements, in ascending order.
 const std::vector<Space>& element_spaces();
-// Changes the id in the record of a spread collection.
+// Changes the collection id in the record of a collection whose elements are stored separately.
 void set_spread_id(Record& record, std::string_view id);
 // Translates a write of a key, an element, a result, or a range of them into another keyspace.
 Write in_keyspace(Write write, KeyspaceId keyspace);

@@ -10,14 +10,14 @@
 
 namespace asterias::kv {
 
-// Longer leases persist their remaining time, so that leader changes do not keep them alive.
+// Longer leases persist their remaining time, so that a new leader does not restart their clock.
 inline constexpr int64_t kShortLeaseMs = 10'000;
 inline constexpr int64_t kLeaseMsMost = int64_t{100} * 365 * 24 * 3600 * 1000;
 
 struct LeaseTimer {
     int64_t ttl_ms = 0;
     int64_t left_ms = 0;  // if not 0, a new leader uses this time instead of ttl_ms
-    uint64_t era = 0;     // if not 0, the lease ends when a later era begins (fence.h)
+    uint64_t era = 0;     // if not 0, the next restore or recovery ends the lease (fence.h)
     bool operator==(const LeaseTimer&) const = default;
 };
 Bytes encode(const LeaseTimer& timer);

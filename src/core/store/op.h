@@ -54,7 +54,7 @@ enum class Op : uint8_t {
     // Replies [the key to resume at, or nil; [keys]].
     Scan = 30,
     RandomKey = 31,  // replies [the number of keys; a random key, or nil]
-    // Internal. The value is an order that core/catalogue evaluates. Clients cannot send one.
+    // Internal. The value is an instruction for core/catalogue. Clients cannot send this operation.
     Boundary = 32,
     // Runs the row of facet/all/commands.def that `number` selects. The values are the arguments
     // other than keys, as the client sent them. The row's function parses them.

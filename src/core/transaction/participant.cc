@@ -15,7 +15,7 @@ using What = Step::What;
 constexpr size_t kGarbageDatabaseAt = 9, kGarbageIdAt = 11;
 constexpr size_t kIdOriginBytes = kv::kCollectionIdBytes - 2;  // the id's group and revision
 
-// Gives a collection that the coordinator created an id from this command's group and revision.
+// Gives a collection that the coordinator created a new id, based on this group and revision.
 Bytes with_own_id(const Bytes& bytes, size_t id_at, const kv::Context& context) {
     if (bytes.size() < id_at + kIdOriginBytes ||
         bytes.view().substr(id_at, kIdOriginBytes).find_first_not_of('\0') !=

@@ -32,14 +32,14 @@ struct Step {
     enum class What : uint8_t {
         // Carries a batch, and returns its reply. The group is prepared only if that is an array.
         Prepare = 1,
-        // Stores the effects in `data`, which the coordinator evaluated, as the prepared part's.
+        // Stores the writes in `data`, computed by the coordinator, for the prepared transaction.
         Stage = 2,
         // With a batch, the anchor also evaluates its own part, and an array reply means committed.
         // Without a batch, OK means committed. A named request that already has a result is not
         // committed, and the reply is the bytes of that result.
         Commit = 3,
         Resolve = 4,
-        // Asks the anchor for the outcome: 1 if committed, or 0 if the transaction never will be.
+        // Asks the deciding group for the outcome: 1 if committed, or 0 if it never will be.
         Settle = 5,
         Forget = 6,  // deletes the decisions listed in `forgotten`
         // The steps below only read.

@@ -114,7 +114,7 @@ DoorOptions Doors::options_of(std::string_view name, const port::Address& addres
     return options;
 }
 
-// Some descriptors stay free for HTTP, so that an operator can see what fills the other doors.
+// Other protocols leave some descriptors for HTTP, so an operator can inspect a full node.
 size_t Doors::spare_for(std::string_view name) const {
     const size_t kept = std::min<size_t>(32, host_.descriptors / 16);
     size_t spare = host_.descriptors;

@@ -15,7 +15,7 @@ namespace asterias::edge {
 class Gateway;
 class Worker;
 
-// The functions and settings that the hosting program provides to the doors.
+// The functions and settings that the program provides to the protocol servers (doors).
 struct DoorHost {
     // Returns the address of the door with this name. Its port is the setting NAME-port.
     std::function<port::Address(std::string_view name)> address;
@@ -25,7 +25,7 @@ struct DoorHost {
         listen{};
     size_t descriptors = SIZE_MAX;  // for the connections of all doors of the shard
     DoorSettings settings{};
-    // The door of S3 needs the hashes of OpenSSL, which the simulator does not link.
+    // Passed in because the S3 server needs OpenSSL's hashes, which the simulator does not link.
     std::unique_ptr<Door> (*make_s3)(Gateway&, edge_web::Options) = nullptr;
 };
 

@@ -221,7 +221,7 @@ void Connection::send_content(uint16_t channel, const queue::Content& content) {
     count_unread();
 }
 
-// Polls the socket, which writes at the end of the loop turn and is silent below its high mark.
+// Polls the socket's unsent bytes, because it reports no progress below its high-water mark.
 void Connection::count_unread() {
     const size_t unread = socket_->unsent();
     if (unread < unread_bytes_ || unread_bytes_ <= kSmallBytes) last_read_ = parts_.gateway.now();
@@ -270,7 +270,7 @@ void Connection::count_queued(size_t before, size_t now) {
     if (now < before) mind_pause();
 }
 
-// A connection with no queued steps is read even if the door is full, to receive its acks.
+// A connection with no queued work is read even if the buffers are full, to receive its acks.
 bool Connection::must_pause() const {
     if (state_ > State::Open) return false;
     const bool is_door_full = parts_.holder.queued_bytes > kBuffersBytesMax;

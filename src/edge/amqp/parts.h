@@ -8,7 +8,7 @@
 namespace asterias::edge_amqp {
 
 inline constexpr uint16_t kHeartbeatSeconds = 60;
-// A connection may hold this much even if the door has reached kBuffersBytesMax.
+// A connection may buffer this many bytes even if all connections total kBuffersBytesMax.
 inline constexpr size_t kSmallBytes = 64 * 1024;
 
 struct Metrics {
@@ -26,7 +26,7 @@ struct Parts {
     const edge::Logins logins;
     edge::WrongPasswordLog wrong_passwords;
     Holder holder{gateway};
-    // These two and Holder::queued_bytes add up to the door's buffer memory.
+    // These two and Holder::queued_bytes add up to the AMQP server's buffer memory.
     size_t unfinished_bytes = 0, unread_bytes = 0;
 };
 

@@ -163,7 +163,7 @@ void Session::form_command(size_t steps) {
                !orders.is_atomic && messages <= kSmallMessages && bytes <= kSmallCommandBytes};
 }
 
-// Clears was_rung_, because the reply reports all claims that were made before it.
+// Clears the notification flag, because the reply will report all messages assigned so far.
 void Session::send() {
     was_rung_ = false;
     holder_.courier.send(*command_, [self = anchor_.weak()](const kv::Reply& reply) {
@@ -278,7 +278,7 @@ void Session::on_error(std::string_view error) {
     }
     if (is_full) set_blocked(error);
     const Duration pause = is_full ? backoff_.next() : backoff_.next_within(kLongestPauseOfRetry);
-    // Gives up if the client has left: it got no confirms, and its claims must be requeued.
+    // Gives up if the client has left: it got no confirms, and its messages must be requeued.
     if (is_full && !listener_ &&
         (is_in_doubt_ || publishes(items_.front()) || items_.front().joined))
         fail({});

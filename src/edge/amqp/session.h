@@ -22,10 +22,10 @@ class Session {
 public:
     class Listener {
     public:
-        // A listener that returns false must call flush_later() when it accepts claims again.
+        // A listener that returns false must call flush_later() when it accepts deliveries again.
         virtual bool wants_claims() { return false; }
         virtual bool on_claim(const Claim& /*claim*/) { return false; }
-        // Returns the first claim for which the listener will still send a step, or UINT64_MAX.
+        // Returns the oldest delivery that the listener will still settle, or UINT64_MAX.
         virtual uint64_t oldest_claim() const { return UINT64_MAX; }
         // Called after the results of a command have been delivered.
         virtual void on_progress() {}
@@ -54,7 +54,7 @@ public:
     void add(Item item);
     // Calls `action` when the earlier steps have run, which may be at once.
     void after_steps(std::move_only_function<void()> action);
-    // Closes the session after the queued steps. Unacknowledged claims return to their queues.
+    // Closes the session after the queued steps. Unacknowledged messages return to their queues.
     void close();
     // Like close(), but the listener receives no further calls.
     void abandon();
@@ -88,7 +88,7 @@ private:
     std::optional<Parcel> command_;
     size_t sent_steps_ = 0;
     bool is_in_doubt_ = false;
-    bool takes_news_ = true;  // true if no claim has to wait for the result of `command_`
+    bool takes_news_ = true;  // true if no delivery has to wait for the result of `command_`
     uint64_t sequence_ = 0;
     bool is_open_ = false;  // the session exists in the store
     uint64_t received_ = 1, reported_ = 1, sent_received_ = 1;

@@ -8,7 +8,7 @@
 
 namespace asterias::dashboard {
 
-// Between two reports.
+// The traffic between two consecutive reports of a node.
 struct Traffic {
     double commands = 0, errors = 0;  // per second
     uint64_t gap_ms = 0;
@@ -16,8 +16,8 @@ struct Traffic {
 };
 
 enum class Health : uint8_t {
-    Up,      // it reported
-    Silent,  // it did not, but a node that did is connected to it
+    Up,      // the node sent a report
+    Silent,  // the node sent no report, but a reporting node is connected to it
     Down,
 };
 
@@ -30,7 +30,7 @@ struct Sample {
         Traffic traffic;
     };
     struct Keyspace {
-        Copy copy;  // the best informed one; term 0 if no copy reported
+        Copy copy;  // the most up-to-date replica; its term is 0 if no replica reported
         double commands = 0;
     };
     WallTime at;
@@ -41,14 +41,14 @@ struct Sample {
     Reports reports;
 };
 
-// Rates are measured against `before`, which also lists the nodes and keyspaces if no report has
-// a catalogue that is as new.
+// Computes rates relative to the sample `before`. The lists of nodes and keyspaces also come from
+// `before` if its catalogue is newer than that of every report.
 Sample next_sample(const Sample& before, Reports reports, WallTime at);
 
-// In microseconds, interpolated within a bucket, or 0 if nothing was counted.
+// Returns the quantile in microseconds, interpolated within a bucket, or 0 if there is no data.
 uint64_t quantile(const Buckets& buckets, double q);
 
-// /v1/openapi.json lists the fields. `self` is the node that sampled, or 0.
+// Formats the sample as /v1/openapi.json describes. `self` is the sampling node, or 0.
 std::string sample_json(const Sample& sample, uint64_t self);
 std::string total_json(const Sample& sample);
 

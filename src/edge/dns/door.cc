@@ -13,7 +13,6 @@ namespace {
 constexpr size_t kUnsentBytesMost = 64 * 1024, kQueriesPerTurn = 32, kLengthBytes = 2;
 constexpr Duration kReadAgain = milliseconds(1), kSendLook = milliseconds(20);
 
-// Answers queries, and counts them.
 class Responder final : public port::DatagramHandler {
 public:
     Responder(Registry& registry, ReadNames read, const Options& options)

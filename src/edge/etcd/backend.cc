@@ -172,7 +172,7 @@ void Backend::take_directory(Answered<etcd::Stepped> stepped, bool may_announce,
     const edge::Guard* guard = gateway_.options.guard;
     const etcd::Announcement own{gateway_.about.node, port_,
                                  Bytes::copy(guard ? guard->random_digits(kSecretDigits) : "")};
-    // Marked Frees so that it runs on a full disk: it is small, and clients log in to free space.
+    // Effect::Frees lets this small write run on a full disk, so clients can log in to free space.
     step(etcd::Step::Announce, etcd::Effect::Frees, etcd::encode(own),
          [this, then = std::move(done)](Answered<etcd::Stepped> announced) mutable {
              take_directory(std::move(announced), false, std::move(then));

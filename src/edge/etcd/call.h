@@ -25,7 +25,6 @@ public:
     Call(const Call&) = delete;
     ~Call();
 
-    // The connection calls these methods.
     void on_data(const Bytes& data);
     void on_end();
     void on_room();

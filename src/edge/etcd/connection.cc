@@ -131,7 +131,7 @@ void Connection::on_finished(grpc::StreamId stream) {
     on_output();
 }
 
-// Watches also obey a total for the door: one large change can go to thousands of connections.
+// Watches also share a limit across connections, because one change can go to thousands of them.
 bool Connection::is_full(grpc::StreamId stream) {
     const bool is_flooded =
         parts_.unread_bytes > 2 * kBuffersBytesMax && calls_.at(stream).has_watches();

@@ -16,7 +16,6 @@ public:
     WatchStream(const WatchStream&) = delete;
     ~WatchStream();
 
-    // Call uses these methods.
     void take(const etcd::WatchRequest& request);
     void on_room();
     void review_rights();

@@ -26,9 +26,9 @@ struct Watch {
     enum class State : uint8_t {
         Behind,    // the watch is catching up with reads of its own
         Blocked,   // the watch waits until its client has read more output
-        Joining,   // the watch waits for the next read at the tail
-        Boarding,  // the read at the tail that the watch joins is in progress
-        Live,      // the watch has received all changes before the tail
+        Joining,   // the watch waits for the next shared read of the newest changes
+        Boarding,  // the shared read that the watch joins is in progress
+        Live,      // the watch has received all changes read so far
     };
 
     WatchStream* stream = nullptr;
@@ -62,7 +62,7 @@ public:
 
 private:
     using Batch = std::vector<const etcd::Change*>;
-    // A batch of changes that is being delivered to the watches at the tail.
+    // A batch of changes that is being delivered to the watches that have caught up.
     struct Spreading {
         etcd::Changes changes;
         Batch by_key{};

@@ -27,7 +27,6 @@ public:
 
     // Returns the next piece, of at most 1 MiB. An empty piece marks the end.
     Pending<Bytes> read();
-    // Returns the number of bytes that are still to be read.
     uint64_t left() const;
 
 private:

@@ -10,7 +10,7 @@ namespace asterias::edge {
 namespace {
 
 constexpr size_t kChunksUnderWayMax = 16;
-// Chunk writes delay other commands on the connections, and a leader commits about one at a time.
+// More parallel chunk writes would only delay other commands: a leader commits about one at a time.
 constexpr size_t kChunkWritesMax = 4;
 constexpr Duration kPatience = seconds(20);
 constexpr Duration kFirstPause = milliseconds(10), kLongestPause = milliseconds(500);
@@ -113,7 +113,7 @@ void Files::on_reply(std::unique_ptr<Sending> sending, kv::Reply reply) {
         });
         return send_waiting();
     }
-    // The attempt in doubt may have created an object that was since deleted and collected.
+    // An attempt with an unknown outcome may have created an object that was since deleted.
     if (sending->is_in_doubt && (is_error || is_refusal))
         reply = error_of(file::failure_of(Unknown).text);
     send_waiting();

@@ -170,7 +170,7 @@ void Upload::Stream::send_chunk() {
         [self = anchor_.weak()] { return self.get() != nullptr; });
 }
 
-// The store recognises a repeated commit by its blob, so only a commit with a blob is repeated.
+// Only a commit with a blob is retried, because the store detects a duplicate by its blob.
 template <typename Question>
 void Upload::Stream::commit(const Question& question,
                             Pending<typename Question::Answer>::Done done) {

@@ -24,7 +24,6 @@ public:
     Pending<file::Nothing> write(Bytes piece);
     Pending<file::Entry> finish(file::Commit commit);
     Pending<file::Part> finish(file::CommitPart commit);
-    // Returns the total size of the pieces written so far.
     uint64_t bytes() const;
 
 private:

@@ -17,8 +17,8 @@ Response not_ended() {
     return response;
 }
 
-// The headers that describe the body. The sandbox keeps a page of a service from acting as one of
-// this node.
+// Builds the response that a service returned, with the headers that describe its body. The sandbox
+// policy keeps a browser from treating the service's page as a page of this node.
 Response stored_response(const kv::Reply& reply) {
     Response response{.code = static_cast<int>(reply.items[0].integer),
                       .body = reply.items[2].text};
@@ -52,7 +52,7 @@ Response flow_response_of(resp::CommandId command, std::string_view name,
 // All arguments outlive the task.
 port::Task<Response> serve_flow(edge_http::Calls& calls, edge_http::Request& request,
                                 const grammar::Command& command) {
-    // With 0, the commands would wait without a limit.
+    // The commands would read wait_ms=0 as waiting forever.
     if (const auto wait = request.query.find("wait_ms");
         wait != request.query.end() && http::number_of(wait->second) == 0U)
         wait->second = "1";

@@ -6,7 +6,7 @@
 
 namespace asterias::edge_flow {
 
-// Returns the status 202, with the place of the run under /v1/flows/PAGE.
+// Returns a 202 response that points to the workflow run under /v1/flows/PAGE.
 edge_http::Response accepted_run(std::string_view page, std::string_view name, std::string_view id);
 
 }  // namespace asterias::edge_flow

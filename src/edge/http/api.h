@@ -9,7 +9,7 @@
 
 namespace asterias::edge_http {
 
-// Adds routes for data to a door. A feature gets it through a row HTTP_ROUTES (edge/all/rows.def).
+// Adds data routes to the HTTP server. Features get it through HTTP_ROUTES in edge/all/rows.def.
 class Api {
 public:
     // The arguments of a handler outlive its task.
@@ -20,7 +20,7 @@ public:
         : door_(door), calls_(std::make_shared<Calls>(gateway)) {}
 
     void add(std::string path, std::string_view methods, Serve serve);
-    // Adds the routes of a table, except those whose path the door already has.
+    // Adds a route for each command of the table, unless the server already has that path.
     void add_commands(grammar::Table table, ServeCommand serve);
 
 private:
@@ -28,10 +28,10 @@ private:
     const std::shared_ptr<Calls> calls_;
 };
 
-// Runs a command of a table, and presents its reply as grammar::Http says.
+// Runs a command, and formats its reply as the command's grammar::Http entry specifies.
 port::Task<Response> serve_command(Calls& calls, Request& request, const grammar::Command& command);
 
-// A door with these routes, and with the users of the gateway, which outlives it.
+// Creates the HTTP server with the data routes and the users of `gateway`, which outlives it.
 std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options);
 
 }  // namespace asterias::edge_http

@@ -21,7 +21,7 @@ using Kind = kv::Reply::Kind;
 
 int status_of(std::string_view error) {
     const errors::Kind kind = errors::classify(error, {errors::ValueTooLarge, errors::Internal});
-    // A script may return a code word without a sentence.
+    // A script may return an error code without a message.
     if (kind != errors::ValueTooLarge && !error.contains(' ')) return 400;
     // clang-format off
     switch (kind) {
@@ -69,7 +69,7 @@ uint64_t fingerprint_of(const edge::Call& call) {
     return hash | execute::kFingerprint;
 }
 
-// The content of a String of RFC 8941, section 3.3.3. Any other text stands for itself.
+// Unquotes a String of RFC 8941, section 3.3.3. Returns any other text unchanged.
 std::string unquoted(std::string_view text) {
     if (!text.starts_with('"')) return std::string(text);
     std::string content;
@@ -81,7 +81,7 @@ std::string unquoted(std::string_view text) {
     return std::string(text);
 }
 
-// Asterias-Fence: LOCK TOKEN. The name of the lock may have blanks.
+// Parses the header `Asterias-Fence: LOCK TOKEN`. The lock name may contain spaces.
 std::string add_fence(edge::Call& call, std::string_view header) {
     const size_t blank = header.rfind(' ');
     if (blank == header.npos) return "ERR Asterias-Fence takes a lock, a blank and a token";
@@ -117,7 +117,7 @@ std::string headers_of(const edge::Answer& answer) {
     return lines + "\r\nAsterias-Token: " + text_of(answer.token) + "\r\n";
 }
 
-// Returns the error, or an empty text.
+// Fills in the call from the request. Returns an error message, or an empty string on success.
 std::string complete(edge::Call& call, const Request& request) {
     call.peer = request.peer;
     call.user = request.user;
@@ -142,13 +142,13 @@ std::string complete(edge::Call& call, const Request& request) {
     return "";
 }
 
-// A reply as a value of json::Object and json::Array.
+// Wraps a reply so that it can be added to a json::Object or a json::Array.
 struct AsJson {
     const kv::Reply& reply;
 };
 void append(std::string& out, AsJson value);
 
-// An object cannot have every key, and must not look like {"base64":...}.
+// Checks that a map can be a JSON object: its keys must be valid, and not mimic {"base64":...}.
 bool fits_object(const std::vector<kv::Reply>& items) {
     if (items.size() == 2 && items[0].text.view() == "base64") return false;
     for (size_t i = 0; i < items.size(); i += 2)

@@ -16,10 +16,10 @@ public:
           cluster_(gateway.about.cluster + "." + gateway.about.incarnation),
           tracer_(gateway.shard, gateway.log.named("http")) {}
 
-    // Adds the user, `db` and the headers of the request, which outlives the task, and sets its
-    // evidence.
+    // Runs the call with the user, the `db` parameter and the headers of `request`, and sets the
+    // request's evidence. `request` must outlive the task.
     port::Task<edge::Answer> run(Request& request, edge::Call call);
-    // A part of each ETag, because another cluster counts the same versions.
+    // The cluster ID is part of each ETag, because two clusters can have equal version numbers.
     const std::string& cluster() const { return cluster_; }
     edge::Gateway& gateway() const { return gateway_; }
 
@@ -29,13 +29,13 @@ private:
     Tracer tracer_;
 };
 
-// Refuses a query with another name than these: a mistyped `ttl` must not be ignored.
+// Refuses unknown query parameters, so that a mistyped `ttl` is not silently ignored.
 std::optional<Response> check_query(const Request& request,
                                     std::initializer_list<std::string_view> known);
 bool writes(const edge::Call& call);
 
 std::string json_of(const kv::Reply& reply);
-// The result with leader, term and revision, or the problem.
+// Returns the result with its leader, term and revision, or an error response.
 Response response_of(const edge::Answer& answer, bool transaction = false);
 
 // The handlers of keys.cc and feed.cc. Both arguments outlive the task.

@@ -19,7 +19,7 @@ std::string json_of_item(const grammar::Http& http, const kv::Reply& item) {
     return std::move(object).text();
 }
 
-// A full page names its last item, for `after` of the next request. Any other page has null.
+// Returns the next request's `after` value: the last item of a full page, or else null.
 std::string json_of_next(const grammar::Command& command, const Request& request,
                          const kv::Reply& page) {
     const auto count = std::ranges::find(command.options, "limit", &grammar::Argument::name);

@@ -58,8 +58,8 @@ size_t Door::room() const {
     return std::min(parts_->options.connections_max, parts_->options.descriptors());
 }
 
-// In a full door the oldest connection that waits for no answer gives way, so that connections
-// which never send a request cannot keep the next reader of /metrics out.
+// At the connection limit, closes the oldest connection that has no request in progress, so that
+// silent clients cannot lock out a reader of /metrics.
 bool Door::close_idle() {
     auto& sessions = parts_->sessions;
     const auto idle = std::ranges::find_if(sessions, [](auto& s) { return s.second.idle(); });

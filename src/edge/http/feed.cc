@@ -58,7 +58,7 @@ private:
             [self = anchor_.weak()] { return self.get() ? self.get()->send() : 0; });
     }
 
-    // Returns the bytes that it has sent.
+    // Returns the number of bytes sent.
     size_t send() {
         has_turn_ = false;
         const Instant now = gateway_.now();
@@ -84,7 +84,7 @@ private:
         return text.size();
     }
 
-    // Proxies close a stream that is silent. An id without data moves only the client's cursor.
+    // Sends a heartbeat, since proxies close silent streams. It only advances the client's cursor.
     void beat() {
         if (!reader_->has_next())
             viewer_->send_event(
@@ -93,7 +93,7 @@ private:
     }
 
     void end(std::string_view why) {
-        has_turn_ = true;  // it takes no further one
+        has_turn_ = true;  // keeps the stream from being scheduled again
         timer_.cancel();
         viewer_->send_event(error_event(why));
         reader_.reset();
@@ -106,16 +106,16 @@ private:
     const resp::Request asked_;
     Viewer* viewer_ = nullptr;
     bool has_turn_ = false;
-    size_t unsent_ = 0;  // at the last look
+    size_t unsent_ = 0;  // the unsent bytes at the last check
     Instant progress_;   // when the client last read something, or had little to read
     edge::Timer timer_;
     edge::Anchor<FeedStream> anchor_{*this};
 };
 
-// The connection of a FarStream, or null when that has ended. Other shards only carry it.
+// The connection of a FarStream, or null once it has ended. Only its own shard dereferences it.
 using FarConnection = std::shared_ptr<Viewer*>;
 
-// Runs a FeedStream on the keeper of its selection, for a connection of the shard `home`.
+// Runs a FeedStream on the shard that reads its changes, for a connection on the shard `home`.
 class FarViewer final : public edge::Readers::Guest, private Viewer {
 public:
     FarViewer(edge::Gateway& keeper, uint64_t id, ShardId home, FarConnection connection)
@@ -131,7 +131,7 @@ public:
     }
 
 private:
-    // The stream asks again while much is unsent, and so receives the answer to this question.
+    // Returns the last known count and requests a new one, which the next poll will see.
     size_t unsent() const override {
         if (unsent_ > 0 && trips_ == 0) carry({});
         return unsent_;
@@ -143,7 +143,7 @@ private:
         });
     }
 
-    // Takes `text` to the connection, and brings back how much is unsent there.
+    // Sends `text` to the connection's shard, which reports back the number of unsent bytes.
     void carry(const Bytes& text) const {
         ++trips_;
         on_way_ += text.size();
@@ -171,11 +171,11 @@ private:
     const ShardId home_;
     const FarConnection connection_;
     mutable size_t trips_ = 0, on_way_ = 0;
-    mutable size_t unsent_ = 0;  // on its way, or in the connection when that was last seen
+    mutable size_t unsent_ = 0;  // bytes in transit, or last reported unsent by the connection
     std::optional<FeedStream> stream_;
 };
 
-// The other end of a FarViewer.
+// The counterpart of a FarViewer on the connection's shard.
 class FarStream final : public EventSource {
 public:
     FarStream(edge::Gateway& gateway, edge::FeedRequest request, std::string first,
@@ -211,7 +211,7 @@ private:
     const FarConnection connection_ = std::make_shared<Viewer*>();
 };
 
-// Returns the words of ASTERIAS.FEED, or the error.
+// Builds the ASTERIAS.FEED command, or returns an error message.
 std::expected<resp::Request, std::string> feed_command(Request& request, bool streams) {
     resp::Request words;
     words.push_back(Bytes::literal("ASTERIAS.FEED"));

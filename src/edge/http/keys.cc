@@ -32,7 +32,7 @@ edge::Call call_of(std::string_view literal, std::initializer_list<std::string_v
     return call;
 }
 
-// Returns the tag, which lies in `headers`.
+// Appends an ETag header to `headers`, and returns a view of the tag inside that string.
 std::string_view add_tag(std::string& headers, const std::string& cluster, int64_t version) {
     constexpr std::string_view kName = "ETag: ", kEnd = "\r\n";
     const size_t from = headers.size() + kName.size();
@@ -62,7 +62,7 @@ Response changed() {
                    "requires; read it again");
 }
 
-// Returns the refusal, if there is one.
+// Adds the request's preconditions to the call. Returns an error response if they are invalid.
 std::optional<Response> add_conditions(const std::string& cluster, const Request& request,
                                        edge::Call& call) {
     const auto same = request.header("if-match"), other = request.header("if-none-match");
@@ -79,7 +79,7 @@ std::optional<Response> add_conditions(const std::string& cluster, const Request
     return call.if_version ? std::nullopt : std::optional(changed());
 }
 
-// A browser neither shows nor runs these bytes, and gives them to no page of another origin.
+// The headers keep a browser from rendering or running the value, or sharing it across origins.
 Response value_of(const edge::Answer& answer) {
     if (answer.reply.kind == kv::Reply::Kind::Nil)
         return problem(404, "NOTFOUND there is no such key");
@@ -101,7 +101,7 @@ std::string pattern_of(std::string_view prefix, std::string_view rest) {
     return pattern.append(rest.empty() ? "*" : rest);
 }
 
-// Proxies rewrite slashes and dots in a path, so the key may stand in the query instead.
+// Proxies rewrite slashes and dots in a path, so the key may be given in the query instead.
 std::expected<std::string, Response> take_key(Request& request) {
     if (request.path.size() > kPrefix.size()) {
         auto key = http::percent_decoded(std::string_view(request.path).substr(kPrefix.size()));
@@ -153,7 +153,7 @@ port::Task<Response> serve_key(Calls& calls, Request& request) {
     co_return std::move(response);
 }
 
-// SCAN counts the keys that it looks at, and stays within a keyspace. So a page takes several.
+// One page may need several SCANs, because a SCAN counts examined keys and stays in one keyspace.
 port::Task<Response> list_keys(Calls& calls, Request& request) {
     if (auto refusal = check_query(request, {"db", "prefix", "match", "type", "limit", "cursor"}))
         co_return std::move(*refusal);

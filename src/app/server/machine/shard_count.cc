@@ -43,7 +43,7 @@ uint64_t cores_allowed(const ReadFile& read, uint64_t cores) {
 }
 
 uint32_t shards_for(const Machine& machine) {
-    // Allows an eighth less, because memory and disks are smaller than their nominal size.
+    // Accepts an eighth less, because memory and disks are smaller than their nominal size.
     const auto fit = [](uint64_t bytes, uint64_t each) { return bytes / (each - each / 8); };
     const uint64_t least = std::min({machine.cores, fit(machine.memory_bytes, kMemoryOfShard),
                                      fit(machine.disk_bytes, kDiskOfShard),

@@ -95,7 +95,7 @@ port::Task<Result<size_t>> UserKeeper::change(edge::Actor actor, users::Change w
         result = co_await store(*hashed);
     else
         result = std::unexpected(hashed.error());
-    // An invalid rule may be a password without its `>`, so refused rules are not audited.
+    // A refused rule is not audited, because it may be a password typed without the leading `>`.
     const bool is_wrong = !result && result.error().code != Errc::Timeout;
     for (users::Edit& edit : wanted.edits)
         if (is_wrong) edit.rules.clear();
