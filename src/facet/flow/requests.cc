@@ -109,7 +109,7 @@ Result<> set_after(Request& request, const Given& given) {
     return request.after ? Result<>() : refuse("AFTER", "takes 'next' of the page before");
 }
 
-// The error of a number names it, and explain_mistake() adds the bounds.
+// The error text of a numeric type only names the value. explain_mistake() adds the bounds.
 // clang-format off
 constexpr grammar::Type kWaitTime{Takes::Time, 0, kTimeMsMost, "the time to wait"};
 
@@ -182,7 +182,7 @@ std::string explain_mistake(const grammar::Mistake& mistake) {
            " to " + std::to_string(type.most);
 }
 
-// A value that the input lacks is better named now than after the first steps have run.
+// Checks the input against the definition, to report a missing value before any step runs.
 Result<> complete_start(Reading& request) {
     const json::Value& input = request.input;
     const auto definition = read_definition(request.definition);
@@ -200,7 +200,7 @@ Result<> complete_start(Reading& request) {
     return {};
 }
 
-// A repeated call may have other headers, such as a new traceparent.
+// The fingerprint omits the headers, since a retry may have other ones, such as a new traceparent.
 Result<> complete_call(Reading& request) {
     QueuedCall& call = request.queued;
     request.data = members::encode(call);
@@ -221,7 +221,7 @@ Result<> complete_call(Reading& request) {
 
 RequestVerb verb_of(CommandId command) {
     using enum CommandId;
-    // In the order of the verbs.
+    // The commands, in the order of the enum Verb.
     constexpr CommandId kVerbs[] = {FlowStart,  FlowSignal, FlowCancel, FlowRetry,  FlowSkip,
                                     FlowDelete, FlowShow,   FlowWait,   FlowResult, FlowList};
     if (command == FlowCall) return RequestVerb::Start;

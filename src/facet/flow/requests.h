@@ -1,5 +1,5 @@
-// facet/flow/requests.h: the commands FLOW.* as data. The gateway reads and checks their words, and
-// the leader receives a Request. Threading: pure functions.
+// facet/flow/requests.h: parses the FLOW.* commands. The gateway parses and checks the arguments,
+// and the leader receives a Request. Threading: pure functions.
 #pragma once
 
 #include "facet/flow/limits.def"
@@ -8,9 +8,8 @@
 
 namespace asterias::flow {
 
-inline constexpr uint64_t kRunsListed = 100;  // without COUNT
+inline constexpr uint64_t kRunsListed = 100;  // the default for COUNT
 
-// The arguments and options of the commands.
 grammar::Table command_table();
 
 enum class State : uint8_t { Running, Compensating, Stuck, Completed, Compensated };
@@ -32,13 +31,13 @@ struct Request {
     };
     Verb verb = Verb::List;
     std::string name{}, id{};
-    std::optional<uint64_t> wait_ms{};  // 0: for ever
+    std::optional<uint64_t> wait_ms{};  // 0 means no timeout
     Owner user{};
     Bytes definition{};
-    Bytes data{};              // the input, or that of the signal
-    std::string call{};        // as Run::call
-    uint64_t fingerprint = 0;  // of what a repeated start has to repeat
-    std::string subject{};     // the signal, or the step
+    Bytes data{};              // the run's input, or the signal's data
+    std::string call{};        // the method and path of a queued call
+    uint64_t fingerprint = 0;  // a hash of the input, which a retried start must match
+    std::string subject{};     // the name of the signal or the step
     std::optional<State> state{};
     uint64_t after = 0, count = kRunsListed;
 
@@ -46,20 +45,20 @@ struct Request {
                 after, count)
 };
 
-// `words` follow the name of the command, and fit its arity. Errors: InvalidArgument, with a whole
-// error reply.
+// `words` are the arguments after the command name. Requires: their number fits the command.
+// Errors: InvalidArgument, whose text is the complete error reply.
 Result<Request> read_request(resp::CommandId command, std::span<const Bytes> words);
 kv::Command command_of(const Request& request);
-// Requires: command_of() has made it from a request.
+// Requires: command_of() has built `command` from a Request.
 inline Request request_in(const kv::CommandView& command) {
     return members::decode<Request>(command.values[0]).value();
 }
 
-// It rings when the run has ended or is stuck.
+// Names the notification that is sent when the run has ended or is stuck.
 inline std::string bell_of(std::string_view name, std::string_view id) {
     return std::string("r").append(name).append(" ").append(id);
 }
-// Sixteen digits.
+// Formats the number as 16 hexadecimal digits.
 std::string hexadecimal(uint64_t number);
 
 }  // namespace asterias::flow

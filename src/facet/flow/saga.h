@@ -16,7 +16,7 @@ namespace asterias::flow {
 class Saga {
 public:
     Saga(Store& store, Run& run) : store_(store), run_(run), outline_(store.outline_of(run)) {}
-    // Returns the saga of a claim, or nullopt if its run or its step does not exist.
+    // Returns the saga whose step a worker has claimed, or nullopt if the run or step is gone.
     static std::optional<Saga> of(Store& store, const Claim& claim);
 
     const Run& run() const { return run_; }
@@ -30,7 +30,7 @@ public:
     bool is_late(size_t step) const;
 
     void start();
-    // Requires: the step is ready, and its entry has left the lane.
+    // Hands the step to a worker. Requires: the step is ready, and has left its task queue (Lane).
     Claim claim(size_t step);
     void renew(const Claim& claim);
     void report(Report report);

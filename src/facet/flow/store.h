@@ -1,5 +1,5 @@
 // facet/flow/store.h: the collection of the keyspace @flows during one command.
-// 1. Runs and lanes are read once, changed in place, and written by finish().
+// 1. Runs and task queues (lanes) are read once, changed in place, and written by finish().
 // 2. The clock follows the wall clock of each leader forwards, and never goes back.
 // 3. The leader keeps one lease, which expires and calls the store when the first timer is due.
 #pragma once

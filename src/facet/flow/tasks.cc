@@ -91,7 +91,7 @@ Words words_of_call(const Action& action, const QueuedCall& call) {
     if (call.body) words.insert(words.end(), {Bytes::literal("BODY"), *call.body});
     for (size_t i = 0; i + 1 < call.headers.size(); i += 2)
         words.insert(words.end(), {Bytes::literal("HEADER"), call.headers[i], call.headers[i + 1]});
-    // ONCE leaves all retries to the run, so it sees every attempt that may have had an effect.
+    // ONCE disables the proxy's retries, so the run sees every attempt that may have had an effect.
     words.insert(words.end(),
                  {Bytes::literal("TIMEOUT"), Bytes::copy(std::to_string(action.time_ms)),
                   Bytes::literal("ONCE")});

@@ -27,7 +27,7 @@ std::string shown_command(const std::vector<std::string>& words) {
     return text;
 }
 
-// Each copy prefers the node that ran an earlier job of this name, which has its directory.
+// Each copy prefers the node that ran an earlier job of this name and has that job's files.
 Program program_of(Store& store, const Request& request, const Program* earlier) {
     const Spec& spec = request.spec;
     Program program{
@@ -110,7 +110,7 @@ kv::Reply read_programs(Store& store, const Request& request) {
     return kv::Reply::bulk(Bytes::copy(describe(store, *program)));
 }
 
-// An exchange stores nothing before the first job, since a restore needs an empty keyspace.
+// A node's report stores nothing before the first job exists, as a restore needs an empty keyspace.
 kv::Reply serve_node(Store& store, const Exchange& exchange) {
     if (!store.exists()) return kv::Reply::bulk(members::encode(Orders()));
     const auto orders = exchange_work(store, exchange);

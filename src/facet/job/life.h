@@ -4,7 +4,7 @@
 //      ▲──────────┘ if its node does not claim it
 //
 // 1. A copy that was claimed never starts again, unless its job restarts.
-// 2. A placed copy has exactly one Hold, in the host of its session.
+// 2. A copy that has a node has exactly one capacity reservation (Hold), in that node's Host.
 // 3. Every change of a job is followed by advance(), which updates its indexes.
 #pragma once
 
@@ -27,7 +27,7 @@ void tick_at_start(Store& store, const Host& host);
 // Deletes the oldest ended jobs beyond kEndedMax. This invalidates references to ended jobs.
 void forget_oldest(Store& store);
 
-// Requires: the copy is placed. A copy that was only assigned goes back to waiting.
+// Requires: the copy has a node. A copy that the node has not claimed yet goes back to waiting.
 void end_copy(Store& store, Program& program, Copy& copy, std::optional<uint64_t> exit_code,
               std::string reason);
 void kill(Store& store, Program& program, Stop how);

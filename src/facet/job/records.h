@@ -19,7 +19,7 @@ enum class Table : char {
 using kv::key_of;
 
 struct Head {
-    uint64_t last_number = 0;  // the counter for serials and tickets
+    uint64_t last_number = 0;  // the counter that numbers jobs and each start of a copy
     int64_t made_ms = 0;
     std::vector<uint64_t> members{};
     uint64_t unfinished = 0, ended = 0, waiting = 0, dues = 0;

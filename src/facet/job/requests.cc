@@ -97,7 +97,7 @@ Result<Request> read_request(CommandId command, std::span<const Bytes> words) {
 }
 
 kv::Command command_of(const Request& request) {
-    // An erasure makes room, so it passes a full disk.
+    // A job that erases directories frees space, so it is allowed even when the disk is full.
     const Call call = request.spec.demand.erases            ? Call::Change
                       : request.verb <= Request::Verb::Cron ? Call::Begin
                       : request.verb < Request::Verb::Show  ? Call::Change

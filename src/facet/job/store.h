@@ -22,7 +22,7 @@ public:
     // exists() is true once any job has been started in this keyspace.
     using FacetStore::exists;
     int64_t now() const { return run().context.now_ms; }
-    // Returns a number that follows the commit time, so none is reused after a drop or a restore.
+    // Returns a number based on the commit time, so none is reused after a drop or a restore.
     uint64_t new_number();
 
     // Returns null if there is no such job. The pointer is valid until forget() or the Store's end.

@@ -80,7 +80,7 @@ struct Order {
     uint64_t ticket = 0;
     Stop stop = Stop::No;
     uint64_t output_bytes = 0;  // how much of the output the store has accepted
-    // The remaining fields are set only for a copy that the exchange has not reported.
+    // The remaining fields are set only for a copy that the node has not reported yet.
     std::string name{};
     uint64_t copy = 0;
     int64_t tick_ms = 0;  // the scheduled time, for a cron entry
@@ -89,7 +89,7 @@ struct Order {
     WIRE_FIELDS(ticket, stop, output_bytes, name, copy, tick_ms, spec)
 };
 
-// The reply to an exchange.
+// The store's reply to a node, which lists the job copies that the node should run.
 struct Orders {
     std::vector<Order> orders{};
     bool has_more = false;
@@ -98,7 +98,7 @@ struct Orders {
     WIRE_FIELDS(orders, has_more, missed_ticks)
 };
 
-// Names the notification that is sent when the node has new orders.
+// Names the notification that is sent when the store has new instructions for the node.
 inline std::string bell_of_node(uint64_t node) { return "n" + std::to_string(node); }
 
 kv::Command command_of(const Exchange& exchange);

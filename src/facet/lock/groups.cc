@@ -1,4 +1,4 @@
-// Process groups. A group is one sequence of views and messages.
+// Process groups. A group is one sequence of messages and membership lists (views).
 // 1. A member receives the whole sequence from the view in which it joined, until it leaves.
 // 2. Only a member sends, so a message follows a view that contains its sender.
 // 3. An event is deleted when all members have acknowledged it. A group without members is deleted.

@@ -15,7 +15,7 @@ struct Claim {
     Bytes lease{}, value{};
     Mode mode = Mode::Exclusive;
     int64_t since_ms = 0;  // when the claim began to hold the lock, or to wait
-    uint64_t token = 0;    // the number of the fencing token in this era, or 0 while waiting
+    uint64_t token = 0;    // the counter part of the fencing token, or 0 while waiting
 
     WIRE_FIELDS(number, lease, value, mode, since_ms, token)
 };
@@ -39,11 +39,11 @@ public:
     std::vector<Claim> holders(size_t most);
     std::vector<Claim> waiters(size_t most);
 
-    // Whether a claim with this mode and limit is compatible with the existing claims.
+    // Whether a request with this mode and limit is compatible with the holders and waiters.
     bool suits(Mode mode, uint64_t limit) const;
-    // Whether a claim with this mode and limit would be granted at once.
+    // Whether a request with this mode and limit would get the lock at once.
     bool is_free_for(Mode mode, uint64_t limit) const;
-    // Requires: suits() holds, and the lease has room for a claim and none on this lock.
+    // Requires: suits() is true, and the lease is below its limit and has no claim on this lock.
     Claim add(const Request& request);
     void set_value(Claim claim, const Bytes& value);
     void remove(const Claim& claim);

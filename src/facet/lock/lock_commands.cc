@@ -87,7 +87,7 @@ Reply leader(Store& store, const Request& request) {
     return map_of({{"token", std::move(token)}, {"value", Reply::bulk(holder.value)}});
 }
 
-// Describes claims without their lease IDs, because a lease ID is its owner's secret.
+// Describes holders or waiters without their lease IDs, because a lease ID is its owner's secret.
 Reply described(Store& store, const std::vector<Claim>& claims) {
     Reply all = Reply::list();
     for (const Claim& claim : claims) {

@@ -126,7 +126,7 @@ grammar::Table command_table() { return kCommands; }
 
 Result<Request> read_request(const kv::CommandView& command) {
     auto call = static_cast<Call>(command.number);
-    // The two internal calls have the arguments of these commands.
+    // The two internal calls take the same arguments as the public commands chosen here.
     if (call == Call::Withdraw) call = Call::Release;
     if (call == Call::Evict) call = Call::Describe;
     Request request;

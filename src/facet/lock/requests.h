@@ -1,5 +1,5 @@
-// facet/lock/requests.h: the commands on leases, locks and process groups as data. The gateway
-// reads their words to refuse bad ones at once, and the leader reads them again.
+// facet/lock/requests.h: parses the commands on leases, locks and process groups. The gateway
+// parses a command to refuse bad arguments early, and the leader parses it again.
 #pragma once
 
 #include <optional>
@@ -28,36 +28,36 @@ inline constexpr std::string_view kNoLease =
 enum class Mode : uint8_t { Exclusive, Shared, Semaphore, Barrier };
 
 struct Request {
-    Bytes name{}, lease{};  // the name may be a prefix
-    Bytes value{};          // or a label, or a message
-    Bytes after{};          // a name or a token
+    Bytes name{}, lease{};  // `name` may be a name prefix
+    Bytes value{};          // a lock's value, a label or a message
+    Bytes after{};          // the name or token after which results start
     Mode mode = Mode::Exclusive;
-    uint64_t limit = 0;     // of a semaphore or a barrier
-    uint64_t position = 0;  // in a group
+    uint64_t limit = 0;     // the size of a semaphore or a barrier
+    uint64_t position = 0;  // a position in a process group's events
     uint64_t count = 100;
     int64_t ttl_ms = 0;
-    std::optional<int64_t> wait_ms{};  // 0 is for ever
+    std::optional<int64_t> wait_ms{};  // 0 means no timeout
     bool stays = false;
 };
 grammar::Table command_table();
-// Errors: InvalidArgument, with a whole error reply.
+// Errors: InvalidArgument, whose text is the complete error reply.
 Result<Request> read_request(const kv::CommandView& command);
 Result<> check_lease(const Bytes& id);
 
-// These names get an event when a lease gets a lock, loses a place or ends; when a lock gets a new
-// token; and when a group has news.
+// These name notifications. A lease is notified when it gets a lock, loses its place or ends, a
+// lock when it gets a new fencing token, and a process group when it has new events.
 Bytes bell_of_lease(const Bytes& id);
 Bytes bell_of_lock(const Bytes& name);
 Bytes bell_of_group(const Bytes& name);
 
-// How a gateway goes on with a command whose reply was nil.
+// Describes how a gateway waits after a blocking command has replied nil.
 struct Waiting {
-    std::optional<Duration> most;  // nullopt: for ever
+    std::optional<Duration> most;  // the timeout, or nullopt for none
     Bytes bell;
-    kv::Command look;                    // a read, whose reply is that of the command unless nil
-    std::optional<kv::Command> give_up;  // when the time is over
+    kv::Command look;                    // a read to repeat; a non-nil reply ends the wait
+    std::optional<kv::Command> give_up;  // sent when the timeout expires
 };
-// nullopt: it does not wait.
+// Returns nullopt if the command does not block.
 std::optional<Waiting> waiting_of(const kv::Command& command);
 
 }  // namespace asterias::lock

@@ -1,6 +1,6 @@
 // facet/lock/store.h: the collection of the keyspace @locks during one command, and its leases
-// (docs/internals/formats/locks.md). Data from an earlier era counts as absent, and the first write
-// deletes it.
+// (docs/internals/formats/locks.md). Data from before the last restore or recovery (an earlier era)
+// counts as absent, and the first write deletes it.
 #pragma once
 
 #include "core/collection/facet_store.h"
@@ -41,7 +41,7 @@ public:
     void finish();
 
     uint64_t era() const { return era_; }
-    // Returns a number above all earlier numbers of this era.
+    // Returns the next value of the counter that numbers claims and fencing tokens.
     uint64_t next_number();
     size_t changes() const { return writes() + numbers_; }
 

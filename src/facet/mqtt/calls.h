@@ -13,10 +13,11 @@
 
 namespace asterias::mqtt {
 
-// The holder ID that all feeds use. The link number of a feed equals its session number.
+// The holder ID of all feeds (sessions that forward to a queue or topic). A feed's link number
+// equals its session number.
 inline constexpr uint64_t kFeeder = 1;
 
-// FrugalOrders run even if the disk or the quota is full, but they refuse new messages.
+// FrugalOrders is a request batch that runs even on a full disk or quota, but refuses new messages.
 enum class Call : int16_t {
 #define ROWS_OF "facet/mqtt/commands.def"
 #define CALL_ID(number, id) id = (number),
@@ -32,7 +33,7 @@ enum class Lease : char { Holder = 'h', Expiry = 'e', Will = 'w', Sweep = 's', R
 inline std::string lease_of(Lease kind, uint64_t number) {
     return std::to_underlying(kind) + std::to_string(number);
 }
-// Returns the prefix of a holder's notifications. A long list of links takes several of them.
+// Returns the prefix of a gateway's notifications, which list the connections that should fetch.
 inline std::string bell_of(uint64_t holder) { return std::to_string(holder) + "."; }
 
 struct News {
@@ -41,7 +42,7 @@ struct News {
     WIRE_FIELDS(links)
 };
 
-// Takes the lease of a gateway. The reply is a Pages that contains the feeds.
+// Acquires a gateway's lease. The reply is a Pages struct that lists the feeds (see Feed).
 struct Hold {
     uint64_t holder = 0, node = 0;
 
@@ -122,7 +123,7 @@ struct Fetch {
 };
 
 struct Delivery {
-    // Repeated means that an earlier link may have sent it. A Void entry only has to be settled.
+    // Repeated: an earlier connection may have sent it. Void: it only has to be removed.
     enum class State : uint8_t { New, Repeated, Received, Void };
     uint64_t number = 0;
     State state = State::New;
@@ -133,7 +134,7 @@ struct Delivery {
 };
 
 struct Page {
-    bool is_lost = false;  // the link no longer owns the session
+    bool is_lost = false;  // this connection does not own the session any more
     bool has_more = false;
     uint64_t end = 0;
     std::vector<Delivery> deliveries{};
@@ -158,7 +159,7 @@ struct Feeds {
 };
 
 struct Pages {
-    std::vector<Page> pages{};     // one page for each of the first wants, at least one
+    std::vector<Page> pages{};     // one page per Want, in order; may stop early after the first
     std::optional<Feeds> feeds{};  // set if their version differs from Fetch::feeds_version
 
     WIRE_FIELDS(pages, feeds)

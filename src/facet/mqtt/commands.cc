@@ -45,7 +45,7 @@ Outcome release_packet_id(Store& store, const Step& step) {
 
 Outcome run_step(Store& store, const Hold& by, const Step& step) {
     if (step.verb == Verb::Connect) return connect(store, by, step);
-    // QoS 0 is accepted from a replaced link: the client may have reconnected, and never resends.
+    // QoS 0 is accepted even from a replaced connection, since the client never resends it.
     const bool is_sent_once = step.verb == Verb::Publish && step.message.value().qos == 0;
     if (!is_sent_once && !owns(store, by.holder, step)) return {Reason::TakenOver};
     switch (step.verb) {

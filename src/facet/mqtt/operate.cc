@@ -11,7 +11,7 @@ namespace {
 constexpr size_t kRowsOfPage = 100;
 constexpr int64_t kOverflowShownMs = 10 * 60 * 1000;
 
-// The version follows the commit time, so none is reused after a drop or a restore.
+// The version is based on the commit time, so none is reused after a drop or a restore.
 kv::Reply announce(Store& store, Feeds feeds) {
     feeds.version = std::max(feeds.version + 1, store.run().context.commit_time.value);
     store.head.feeds_version = feeds.version;

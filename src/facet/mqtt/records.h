@@ -9,8 +9,8 @@ namespace asterias::mqtt {
 
 // Each comment gives the rest of the key, then the value unless it is the struct of the same name.
 enum class Table : char {
-    Holder = 'h',        // by holder
-    Online = 'o',        // by holder and session: the session, as a Number
+    Holder = 'h',        // by gateway lease ID
+    Online = 'o',        // by gateway lease ID and session: the session, as a Number
     Client = 'c',        // by client id: the session, as a Number
     Session = 's',       // by session
     Inbox = 'i',         // by session
@@ -61,11 +61,11 @@ struct Session {
     WIRE_FIELDS(client, user, node, since_ms, expiry_s, will_delay_s, will)
 };
 
-// The often changing part of a session. After the session ends, it stays until the sweep is done.
+// The often changing part of a session. It outlives the session until its entries are deleted.
 struct Inbox {
     uint64_t holder = 0, link = 0;  // both are 0 while the client is disconnected
     uint64_t first = 0, next = 0;
-    uint64_t repeated_below = 0;  // earlier links may have sent the entries below this number
+    uint64_t repeated_below = 0;  // earlier connections may have sent the entries below this
     uint64_t entries = 0, bytes = 0, dropped = 0;
     uint64_t receipts = 0, subscriptions = 0, filter_bytes = 0;
     bool has_ended = false;

@@ -37,7 +37,7 @@ private:
         size_t instances = 0, place = 0;
     };
     std::map<Ip, Use> uses_;
-    uint64_t round_ = 0;  // the last round in which the link was applied
+    uint64_t round_ = 0;  // the last reload (begin_round()) that included the link
 };
 
 class Directory {

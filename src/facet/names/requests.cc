@@ -35,7 +35,7 @@ Result<> check_id(std::string_view id) {
                   "(service-label-bytes-max), and begins with a letter or digit");
 }
 
-// The path goes into a request line as it is.
+// The path of a health check goes into an HTTP request line without escaping.
 Result<> check_check(const Check& check) {
     if (check.kind == Check::Kind::None) return {};
     const bool is_plain =

@@ -1,6 +1,6 @@
-// facet/names/requests.h: the commands on services as data, and their limits. The gateway reads
-// their words to refuse bad ones at once, and the leader reads those of a write again.
-// Errors of all functions: InvalidArgument, with a whole error reply.
+// facet/names/requests.h: parses the commands on services, and defines their limits. The gateway
+// parses a command to refuse bad arguments early, and the leader parses a write again.
+// Errors of all functions: InvalidArgument, whose text is the complete error reply.
 #pragma once
 
 #include <span>
@@ -27,17 +27,16 @@ inline constexpr std::string_view kNoInstance =
     "NOLEASE this service has no instance with this ID and a running lease. Register it again "
     "with SERVICE.REGISTER and TTL";
 
-// The timer of the lease of an instance, and the one that removes such instances after a restore.
+// timer_of() names an instance's lease timer. kSweepTimer removes leased instances after a restore.
 std::string timer_of(std::string_view service, std::string_view id);
 inline constexpr std::string_view kSweepTimer = "sweep";
 
-// The arguments and options of the commands.
 grammar::Table command_table();
 
 Result<> check_instance(const Instance& instance);
-// `words` are those behind the name of the command.
+// `words` are the arguments after the command name.
 Result<Instance> read_registration(std::span<const Bytes> words);
-// Checks the words of Register, Deregister, Link and Unlink.
+// Checks the arguments of Register, Deregister, Link and Unlink.
 Result<> check_change(Call call, std::span<const Bytes> words);
 
 struct Search {
@@ -45,15 +44,15 @@ struct Search {
     By by = By::Nothing;
     std::string text{};  // the name or the ID
     Where where{};
-    bool takes_all = false;    // also instances that are not healthy
-    uint64_t fingerprint = 0;  // of the four above
+    bool takes_all = false;    // include unhealthy instances
+    uint64_t fingerprint = 0;  // a hash of the four fields above
 
     std::string after{}, cursor{};
     size_t count = kFoundMax;
     bool may_be_stale = false;
-    std::optional<int64_t> wait_ms{};  // 0 is for ever
+    std::optional<int64_t> wait_ms{};  // 0 means no timeout
 };
-// Reads the words of List, Find and Watch.
+// Parses the arguments of List, Find and Watch.
 Result<Search> read_search(Call call, std::span<const Bytes> words);
 
 }  // namespace asterias::names

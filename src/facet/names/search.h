@@ -1,4 +1,4 @@
-// facet/names/search.h: SERVICE.LIST, FIND and WATCH, answered from a directory.
+// facet/names/search.h: SERVICE.LIST, FIND and WATCH, answered from the in-memory Directory.
 // 1. A search walks the smallest index that holds all its results, in the order of the IDs.
 // 2. One reply looks at kLookedMax entries at most, divided by the number of conditions. So a page
 //    may be short or empty though more follow, as with SCAN.
@@ -22,7 +22,7 @@ struct Searching {
     const Search& search;
     std::function<bool(std::string_view name)> may_read{};  // if empty, all names may be read
     bool is_stale = false;                                  // the replies are marked as stale
-    uint64_t epoch = 0;  // tells this directory's cursors from those of any other directory
+    uint64_t epoch = 0;  // identifies the Directory object that issued a cursor
 };
 
 kv::Reply list_services(const Searching& asked);
@@ -31,7 +31,7 @@ kv::Reply find_instances(const Searching& asked);
 struct Watched {
     kv::Reply reply;
     bool is_news = true;
-    // If `is_news` is false, only changes of links or with this topic (any, if empty) matter.
+    // If `is_news` is false, the watch waits for a changed link or this notification (empty: any).
     std::string topic{};
     uint64_t next_change = 0;  // the number of the directory's next change
 };

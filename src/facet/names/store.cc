@@ -35,7 +35,7 @@ std::optional<Instance> instance_in(const Bytes& stored) {
 
 }  // namespace
 
-// The head stores its own commit time. A restore gives the record a new time, which reveals it.
+// The head record contains its own commit time. A restore commits it anew, so a mismatch shows one.
 Store::Store(kv::Run& run) : FacetStore(run) {
     if (!exists()) return;
     wire::Reader head(stored_head());
@@ -203,7 +203,7 @@ void Store::set_rule(const Rule& rule, std::string_view old) {
     put(key_of(Kind::Change, revision_), encode(rule));
 }
 
-// A removal adds one kept removal and lowers their limit by one, so up to two old ones are deleted.
+// Adds a tombstone. The tombstone limit falls with the live entries, so up to two old ones go.
 void Store::add_removal(Bytes entry) {
     put(key_of(Kind::Change, ++revision_), std::move(entry));
     set_number(key_of(Kind::Removal, ++removals_), revision_);

@@ -21,7 +21,7 @@ public:
     // Writes the changes. Call it last.
     void finish();
 
-    // The returned instance may be void (see is_void()).
+    // The result may be a leased instance from a backup, which counts as absent (is_void()).
     std::optional<Instance> instance(std::string_view id);
     bool is_void(const Instance& one) const { return one.ttl_ms && one.revision <= void_through_; }
     // The `link` of the result is valid until the next call.
@@ -46,7 +46,7 @@ public:
     using FacetStore::remove;
     // An empty target removes the link. Requires: the link differs from the stored one.
     void set_link(const Link& link);
-    // Removes some void instances. A timer repeats the call until none is left.
+    // Removes some leased instances that came from a backup. A timer repeats this as needed.
     void sweep();
 
 private:

@@ -77,7 +77,7 @@ private:
     }
 
     const Command& command_;
-    std::span<const Bytes> words_;  // that are left
+    std::span<const Bytes> words_;  // the words not parsed yet
     void* const request_;
     const Dialect& dialect_;
     std::string_view keyword_;

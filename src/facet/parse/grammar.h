@@ -1,8 +1,8 @@
 // facet/parse/grammar.h: the table in which a feature describes the arguments of its commands.
-// These follow from the table: the parser of the Redis words and their syntax (here), the HTTP
+// The table generates the parser and the syntax text of the Redis commands (here), the HTTP
 // routes and their OpenAPI description (edge/http), the options of the command line
 // (app/cli/port_operation.h), and docs/reference/options.md.
-// 1. A command has its arguments in fixed places, and then options in any order.
+// 1. A command has positional arguments, followed by options in any order.
 // 2. HTTP sends options in the order of their rows, and an Idempotency-Key covers that order. So
 //    released rows keep their order, or a repeated request would differ between two versions.
 // Threading: constant data and pure functions.
@@ -36,8 +36,8 @@ enum class Kind : uint8_t {
 
 struct Type {
     Kind kind = Kind::Text;
-    int64_t least = 0, most = INT64_MAX;  // bound a number, or the length of a text
-    std::string_view error{};             // for a value outside these bounds
+    int64_t least = 0, most = INT64_MAX;  // the bounds of a number, or of a text's length
+    std::string_view error{};             // the error text for a value outside these bounds
     std::string_view choices{};           // "a|b", for OpenAPI; the store function checks them
 
     constexpr bool is_number() const { return kind >= Kind::Count; }
@@ -52,16 +52,15 @@ struct Given {
     const Bytes& text() const { return words[0]; }
     std::string_view view() const { return words[0].view(); }
 };
-// Puts the value into the request that read() was given; see store_in().
+// A function that writes a parsed value into the request passed to read(); see store_in().
 using Store = Result<> (*)(void* request, const Given& given);
 
-// As a name in Traits: HTTP or the command line does not offer the argument.
+// Use this as a name in Traits to hide the argument from HTTP or from the command line.
 inline constexpr std::string_view kHidden = "-";
 
 struct Traits {
     std::string_view member{}, flag{};  // the names in HTTP and on the command line, if not derived
-    // What applies without the option. An argument in a fixed place needs it only to be optional
-    // in HTTP.
+    // The default value. A positional argument needs a default only if it is optional in HTTP.
     std::optional<int64_t> by_default{};
     bool repeats = false;
     bool is_alternative = false;  // this option and the one before it exclude each other
@@ -69,7 +68,7 @@ struct Traits {
 };
 
 struct Argument {
-    std::string_view syntax;  // "key" in a fixed place, and "DELAY milliseconds" for an option
+    std::string_view syntax;  // "key" if positional, or "DELAY milliseconds" for an option
     std::string_view name;    // "max-age" gives the flag --max-age, and the member max_age_ms
     Type type;
     Store store;
@@ -89,20 +88,20 @@ struct Argument {
 // The route of a command. Its method is GET if the command only reads, and otherwise POST.
 struct Http {
     std::string_view path{};        // empty if the command has no route
-    std::string_view items{};       // the member of the response that has a reply which is a list
-    std::string_view cursor{};      // if the list is a page: the field of an item that AFTER takes
-    std::string_view json_field{};  // a field of the reply that has JSON as its text
+    std::string_view items{};       // the JSON member of the response that holds a list reply
+    std::string_view cursor{};      // for a paged list, the item field to pass as AFTER
+    std::string_view json_field{};  // a reply field whose text is JSON
 };
 
 struct Command {
     resp::CommandId id;
     std::initializer_list<Argument> fixed;
     std::span<const Argument> options{};  // at most 64
-    std::string_view cli{};  // "queue put", if that operation takes its options from this row
+    std::string_view cli{};               // the CLI command with these options, such as "queue put"
     Http http{};
 
     const resp::CommandSpec& spec() const { return resp::command_spec(id); }
-    std::vector<const Argument*> arguments() const;  // the fixed ones, and then the options
+    std::vector<const Argument*> arguments() const;  // the positional ones, then the options
     std::string syntax() const;                      // as in proto/resp/command_syntax.h
     bool has_body() const;
     std::string_view method() const { return spec().flags & resp::kReadOnly ? "GET" : "POST"; }
@@ -113,14 +112,14 @@ using Table = std::span<const Command>;
 const Command& find(Table table, resp::CommandId id);
 const Command& find(Table table, int16_t call);
 
-// What the parser itself finds wrong with the words of a command.
+// A syntax error that the parser has found in the arguments of a command.
 struct Mistake {
     enum class What : uint8_t { Unknown, Repeated, Excluded, NoValue, OutOfBounds };
     What what;
     const Command& command;
-    const Argument* argument;  // null if it is Unknown; if it is Excluded, the alternative
-    std::string_view keyword;  // as the client wrote it; empty in a fixed place
-    std::string_view value{};  // that is OutOfBounds
+    const Argument* argument;  // null for Unknown; for Excluded, the conflicting option
+    std::string_view keyword;  // as the client wrote it; empty for a positional argument
+    std::string_view value{};  // the rejected value, for OutOfBounds
 };
 std::string explain(const Mistake& mistake);
 std::string keywords_of(const Command& command);  // "COUNT, LEASE"
@@ -135,8 +134,8 @@ struct Dialect {
 // Returns InvalidArgument, with the whole error reply "ERR text".
 std::unexpected<Error> refuse(std::string_view text);
 
-// Reads the words behind the name of a command into `request`, which has the type that the store
-// functions of this command expect. Errors: as refuse().
+// Parses the arguments after the command name into `request`, which must have the type that the
+// command's Store functions expect. Errors: as refuse().
 Result<> read(const Command& command, std::span<const Bytes> words, void* request,
               const Dialect& dialect = {});
 
@@ -156,7 +155,7 @@ void assign(Field& field, const Given& given) {
         assign(field.emplace_back(), given);
 }
 
-// The Store for a place in a `Request`. The place is a path of members, such as `&Request::step,
+// Builds a Store function for a `Request`. The target is a member path, such as `&Request::step,
 // &Step::key`, or a function that takes the request and a Given, and may return an error.
 template <typename Request, auto first, auto... rest>
 Result<> store_in(void* target, const Given& given) {

@@ -106,7 +106,7 @@ Checked<Outcome> run_step(Store& store, const Orders& orders, Session& session, 
         case Verb::Reject:
         case Verb::Requeue:
         case Verb::Return:
-            // The gateway resends an unfinished step, which then skips the claims already settled.
+            // The gateway resends an unfinished step, which then skips settled deliveries.
             session.steps_run -=
                 !settle(store, orders.session, step, [&] { return is_large(store, orders); });
             break;
@@ -224,7 +224,7 @@ private:
         return {};
     }
 
-    // A session whose claims are not in the reply sees from `next_claim` that it must fetch them.
+    // If the reply omits a session's deliveries, `next_claim` tells the gateway to fetch them.
     kv::Reply reply() {
         kv::Reply all = kv::Reply::list();
         size_t all_bytes = 0;

@@ -29,13 +29,13 @@ kv::Command command_of(Call call, std::vector<Bytes> words);
 
 inline constexpr Duration kHolderTime = seconds(6);
 inline constexpr size_t kHolderIdBytes = 8;
-inline constexpr size_t kSessionIdBytes = 16;  // a session id begins with its holder's id
-// A session gets no more claims while it has this many beyond Orders::received.
+inline constexpr size_t kSessionIdBytes = 16;  // a session id begins with its gateway's lease id
+// A session gets no more deliveries while this many have not reached its gateway.
 inline constexpr uint64_t kWindow = 512;
-inline constexpr uint64_t kSettledMax = 512;  // the most claims that one step settles
+inline constexpr uint64_t kSettledMax = 512;  // the most deliveries that one step settles
 inline constexpr uint64_t kNone = UINT64_MAX;
 
-// Names a session's notification. Given a holder's id, returns the prefix for all its sessions.
+// Names a session's notification. A gateway's lease id gives the prefix for all its sessions.
 inline std::string bell_of_session(std::string_view id) { return std::string("s").append(id); }
 // Names the notification sent when a queue becomes non-empty, or (with a payload) becomes empty.
 inline std::string bell_of_queue(std::string_view name) { return std::string("q").append(name); }
@@ -54,7 +54,7 @@ enum class Verb : uint8_t {
     Get,      // uses name; returns the claim's number and the number of messages left
     Consume,  // uses name and priority; `number` (above 0) is the consumer, `count` its prefetch
     Cancel,   // cancels the consumer `number`
-    // The next four verbs settle `count` claims, starting at `number`.
+    // The next four verbs settle `count` deliveries, starting at `number`.
     Ack,
     Reject,
     Requeue,
@@ -106,8 +106,8 @@ struct Orders {
     uint64_t sequence = 0;
     bool may_open = false;   // true until a batch of this session is known to have run
     bool is_atomic = false;  // if a step fails, the reply is an error, and nothing is done
-    uint64_t received = 1;   // the first claim that the gateway has not received
-    uint64_t oldest = 1;     // all claims before this one are settled
+    uint64_t received = 1;   // the first delivery that the gateway has not received
+    uint64_t oldest = 1;     // all deliveries before this one are settled
     bool wants_claims = false;
     std::vector<Step> steps{};
 

@@ -21,7 +21,7 @@ enum class Kind : char {
     Exchange = 'e',      // by number
     Claim = 'f',         // by session and number
     Sharers = 'g',       // by content number: how many messages share the content, if several do
-    Holder = 'h',        // by holder id
+    Holder = 'h',        // by the id of a gateway's lease
     Inbound = 'i',       // by destination and key of the binding
     Consumer = 'k',      // by session and number
     Leased = 'l',        // by number
@@ -102,7 +102,7 @@ struct Definition {
     WIRE_FIELDS(name, origin, flags, owner, arguments, settings)
 };
 
-// The ready messages of one rank. Reads stay between `first` and `last` to skip deleted records.
+// The ready messages of one rank_of(). Reads stay in [first, last] to skip deleted records.
 struct Lane {
     uint16_t rank = 0;
     uint64_t count = 0, first = 0, last = 0;

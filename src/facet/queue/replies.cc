@@ -12,7 +12,7 @@ using kv::Reply;
 
 constexpr size_t kPeekedBytesMax = 8 * 1024 * 1024;
 
-// The names are literals. A limit that is not set shows as nil.
+// Builds a reply of named fields. Names must be string literals. An unset limit is shown as nil.
 class Fields {
 public:
     Fields& add(std::string_view name, Reply value) {
@@ -38,7 +38,7 @@ private:
     Reply map_ = Reply::list(Reply::Kind::Map);
 };
 
-// Whether the queue would refuse a message of the average size of those that wait.
+// Whether the queue would refuse a new message as large as its average waiting message.
 bool is_full(const Queue& queue) {
     const Settings& settings = queue.settings();
     const uint64_t waiting = queue.state.ready + queue.state.delayed, bytes = queue.state.bytes;
@@ -85,7 +85,7 @@ void add_dead_letters(Fields& fields, const Queue& queue) {
                shown(has_exchange, name.beside(settings.dead_exchange.view())));
 }
 
-// The records whose keys are a kind and a name.
+// Returns one page of the records of this kind, which are keyed by name.
 std::vector<kv::Pair> page_of(Store& store, Kind kind, const Request& request) {
     const std::string from = request.after.empty() ? "" : key_of(kind, request.after) + '\0';
     return store.with_prefix(key_of(kind, request.prefix), request.count.value_or(kListed), from);
@@ -177,7 +177,7 @@ Checked<Reply> list_exchanges(Store& store, const Request& request) {
     return all;
 }
 
-// A binding whose destination was just deleted is left out, and so the next page is read.
+// Skips bindings whose destination was just deleted, and reads further to fill the page.
 Checked<Reply> list_bindings(Store& store, const Request& request) {
     const std::string prefix =
         key_of(Kind::Binding, TRY(find_exchange(store, request.step.name)).id);
@@ -207,7 +207,7 @@ Checked<Reply> list_bindings(Store& store, const Request& request) {
     return all;
 }
 
-// The host "/" has no record, and comes first.
+// The virtual host "/" has no record, and is listed first.
 Checked<Reply> list_hosts(Store& store, const Request& request) {
     Reply all = Reply::list();
     Request rest = request;

@@ -60,7 +60,7 @@ void set_type(Request& request, const Given& given) {
     request.step.other = Bytes::copy(lower_case(given.view()));
 }
 
-// A command starts with the flag kDurable, and gives each switch at most once.
+// Toggles a flag. A request starts with only kDurable set, and each switch occurs at most once.
 template <uint16_t bit>
 void flip(Request& request, const Given&) {
     request.step.flags ^= bit;
@@ -244,7 +244,7 @@ Result<> complete(Call call, Reading& request) {
         properties[amqp::Property::Priority] =
             amqp::Writer().u8(static_cast<uint8_t>(step.priority)).take();
     step.content.properties = properties.write();
-    // It has to fit into a frame of AMQP, with the history that the message may get.
+    // The properties must fit into one AMQP frame, together with history headers added later.
     if (step.content.properties.size() > kPropertiesBytesMax)
         return refuse("headers have at most 131072 bytes (queue-properties-bytes-max)");
     step.flags |= flag::kAnyPriority;
@@ -274,7 +274,7 @@ std::vector<Use> destinations_of(const Step& step) {
         std::vector<Use> queues{{name.beside(step.key.view())}};
         for (const Bytes& key : step.keys)
             queues.push_back({name.beside(key.view())});
-        // Only a caller that may write in the vhost gets a name that it could answer itself.
+        // Reply queues need no write right, unless the message itself asks for a direct reply.
         if (step.has(flag::kAwaitsReply)) return queues;
         std::erase_if(queues, [](const Use& use) { return Name::of(use.name).is_for_replies(); });
         return queues;

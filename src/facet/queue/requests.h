@@ -1,5 +1,5 @@
-// facet/queue/requests.h: the commands on queues of the Redis port as data. The gateway reads their
-// words to refuse bad ones at once and to check rights, and the leader reads them again.
+// facet/queue/requests.h: parses the queue commands of the Redis port. The gateway parses a command
+// to refuse bad arguments early and to check rights, and the leader parses it again.
 #pragma once
 
 #include <span>
@@ -11,9 +11,8 @@
 namespace asterias::queue {
 
 inline constexpr uint64_t kLeaseMsMin = 100;
-inline constexpr uint64_t kListed = 100, kPeeked = 10;  // without COUNT
+inline constexpr uint64_t kListed = 100, kPeeked = 10;  // the defaults for COUNT
 
-// The arguments and options of the commands.
 grammar::Table command_table();
 
 struct Request {
@@ -22,25 +21,25 @@ struct Request {
     Bytes prefix{}, after{};
     std::optional<uint64_t> count{}, wait_ms{}, delay_ms{};
     bool is_dead = false, is_untried = false, is_declaration = false;
-    // QUEUE.CREATE changes only the settings that it is given. A limit of 0 has become kNone.
+    // QUEUE.CREATE changes only the settings that are given. A limit of 0 is parsed as kNone.
     std::optional<uint64_t> lease_ms{}, backoff_ms{}, backoff_max_ms{}, attempts{}, max_length{},
         max_bytes{}, max_age_ms{}, dedup_ms{};
     std::optional<Overflow> overflow{};
-    Bytes dead_queue{};  // a full name
+    Bytes dead_queue{};  // the name includes the virtual host (names.h)
 };
-// `words` follow the name of the command. Errors: InvalidArgument, with a whole error reply.
+// `words` are the command's arguments. Errors: InvalidArgument, with the complete error reply.
 Result<Request> read_request(Call call, std::span<const Bytes> words);
 inline Result<Request> read_request(const kv::CommandView& command) {
     return read_request(static_cast<Call>(command.number), command.values);
 }
 
-// A name, beside its first one, on which a step or a request needs a right.
+// A further queue or exchange, besides the one it addresses, to which a request needs a right.
 struct Use {
     Bytes name;
-    bool is_prefix = false;  // every name that begins so
+    bool is_prefix = false;  // the right is needed for all names that begin with `name`
 };
-// The right to write is needed for the places to which the step lets messages go. Unless the step
-// publishes them, they are the messages of its own name, which it must be allowed to read.
+// Returns the queues and exchanges to which the step sends messages, which need the write right.
+// Any step but Publish forwards the messages of `step.name`, and so needs the right to read that.
 std::vector<Use> destinations_of(const Step& step);
 
 }  // namespace asterias::queue

@@ -8,7 +8,7 @@ namespace asterias::queue {
 namespace {
 
 constexpr size_t kBudget = 512;
-// Notifications carry claims up to these limits. Beyond them, gateways fetch the claims.
+// Notifications carry deliveries up to these limits. Beyond them, gateways fetch the deliveries.
 constexpr size_t kNewsBytesMax = 3900, kSessionsWithNewsMax = 256;
 
 }  // namespace

@@ -82,7 +82,7 @@ public:
     void want(Chore chore, uint64_t subject) {
         want(chore, key_of(Kind::Chore, subject).substr(1));
     }
-    // Notifies the session of a new claim, unless the session has sent the current command.
+    // Notifies the session of a new delivery, unless the session has sent the current command.
     void announce(std::string_view session, const Claim& claim);
 
     Head head;

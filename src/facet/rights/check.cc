@@ -140,7 +140,7 @@ Verdict check_service(const Grant& grant, const CommandSpec& spec, const Request
             1 + (std::ranges::find(words, search->text, &Bytes::view) - words.begin());
         return Denial{Reason::Key, request[at].view(), at};
     }
-    // Rules need rights to all keys: they can name any service, queue or feed, or remove a login.
+    // Proxy rules need all keys: a rule can name any service, queue or feed, or remove a login.
     if (spec.flags & resp::kAdmin) {
         const bool changes = spec.flags & resp::kWrite;
         if (!grant.covers(Space::Key, changes ? users::kReadWrite : users::kRead))
@@ -193,7 +193,7 @@ Verdict check_queue(const Grant& grant, const CommandSpec& spec, const Request& 
 }
 
 // A user needs the read right to the name of a consumer group. An unparsable request is refused
-// later. TOPIC.GROUPS omits unreadable groups, and the feed of a KEYSPACE has its own check.
+// later. TOPIC.GROUPS omits unreadable groups. A KEYSPACE's change feed has its own check.
 Verdict check_topic(const Grant& grant, const CommandSpec& spec, const Request& request) {
     if (spec.first_key > 0)
         if (auto denial = check_keys(grant, spec, request)) return denial;

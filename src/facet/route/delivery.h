@@ -1,4 +1,4 @@
-// facet/route/delivery.h: the rule by which a queue or a feed calls a service. The module
+// facet/route/delivery.h: the rule by which a queue or a change feed calls a service. The module
 // edge/queue/delivery makes the calls, and docs/guide/calls.md describes the fields.
 // Threading: values and pure functions.
 #pragma once
@@ -8,14 +8,14 @@
 namespace asterias::route {
 
 struct Delivery {
-    // The source of changes, written in a rule as { prefix = "order:" }.
+    // A change feed, written in a rule as { prefix = "order:" }.
     struct Feed {
         std::string by;  // "key", "prefix" or "keyspace"
         std::string text;
     };
 
     std::string service;
-    std::string queue{};  // with a feed, the default is delivery:NAME
+    std::string queue{};  // with a change feed, the default is delivery:NAME
     std::optional<Feed> feed{};
     std::string method = "POST", path = "/";
     Duration timeout = seconds(30);  // for each call
@@ -24,7 +24,7 @@ struct Delivery {
 };
 
 Read<Delivery> read_delivery(std::string_view name, const json::Value& document);
-// Returns the name of the queue that stores the feed's cursor as its only message.
+// Returns the name of the queue that stores the change feed's cursor as its only message.
 std::string cursor_queue_of(std::string_view name);
 
 }  // namespace asterias::route

@@ -1,5 +1,5 @@
-// facet/route/requests.h: the words of the commands in commands.def, as data.
-// Errors: InvalidArgument, with a whole error reply.
+// facet/route/requests.h: parses the arguments of the commands in commands.def.
+// Errors: InvalidArgument, whose text is the complete error reply.
 #pragma once
 
 #include <span>
@@ -17,7 +17,6 @@ enum class Call : int16_t {
 #include "facet/all/commands.def"
 };
 
-// The arguments and options of the commands.
 grammar::Table command_table();
 
 struct ServiceCall {
@@ -25,16 +24,16 @@ struct ServiceCall {
     http::Pairs headers{};
     Bytes body{};
     std::optional<Duration> timeout{};
-    bool is_once = false;  // it is not sent again once an instance may have it
+    bool is_once = false;  // never retry once an instance may have received the call
 };
-// `words` are those behind the name of the command.
+// `words` are the arguments after the command name.
 Result<ServiceCall> read_call(std::span<const Bytes> words);
 
-// The words of PROXY.SET, PROXY.DELETE and PROXY.LIST.
+// The parsed arguments of PROXY.SET, PROXY.DELETE and PROXY.LIST.
 struct RuleRequest {
     Kind kind{};
-    std::string name{};  // of PROXY.LIST: the one behind which it begins
-    std::string text{};  // of PROXY.SET, without white space
+    std::string name{};  // the rule's name; PROXY.LIST starts after this name
+    std::string text{};  // for PROXY.SET, the rule's JSON without white space
     size_t count = kListedMax;
 };
 Result<RuleRequest> read_request(Call call, std::span<const Bytes> words);

@@ -46,7 +46,7 @@ bool serves_all(const ScriptHost& host, const Stem& stem) {
     return !host.serves_all_with || host.serves_all_with(stem.text);
 }
 
-// KEYS and SCAN return only keys that the user may access, so only those must be in this group.
+// KEYS and SCAN return only keys that the user may access, so only those must be in the Raft group.
 bool serves_all_of_user(const ScriptRun& script, const Stem& asked) {
     if (!script.rules) return false;
     const auto selectors = users::decode_selectors(Bytes::copy(script.limits.rights));

@@ -44,7 +44,7 @@ kv::Facet group_of(std::string_view topic, int32_t index);
 inline kv::Facet group_of(const Partition& partition) {
     return group_of(partition.topic, partition.index);
 }
-// Returns the topic's notification key, which is in kv::kBellDatabase of each log group.
+// Returns the key on which each of a topic's Raft groups notifies readers, in kv::kBellDatabase.
 inline std::string bell_of(std::string_view topic) { return std::string("t").append(topic); }
 // The notification key in kv::Facet::Topics that signals every change to the list of topics.
 inline constexpr std::string_view kListBell = "list";
@@ -99,7 +99,7 @@ kv::Command command_of(const Change& change);
 // Deletes the partitions that remain in these log groups after the list of topics was dropped. Like
 // a conflicting Change, the command is refused if the list contains `name`.
 kv::Command deletion_of_unlisted(const std::string& name, const std::vector<kv::Facet>& groups);
-// Returns the error for a partition whose log group does not know the topic.
+// Returns the error for a partition whose Raft group does not know the topic.
 std::string lost_partition(const Partition& partition);
 // Returns the error in the reply to a Change, or nullopt if the change succeeded.
 std::optional<std::string> error_in(const kv::Reply& reply);

@@ -47,7 +47,7 @@ Reply change_list(Logs& logs, const Change& change) {
     return Reply::ok();
 }
 
-// A leader is not told which facet a command is for, but only the list of topics has a version.
+// The topic list and the partition groups share this code. Only the list has a version in its head.
 Topic topic_in(const Bytes& stored, const StoreHead& head) {
     if (head.version != 0) return members::decode<Topic>(stored).value();
     const Definition known = members::decode<Definition>(stored).value();

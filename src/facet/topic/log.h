@@ -24,7 +24,7 @@ public:
     Partition partition() const { return {topic_.name, index_}; }
     const Policy& policy() const { return topic_.policy; }
     Position position(Refusal refusal = Refusal::None) const;
-    // Returns the offset of the next record. It exceeds head.end after a jump (see going_back.h).
+    // Returns the next record's offset, which exceeds head.end if a restore or recovery skips some.
     int64_t next() const;
     // Returns the ranges of skipped offsets, including the gap before next().
     std::vector<Gap> gaps() const;

@@ -19,7 +19,7 @@ void end_transaction(Log& log, const End& end);
 
 // Deletes the state of some idle producers. Returns the time at which to call it again.
 int64_t forget_producers(Log& log);
-// Sends kSilenceBell for the oldest open transactions. Returns the time at which to call it again.
+// Asks for a check that the oldest open transactions still exist. Returns when to call it again.
 int64_t report_silences(Log& log);
 
 }  // namespace asterias::topic

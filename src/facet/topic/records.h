@@ -120,7 +120,7 @@ struct Latest {
     WIRE_FIELDS(offset, is_tombstone)
 };
 
-// The facts about a record that compaction needs.
+// The facts that log compaction needs about one record.
 struct Sighting {
     int64_t distance = 0;  // the record's offset minus the base offset of its batch
     std::string key{};     // the short form of the record's key

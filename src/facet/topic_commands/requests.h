@@ -1,6 +1,6 @@
-// facet/topic_commands/requests.h: the commands TOPIC.* as data. They translate to a call that
-// only carries their words. No leader runs that call, because only a gateway can tell which groups
-// a topic lies in (edge/topic).
+// facet/topic_commands/requests.h: parses the TOPIC.* commands. Each becomes a call that only
+// carries its arguments. The gateway runs that call (edge/topic), because only a gateway can tell
+// which Raft groups store a topic.
 // Threading: pure functions.
 #pragma once
 
@@ -20,7 +20,6 @@ enum class Call : int16_t {
 #include "facet/all/commands.def"
 };
 
-// The arguments and options of the commands.
 grammar::Table command_table();
 
 struct Request {
@@ -29,15 +28,15 @@ struct Request {
     std::string group{}, prefix{}, after{}, keyspace{};
     std::optional<int32_t> partition{}, partitions{};
     Place place{};
-    Cursor offsets{}, expected{};  // of TOPIC.COMMIT
+    Cursor offsets{}, expected{};  // used by TOPIC.COMMIT
     size_t count = kCountUsual;
-    std::optional<int64_t> wait_ms{};  // 0 waits for ever
+    std::optional<int64_t> wait_ms{};  // 0 means no timeout
     bool reads_committed = true;
     records::Record record{.timestamp = -1};
     topic::Settings settings{};
     std::vector<std::string> unset{};
 };
-// `words` follow the name of the command. Errors: InvalidArgument, with a whole error reply.
+// `words` are the command's arguments. Errors: InvalidArgument, with the complete error reply.
 Result<Request> read_request(resp::CommandId command, std::span<const Bytes> words);
 
 bool has_words(const kv::Command& command);

@@ -1,4 +1,4 @@
-// facet/topic_commands/sources.h: the feed cursor of each topic that records the changes of a
+// facet/topic_commands/sources.h: the change feed cursor of each topic that records changes of a
 // keyspace. The cursor is stored with the topic list, and is created and deleted with its topic. It
 // advances in the transaction that appends the changes, so each change is appended once.
 // Threading: pure functions.

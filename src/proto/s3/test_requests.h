@@ -7,14 +7,14 @@
 
 namespace asterias::s3 {
 
-// Moves `at` behind the head.
+// Parses the request head at text[at], and advances `at` past it.
 inline Checked<Request> request_in(std::string_view text, size_t& at, const Hosts& hosts = {}) {
     const auto head = http::ServerConnection().read_head(text, at, 16'384);
     if (!head || !*head) return invalid("no head");
     return read_request(**head, hosts);
 }
 
-// The content, or the code of the fault behind a "!". The payload gets `step` bytes at a time.
+// Decodes the body `step` bytes at a time. Returns the content, or "!" and the error code.
 inline std::string content_of(const Request& request, std::string_view body, size_t step,
                               std::optional<SignatureChain> chain = {}) {
     const auto read = [&]() -> Checked<std::string> {

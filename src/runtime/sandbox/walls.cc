@@ -71,7 +71,7 @@ Result<std::optional<Account>> account_of(const std::string& name) {
     return Account{entry->pw_uid, entry->pw_gid};
 }
 
-// Adds the marked folders at or below `top`, breadth first, within the limits of the search.
+// Finds folders to hide (Policy::marks) at or below `top`, breadth first, within search limits.
 void find_marked(const Policy& policy, const fs::path& top, int levels,
                  std::vector<fs::path>& found) {
     size_t names = 0;

@@ -32,7 +32,7 @@ Bytes share_bytes(const gossip::Aggregate::Message& message) {
     return out.take();
 }
 
-// Decodes a share. Its epoch is always 1, because a total runs only the epoch its origin began.
+// Decodes a member's share of a sum. The epoch is always 1, since a total is never restarted.
 std::optional<gossip::Share> share_of(const Bytes& bytes, bool is_question) {
     wire::Reader in(bytes);
     const auto next = [&in] { return std::bit_cast<double>(in.u64()); };
