@@ -9,22 +9,6 @@
 namespace asterias::raft::testing::change_test {
 namespace {
 
-const ReplicaId k1(1), k2(2), k3(3);
-
-void start_all(Cluster& cluster) {
-    for (const ReplicaId id : cluster.ids())
-        cluster.start(id);
-}
-
-// Replica 1 leads, everything is at rest.
-void lead(Cluster& cluster) {
-    start_all(cluster);
-    while (cluster.core(k1).role() == Role::Follower)
-        cluster.pass(k1, milliseconds(20));
-    ASSERT_TRUE(cluster.settle());
-    ASSERT_TRUE(cluster.core(k1).ready_to_lead());
-}
-
 // Replica 1, recovered with this membership in force at entry 1, asks for votes.
 Core candidate_of(Membership membership, bool pre) {
     membership.last_replica = ReplicaId(9);
@@ -47,6 +31,13 @@ Core candidate_of(Membership membership, bool pre) {
     return core;
 }
 
+// Returns the role of the candidate after this replica has granted its vote or pre-vote.
+Role granted_by(Core& core, uint64_t replica, bool pre) {
+    const Message vote{ReplicaId(replica), k1, Term(2), VoteReply{pre, true}};
+    core.step({Instant(seconds(2)), Received{vote}});
+    return core.role();
+}
+
 Member at_home(uint64_t replica) { return {ReplicaId(replica), NodeId(replica)}; }
 
 TEST(RaftRule12, AJointMembershipNeedsAMajorityOfEachHalf) {
@@ -57,18 +48,13 @@ TEST(RaftRule12, AJointMembershipNeedsAMajorityOfEachHalf) {
                                  pre);
         const Role before = pre ? Role::PreCandidate : Role::Candidate;
         ASSERT_EQ(core.role(), before);
-        const auto granted_by = [&](uint64_t replica) {
-            core.step({Instant(seconds(2)),
-                       Received{{ReplicaId(replica), k1, Term(2), VoteReply{pre, true}}}});
-            return core.role();
-        };
-        EXPECT_EQ(granted_by(2), before);
-        EXPECT_EQ(granted_by(3), before);  // all of the old half
-        EXPECT_EQ(granted_by(6), before);  // learners, and strangers
-        EXPECT_EQ(granted_by(7), before);
-        EXPECT_EQ(granted_by(8), before);
-        EXPECT_EQ(granted_by(9), before);
-        EXPECT_NE(granted_by(4), before);
+        EXPECT_EQ(granted_by(core, 2, pre), before);
+        EXPECT_EQ(granted_by(core, 3, pre), before);  // all of the old half
+        EXPECT_EQ(granted_by(core, 6, pre), before);  // learners, and strangers
+        EXPECT_EQ(granted_by(core, 7, pre), before);
+        EXPECT_EQ(granted_by(core, 8, pre), before);
+        EXPECT_EQ(granted_by(core, 9, pre), before);
+        EXPECT_NE(granted_by(core, 4, pre), before);
     }
 }
 
@@ -76,14 +62,9 @@ TEST(RaftRule12, TheEnteringHalfAloneElectsNobody) {
     Core core = candidate_of({.voters = {at_home(1), at_home(4), at_home(5)},
                               .outgoing = {at_home(1), at_home(2), at_home(3)}},
                              false);
-    const auto granted_by = [&](uint64_t replica) {
-        core.step({Instant(seconds(2)),
-                   Received{{ReplicaId(replica), k1, Term(2), VoteReply{false, true}}}});
-        return core.role();
-    };
-    EXPECT_EQ(granted_by(4), Role::Candidate);
-    EXPECT_EQ(granted_by(5), Role::Candidate);
-    EXPECT_EQ(granted_by(3), Role::Leader);
+    EXPECT_EQ(granted_by(core, 4, false), Role::Candidate);
+    EXPECT_EQ(granted_by(core, 5, false), Role::Candidate);
+    EXPECT_EQ(granted_by(core, 3, false), Role::Leader);
 }
 
 TEST(RaftRule12, OneHalfThatRefusesIsEnoughToLose) {
@@ -95,8 +76,7 @@ TEST(RaftRule12, OneHalfThatRefusesIsEnoughToLose) {
 }
 
 TEST(RaftMembershipChange, NobodyIsRemovedWhomTheOthersNeed) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+    Cluster cluster = led_cluster(3, 1);
     cluster.crash(k3);
     cluster.run(seconds(1));
     const auto refused = [&](const Change& change) {
@@ -119,8 +99,7 @@ TEST(RaftMembershipChange, NobodyIsRemovedWhomTheOthersNeed) {
 }
 
 TEST(RaftRule47, ANumberSaysToWhichLifeOfItsNodeItWasGiven) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+    Cluster cluster = led_cluster(3, 1);
     ReplicaId last(3);
     for (const uint64_t life : {0, 1, 0, 255, 0, 2, 2}) {
         const Change change = life == 255 ? Change(ReplaceReplica{NodeId(3), NodeId(9), life})
@@ -142,8 +121,7 @@ TEST(RaftRule47, ANumberSaysToWhichLifeOfItsNodeItWasGiven) {
 }
 
 TEST(RaftMembershipChange, TheLastVoterThatHoldsStateStays) {
-    Cluster cluster(1, 1);
-    lead(cluster);
+    Cluster cluster = led_cluster(1, 1);
     cluster.change(k1, AddReplica{NodeId(2), true});
     cluster.run(seconds(1));
     ASSERT_EQ(describe(cluster.core(k1).membership()), "voters r1@n1 r2@n2w");
@@ -178,8 +156,7 @@ TEST(RaftRule19, WhoIsStartedOutsideOfACommittedMembershipIsRemoved) {
 }
 
 TEST(RaftRule19, AWordOfRemovalThatIsKnownToBeWrongIsNotBelieved) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+    Cluster cluster = led_cluster(3, 1);
     cluster.feed(k2, Received{{k3, k2, Term(1), Removed{LogIndex(0)}}});
     EXPECT_FALSE(cluster.node(k2).removed);
     EXPECT_EQ(cluster.core(k2).malformed_messages(), 1u);
@@ -215,8 +192,7 @@ struct Receiver {
     static AppendRequest append(uint64_t first, uint64_t last, uint64_t commit) {
         AppendRequest request{LogIndex(first - 1), Term(first > 1 ? 1 : 0), LogIndex(commit), {}};
         for (uint64_t i = first; i <= last; ++i)
-            request.entries.push_back(
-                wire::make_entry(GroupId(7), Term(1), LogIndex(i), EntryKind::Effects, Bytes()));
+            request.entries.push_back(empty_entry(1, i));
         return request;
     }
 };
@@ -228,9 +204,12 @@ LogIndex acknowledged_in(const Output& out) {
     return match;
 }
 
-TEST(RaftRule27, AStaleSnapshotIsRefused) {
+struct RaftRule27 : ::testing::Test {
+    RaftRule27() { r.persisted(PersistId(1)); }
     Receiver r;
-    r.persisted(PersistId(1));
+};
+
+TEST_F(RaftRule27, AStaleSnapshotIsRefused) {
     r.persisted(r.receive(Receiver::append(1, 5, 4)).persist_id);
     EXPECT_FALSE(r.core.begin_install(r.now, r.meta(3)));
     EXPECT_FALSE(r.core.begin_install(r.now, r.meta(4)));
@@ -238,9 +217,7 @@ TEST(RaftRule27, AStaleSnapshotIsRefused) {
     EXPECT_FALSE(r.core.begin_install(r.now, r.meta(6)));  // one at a time
 }
 
-TEST(RaftRule27, ALogThatAgreesStaysAndNothingIsGivenMeanwhile) {
-    Receiver r;
-    r.persisted(PersistId(1));
+TEST_F(RaftRule27, ALogThatAgreesStaysAndNothingIsGivenMeanwhile) {
     ASSERT_TRUE(r.core.begin_install(r.now, r.meta(4)));
     // Another way to the log was found in the meantime; all of it is committed.
     const Output written = r.receive(Receiver::append(1, 6, 6));
@@ -256,9 +233,7 @@ TEST(RaftRule27, ALogThatAgreesStaysAndNothingIsGivenMeanwhile) {
 
 // The journal never had the entry of the snapshot's place: its log begins anew, and what the core
 // has behind it is written again; what was under way vouches for nothing.
-TEST(RaftRule27, ALogThatAgreesInMemoryOnlyIsWrittenAgain) {
-    Receiver r;
-    r.persisted(PersistId(1));
+TEST_F(RaftRule27, ALogThatAgreesInMemoryOnlyIsWrittenAgain) {
     ASSERT_TRUE(r.core.begin_install(r.now, r.meta(4)));
     const Output written = r.receive(Receiver::append(1, 6, 6));
     EXPECT_FALSE(r.core.holds(LogIndex(4), Term(1)));
@@ -273,9 +248,7 @@ TEST(RaftRule27, ALogThatAgreesInMemoryOnlyIsWrittenAgain) {
     EXPECT_EQ(acknowledged_in(again), LogIndex(6));
 }
 
-TEST(RaftRule27, ALogThatDiffersIsDropped) {
-    Receiver r;
-    r.persisted(PersistId(1));
+TEST_F(RaftRule27, ALogThatDiffersIsDropped) {
     r.persisted(r.receive(Receiver::append(1, 6, 2)).persist_id);
     ASSERT_TRUE(r.core.begin_install(r.now, r.meta(4, 9)));  // of a term that is new here
     EXPECT_EQ(r.core.term(), Term(9));
@@ -288,14 +261,11 @@ TEST(RaftRule27, ALogThatDiffersIsDropped) {
 
 // What no correct peers say between them: at the snapshot's place the log has an entry of another
 // term, and that is said to be committed; or the place is of a term that was over before.
-TEST(RaftRule27, ASnapshotThatContradictsWhatIsCommittedFailsNothing) {
-    Receiver r;
-    r.persisted(PersistId(1));
+TEST_F(RaftRule27, ASnapshotThatContradictsWhatIsCommittedFailsNothing) {
     ASSERT_TRUE(r.core.begin_install(r.now, r.meta(4, 1)));
     AppendRequest request{LogIndex(0), Term(0), LogIndex(6), {}};
     for (uint64_t i = 1; i <= 6; ++i)
-        request.entries.push_back(
-            wire::make_entry(GroupId(7), Term(2), LogIndex(i), EntryKind::Effects, Bytes()));
+        request.entries.push_back(empty_entry(2, i));
     r.core.step({r.now, Received{{k2, k1, Term(2), std::move(request)}}});
     r.persisted(r.core.take_output().persist_id);
     EXPECT_EQ(r.core.last_index(), LogIndex(6));
@@ -336,8 +306,7 @@ TEST(RaftRule29, NobodyCampaignsInTheMiddleOfAnInstall) {
 }
 
 TEST(RaftClone, GoesOnAsTheOriginalWould) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+    Cluster cluster = led_cluster(3, 1);
     Core copy = cluster.core(k1).clone();
     cluster.propose(k1, "a");
     EXPECT_EQ(copy.last_index(), LogIndex(1));

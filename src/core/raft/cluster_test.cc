@@ -80,6 +80,11 @@ void Cluster::start(ReplicaId id) {
     drain(id);
 }
 
+void Cluster::start_all() {
+    for (const ReplicaId id : ids())
+        start(id);
+}
+
 void Cluster::crash(ReplicaId id, size_t kept) {
     Node& n = node(id);
     n.core.reset();
@@ -328,6 +333,20 @@ ReplicaId Cluster::elect() {
     for (int i = 0; i < 1500 && !ready_leader(); ++i)
         run(kStep);
     return ready_leader();
+}
+
+void Cluster::elect_first() {
+    while (core(k1).role() == Role::Follower)
+        pass(k1, kStep);
+    ASSERT_TRUE(settle());
+    ASSERT_TRUE(core(k1).ready_to_lead());
+}
+
+Cluster led_cluster(size_t count, uint64_t seed, std::function<void(Config&)> tune) {
+    Cluster cluster(count, seed, std::move(tune));
+    cluster.start_all();
+    cluster.elect_first();
+    return cluster;
 }
 
 std::vector<ReplicaId> Cluster::ids() const {

@@ -12,22 +12,6 @@
 namespace asterias::raft::testing::core_test {
 namespace {
 
-const ReplicaId k1(1), k2(2), k3(3);
-
-void start_all(Cluster& cluster) {
-    for (const ReplicaId id : cluster.ids())
-        cluster.start(id);
-}
-
-// Replica 1 leads, everything is at rest.
-void lead(Cluster& cluster) {
-    start_all(cluster);
-    while (cluster.core(k1).role() == Role::Follower)
-        cluster.pass(k1, milliseconds(20));
-    ASSERT_TRUE(cluster.settle());
-    ASSERT_TRUE(cluster.core(k1).ready_to_lead());
-}
-
 size_t count_appends(const std::vector<Message>& messages, ReplicaId to) {
     return static_cast<size_t>(
         std::count_if(messages.begin(), messages.end(), [&](const Message& m) {
@@ -39,8 +23,7 @@ std::vector<Entry> entries_of_terms(const std::vector<std::pair<uint64_t, uint64
     std::vector<Entry> entries;
     for (auto [term, count] : runs)
         for (uint64_t i = 0; i < count; ++i)
-            entries.push_back(wire::make_entry(GroupId(7), Term(term), LogIndex(entries.size() + 1),
-                                               EntryKind::Effects, Bytes()));
+            entries.push_back(empty_entry(term, entries.size() + 1));
     return entries;
 }
 
@@ -55,16 +38,13 @@ TEST(RaftRule6, TenThousandDivergedEntriesNeedTwoRoundTripsPerTermAtMost) {
     cluster.node(k2).disk.hard_state = {Term(8), ReplicaId(0)};
     cluster.node(k2).disk.entries =
         entries_of_terms({{1, 100}, {2, 2000}, {4, 2000}, {6, 2000}, {8, 4000}});
-    start_all(cluster);
+    cluster.start_all();
     size_t refusals = 0;
     cluster.on_output = [&](ReplicaId, const Output& out) {
         for (const Message& m : out.messages)
             if (auto* reply = std::get_if<AppendReply>(&m.body)) refusals += !reply->accepted;
     };
-    while (cluster.core(k1).role() == Role::Follower)
-        cluster.pass(k1, milliseconds(20));
-    ASSERT_TRUE(cluster.settle());
-    ASSERT_TRUE(cluster.core(k1).ready_to_lead());
+    cluster.elect_first();
     EXPECT_GE(refusals, 1u);
     EXPECT_LE(refusals, 2 * 5u);
     EXPECT_EQ(cluster.core(k1).slowest_match(), cluster.core(k1).last_index());
@@ -73,7 +53,7 @@ TEST(RaftRule6, TenThousandDivergedEntriesNeedTwoRoundTripsPerTermAtMost) {
 
 TEST(RaftRule12, RepeatedRepliesOfOneVoterAreOneVote) {
     Cluster cluster(5, 1);
-    start_all(cluster);
+    cluster.start_all();
     while (cluster.core(k1).role() == Role::Follower)
         cluster.pass(k1, milliseconds(20));
     for (int i = 0; i < 5; ++i)
@@ -91,20 +71,18 @@ TEST(RaftRule12, RepeatedRepliesOfOneVoterAreOneVote) {
 }
 
 TEST(RaftRule29, ApplyingWhatWasNotGivenIsABug) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+    Cluster cluster = led_cluster(3, 1);
     CheckTrap trap;
     EXPECT_THROW(cluster.core(k1).step({cluster.node(k1).now, Applied{LogIndex(99)}}), CheckFailed);
 }
 
 TEST(RaftRule32, ADeadAndASlowFollowerCostABoundedWindow) {
-    Cluster cluster(3, 1, [](Config& c) {
+    Cluster cluster = led_cluster(3, 1, [](Config& c) {
         c.append_bytes_max = 1000;
         c.inflight_messages_max = 8;
         c.inflight_bytes_max = 4000;
         c.uncommitted_bytes_max = 100'000;
     });
-    lead(cluster);
     cluster.crash(k2);
     cluster.node(k3).writes_at_once = false;  // 3 receives and never finishes writing
     size_t refused = 0;
@@ -132,21 +110,19 @@ TEST(RaftRule32, ADeadAndASlowFollowerCostABoundedWindow) {
 }
 
 TEST(RaftRule32, OneEntryAboveEveryLimitStillPasses) {
-    Cluster cluster(3, 1, [](Config& c) {
+    Cluster cluster = led_cluster(3, 1, [](Config& c) {
         c.append_bytes_max = c.inflight_bytes_max = c.uncommitted_bytes_max = 10;
     });
-    lead(cluster);
     EXPECT_TRUE(std::holds_alternative<Accepted>(cluster.propose(k1, std::string(1000, 'x'))));
     ASSERT_TRUE(cluster.settle());
     EXPECT_EQ(cluster.core(k1).commit(), LogIndex(2));
 }
 
 TEST(RaftRule33, HeartbeatsDoNotWaitForTheWindow) {
-    Cluster cluster(3, 1, [](Config& c) {
+    Cluster cluster = led_cluster(3, 1, [](Config& c) {
         c.inflight_bytes_max = 1;
         c.inflight_messages_max = 1;
     });
-    lead(cluster);
     for (int i = 0; i < 100; ++i)
         cluster.propose(k1, std::string(10'000, 'x'));
     cluster.bag.clear();
@@ -164,8 +140,7 @@ TEST(RaftRule33, HeartbeatsDoNotWaitForTheWindow) {
 }
 
 TEST(RaftRule34, APauseOfAMinuteFiresNoElection) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+    Cluster cluster = led_cluster(3, 1);
     cluster.run(seconds(1));
     cluster.node(k2).now += seconds(60);
     cluster.feed(k2, Tick{});
@@ -182,7 +157,7 @@ TEST(RaftRule34, FiveReplicasElectInFewRounds) {
     size_t late = 0;
     for (uint64_t seed = 1; seed <= 300; ++seed) {
         Cluster cluster(5, seed);
-        start_all(cluster);
+        cluster.start_all();
         ASSERT_TRUE(cluster.elect());
         late += cluster.core(cluster.ready_leader()).term() > Term(2);
         ASSERT_LE(cluster.core(cluster.ready_leader()).term(), Term(5)) << seed;
@@ -191,8 +166,7 @@ TEST(RaftRule34, FiveReplicasElectInFewRounds) {
 }
 
 TEST(RaftRule36, NothingIsPromisedWhileWritesDoNotComplete) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+    Cluster cluster = led_cluster(3, 1);
     cluster.node(k2).writes_at_once = cluster.node(k3).writes_at_once = false;
     cluster.propose(k1, "a");
     cluster.run(milliseconds(400));
@@ -201,8 +175,7 @@ TEST(RaftRule36, NothingIsPromisedWhileWritesDoNotComplete) {
 }
 
 TEST(RaftRule39, LosingTheLeadIsReportedWithTenThousandPending) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+    Cluster cluster = led_cluster(3, 1);
     cluster.bag.clear();
     cluster.set_link(k1, k2, false);
     cluster.set_link(k1, k3, false);
@@ -226,7 +199,7 @@ TEST(RaftRule43, EqualInputsGiveEqualOutputs) {
         cluster.on_output = [&](ReplicaId id, const Output& out) {
             trace += to_string(id) + describe(out) + "\n";
         };
-        start_all(cluster);
+        cluster.start_all();
         for (int i = 0; i < 50; ++i) {
             cluster.run(milliseconds(200));
             if (const ReplicaId leader = cluster.ready_leader()) {
@@ -244,8 +217,7 @@ TEST(RaftRule43, EqualInputsGiveEqualOutputs) {
 }
 
 TEST(RaftRule47, MessagesOfOtherLivesAreDroppedAndCounted) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+    Cluster cluster = led_cluster(3, 1);
     const Status before = cluster.core(k2).status();
     // To a replica that lived here before; from itself; from nobody.
     cluster.feed(k2, Received{{k1, ReplicaId(77), Term(9), Heartbeat{}}});
@@ -263,9 +235,11 @@ TEST(RaftRule47, MessagesOfOtherLivesAreDroppedAndCounted) {
     EXPECT_EQ(cluster.core(k1).commit(), LogIndex(1));
 }
 
-TEST(RaftCore, TheProposalsOfATurnAreOneMessagePerPeer) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+struct RaftCore : ::testing::Test {
+    Cluster cluster = led_cluster(3, 1);
+};
+
+TEST_F(RaftCore, TheProposalsOfATurnAreOneMessagePerPeer) {
     Core& core = cluster.core(k1);
     for (int i = 0; i < 256; ++i)
         core.propose(cluster.node(k1).now, EntryKind::Effects, Bytes::literal("payload"));
@@ -277,9 +251,7 @@ TEST(RaftCore, TheProposalsOfATurnAreOneMessagePerPeer) {
     EXPECT_FALSE(core.has_output());
 }
 
-TEST(RaftCore, TheReadsOfATurnShareOneRound) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, TheReadsOfATurnShareOneRound) {
     Core& core = cluster.core(k1);
     for (uint64_t i = 0; i < 100; ++i)
         core.step({cluster.node(k1).now, ReadRequested{i}});
@@ -290,10 +262,9 @@ TEST(RaftCore, TheReadsOfATurnShareOneRound) {
 }
 
 // Every single message of a write lost once: the next heartbeats repair it, without an election.
-TEST(RaftCore, LostMessagesAreRepairedByHeartbeats) {
+TEST_F(RaftCore, LostMessagesAreRepairedByHeartbeats) {
     for (size_t lost = 0; lost < 6; ++lost) {
-        Cluster cluster(3, 1);
-        lead(cluster);
+        cluster = led_cluster(3, 1);
         cluster.crash(k3);
         cluster.propose(k1, "a");
         for (size_t i = 0; !cluster.bag.empty(); ++i) {
@@ -309,9 +280,7 @@ TEST(RaftCore, LostMessagesAreRepairedByHeartbeats) {
     }
 }
 
-TEST(RaftCore, APipelineWithAHoleIsRefilledFromTheHole) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, APipelineWithAHoleIsRefilledFromTheHole) {
     for (int i = 0; i < 10; ++i)
         cluster.propose(k1, std::to_string(i));
     std::erase_if(cluster.bag, [hit = 0](const Message& m) mutable {
@@ -321,9 +290,7 @@ TEST(RaftCore, APipelineWithAHoleIsRefilledFromTheHole) {
     EXPECT_EQ(cluster.core(k1).slowest_match(), LogIndex(11));
 }
 
-TEST(RaftCore, ASlowDiskIsNotSentTheSameEntriesAgain) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, ASlowDiskIsNotSentTheSameEntriesAgain) {
     cluster.node(k2).writes_at_once = false;
     cluster.propose(k1, std::string(1000, 'x'));
     size_t entries = 0, questions = 0;
@@ -341,10 +308,9 @@ TEST(RaftCore, ASlowDiskIsNotSentTheSameEntriesAgain) {
     EXPECT_EQ(cluster.leaders.size(), 1u);
 }
 
-TEST(RaftCore, AClosedConnectionToTheLeaderElectsWithinTwoHundredMilliseconds) {
+TEST_F(RaftCore, AClosedConnectionToTheLeaderElectsWithinTwoHundredMilliseconds) {
     for (uint64_t seed = 1; seed <= 50; ++seed) {
-        Cluster cluster(3, seed);
-        lead(cluster);
+        cluster = led_cluster(3, seed);
         cluster.run(milliseconds(300));
         cluster.crash(k1);
         cluster.feed(k2, PeerDisconnected{NodeId(1)});
@@ -354,18 +320,14 @@ TEST(RaftCore, AClosedConnectionToTheLeaderElectsWithinTwoHundredMilliseconds) {
     }
 }
 
-TEST(RaftCore, AClosedConnectionToAFollowerChangesNothing) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, AClosedConnectionToAFollowerChangesNothing) {
     cluster.feed(k2, PeerDisconnected{NodeId(3)});
     cluster.feed(k1, PeerDisconnected{NodeId(3)});
     cluster.run(seconds(2));
     EXPECT_EQ(cluster.leaders.size(), 1u);
 }
 
-TEST(RaftCore, APeerBelowTheCompactedLogIsNamedAndKeptQuiet) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, APeerBelowTheCompactedLogIsNamedAndKeptQuiet) {
     cluster.crash(k3);
     for (int i = 0; i < 10; ++i)
         cluster.propose(k1, std::to_string(i));
@@ -400,9 +362,7 @@ TEST(RaftCore, APeerBelowTheCompactedLogIsNamedAndKeptQuiet) {
     EXPECT_EQ(cluster.violations, std::vector<std::string>{});
 }
 
-TEST(RaftCore, CompactionNeverPassesWhatIsApplied) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, CompactionNeverPassesWhatIsApplied) {
     cluster.node(k1).applies_at_once = false;
     cluster.propose(k1, "a");
     cluster.settle();
@@ -410,15 +370,11 @@ TEST(RaftCore, CompactionNeverPassesWhatIsApplied) {
     EXPECT_EQ(cluster.core(k1).status().first, LogIndex(2));
 }
 
-TEST(RaftCore, ContradictoryAppendsAreDroppedAndCounted) {
-    Cluster cluster(3, 1);
-    lead(cluster);
-    auto entry = [](uint64_t term, uint64_t index) {
-        return wire::make_entry(GroupId(7), Term(term), LogIndex(index), EntryKind::Effects,
-                                Bytes());
-    };
-    const std::vector<std::vector<Entry>> bad = {
-        {entry(1, 3)}, {entry(1, 2), entry(1, 4)}, {entry(2, 2)}, {entry(0, 2)}};
+TEST_F(RaftCore, ContradictoryAppendsAreDroppedAndCounted) {
+    const std::vector<std::vector<Entry>> bad = {{empty_entry(1, 3)},
+                                                 {empty_entry(1, 2), empty_entry(1, 4)},
+                                                 {empty_entry(2, 2)},
+                                                 {empty_entry(0, 2)}};
     for (const auto& entries : bad)
         cluster.feed(k2, Received{{k1, k2, Term(1),
                                    AppendRequest{LogIndex(1), Term(1), LogIndex(0), entries}}});
@@ -428,9 +384,7 @@ TEST(RaftCore, ContradictoryAppendsAreDroppedAndCounted) {
 
 // D8; what its journal has not, the others have: they go on without it, and it does not come back
 // before its disk does, nor raises terms meanwhile.
-TEST(RaftCore, ALeaderWhoseDiskHangsMakesRoomForAHealthyOne) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, ALeaderWhoseDiskHangsMakesRoomForAHealthyOne) {
     cluster.node(k1).writes_at_once = false;
     cluster.propose(k1, "a");
     cluster.run(milliseconds(500));
@@ -451,16 +405,13 @@ TEST(RaftCore, ALeaderWhoseDiskHangsMakesRoomForAHealthyOne) {
     EXPECT_EQ(cluster.violations, std::vector<std::string>());
 }
 
-TEST(RaftCore, WhereAllDisksAreSlowTheLeaderStays) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, WhereAllDisksAreSlowTheLeaderStays) {
     for (const ReplicaId id : cluster.ids())
         cluster.node(id).writes_at_once = false;
     cluster.propose(k1, "a");
     cluster.run(seconds(5));
     EXPECT_EQ(cluster.core(k1).role(), Role::Leader);
-    Cluster alone(1, 1);
-    lead(alone);
+    Cluster alone = led_cluster(1, 1);
     alone.node(k1).writes_at_once = false;
     alone.propose(k1, "a");
     alone.feed(k1, Stalled{true});
@@ -469,10 +420,9 @@ TEST(RaftCore, WhereAllDisksAreSlowTheLeaderStays) {
 }
 
 // D8. Mutant raft_slow_disk_leads.
-TEST(RaftCore, ALeaderWhoseWritesAreSlowerThanTheOthersMakesRoom) {
+TEST_F(RaftCore, ALeaderWhoseWritesAreSlowerThanTheOthersMakesRoom) {
     for (const bool all_slow : {false, true}) {
-        Cluster cluster(3, 1);
-        lead(cluster);
+        cluster = led_cluster(3, 1);
         for (const ReplicaId id : cluster.ids())
             cluster.node(id).writes_at_once = id != k1 && !all_slow;
         const auto slow_write = [&](std::string what, Duration takes) {
@@ -503,9 +453,7 @@ TEST(RaftCore, ALeaderWhoseWritesAreSlowerThanTheOthersMakesRoom) {
 }
 
 // D2. Mutant raft_full_leader_gives_up.
-TEST(RaftCore, AmongStalledStatesTheLeaderStaysAndGoesToTheOneThatIsNot) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, AmongStalledStatesTheLeaderStaysAndGoesToTheOneThatIsNot) {
     const Term term = cluster.core(k1).term();
     EXPECT_FALSE(cluster.core(k1).quorum_stalls());
     for (const ReplicaId id : cluster.ids())
@@ -527,9 +475,7 @@ TEST(RaftCore, AmongStalledStatesTheLeaderStaysAndGoesToTheOneThatIsNot) {
 
 // D2: it would lead again after three elections, and each ends the snapshot that is on its way.
 // Mutant raft_heir_without_the_log.
-TEST(RaftCore, AFullLeaderStaysWhileTheOneThatHasSpaceLacksItsLog) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, AFullLeaderStaysWhileTheOneThatHasSpaceLacksItsLog) {
     cluster.snapshots_at_once = false;
     cluster.set_link(k1, k3, false);
     for (int i = 0; i < 8; ++i)
@@ -551,9 +497,7 @@ TEST(RaftCore, AFullLeaderStaysWhileTheOneThatHasSpaceLacksItsLog) {
 }
 
 // D10.
-TEST(RaftCore, ALeaderWhoseStateStallsMakesRoomAndLeadsAgainOnlyIfNobodyElseCan) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, ALeaderWhoseStateStallsMakesRoomAndLeadsAgainOnlyIfNobodyElseCan) {
     cluster.feed(k1, Stalled{true});
     cluster.run(milliseconds(500));
     ASSERT_EQ(cluster.core(k1).role(), Role::Leader) << "it may be over soon";
@@ -575,16 +519,10 @@ TEST(RaftCore, ALeaderWhoseStateStallsMakesRoomAndLeadsAgainOnlyIfNobodyElseCan)
 
 // A peer that lies, or was built wrong, or comes from a later version: dropped whole, its term
 // included, and counted.
-TEST(RaftCore, WhatNoCorrectPeerCanSayIsDroppedAndCounted) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, WhatNoCorrectPeerCanSayIsDroppedAndCounted) {
     cluster.propose(k1, "a");
     cluster.propose(k1, "b");
     ASSERT_TRUE(cluster.settle());
-    const auto effects = [](uint64_t term, uint64_t index) {
-        return wire::make_entry(GroupId(7), Term(term), LogIndex(index), EntryKind::Effects,
-                                Bytes());
-    };
     const Term t(1), later(2), beyond(UINT64_MAX);
     const LogIndex far(UINT64_MAX);
     ASSERT_EQ(cluster.core(k1).commit(), LogIndex(3));
@@ -600,16 +538,17 @@ TEST(RaftCore, WhatNoCorrectPeerCanSayIsDroppedAndCounted) {
         {k2, {k3, k2, t, Heartbeat{LogIndex(0), 1}}},
         {k2, {k3, k2, t, AppendRequest{LogIndex(3), t, LogIndex(3), {}}}},
         // Has another entry where a committed one is; at its end its own terms fall.
-        {k2, {k1, k2, later, AppendRequest{LogIndex(1), t, LogIndex(0), {effects(2, 2)}}}},
+        {k2, {k1, k2, later, AppendRequest{LogIndex(1), t, LogIndex(0), {empty_entry(2, 2)}}}},
         {k2, {k1, k2, later, AppendRequest{LogIndex(3), Term(0), LogIndex(0), {}}}},
-        {k2, {k1, k2, later, AppendRequest{LogIndex(3), Term(0), LogIndex(0), {effects(0, 4)}}}},
+        {k2,
+         {k1, k2, later, AppendRequest{LogIndex(3), Term(0), LogIndex(0), {empty_entry(0, 4)}}}},
         {k2, {k1, k2, later, AppendRequest{LogIndex(3), Term(9), LogIndex(0), {}}}},
         // Counts past the end of the numbers.
         {k2, {k1, k2, beyond, Heartbeat{LogIndex(0), 1}}},
         {k2, {k3, k2, beyond, VoteRequest{false, LogIndex(9), Term(9)}}},
         {k2, {k1, k2, beyond, VoteReply{true, false}}},
         {k2, {k1, k2, t, Heartbeat{far, 1}}},
-        {k2, {k1, k2, t, AppendRequest{far, t, LogIndex(0), {effects(1, 0)}}}},
+        {k2, {k1, k2, t, AppendRequest{far, t, LogIndex(0), {empty_entry(1, 0)}}}},
     };
     std::map<ReplicaId, uint64_t> dropped;
     for (const auto& [to, message] : lies) {
@@ -729,7 +668,7 @@ private:
     bool uttering_ = false;
 };
 
-TEST(RaftCore, NoMessageFailsACheckInAnyRole) {
+TEST_F(RaftCore, NoMessageFailsACheckInAnyRole) {
     const CheckTrap trap;
     uint64_t dropped = 0;
     for (const Role role : {Role::Follower, Role::PreCandidate, Role::Candidate, Role::Leader})
@@ -746,9 +685,7 @@ TEST(RaftCore, NoMessageFailsACheckInAnyRole) {
     EXPECT_GT(dropped, 1000u) << "or it says nothing";
 }
 
-TEST(RaftCore, ALeaderThatCountsOnEntriesThatAreNotThereIsReported) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, ALeaderThatCountsOnEntriesThatAreNotThereIsReported) {
     cluster.propose(k1, "a");
     ASSERT_TRUE(cluster.settle());
     ASSERT_EQ(cluster.core(k2).last_index(), LogIndex(2));
@@ -764,9 +701,7 @@ TEST(RaftCore, ALeaderThatCountsOnEntriesThatAreNotThereIsReported) {
     EXPECT_EQ(core.commit(), LogIndex(0));
 }
 
-TEST(RaftCore, ACompletionCoversAllEarlierWrites) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, ACompletionCoversAllEarlierWrites) {
     Node& n = cluster.node(k1);
     n.writes_at_once = false;
     for (int i = 0; i < 3; ++i)
@@ -780,9 +715,7 @@ TEST(RaftCore, ACompletionCoversAllEarlierWrites) {
     EXPECT_EQ(cluster.core(k1).status().durable, LogIndex(3));
 }
 
-TEST(RaftCore, ACompletionOfAnUnknownWriteSaysNothing) {
-    Cluster cluster(3, 1);
-    lead(cluster);
+TEST_F(RaftCore, ACompletionOfAnUnknownWriteSaysNothing) {
     cluster.node(k1).writes_at_once = false;
     cluster.propose(k1, "a");
     cluster.feed(k1, Persisted{PersistId(1000)});

@@ -8,13 +8,6 @@
 namespace asterias::raft::testing::lease_test {
 namespace {
 
-const ReplicaId k1(1), k2(2), k3(3);
-
-void start_all(Cluster& cluster) {
-    for (const ReplicaId id : cluster.ids())
-        cluster.start(id);
-}
-
 // Rule 23. Replica 1 leads with a lease and is cut off; the others elect and write as soon as they
 // may. Reads at 1 meanwhile: how many were confirmed, and whether one was stale.
 struct LeaseReads {
@@ -24,7 +17,7 @@ struct LeaseReads {
 void with_leases(Config& config) { config.lease_drift_ppm = 10'000; }
 // The promise that each made at its start has to pass.
 void lead_with_leases(Cluster& cluster) {
-    start_all(cluster);
+    cluster.start_all();
     for (const ReplicaId id : cluster.ids())
         cluster.pass(id, milliseconds(650));
     cluster.bag.clear();
@@ -115,7 +108,7 @@ TEST(RaftRule23, NoReadIsStaleWhileLinksBreakAndReplicasRestart) {
     for (uint64_t seed = 1; seed <= 60; ++seed) {
         Cluster cluster(3, seed, with_leases);
         Prng prng(seed);
-        start_all(cluster);
+        cluster.start_all();
         uint64_t context = 0;
         const auto any = [&] { return ReplicaId(1 + prng.below(3)); };
         for (int i = 0; i < 400; ++i) {

@@ -87,8 +87,7 @@ private:
             for (const Entry& e : disk.entries)
                 if (e.index <= disk.applied) cluster_->history.emplace(e.index, e);
         }
-        for (const ReplicaId id : cluster_->ids())
-            cluster_->start(id);
+        cluster_->start_all();
         for (const ReplicaId id : cluster_->ids())
             cluster_->node(id).applied = cluster_->node(id).disk.applied;
         cluster_->snapshots_at_once = false;

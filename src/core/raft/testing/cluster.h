@@ -26,6 +26,12 @@
 
 namespace asterias::raft::testing {
 
+inline constexpr ReplicaId k1{1}, k2{2}, k3{3};
+
+inline Entry empty_entry(uint64_t term, uint64_t index) {
+    return wire::make_entry(GroupId(7), Term(term), LogIndex(index), EntryKind::Effects, Bytes());
+}
+
 struct Write {
     PersistId id;  // 0: the core does not ask
     std::optional<HardState> hard_state;
@@ -85,6 +91,7 @@ public:
 
     // Starts (again) from the node's disk.
     void start(ReplicaId id);
+    void start_all();
     // `kept`: how many of the writes under way reached the disk unnoticed.
     void crash(ReplicaId id, size_t kept = 0);
     // Feeds one event and drains.
@@ -121,6 +128,8 @@ public:
     void run(Duration duration);
     // Runs until a leader is ready, at most 30 s; 0: none.
     ReplicaId elect();
+    // Lets only the clock of replica 1 run, until that replica leads and everything is at rest.
+    void elect_first();
 
     Node& node(ReplicaId id) { return nodes_.at(id); }
     const Node& node(ReplicaId id) const { return nodes_.at(id); }
@@ -167,5 +176,8 @@ private:
     std::map<ReplicaId, Node> nodes_;
     std::map<std::pair<ReplicaId, ReplicaId>, bool> links_;
 };
+
+// Returns a started cluster that replica 1 leads.
+Cluster led_cluster(size_t count, uint64_t seed, std::function<void(Config&)> tune = {});
 
 }  // namespace asterias::raft::testing
