@@ -16,75 +16,46 @@ void name_the_seed(int) {
     std::fprintf(stderr, "aborted in seed %" PRIu64 "\n", running_seed.load());
 }
 
+constexpr std::pair<Seen, std::string_view> kSeenTexts[] = {
+    {Seen::CrashAtDurable, "crash left durable(), newer writes lost"},
+    {Seen::CrashInBetween, "crash left more than durable(), not all"},
+    {Seen::CrashAtWritten, "crash left all, though not yet durable"},
+    {Seen::CrashNothingToLose, "crash with all durable"},
+    {Seen::InstallCarriedWrites, "install carried earlier writes over a crash"},
+    {Seen::InstallCutBefore, "install cut: had not happened"},
+    {Seen::InstallCutAfter, "install cut: had happened"},
+    {Seen::StagedInSteps, "staged in pieces, with writes between"},
+    {Seen::StagedRefused, "piece refused: no space"},
+    {Seen::StagedLost, "crash with staged content"},
+    {Seen::StagedThrownAway, "staged content thrown away"},
+    {Seen::CleanReopen, "clean close and reopen"},
+    {Seen::Stalled, "write refused: stalled"},
+    {Seen::StallEnded, "stall ended"},
+    {Seen::Full, "write refused: disk full"},
+    {Seen::SpaceReturned, "space returned"},
+    {Seen::FailedForGood, "background error"},
+    {Seen::DamageReported, "damage reported by a read"},
+    {Seen::DamageHarmless, "damage met by no read"},
+    {Seen::OpenRefused, "damage reported by open"},
+    {Seen::WouldBlock, "try_get would block"},
+    {Seen::AsyncRead, "asynchronous read"},
+    {Seen::Heads, "first bytes of some values"},
+    {Seen::WarmRead, "read from memory after warm"},
+    {Seen::SnapshotOutlivedChanges, "snapshot older than the state"},
+    {Seen::RangeInMemory, "range read from memory"},
+    {Seen::RangeWouldBlock, "try_scan would block"},
+    {Seen::RangeDamaged, "damage reported by try_scan"},
+    {Seen::Visited, "work done on a snapshot"},
+    {Seen::ScanLimited, "scan stopped at its entries"},
+    {Seen::ScanLimitedByBytes, "scan stopped at its bytes"},
+};
+static_assert(std::size(kSeenTexts) == static_cast<size_t>(Seen::Count_));
+
 }  // namespace
 
 std::string_view to_string(Seen seen) {
-    switch (seen) {
-        case Seen::CrashAtDurable:
-            return "crash left durable(), newer writes lost";
-        case Seen::CrashInBetween:
-            return "crash left more than durable(), not all";
-        case Seen::CrashAtWritten:
-            return "crash left all, though not yet durable";
-        case Seen::CrashNothingToLose:
-            return "crash with all durable";
-        case Seen::InstallCarriedWrites:
-            return "install carried earlier writes over a crash";
-        case Seen::InstallCutBefore:
-            return "install cut: had not happened";
-        case Seen::InstallCutAfter:
-            return "install cut: had happened";
-        case Seen::StagedInSteps:
-            return "staged in pieces, with writes between";
-        case Seen::StagedRefused:
-            return "piece refused: no space";
-        case Seen::StagedLost:
-            return "crash with staged content";
-        case Seen::StagedThrownAway:
-            return "staged content thrown away";
-        case Seen::CleanReopen:
-            return "clean close and reopen";
-        case Seen::Stalled:
-            return "write refused: stalled";
-        case Seen::StallEnded:
-            return "stall ended";
-        case Seen::Full:
-            return "write refused: disk full";
-        case Seen::SpaceReturned:
-            return "space returned";
-        case Seen::FailedForGood:
-            return "background error";
-        case Seen::DamageReported:
-            return "damage reported by a read";
-        case Seen::DamageHarmless:
-            return "damage met by no read";
-        case Seen::OpenRefused:
-            return "damage reported by open";
-        case Seen::WouldBlock:
-            return "try_get would block";
-        case Seen::AsyncRead:
-            return "asynchronous read";
-        case Seen::Heads:
-            return "first bytes of some values";
-        case Seen::WarmRead:
-            return "read from memory after warm";
-        case Seen::SnapshotOutlivedChanges:
-            return "snapshot older than the state";
-        case Seen::RangeInMemory:
-            return "range read from memory";
-        case Seen::RangeWouldBlock:
-            return "try_scan would block";
-        case Seen::RangeDamaged:
-            return "damage reported by try_scan";
-        case Seen::Visited:
-            return "work done on a snapshot";
-        case Seen::ScanLimited:
-            return "scan stopped at its entries";
-        case Seen::ScanLimitedByBytes:
-            return "scan stopped at its bytes";
-        case Seen::Count_:
-            break;
-    }
+    for (const auto& [state, text] : kSeenTexts)
+        if (state == seen) return text;
     return "?";
 }
 

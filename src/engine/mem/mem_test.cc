@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "engine/conformance/batches.h"
 #include "engine/conformance/conformance.h"
 #include "engine/conformance/test_shard.h"
 #include "port/engine_owner.h"
@@ -75,14 +76,6 @@ private:
     Prng prng_{0};
 };
 
-Bytes b(std::string_view text) { return Bytes::copy(text); }
-
-EngineBatch put(std::string_view key, std::string_view value) {
-    EngineBatch batch;
-    batch.put(b(key), b(value));
-    return batch;
-}
-
 std::string read(port::Engine& engine, std::string_view key) {
     auto found = engine.try_get(key);
     if (auto* value = std::get_if<Bytes>(&found)) return value->str();
@@ -126,9 +119,7 @@ TEST(Mem, a_second_engine_on_an_open_image_is_refused) {
     MemImage image;
     auto first = open_mem(image, {});
     ASSERT_TRUE(first);
-    auto second = open_mem(image, {});
-    ASSERT_FALSE(second);
-    EXPECT_EQ(second.error().code, Errc::Conflict);
+    EXPECT_EQ(error_of(open_mem(image, {})), Errc::Conflict);
     first->reset();
     EXPECT_TRUE(open_mem(image, {}));
 }
@@ -159,9 +150,7 @@ TEST(Mem, a_full_disk_still_takes_deletes) {
     auto engine = open_mem(image, {});
     ASSERT_TRUE((*engine)->write(put("k", "0123456789")));
     image.set_faults({.capacity_bytes = 12});
-    auto full = (*engine)->write(put("l", "0123456789"));
-    ASSERT_FALSE(full);
-    EXPECT_EQ(full.error().code, Errc::NoSpace);
+    EXPECT_EQ(error_of((*engine)->write(put("l", "0123456789"))), Errc::NoSpace);
     EngineBatch erase;
     erase.del(b("k"));
     ASSERT_TRUE((*engine)->write(erase));
@@ -254,9 +243,7 @@ TEST(Mem, an_engine_with_content_and_no_owner_is_refused) {
     MemImage image;
     auto engine = open_mem(image, {});
     ASSERT_TRUE((*engine)->write(put("k", "1")));
-    const auto refused = claim(**engine, {ClusterId(7), NodeId(3), 99});
-    ASSERT_FALSE(refused);
-    EXPECT_EQ(refused.error().code, Errc::Unsupported);
+    EXPECT_EQ(error_of(claim(**engine, {ClusterId(7), NodeId(3), 99})), Errc::Unsupported);
 }
 
 TEST(Mem, whatever_a_crash_leaves_has_its_owner) {

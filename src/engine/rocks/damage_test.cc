@@ -13,13 +13,10 @@
 #include <gtest/gtest.h>
 
 #include "engine/conformance/test_shard.h"
-#include "engine/rocks/rocks_fault_fs_internal.h"
-#include "engine/rocks/rocks_internal.h"
+#include "engine/rocks/rocks_test_bench.h"
 
 namespace asterias::engine::damage_test {
 namespace {
-
-Bytes b(std::string_view text) { return Bytes::copy(text); }
 
 char under_test[256];
 void name_the_place(int) { std::fprintf(stderr, "aborted by damage of %s\n", under_test); }
@@ -37,8 +34,7 @@ protected:
     }
     void SetUp() override {
         std::signal(SIGABRT, name_the_place);
-        auto engine = open();
-        ASSERT_TRUE(engine);
+        auto engine = opened(open());
         port::EngineBatch batch;
         State state;
         for (int i = 0; i < 60; ++i) {
@@ -49,14 +45,14 @@ protected:
         state["x/old"] = "replaced";
         history_.push_back(state);
         batch.put(b("x/old"), b("replaced"));
-        ASSERT_TRUE((*engine)->write(batch));
+        ASSERT_TRUE(engine->write(batch));
         TestShard shard;
-        ASSERT_TRUE(shard.install(**engine, {{b("x/"), b("x0")}},
+        ASSERT_TRUE(shard.install(*engine, {{b("x/"), b("x0")}},
                                   {{b("x/1"), b("installed")}, {b("x/2"), b("installed")}}));
         state.erase("x/old");
         state["x/1"] = state["x/2"] = "installed";
         history_.push_back(state);
-        engine->reset();
+        engine.reset();
         before_ = fs_->files();
     }
     void restore() {
@@ -223,16 +219,15 @@ TEST_F(RocksDamage, that_a_compaction_reads_is_told_with_the_name_of_the_file) {
     options.on_damage = [&told, once = std::make_shared<std::once_flag>()](const Error& error) {
         std::call_once(*once, [&] { told.set_value(error); });
     };
-    auto engine =
-        open_rocks_with(options, {.env = env_.get(), .space_retry = microseconds(200), .news = {}});
-    ASSERT_TRUE(engine);
+    auto engine = opened(open_rocks_with(
+        options, {.env = env_.get(), .space_retry = microseconds(200), .news = {}}));
     auto damage = told.get_future();
     for (int round = 0; round < 10'000; ++round) {
         if (damage.wait_for(std::chrono::milliseconds(1)) == std::future_status::ready) break;
         port::EngineBatch batch;  // over the keys of the damaged table
         for (int i = 0; i < 60; ++i)
             batch.put(b("k" + std::to_string(i)), b(value));
-        if ((*engine)->write(batch)) (*engine)->request_flush();
+        if (engine->write(batch)) engine->request_flush();
     }
     ASSERT_EQ(damage.wait_for(std::chrono::seconds(0)), std::future_status::ready);
     const Error error = damage.get();
@@ -248,15 +243,13 @@ TEST_F(RocksDamage, hurts_nobody_but_who_reads_it_without_compactions) {
         .directory = "/db", .write_buffer_bytes = 64 * 1024, .read_threads = 1, .compacts = false};
     options.on_damage = [&told](const Error&) { told = true; };
     std::counting_semaphore<> news(0);
-    const auto engine = open_rocks_with(
-        options,
-        {.env = env_.get(), .space_retry = microseconds(200), .news = [&news] { news.release(); }});
-    ASSERT_TRUE(engine);
+    const auto engine = opened(open_rocks_with(options, {.env = env_.get(),
+                                                         .space_retry = microseconds(200),
+                                                         .news = [&news] { news.release(); }}));
     const std::string value(70'000, 'v');
     for (int i = 0; i < 150; ++i) {
-        port::EngineBatch batch;
-        batch.put(b("k" + std::to_string(i % 60)), b(value));
-        while (!(*engine)->write(batch))  // until a flush is done
+        const auto batch = put("k" + std::to_string(i % 60), value);
+        while (!engine->write(batch))  // until a flush is done
             ASSERT_TRUE(news.try_acquire_for(std::chrono::seconds(30))) << i;
     }
     EXPECT_FALSE(told);

@@ -7,40 +7,15 @@
 
 #include <gtest/gtest.h>
 
-#include "base/check.h"
 #include "engine/conformance/conformance.h"
 #include "engine/conformance/test_shard.h"
 #include "engine/rocks/disk_internal.h"
-#include "engine/rocks/rocks_fault_fs_internal.h"
-#include "engine/rocks/rocks_internal.h"
+#include "engine/rocks/rocks_test_bench.h"
 
 namespace asterias::engine::install_test {
 namespace {
 
 using Rows = std::vector<port::KeyValue>;
-
-Bytes b(std::string_view text) { return Bytes::copy(text); }
-
-// RocksDB itself, which compacts only when it is told to.
-std::unique_ptr<rocksdb::DB> open_plain(rocksdb::Env& env) {
-    const auto options =
-        make_options({.directory = "/db", .compacts = false}, &env, make_cache(1 << 20));
-    rocksdb::DB* opened = nullptr;
-    CHECK(rocksdb::DB::Open(options, "/db", &opened).ok(), "the database opens");
-    return std::unique_ptr<rocksdb::DB>(opened);
-}
-
-void compact_level_zero(rocksdb::DB& db, int into) {
-    ASSERT_TRUE(db.Flush({}).ok());
-    rocksdb::ColumnFamilyMetaData tables;
-    db.GetColumnFamilyMetaData(&tables);
-    std::vector<std::string> names;
-    for (const auto& table : tables.levels.front().files)
-        names.push_back(table.name);
-    rocksdb::CompactionOptions plain;
-    plain.compression = rocksdb::kNoCompression;  // an unused level has no setting of its own
-    ASSERT_TRUE(db.CompactFiles(plain, names, into).ok());
-}
 
 TEST(RocksInstall, a_table_that_overlaps_nothing_gets_a_sequence_number) {
     const auto env = make_fault_env(std::make_shared<FaultFs>(Prng(1)));
@@ -57,6 +32,7 @@ TEST(RocksInstall, a_compaction_above_the_last_level_takes_a_range_tombstone_of_
         const auto db = open_plain(*env);
         for (const char* key : {"a", "y", "z"})
             ASSERT_TRUE(db->Put({}, key, "0").ok());
+        ASSERT_TRUE(db->Flush({}).ok());
         compact_level_zero(*db, 6);
         const auto options = db->GetOptions();
         StagedFiles files(options, "/db/1", {1024, 0}, {{b("x/"), b("x0")}});
@@ -66,6 +42,7 @@ TEST(RocksInstall, a_compaction_above_the_last_level_takes_a_range_tombstone_of_
             ASSERT_TRUE(db->Put({}, "x/a", "1").ok());
             ASSERT_TRUE(db->DeleteRange({}, db->DefaultColumnFamily(), "x/b", "z").ok());
         }
+        ASSERT_TRUE(db->Flush({}).ok());
         compact_level_zero(*db, 5);
         std::string value;
         EXPECT_EQ(db->Get({}, "x/a", &value).ok(), !is_alone);

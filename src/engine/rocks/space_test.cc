@@ -1,16 +1,10 @@
 // Space on the disk: what deletions give back, and what compactions leave alone.
-#include <atomic>
-#include <chrono>
-#include <condition_variable>
 #include <filesystem>
 #include <fstream>
-#include <mutex>
 
 #include <gtest/gtest.h>
 
-#include "base/check.h"
-#include "engine/rocks/rocks_fault_fs_internal.h"
-#include "engine/rocks/rocks_internal.h"
+#include "engine/rocks/rocks_test_bench.h"
 #include "engine/rocks/space_internal.h"
 #include "port/disk.h"
 
@@ -21,14 +15,6 @@ using port::EngineBatch;
 using Spans = std::vector<EmptiedSpans::Span>;
 
 constexpr uint64_t kReserve = 1 << 20;
-
-Bytes b(std::string_view text) { return Bytes::copy(text); }
-
-EngineBatch put(std::string_view key, std::string_view value) {
-    EngineBatch batch;
-    batch.put(b(key), b(value));
-    return batch;
-}
 
 EngineBatch del_range(std::string_view from, std::string_view to) {
     EngineBatch batch;
@@ -143,12 +129,10 @@ struct Store {
                              .read_threads = 1,
                              .reserve_bytes = kReserve,
                              .is_bulk = is_bulk};
-        auto opened = open_rocks_with(options, {.env = env.get(),
-                                                .space_retry = microseconds(200),
-                                                .reclaim_pause = microseconds(500),
-                                                .news = [this] { tell(); }});
-        CHECK(opened.has_value(), "a healthy disk opens");
-        engine = std::move(*opened);
+        engine = opened(open_rocks_with(options, {.env = env.get(),
+                                                  .space_retry = microseconds(200),
+                                                  .reclaim_pause = microseconds(500),
+                                                  .news = [this] { news.tell(); }}));
     }
     void crash() {
         fs->set_mode(FaultFs::Mode::Dead);
@@ -156,29 +140,12 @@ struct Store {
         fs->crash();
         open();
     }
-    void tell() {
-        std::lock_guard lock(mutex);
-        ++news;
-        changed.notify_all();
-    }
-    // Looks whenever something has happened in the engine.
-    void until(const std::function<bool()>& holds) {
-        for (;;) {
-            std::unique_lock lock(mutex);
-            const uint64_t seen = news;
-            lock.unlock();
-            if (holds()) return;
-            lock.lock();
-            CHECK(changed.wait_for(lock, std::chrono::minutes(1), [&] { return news > seen; }),
-                  "what the test waits for happens");
-        }
-    }
     void write(const EngineBatch& batch) {
-        until([&] { return engine->write(batch).has_value(); });
+        news.until([&] { return engine->write(batch).has_value(); });
     }
     void flush() {
         engine->request_flush();
-        until([&] { return engine->durable() == engine->written(); });
+        news.until([&] { return engine->durable() == engine->written(); });
     }
     // Rows of 1000 bytes that no compression makes smaller, flushed and compacted.
     void fill(int rows) {
@@ -198,11 +165,14 @@ struct Store {
             if (name.ends_with(".sst")) bytes += content.size();
         return bytes;
     }
+    void until_tables_take_less_than(uint64_t bytes) {
+        fs->on_call([this] { news.tell(); });
+        news.until([&] { return table_bytes() < bytes; });
+        fs->on_call({});
+    }
 
     const bool is_bulk;
-    std::mutex mutex;
-    std::condition_variable changed;
-    uint64_t news = 0;
+    News news;
     std::shared_ptr<FaultFs> fs = std::make_shared<FaultFs>(Prng(1));
     std::unique_ptr<rocksdb::Env> env = make_fault_env(fs);
     std::unique_ptr<port::Engine> engine;
@@ -218,9 +188,7 @@ TEST(Space, while_it_is_short_a_few_deletions_free_what_they_delete) {
         batch.del(b(Store::key(i)));
         store.write(batch);
     }
-    store.fs->on_call([&] { store.tell(); });
-    store.until([&] { return store.table_bytes() < full * 6 / 10; });
-    store.fs->on_call({});
+    store.until_tables_take_less_than(full * 6 / 10);
     EXPECT_FALSE((*store.engine->snapshot()->get(Store::key(2000))).has_value());
     EXPECT_TRUE((*store.engine->snapshot()->get(Store::key(2001))).has_value());
 }
@@ -233,9 +201,7 @@ TEST(Space, a_bulk_engine_frees_deleted_rows_also_while_there_is_space) {
     for (int i = 0; i < 900; ++i)
         batch.del(b(Store::key(i)));
     store.write(batch);
-    store.fs->on_call([&] { store.tell(); });
-    store.until([&] { return store.table_bytes() < full / 2; });
-    store.fs->on_call({});
+    store.until_tables_take_less_than(full / 2);
     EXPECT_EQ(store.engine->snapshot()->scan("k", "l", {})->size(), 100u);
 }
 
@@ -249,10 +215,8 @@ TEST(Space, tables_in_a_deleted_range_go_when_the_deletion_is_durable_and_no_old
     store.flush();
     EXPECT_GT(store.table_bytes(), full * 9 / 10) << "the view still reads them";
     EXPECT_TRUE((*view->get(Store::key(5))).has_value());
-    store.fs->on_call([&] { store.tell(); });
     view.reset();
-    store.until([&] { return store.table_bytes() < full / 2; });
-    store.fs->on_call({});
+    store.until_tables_take_less_than(full / 2);
     store.crash();
     const auto left = store.engine->snapshot()->scan(Store::key(0), Store::key(2991), {});
     ASSERT_TRUE(left);
@@ -268,10 +232,8 @@ TEST(Space, a_deleted_range_is_freed_also_if_its_tombstone_went_down_under_a_vie
     store.write(del_range(Store::key(100), Store::key(2900)));
     for (int i = 0; i < 10; ++i)
         store.fill(100);
-    store.fs->on_call([&] { store.tell(); });
     view.reset();
-    store.until([&] { return store.table_bytes() < full / 2; });
-    store.fs->on_call({});
+    store.until_tables_take_less_than(full / 2);
     EXPECT_EQ(store.engine->snapshot()->scan("k", "l", {})->size(), 200u);
 }
 
@@ -284,9 +246,7 @@ TEST(Space, many_deleted_ranges_are_freed_although_none_holds_a_whole_table) {
         batch.del_range(Bytes::copy(Store::key(i)), Bytes::copy(Store::key(i + 19)));
     store.write(batch);
     store.flush();
-    store.fs->on_call([&] { store.tell(); });
-    store.until([&] { return store.table_bytes() < full / 4; });
-    store.fs->on_call({});
+    store.until_tables_take_less_than(full / 4);
     EXPECT_EQ(store.engine->snapshot()->scan("", "", {})->size(), 150u);
 }
 
@@ -297,32 +257,21 @@ TEST(Space, a_compaction_that_does_not_fit_gives_up_and_is_made_when_there_is_sp
         store.fill(100);
     const uint64_t all = store.table_bytes();
     EXPECT_GT(all, 1'200'000u);
-    store.fs->on_call([&] { store.tell(); });
     store.fs->set_free(uint64_t{1} << 40);
-    store.until([&] { return store.table_bytes() < all / 3; });
-    store.fs->on_call({});
+    store.until_tables_take_less_than(all / 3);
     EXPECT_EQ(store.engine->snapshot()->scan("k", "l", {})->size(), 100u);
 }
 
-TEST(Space, an_engine_that_cannot_open_for_lack_of_space_removes_what_no_manifest_names) {
-    std::string directory = ::testing::TempDir() + "engine_space_XXXXXX";
-    ASSERT_NE(mkdtemp(directory.data()), nullptr);
-    {
-        auto engine = open_rocks({.directory = directory});
-        ASSERT_TRUE(engine);
-        ASSERT_TRUE((*engine)->write(put("k", "1")));
-    }
-    const std::string cut = directory + "/999999.sst";
+using RealSpace = InDirectory;
+
+TEST_F(RealSpace, an_engine_that_cannot_open_for_lack_of_space_removes_what_no_manifest_names) {
+    const RocksOptions options{.directory = directory_};
+    ASSERT_TRUE(opened(open_rocks(options))->write(put("k", "1")));
+    const std::string cut = directory_ + "/999999.sst";
     std::ofstream(cut) << "half a table";
-    make_room_to_open(
-        make_options({.directory = directory}, rocksdb::Env::Default(), make_cache(0)), directory);
+    make_room_to_open(make_options(options, rocksdb::Env::Default(), make_cache(0)), directory_);
     EXPECT_FALSE(std::filesystem::exists(cut));
-    {
-        auto engine = open_rocks({.directory = directory});
-        ASSERT_TRUE(engine) << engine.error().describe();
-        EXPECT_EQ(*(*engine)->snapshot()->get("k"), b("1"));
-    }
-    std::filesystem::remove_all(directory);
+    EXPECT_EQ(*opened(open_rocks(options))->snapshot()->get("k"), b("1"));
 }
 
 }  // namespace

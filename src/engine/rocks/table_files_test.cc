@@ -6,8 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "engine/conformance/test_shard.h"
-#include "engine/rocks/engine.h"
+#include "engine/rocks/rocks_test_bench.h"
 #include "engine/rocks/table_files_internal.h"
 
 namespace asterias::engine::table_files_test {
@@ -21,15 +20,8 @@ struct Lines final : LogSink {
     std::vector<std::string> lines;
 };
 
-class TableFiles : public ::testing::Test {
+class TableFiles : public InDirectory {
 protected:
-    void SetUp() override {
-        std::string name = ::testing::TempDir() + "table_files_XXXXXX";
-        ASSERT_NE(mkdtemp(name.data()), nullptr);
-        directory_ = name;
-    }
-    void TearDown() override { std::filesystem::remove_all(directory_); }
-
     // Of a file in it with this content.
     std::unique_ptr<rocksdb::FSRandomAccessFile> open(const std::string& content) {
         const std::string name = directory_ + "/1.sst";
@@ -56,7 +48,6 @@ protected:
         return read_now(file, 0, 1).ok;
     }
 
-    std::string directory_;
     Lines log_;
     std::unique_ptr<rocksdb::Env> env_ =
         make_table_env(rocksdb::Env::Default(), true, Log(log_, "engine"));
@@ -124,22 +115,17 @@ TEST_F(TableFiles, serve_a_shard_whose_data_is_larger_than_the_cache) {
     const auto value = [](int i) { return std::string(1000, static_cast<char>('a' + i % 26)); };
     const RocksOptions options{.directory = directory_ + "/engine", .block_cache_bytes = 100'000};
     {
-        auto engine = open_rocks(options);
-        ASSERT_TRUE(engine) << engine.error().describe();
-        for (int i = 0; i < kKeys; ++i) {
-            port::EngineBatch batch;
-            batch.put(Bytes::copy(key(i)), Bytes::copy(value(i)));
-            ASSERT_TRUE((*engine)->write(batch));
-        }
+        auto engine = opened(open_rocks(options));
+        for (int i = 0; i < kKeys; ++i)
+            ASSERT_TRUE(engine->write(put(key(i), value(i))));
     }
-    auto engine = open_rocks(options);
-    ASSERT_TRUE(engine) << engine.error().describe();
+    auto engine = opened(open_rocks(options));
     // The tables are opened in the background. Machines with little memory may drop some pages.
     int blocked = kKeys;
     for (int round = 0; round < 1'000'000 && blocked > kKeys / 10; ++round) {
         blocked = 0;
         for (int i = 0; i < kKeys; ++i) {
-            const auto found = (*engine)->try_get(key(i));
+            const auto found = engine->try_get(key(i));
             if (const auto* bytes = std::get_if<Bytes>(&found))
                 ASSERT_EQ(bytes->view(), value(i));
             else
@@ -148,7 +134,7 @@ TEST_F(TableFiles, serve_a_shard_whose_data_is_larger_than_the_cache) {
         }
     }
     EXPECT_LE(blocked, kKeys / 10);
-    const port::CacheUse use = (*engine)->cache_use();
+    const port::CacheUse use = engine->cache_use();
     EXPECT_GE(use.reads, kKeys * 9 / 10);
     EXPECT_GT(use.misses, use.reads / 10) << "the cache is small";
     EXPECT_LT(use.hit_rate, 1);
