@@ -87,10 +87,6 @@ protected:
         return std::ranges::any_of(history,
                                    [&](const Model& m) { return without_empty(m) == got; });
     }
-    static Model without_empty(Model model) {
-        std::erase_if(model, [](const auto& g) { return g.second == ModelGroup{}; });
-        return model;
-    }
     // Refused as damage of that file.
     void expect_refusal(const std::string& file) {
         EXPECT_EQ(node.refusal.code, Errc::Corrupt) << node.refusal.describe();

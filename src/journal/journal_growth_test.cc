@@ -34,9 +34,7 @@ struct GrowingNode : TestNode {
         settle_all();
     }
     void restart() {
-        crash();
-        ASSERT_TRUE(open()) << refusal.describe();
-        EXPECT_TRUE(explained());
+        ASSERT_TRUE(recovers());
         settle_all(30);
     }
     // In units of the first segment.

@@ -19,9 +19,7 @@ void turn_over(TestNode& node, uint64_t segments = 4) {
 }
 
 const RecoveredGroup& reopened(TestNode& node) {
-    node.crash();
-    EXPECT_TRUE(node.open()) << node.refusal.describe();
-    EXPECT_TRUE(node.explained());
+    EXPECT_TRUE(node.recovers());
     return node.recovered.groups[GroupId(1)];
 }
 

@@ -32,10 +32,7 @@ TEST(JournalRead, EveryDurableEntryIsReadWhereverItHasGone) {
             node.append(group, step, ++last[group], std::string(bytes, static_cast<char>(step)));
             if (last[1] > 3) node.purge(1, last[1] - 3);
             ASSERT_TRUE(node.settle());
-            if (step % 70 == 0) {
-                node.crash();
-                ASSERT_TRUE(node.open());
-            }
+            if (step % 70 == 0) ASSERT_TRUE(node.crash_and_open());
             if (step % 10 == 0) expect_readable(node, 1 + step / 10 % 3);
         }
     }
@@ -56,8 +53,7 @@ TEST(JournalRead, KeptEntriesOutliveTheirPurgeUntilTheyAreReleasedOrTheNodeResta
         EXPECT_EQ(node.read(1, 5, 100).value().size(), 96u);
         EXPECT_GT(node.journal->usage().segments, 10u);
         if (restarts) {
-            node.crash();
-            ASSERT_TRUE(node.open());
+            ASSERT_TRUE(node.crash_and_open());
             EXPECT_EQ(node.recovered.groups[GroupId(1)].entries.size(), 1u);
             node.vote(1, 2, 1);
             ASSERT_TRUE(node.settle());

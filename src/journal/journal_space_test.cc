@@ -60,9 +60,7 @@ TEST(JournalSpace, ANodeComesBackOnAFullDiskAsLongAsASegmentIsLeft) {
     FullDisk node;
     while (!node.journal->usage().no_space)
         ASSERT_TRUE(node.write_more());
-    node.crash();
-    ASSERT_TRUE(node.open()) << node.refusal.describe();
-    EXPECT_TRUE(node.explained());
+    ASSERT_TRUE(node.recovers());
     node.settle_all(5);
     EXPECT_TRUE(node.journal->usage().no_space);
     EXPECT_TRUE(node.write_more());
@@ -75,9 +73,7 @@ TEST(JournalSpace, StartsThatEndAtOnceDoNotUseUpAFullDisk) {
     for (uint64_t start = 1; start <= 15; ++start) {
         node.append(GroupId(1), entry(1, start, 10));
         ASSERT_TRUE(node.settle());
-        node.crash();
-        ASSERT_TRUE(node.open()) << start << ": " << node.refusal.describe();
-        ASSERT_TRUE(node.explained());
+        ASSERT_TRUE(node.recovers()) << "start " << start;
         EXPECT_LE(node.journal->usage().segments, 2u) << start;
     }
 }
@@ -91,9 +87,7 @@ TEST(JournalSpace, ASlowStartOnAFullDiskMakesEachSegmentReadyOnce) {
     ASSERT_TRUE(node.open()) << node.refusal.describe();
     for (int i = 0; i < 3; ++i)
         EXPECT_TRUE(node.write_more());
-    node.crash();
-    ASSERT_TRUE(node.open()) << node.refusal.describe();
-    EXPECT_TRUE(node.explained());
+    ASSERT_TRUE(node.recovers());
     EXPECT_EQ(node.recovered.groups[GroupId(1)].entries.size(), 3u);
 }
 
@@ -167,9 +161,7 @@ TEST(JournalSpace, ANodeThatIsKilledAgainAndAgainOnItsFullDiskStartsEachTime) {
     node.purge(1, node.next - 2);
     ASSERT_TRUE(node.settle());
     for (uint64_t start = 1; start <= 20; ++start) {
-        node.crash();
-        ASSERT_TRUE(node.open()) << "start " << start << ": " << node.refusal.describe();
-        ASSERT_TRUE(node.explained());
+        ASSERT_TRUE(node.recovers()) << "start " << start;
         node.vote(1, start + 1, 1, 1);
         ASSERT_TRUE(node.settle()) << node.shard->fatal_text();
         node.settle_all();

@@ -38,9 +38,12 @@ void write_three(TestNode& node) {
 }
 constexpr uint64_t kEntry = record_bytes(100);
 
-TEST(JournalRecovery, ATornTailIsCutOffAndWritingGoesOnInANewSegment) {
-    TestNode node(1, small_options());
-    write_three(node);
+struct JournalRecovery : ::testing::Test {
+    void SetUp() override { write_three(node); }
+    TestNode node{1, small_options()};
+};
+
+TEST_F(JournalRecovery, ATornTailIsCutOffAndWritingGoesOnInANewSegment) {
     node.crash();
     const std::string last = node.segments()[0];
     const uint64_t end = end_of(node, last);
@@ -58,9 +61,7 @@ TEST(JournalRecovery, ATornTailIsCutOffAndWritingGoesOnInANewSegment) {
     EXPECT_TRUE(node.explained());
 }
 
-TEST(JournalRecovery, DamageBelowWhatWasSyncedIsRefusedByNameAndNothingIsTouched) {
-    TestNode node(1, small_options());
-    write_three(node);
+TEST_F(JournalRecovery, DamageBelowWhatWasSyncedIsRefusedByNameAndNothingIsTouched) {
     node.crash();
     const std::string file = node.segments()[0];
     const uint64_t second = end_of(node, file) - 2 * kEntry;
@@ -74,9 +75,7 @@ TEST(JournalRecovery, DamageBelowWhatWasSyncedIsRefusedByNameAndNothingIsTouched
     EXPECT_EQ(everything(node), before);
 }
 
-TEST(JournalRecovery, TheFirstOfTwoUnsyncedRecordsLostEndsTheJournalBeforeBoth) {
-    TestNode node(1, small_options());
-    write_three(node);
+TEST_F(JournalRecovery, TheFirstOfTwoUnsyncedRecordsLostEndsTheJournalBeforeBoth) {
     node.append(1, 1, 4, std::string(100, 'b'));
     node.append(1, 1, 5, std::string(100, 'c'));
     ASSERT_TRUE(node.settle());
@@ -89,9 +88,7 @@ TEST(JournalRecovery, TheFirstOfTwoUnsyncedRecordsLostEndsTheJournalBeforeBoth) 
     EXPECT_TRUE(node.recovered.torn_tail);
 }
 
-TEST(JournalRecovery, RecordsOfARecycledSegmentsEarlierLifeAreNeverTaken) {
-    TestNode node(1, small_options());
-    write_three(node);
+TEST_F(JournalRecovery, RecordsOfARecycledSegmentsEarlierLifeAreNeverTaken) {
     node.crash();
     const std::string old = node.segments()[0];
     const uint64_t old_end = end_of(node, old);
@@ -110,9 +107,7 @@ TEST(JournalRecovery, RecordsOfARecycledSegmentsEarlierLifeAreNeverTaken) {
     EXPECT_FALSE(node.recovered.torn_tail);
 }
 
-TEST(JournalRecovery, AnotherNodesJournalAndASecondWriterAreRefused) {
-    TestNode node(1, small_options());
-    write_three(node);
+TEST_F(JournalRecovery, AnotherNodesJournalAndASecondWriterAreRefused) {
     std::optional<Result<Opened>> second = sim::run(
         *node.shard, open(*node.shard, node.options, *node.registry, Log(node.sink, "journal")));
     ASSERT_TRUE(second);
@@ -123,9 +118,7 @@ TEST(JournalRecovery, AnotherNodesJournalAndASecondWriterAreRefused) {
     EXPECT_EQ(node.refusal.code, Errc::Conflict);
 }
 
-TEST(JournalRecovery, AnotherFormatIsRefusedByNameAsUnsupported) {
-    TestNode node(1, small_options());
-    write_three(node);
+TEST_F(JournalRecovery, AnotherFormatIsRefusedByNameAsUnsupported) {
     node.crash();
     const std::string file = node.segments()[0];
     std::string header = node.image.content(file)->slice(0, kSegmentHeaderBytes).str();
@@ -237,9 +230,7 @@ TEST(Journal, AnEntryLargerThanASegmentComesBackWhole) {
     node.append(1, 1, 1, payload);
     node.append(1, 1, 2, "after");
     ASSERT_TRUE(node.settle());
-    node.crash();
-    ASSERT_TRUE(node.open());
-    EXPECT_TRUE(node.explained());
+    ASSERT_TRUE(node.recovers());
     EXPECT_EQ(node.recovered.groups.at(GroupId(1)).entries[0].payload.view(), payload);
 }
 
@@ -260,9 +251,7 @@ TEST(Journal, APurgeAboveTheLastEntryBeginsTheLogAnew) {
     node.purge(1, 100);
     node.append(1, 7, 101, "after the snapshot");
     ASSERT_TRUE(node.settle());
-    node.crash();
-    ASSERT_TRUE(node.open());
-    EXPECT_TRUE(node.explained());
+    ASSERT_TRUE(node.recovers());
     EXPECT_EQ(node.recovered.groups.at(GroupId(1)).entries.at(0).index, LogIndex(101));
 }
 

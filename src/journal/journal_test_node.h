@@ -83,6 +83,11 @@ struct Op {
     }
 };
 
+inline Model without_empty(Model model) {
+    std::erase_if(model, [](const auto& g) { return g.second == ModelGroup{}; });
+    return model;
+}
+
 inline Model model_of(const Recovered& recovered) {
     Model model;
     for (const auto& [id, group] : recovered.groups) {
@@ -98,8 +103,7 @@ inline Model model_of(const Recovered& recovered) {
         }
         model[id] = std::move(g);
     }
-    std::erase_if(model, [](const auto& g) { return g.second == ModelGroup{}; });
-    return model;
+    return without_empty(std::move(model));
 }
 
 class TestNode : Observer {
@@ -170,6 +174,15 @@ public:
     sim::CrashLoss crash() {
         stop();
         return image.crash(prng);
+    }
+    ::testing::AssertionResult crash_and_open() {
+        crash();
+        return ::testing::AssertionResult(open()) << refusal.describe();
+    }
+    // As crash_and_open(), and what was recovered must be explained().
+    ::testing::AssertionResult recovers() {
+        if (auto opened = crash_and_open(); !opened) return opened;
+        return ::testing::AssertionResult(explained()) << "no prefix of what was appended";
     }
     bool step() { return shard->fatal_text().empty() && shard->step(); }
     // Everything appended so far becomes durable.
@@ -260,9 +273,7 @@ public:
         const Model got = model_of(recovered);
         Model model = covered;
         for (size_t k = 0;; ++k) {
-            Model compare = model;
-            std::erase_if(compare, [](const auto& g) { return g.second == ModelGroup{}; });
-            if (compare == got) {
+            if (without_empty(model) == got) {
                 covered = std::move(model);
                 pending.clear();
                 return true;

@@ -128,16 +128,21 @@ TEST(JournalBatch, LargePayloadsAreLinkedAndSmallOnesJoined) {
     EXPECT_EQ(pieces[0].size() + pieces[1].size() + pieces[2].size(), batch.bytes());
 }
 
+// Returns the verdict on the last record.
+Replay::Verdict verdict(const Layout& layout, Replay& replay) {
+    SegmentReader reader(layout.span(), layout.first(), kLife);
+    auto last = Replay::Verdict::Applied;
+    while (auto record = reader.next())
+        last = replay.apply(*record);
+    return last;
+}
+Replay::Verdict verdict(const Layout& layout) {
+    Replay replay(1);
+    return verdict(layout, replay);
+}
+
 TEST(JournalReplay, AHoleInTheChainIsNotAccepted) {
     const auto e1 = entry(1, 1, "a"), e2 = entry(1, 2, "b"), e3 = entry(1, 3, "c");
-    auto verdict = [](const Layout& layout) {
-        Replay replay(1);
-        SegmentReader reader(layout.span(), layout.first(), kLife);
-        auto last = Replay::Verdict::Applied;
-        while (auto record = reader.next())
-            last = replay.apply(*record);
-        return last;
-    };
     EXPECT_EQ(verdict(Layout(1).add(1, e1, 0).add(1, e2, e1.crc).add(1, e3, e2.crc)),
               Replay::Verdict::Applied);
     EXPECT_EQ(verdict(Layout(1).add(1, e1, 0).add(1, e3, e2.crc)), Replay::Verdict::Breaks)
@@ -194,16 +199,9 @@ TEST(JournalReplay, WhatAResetVoidedNeverComesBack) {
     Layout layout(1), stale(1);
     voided(layout).add(1, e6, 0);
     voided(stale).add(1, e4, e3.crc);
-    auto replay = [](const Layout& records, Replay& into) {
-        SegmentReader reader(records.span(), records.first(), kLife);
-        auto last = Replay::Verdict::Applied;
-        while (auto record = reader.next())
-            last = into.apply(*record);
-        return last;
-    };
-    Replay good(1), bad(1);
-    EXPECT_EQ(replay(stale, bad), Replay::Verdict::Breaks) << "below where the log goes on";
-    EXPECT_EQ(replay(layout, good), Replay::Verdict::Applied);
+    Replay good(1);
+    EXPECT_EQ(verdict(stale), Replay::Verdict::Breaks) << "below where the log goes on";
+    EXPECT_EQ(verdict(layout, good), Replay::Verdict::Applied);
     auto result = good.finish();
     ASSERT_TRUE(result);
     const RecoveredGroup& group = result->recovered.at(GroupId(1));
