@@ -47,6 +47,9 @@ class DiskBothWays : public ::testing::TestWithParam<Duration> {
 protected:
     TempDirectory directory;
     World world{RuntimeOptions{.inline_sync_limit = GetParam()}};
+    void run_on_file(Task<void> (*test)(Shard&, std::string path)) {
+        world.run([&](Shard& shard) { return test(shard, directory.path() + "/f"); });
+    }
     uint64_t syncs(const char* where) {
         return world.registry
             .counter("asterias_disk_syncs_total", "",
@@ -74,7 +77,7 @@ Task<void> round_trip(Shard& shard, std::string path) {
 }
 
 TEST_P(DiskBothWays, WhatIsWrittenIsRead) {
-    world.run([&](Shard& shard) { return round_trip(shard, directory.path() + "/f"); });
+    run_on_file(round_trip);
     EXPECT_EQ(syncs("shard"), GetParam() == kAlways ? 2u : 0u);
     EXPECT_EQ(syncs("thread"), GetParam() == kAlways ? 0u : 2u);
 }
@@ -92,9 +95,7 @@ Task<void> many_pieces(Shard& shard, std::string path) {
     EXPECT_EQ((co_await (*file)->read(3, 100'000))->view(), expected);
 }
 
-TEST_P(DiskBothWays, AWriteMayHaveMorePiecesThanOneSystemCallTakes) {
-    world.run([&](Shard& shard) { return many_pieces(shard, directory.path() + "/f"); });
-}
+TEST_P(DiskBothWays, AWriteMayHaveMorePiecesThanOneSystemCallTakes) { run_on_file(many_pieces); }
 
 Task<void> preallocation(Shard& shard, std::string path) {
     auto file = co_await shard.disk().open(path, OpenMode::Create);
@@ -109,7 +110,7 @@ Task<void> preallocation(Shard& shard, std::string path) {
 }
 
 TEST_P(DiskBothWays, PreallocationExtendsWithZeroesAndKeepsWhatIsThere) {
-    world.run([&](Shard& shard) { return preallocation(shard, directory.path() + "/f"); });
+    run_on_file(preallocation);
 }
 
 // Up to where a file was written without a gap.
@@ -136,9 +137,7 @@ Task<void> half_made(Shard& shard, std::string path) {
     EXPECT_EQ(std::count(all->data(), all->data() + all->size(), 0), kBytes - 4);
 }
 
-TEST_P(DiskBothWays, PreallocationWritesWhatWasOnlyReserved) {
-    world.run([&](Shard& shard) { return half_made(shard, directory.path() + "/f"); });
-}
+TEST_P(DiskBothWays, PreallocationWritesWhatWasOnlyReserved) { run_on_file(half_made); }
 
 Task<void> directories(Shard& shard, std::string root) {
     auto& disk = shard.disk();
@@ -177,9 +176,7 @@ Task<void> device_errors(Shard& shard, std::string path) {
               Errc::Io);
 }
 
-TEST_P(DiskBothWays, DeviceErrorsComeBackAsErrors) {
-    world.run([&](Shard& shard) { return device_errors(shard, directory.path() + "/f"); });
-}
+TEST_P(DiskBothWays, DeviceErrorsComeBackAsErrors) { run_on_file(device_errors); }
 
 Task<void> unsyncable(Shard& shard) {
     // fdatasync(2) fails on what cannot be synced; a write to it succeeds.
@@ -216,28 +213,14 @@ TEST(Disk, AStoppedRuntimeFinishesOrDropsWhatTheDiskThreadHas) {
     TempDirectory directory;
     World world({.inline_sync_limit = kNever});
     std::unique_ptr<port::File> file;
-    std::optional<Task<void>> abandoned;
     bool resumed = false;
     world.run([&](Shard& shard) -> Task<void> {
         file = std::move(*co_await shard.disk().open(directory.path() + "/f", OpenMode::Create));
         // Started and destroyed while the thread has it: nobody is there to be resumed.
         {
-            struct Starter {
-                struct promise_type {
-                    std::suspend_never initial_suspend() noexcept { return {}; }
-                    std::suspend_always final_suspend() noexcept { return {}; }
-                    Starter get_return_object() {
-                        return {std::coroutine_handle<promise_type>::from_promise(*this)};
-                    }
-                    void return_void() {}
-                    void unhandled_exception() {}
-                };
-                std::coroutine_handle<promise_type> handle;
-            };
-            auto starter = [](port::File& f, bool& r) -> Starter {
-                co_await abandoned_write(f, r);
-            }(*file, resumed);
-            starter.handle.destroy();
+            auto task = abandoned_write(*file, resumed);
+            auto awaiter = std::move(task).operator co_await();
+            awaiter.await_suspend(std::noop_coroutine()).resume();
         }
         // The disk thread works in order, so the first write is over after this one.
         EXPECT_TRUE(co_await file->sync());

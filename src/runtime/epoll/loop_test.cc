@@ -27,9 +27,12 @@ struct FakeClock final : port::Clock {
     WallTime wall() const override { return {}; }
 };
 
-TEST(TimerHeap, FiresByDeadlineThenByOrderOfArming) {
+struct TimerHeapTest : ::testing::Test {
     FakeClock clock;
-    TimerHeap timers(clock);
+    TimerHeap timers{clock};
+};
+
+TEST_F(TimerHeapTest, FiresByDeadlineThenByOrderOfArming) {
     std::string fired;
     timers.after(milliseconds(2), [&] { fired += 'c'; });
     timers.after(milliseconds(1), [&] { fired += 'a'; });
@@ -41,9 +44,7 @@ TEST(TimerHeap, FiresByDeadlineThenByOrderOfArming) {
     EXPECT_EQ(timers.armed(), 1u);
 }
 
-TEST(TimerHeap, ACancelledTimerNeverRunsEvenIfDueInTheSameCall) {
-    FakeClock clock;
-    TimerHeap timers(clock);
+TEST_F(TimerHeapTest, ACancelledTimerNeverRunsEvenIfDueInTheSameCall) {
     std::string fired;
     port::TimerId second;
     timers.after(Duration(0), [&] {
@@ -58,9 +59,7 @@ TEST(TimerHeap, ACancelledTimerNeverRunsEvenIfDueInTheSameCall) {
     timers.cancel(port::TimerId());
 }
 
-TEST(TimerHeap, ATimerArmedWhileFiringWaitsForTheNextCall) {
-    FakeClock clock;
-    TimerHeap timers(clock);
+TEST_F(TimerHeapTest, ATimerArmedWhileFiringWaitsForTheNextCall) {
     int runs = 0;
     std::function<void()> rearm = [&] {
         ++runs;
@@ -72,9 +71,7 @@ TEST(TimerHeap, ATimerArmedWhileFiringWaitsForTheNextCall) {
     EXPECT_EQ(timers.next_deadline(), clock.at);
 }
 
-TEST(TimerHeap, AnOldIdDoesNotCancelTheNextUserOfItsSlot) {
-    FakeClock clock;
-    TimerHeap timers(clock);
+TEST_F(TimerHeapTest, AnOldIdDoesNotCancelTheNextUserOfItsSlot) {
     bool fired = false;
     const auto old = timers.after(Duration(0), [] {});
     timers.cancel(old);
@@ -84,9 +81,7 @@ TEST(TimerHeap, AnOldIdDoesNotCancelTheNextUserOfItsSlot) {
     EXPECT_TRUE(fired);
 }
 
-TEST(TimerHeap, CancelledTimersDoNotPileUp) {
-    FakeClock clock;
-    TimerHeap timers(clock);
+TEST_F(TimerHeapTest, CancelledTimersDoNotPileUp) {
     for (int i = 0; i < 100'000; ++i)
         timers.cancel(timers.after(seconds(10), [] {}));
     EXPECT_EQ(timers.armed(), 0u);
@@ -161,16 +156,15 @@ TEST(Turn, NowIsConstantWithinATurnAndMovesOnBetweenTurns) {
 
 TEST(Submit, KeepsTheOrderPerPairBetweenThreeShards) {
     constexpr int kMessages = 20'000;
-    Registry registry;
-    MemorySink sink;
-    auto runtime = std::move(*Runtime::create({.shards = 3}, registry, Log(sink, "test")));
+    World world({.shards = 3});
+    Runtime& runtime = world.runtime();
     struct Receiver {
         std::array<int, 3> next{};
         bool in_order = true;
     };
     std::array<Receiver, 3> receivers;
     std::atomic<int> finished = 0;
-    runtime->run([&](Shard& from) {
+    runtime.run([&](Shard& from) {
         for (int i = 0; i < kMessages; ++i)
             for (uint64_t to = 0; to < 3; ++to)
                 from.submit(ShardId(to), [&, i, to, sender = from.id().value] {
@@ -178,7 +172,7 @@ TEST(Submit, KeepsTheOrderPerPairBetweenThreeShards) {
                     receiver.in_order &= receiver.next[sender]++ == i;
                     if (receiver.next == std::array{kMessages, kMessages, kMessages} &&
                         ++finished == 3)
-                        runtime->stop();
+                        runtime.stop();
                 });
     });
     EXPECT_EQ(finished, 3);
@@ -188,41 +182,38 @@ TEST(Submit, KeepsTheOrderPerPairBetweenThreeShards) {
 
 TEST(Submit, WakesASleepingShard) {
     constexpr int kRounds = 2'000;
-    Registry registry;
-    MemorySink sink;
-    auto runtime = std::move(*Runtime::create({.shards = 2}, registry, Log(sink, "test")));
+    World world({.shards = 2});
+    Runtime& runtime = world.runtime();
     // One message is in flight at a time, so each side falls asleep over and over.
     std::function<void(int)> hop = [&](int left) {
-        if (left == 0) return runtime->stop();
-        runtime->shard(ShardId(left % 2)).submit(ShardId(1 - left % 2), [&, left] {
+        if (left == 0) return runtime.stop();
+        runtime.shard(ShardId(left % 2)).submit(ShardId(1 - left % 2), [&, left] {
             hop(left - 1);
         });
     };
-    runtime->run([&](Shard& shard) {
+    runtime.run([&](Shard& shard) {
         if (shard.id() == ShardId(kRounds % 2)) hop(kRounds);
     });
     SUCCEED();
 }
 
 TEST(Runtime, StopFromAnotherThreadEndsAnIdleLoop) {
-    Registry registry;
-    MemorySink sink;
-    auto runtime = std::move(*Runtime::create({.shards = 2}, registry, Log(sink, "test")));
-    std::thread other([&] { runtime->stop(); });
-    runtime->run([](Shard&) {});
+    World world({.shards = 2});
+    Runtime& runtime = world.runtime();
+    std::thread other([&] { runtime.stop(); });
+    runtime.run([](Shard&) {});
     other.join();
 }
 
 TEST(Runtime, SignalsArriveOnShardZero) {
-    Registry registry;
-    MemorySink sink;
-    auto runtime = std::move(*Runtime::create({.shards = 2}, registry, Log(sink, "test")));
+    World world({.shards = 2});
+    Runtime& runtime = world.runtime();
     int got = 0;
-    ASSERT_TRUE(runtime->on_signal([&](int signal) {
+    ASSERT_TRUE(runtime.on_signal([&](int signal) {
         got = signal;
-        runtime->stop();
+        runtime.stop();
     }));
-    runtime->run([](Shard& shard) {
+    runtime.run([](Shard& shard) {
         if (shard.id() == ShardId(0)) ::kill(::getpid(), SIGTERM);
     });
     EXPECT_EQ(got, SIGTERM);

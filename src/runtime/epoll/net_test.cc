@@ -85,6 +85,10 @@ struct Side final : port::ConnectionHandler {
         out.append({reinterpret_cast<const char*>(&size), 4});
         out.append(text);
     }
+    Task<void> received(size_t count) {
+        while (messages.size() < count)
+            co_await changed.wait();
+    }
 
     port::Signal changed;
     std::unique_ptr<Connection> connection;
@@ -96,19 +100,25 @@ struct Side final : port::ConnectionHandler {
 
 // Listens and keeps what it accepted.
 struct Server {
-    explicit Server(Shard& s) : shard(s), changed(s) {
-        listener = std::move(*s.net().listen(kAnyPort, [this](std::unique_ptr<Connection> c) {
+    // `mode`: a flag that is set in each accepted side.
+    explicit Server(Shard& s, bool Side::* mode = nullptr) : shard(s), changed(s) {
+        listener = std::move(*s.net().listen(kAnyPort, [this, mode](auto c) {
             sides.push_back(std::make_unique<Side>(shard, std::move(c)));
-            if (prepare) prepare(*sides.back());
+            if (mode) (*sides.back()).*mode = true;
             if (start) sides.back()->begin();
             changed.notify();
         }));
+    }
+    // Waits until a connection is accepted.
+    Task<Side*> first() {
+        while (sides.empty())
+            co_await changed.wait();
+        co_return sides[0].get();
     }
     Shard& shard;
     port::Signal changed;
     std::unique_ptr<port::Listener> listener;
     std::deque<std::unique_ptr<Side>> sides;
-    std::function<void(Side&)> prepare;
     bool start = true;
 };
 
@@ -160,8 +170,7 @@ int option_of(int fd, int level, int name) {
 Task<void> silent_peers(Shard& shard) {
     Server server(shard);
     const auto client = co_await connect(shard, server.listener->address());
-    while (server.sides.empty())
-        co_await server.changed.wait();
+    co_await server.first();
     const auto both = connected_sockets(server.listener->address().port);
     EXPECT_EQ(both.size(), 2u) << "the dialed one and the accepted one";
     for (int fd : both) {
@@ -178,15 +187,11 @@ Task<void> silent_peers(Shard& shard) {
     }
 }
 
-TEST(EpollNet, ConnectionsToWhoLostItsPowerEndWithinMinutes) {
-    World world;
-    world.run(silent_peers);
-}
+TEST(EpollNet, ConnectionsToWhoLostItsPowerEndWithinMinutes) { World().run(silent_peers); }
 
 Task<void> echo_many(Shard& shard) {
     constexpr size_t kConnections = 300, kRounds = 20;
-    Server server(shard);
-    server.prepare = [](Side& s) { s.echo = true; };
+    Server server(shard, &Side::echo);
     std::vector<std::unique_ptr<Side>> clients;
     for (size_t i = 0; i < kConnections; ++i)
         clients.push_back(co_await connect(shard, server.listener->address()));
@@ -194,8 +199,7 @@ Task<void> echo_many(Shard& shard) {
         for (size_t i = 0; i < kConnections; ++i)
             clients[i]->send(std::to_string(i) + "/" + std::to_string(round));
         for (auto& client : clients)
-            while (client->messages.size() <= round)
-                co_await client->changed.wait();
+            co_await client->received(round + 1);
         for (size_t i = 0; i < kConnections; ++i)
             EXPECT_EQ(clients[i]->messages.back().view(),
                       std::to_string(i) + "/" + std::to_string(round));
@@ -223,11 +227,8 @@ Task<void> byte_by_byte(Shard& shard) {
         raw_send(raw, {&c, 1});
         co_await port::sleep(shard, microseconds(1));  // a turn of its own for each byte
     }
-    while (server.sides.empty())
-        co_await server.changed.wait();
-    auto& side = *server.sides[0];
-    while (side.messages.size() < 3)
-        co_await side.changed.wait();
+    auto& side = *co_await server.first();
+    co_await side.received(3);
     EXPECT_EQ(side.messages[0].view(), "hello");
     EXPECT_EQ(side.messages[1].view(), "");
     EXPECT_EQ(side.messages[2].view(), "world");
@@ -236,14 +237,10 @@ Task<void> byte_by_byte(Shard& shard) {
     EXPECT_LE(side.calls, 6);
 }
 
-TEST(Net, BytesThatComeOneByOneAreShownWhenEnoughAreThere) {
-    World world;
-    world.run(byte_by_byte);
-}
+TEST(Net, BytesThatComeOneByOneAreShownWhenEnoughAreThere) { World().run(byte_by_byte); }
 
 Task<void> large_messages(Shard& shard) {
-    Server server(shard);
-    server.prepare = [](Side& s) { s.echo = true; };
+    Server server(shard, &Side::echo);
     auto client = co_await connect(shard, server.listener->address());
     std::vector<std::string> sent;
     for (const size_t size : {5u, 100'000u, 20'000'000u, 1u, 70'000u, 3'000'000u, 0u}) {
@@ -253,28 +250,21 @@ Task<void> large_messages(Shard& shard) {
         client->send(text);
         sent.push_back(std::move(text));
     }
-    while (client->messages.size() < sent.size())
-        co_await client->changed.wait();
+    co_await client->received(sent.size());
     // Slices kept from earlier receives were not overwritten by later ones.
     for (size_t i = 0; i < sent.size(); ++i)
         EXPECT_TRUE(client->messages[i].view() == sent[i]) << i;
     EXPECT_GE(client->drained, 1);
 }
 
-TEST(Net, MessagesOfAnySizeArriveInOnePiece) {
-    World world;
-    world.run(large_messages);
-}
+TEST(Net, MessagesOfAnySizeArriveInOnePiece) { World().run(large_messages); }
 
 Task<void> half_close(Shard& shard) {
-    Server server(shard);
-    server.prepare = [](Side& s) { s.echo = true; };
+    Server server(shard, &Side::echo);
     const Fd raw = raw_connect(server.listener->address());
     raw_send(raw, frame("last words"));
     ::shutdown(raw.get(), SHUT_WR);
-    while (server.sides.empty())
-        co_await server.changed.wait();
-    auto& side = *server.sides[0];
+    auto& side = *co_await server.first();
     while (side.ends == 0)
         co_await side.changed.wait();
     EXPECT_EQ(side.messages.size(), 1u);
@@ -291,22 +281,15 @@ Task<void> half_close(Shard& shard) {
     EXPECT_EQ(side.ends, 1);
 }
 
-TEST(Net, AnEndOfStreamLeavesTheOtherDirectionOpen) {
-    World world;
-    world.run(half_close);
-}
+TEST(Net, AnEndOfStreamLeavesTheOtherDirectionOpen) { World().run(half_close); }
 
 Task<void> unread_input(Shard& shard) {
-    Server server(shard);
-    server.prepare = [](Side& s) { s.pause_after_each = true; };
+    Server server(shard, &Side::pause_after_each);
     const Fd raw = raw_connect(server.listener->address());
     const std::string large(300'000, 'x');
     raw_send(raw, frame("bad") + large);  // much that nobody reads
-    while (server.sides.empty())
-        co_await server.changed.wait();
-    auto& side = *server.sides[0];
-    while (side.messages.empty())
-        co_await side.changed.wait();
+    auto& side = *co_await server.first();
+    co_await side.received(1);
     side.send("refused");
     side.connection->close_after_flush();
     for (int i = 0; i < 50; ++i)
@@ -318,17 +301,13 @@ Task<void> unread_input(Shard& shard) {
     EXPECT_EQ(::recv(raw.get(), got.data(), 1, 0), 0);
 }
 
-TEST(Net, AReplyBeforeClosingSurvivesUnreadInput) {
-    World world;
-    world.run(unread_input);
-}
+TEST(Net, AReplyBeforeClosingSurvivesUnreadInput) { World().run(unread_input); }
 
 Task<void> reset(Shard& shard) {
     Server server(shard);
     server.start = false;
     auto client = co_await connect(shard, server.listener->address());
-    while (server.sides.empty())
-        co_await server.changed.wait();
+    co_await server.first();
     client->send("never read");
     co_await port::sleep(shard, milliseconds(1));
     server.sides.clear();  // destroyed with unread input: a reset
@@ -340,17 +319,13 @@ Task<void> reset(Shard& shard) {
     EXPECT_EQ(client->connection->unsent(), 0u);
 }
 
-TEST(Net, AResetIsReportedOnceAndLaterOutputIsDropped) {
-    World world;
-    world.run(reset);
-}
+TEST(Net, AResetIsReportedOnceAndLaterOutputIsDropped) { World().run(reset); }
 
 Task<void> back_pressure(Shard& shard) {
     Server server(shard);
     server.start = false;
     auto client = co_await connect(shard, server.listener->address());
-    while (server.sides.empty())
-        co_await server.changed.wait();
+    co_await server.first();
     const std::string block(1'000'000, 'b');
     for (int i = 0; i < 40; ++i)
         client->send(block);
@@ -363,28 +338,20 @@ Task<void> back_pressure(Shard& shard) {
     while (client->drained == 0)
         co_await client->changed.wait();
     EXPECT_LT(client->connection->unsent(), port::kLowOutputMark);
-    while (side.messages.size() < 40)
-        co_await side.changed.wait();
+    co_await side.received(40);
     EXPECT_EQ(client->drained, 1);
 }
 
-TEST(Net, OutputWaitsForASlowReaderAndDrainedIsToldOnce) {
-    World world;
-    world.run(back_pressure);
-}
+TEST(Net, OutputWaitsForASlowReaderAndDrainedIsToldOnce) { World().run(back_pressure); }
 
 Task<void> pausing(Shard& shard) {
-    Server server(shard);
-    server.prepare = [](Side& s) { s.pause_after_each = true; };
+    Server server(shard, &Side::pause_after_each);
     auto client = co_await connect(shard, server.listener->address());
     for (int i = 0; i < 5; ++i)
         client->send(std::to_string(i));
-    while (server.sides.empty())
-        co_await server.changed.wait();
-    auto& side = *server.sides[0];
+    auto& side = *co_await server.first();
     for (size_t i = 1; i <= 5; ++i) {
-        while (side.messages.size() < i)
-            co_await side.changed.wait();
+        co_await side.received(i);
         for (int t = 0; t < 3; ++t)
             co_await port::sleep(shard, microseconds(1));
         EXPECT_EQ(side.messages.size(), i);  // nothing is shown while paused
@@ -394,27 +361,18 @@ Task<void> pausing(Shard& shard) {
     }
 }
 
-TEST(Net, AfterAPauseTheRestIsShownAlthoughNothingNewArrives) {
-    World world;
-    world.run(pausing);
-}
+TEST(Net, AfterAPauseTheRestIsShownAlthoughNothingNewArrives) { World().run(pausing); }
 
 Task<void> one_per_call(Shard& shard) {
-    Server server(shard);
-    server.prepare = [](Side& s) { s.one_per_call = true; };
+    Server server(shard, &Side::one_per_call);
     auto client = co_await connect(shard, server.listener->address());
     for (int i = 0; i < 5; ++i)
         client->send(std::to_string(i));
-    while (server.sides.empty())
-        co_await server.changed.wait();
-    while (server.sides[0]->messages.size() < 5)
-        co_await server.sides[0]->changed.wait();
+    auto& side = *co_await server.first();
+    co_await side.received(5);
 }
 
-TEST(Net, AHandlerThatStopsEarlyIsCalledAgainForWhatItWanted) {
-    World world;
-    world.run(one_per_call);
-}
+TEST(Net, AHandlerThatStopsEarlyIsCalledAgainForWhatItWanted) { World().run(one_per_call); }
 
 TEST(Net, AMessageBeyondTheLimitClosesTheConnection) {
     World world({.max_message_bytes = 100'000});
@@ -422,12 +380,11 @@ TEST(Net, AMessageBeyondTheLimitClosesTheConnection) {
         Server server(shard);
         auto client = co_await connect(shard, server.listener->address());
         client->send(std::string(200'000, 'x'));
-        while (server.sides.empty())
-            co_await server.changed.wait();
-        while (!server.sides[0]->closed)
-            co_await server.sides[0]->changed.wait();
-        EXPECT_EQ(server.sides[0]->closed->code, Errc::Limit);
-        EXPECT_NE(server.sides[0]->closed->context.find("max_message_bytes"), std::string::npos);
+        auto& side = *co_await server.first();
+        while (!side.closed)
+            co_await side.changed.wait();
+        EXPECT_EQ(side.closed->code, Errc::Limit);
+        EXPECT_NE(side.closed->context.find("max_message_bytes"), std::string::npos);
     });
 }
 
@@ -479,8 +436,7 @@ Task<void> destroyed_inside(Shard& shard) {
 }
 
 TEST(Net, ConnectionsAndListenersMayBeDestroyedInsideTheirCallbacks) {
-    World world;
-    world.run(destroyed_inside);
+    World().run(destroyed_inside);
 }
 
 Task<void> connect_errors(Shard& shard) {
@@ -503,10 +459,7 @@ Task<void> connect_errors(Shard& shard) {
     EXPECT_EQ(local.error().code, Errc::Unavailable);
 }
 
-TEST(Net, ConnectSaysWhyItFailed) {
-    World world;
-    world.run(connect_errors);
-}
+TEST(Net, ConnectSaysWhyItFailed) { World().run(connect_errors); }
 
 Task<void> connect_timeout(Shard& shard) {
     // A listener whose backlog is full lets further connects hang.
@@ -527,10 +480,7 @@ Task<void> connect_timeout(Shard& shard) {
     EXPECT_EQ(last.error().code, Errc::Timeout);
 }
 
-TEST(Net, ConnectGivesUpAtItsDeadline) {
-    World world;
-    world.run(connect_timeout);
-}
+TEST(Net, ConnectGivesUpAtItsDeadline) { World().run(connect_timeout); }
 
 TEST(Net, ATakenPortIsNamedTogetherWithTheWayOut) {
     World world, stranger;
@@ -550,9 +500,8 @@ TEST(Net, ATakenPortIsNamedTogetherWithTheWayOut) {
 
 TEST(Net, SeveralShardsListenOnOneAddressAndShareItsConnections) {
     constexpr int kClients = 64;
-    Registry registry;
-    MemorySink sink;
-    auto runtime = std::move(*Runtime::create({.shards = 2}, registry, Log(sink, "test")));
+    World world({.shards = 2});
+    Runtime& runtime = world.runtime();
     std::vector<std::unique_ptr<port::Listener>> listeners(2);
     std::array<std::vector<std::unique_ptr<Connection>>, 2> accepted;
     std::vector<Fd> clients;
@@ -561,15 +510,15 @@ TEST(Net, SeveralShardsListenOnOneAddressAndShareItsConnections) {
         const size_t i = shard.id().value;
         listeners[i] = std::move(*shard.net().listen(on, [&, i](std::unique_ptr<Connection> c) {
             accepted[i].push_back(std::move(c));
-            if (++total == kClients) runtime->stop();
+            if (++total == kClients) runtime.stop();
         }));
     };
-    runtime->run([&](Shard& shard) {
+    runtime.run([&](Shard& shard) {
         if (shard.id() != ShardId(0)) return;
         listen(shard, kAnyPort);
         const Address address = listeners[0]->address();
         shard.submit(ShardId(1), [&, address] {
-            auto& one = runtime->shard(ShardId(1));
+            auto& one = runtime.shard(ShardId(1));
             listen(one, address);
             for (int i = 0; i < kClients; ++i)
                 clients.push_back(raw_connect(address));
@@ -594,8 +543,7 @@ Task<void> out_of_descriptors(Shard& shard) {
         co_await port::sleep(shard, microseconds(10));
     EXPECT_TRUE(server.sides.empty());
     ::setrlimit(RLIMIT_NOFILE, &before);
-    while (server.sides.empty())
-        co_await server.changed.wait();
+    co_await server.first();
 }
 
 TEST(Net, RunningOutOfDescriptorsPausesAcceptingAndIsCounted) {
@@ -611,8 +559,7 @@ TEST(Net, ConnectionsBeyondTheLimitAreClosedAtOnce) {
     world.run([](Shard& shard) -> Task<void> {
         Server server(shard);
         const Fd first = raw_connect(server.listener->address());
-        while (server.sides.empty())
-            co_await server.changed.wait();
+        co_await server.first();
         const Fd second = raw_connect(server.listener->address());
         for (int i = 0; i < 5; ++i)
             co_await port::sleep(shard, microseconds(10));
@@ -663,8 +610,7 @@ TEST(Net, AServiceStopsWhileItsConnectionsAreOpen) {
         for (int i = 0; i < 20; ++i) {
             clients.push_back(co_await connect(shard, service.address()));
             clients.back()->send("hello");
-            while (clients.back()->messages.empty())
-                co_await clients.back()->changed.wait();
+            co_await clients.back()->received(1);
         }
         EXPECT_EQ(service.active(), 20u);
         co_await service.stop();

@@ -13,8 +13,7 @@ std::string pattern(size_t size) {
 }
 
 TEST(Stream, CarriesBytesBothWaysAfterOneRoundTrip) {
-    Pair p(1);
-    p.connected();
+    ConnectedPair p(1);
     EXPECT_EQ(p.client->connection->peer().name, "b");
     EXPECT_EQ(p.server->connection->peer().name, "a");
     EXPECT_TRUE(p.server->connection->peer().authenticated);
@@ -28,13 +27,12 @@ TEST(Stream, CarriesBytesBothWaysAfterOneRoundTrip) {
 
 TEST(Stream, KeepsOrderWhateverTheLinkDoes) {
     for (uint64_t seed = 0; seed < 30; ++seed) {
-        Pair p(seed, {.jitter = milliseconds(30),
-                      .bytes_per_second = 1'000'000,
-                      .loss_ppm = 100'000,
-                      .spike_ppm = 100'000,
-                      .split_ppm = 600'000,
-                      .window_bytes = 3'000});
-        p.connected();
+        ConnectedPair p(seed, {.jitter = milliseconds(30),
+                               .bytes_per_second = 1'000'000,
+                               .loss_ppm = 100'000,
+                               .spike_ppm = 100'000,
+                               .split_ppm = 600'000,
+                               .window_bytes = 3'000});
         const std::string all = pattern(40'000);
         for (size_t at = 0; at < all.size(); at += 1'000) {
             p.say(p.host_a, p.client, all.substr(at, 1'000));
@@ -48,8 +46,7 @@ TEST(Stream, KeepsOrderWhateverTheLinkDoes) {
 }
 
 TEST(Stream, OneSendMayArriveInPiecesAndSeveralInOne) {
-    Pair p(4, {.split_ppm = 500'000});
-    p.connected();
+    ConnectedPair p(4, {.split_ppm = 500'000});
     size_t split = 0, joined = 0;
     for (int i = 0; i < 300; ++i) {
         const size_t calls = p.server->calls, before = p.server->received.size();
@@ -114,8 +111,7 @@ TEST(Stream, ShowsTheUnconsumedRestAgainOnceWhatIsWantedIsThere) {
 }
 
 TEST(Stream, APausedReaderPushesBackUntilItReadsAgain) {
-    Pair p(2);
-    p.connected();
+    ConnectedPair p(2);
     p.server->connection->pause_reading(true);
     const std::string all = pattern(1'000'000);
     p.say(p.host_a, p.client, all);
@@ -133,8 +129,7 @@ TEST(Stream, APausedReaderPushesBackUntilItReadsAgain) {
 }
 
 TEST(Stream, CloseAfterFlushDeliversEverythingThenTheEnd) {
-    Pair p(2);
-    p.connected();
+    ConnectedPair p(2);
     const std::string all = pattern(900'000);
     p.host_a->shard().post([&] {
         p.client->connection->out().append(all);
@@ -151,8 +146,7 @@ TEST(Stream, CloseAfterFlushDeliversEverythingThenTheEnd) {
 }
 
 TEST(Stream, DestroyingAnEndLosesItsUnsentOutputAndTheOtherSeesTheEnd) {
-    Pair p(2);
-    p.connected();
+    ConnectedPair p(2);
     p.host_a->shard().post([&] {
         p.client->connection->out().append("never sent");
         p.client->connection.reset();
@@ -168,8 +162,7 @@ TEST(Stream, DestroyingAnEndLosesItsUnsentOutputAndTheOtherSeesTheEnd) {
 }
 
 TEST(Stream, CorruptionChangesBytesButNotTheirNumber) {
-    Pair p(2, {.corrupt_ppm = 1'000'000});
-    p.connected();
+    ConnectedPair p(2, {.corrupt_ppm = 1'000'000});
     p.say(p.host_a, p.client, pattern(5'000));
     p.world.run_for(seconds(1));
     EXPECT_EQ(p.server->received.size(), 5'000u);
@@ -180,8 +173,7 @@ TEST(Stream, CorruptionChangesBytesButNotTheirNumber) {
 TEST(Stream, BreakingItTellsBothOrLeavesOneHalfOpenUntilItSends) {
     bool both = false, one = false;
     for (uint64_t seed = 0; seed < 40 && !(both && one); ++seed) {
-        Pair p(seed);
-        p.connected();
+        ConnectedPair p(seed);
         p.world.break_connections(p.a, p.b, Farewell::Drawn);
         p.world.run_for(seconds(1));
         EXPECT_TRUE(p.client->closed || p.server->closed);
@@ -199,8 +191,7 @@ TEST(Stream, BreakingItTellsBothOrLeavesOneHalfOpenUntilItSends) {
 }
 
 TEST(Cut, HoldsBytesBackUntilItHeals) {
-    Pair p(3);
-    p.connected();
+    ConnectedPair p(3);
     p.world.cut(p.a, p.b);
     p.say(p.host_a, p.client, "late");
     p.world.run_for(seconds(3));
@@ -212,8 +203,7 @@ TEST(Cut, HoldsBytesBackUntilItHeals) {
 }
 
 TEST(Cut, OneWayLetsTheOtherDirectionPass) {
-    Pair p(3);
-    p.connected();
+    ConnectedPair p(3);
     p.world.cut(p.a, p.b, true);
     p.say(p.host_a, p.client, "held");
     p.say(p.host_b, p.server, "passes");
@@ -223,8 +213,7 @@ TEST(Cut, OneWayLetsTheOtherDirectionPass) {
 }
 
 TEST(Cut, TheSenderGivesUpAfterAWhileAndTheIdleSideStaysHalfOpen) {
-    Pair p(3);
-    p.connected();
+    ConnectedPair p(3);
     p.world.cut(p.a, p.b);
     p.say(p.host_a, p.client, "never");
     p.world.run_for(seconds(30));
@@ -257,8 +246,7 @@ TEST(Cut, PartitionSeparatesASideFromAllOthers) {
 }
 
 TEST(Clog, DelaysWhatIsSentWhileItLasts) {
-    Pair p(3);
-    p.connected();
+    ConnectedPair p(3);
     p.world.clog(p.a, p.b, seconds(4));
     p.say(p.host_a, p.client, "slow");
     p.world.run_for(milliseconds(3'999));
@@ -378,8 +366,7 @@ TEST(Listen, SharesConnectionsAmongTheShardsOfANode) {
 }
 
 TEST(Pause, APausedNodeAcceptsAndReadsWhenItResumes) {
-    Pair p(6);
-    p.connected();
+    ConnectedPair p(6);
     p.world.pause(p.b, seconds(3));
     p.say(p.host_a, p.client, "buffered");
     p.world.run_for(seconds(2));
@@ -392,8 +379,7 @@ TEST(Pause, APausedNodeAcceptsAndReadsWhenItResumes) {
 TEST(Crash, PeersSeeTheEndAResetOrNothingUntilTheMachineAnswersAgain) {
     std::map<std::string, int> seen;
     for (uint64_t seed = 0; seed < 60; ++seed) {
-        Pair p(seed);
-        p.connected();
+        ConnectedPair p(seed);
         p.world.crash(p.b);
         p.server = nullptr;
         p.world.run_for(seconds(4));
@@ -412,8 +398,7 @@ TEST(Crash, PeersSeeTheEndAResetOrNothingUntilTheMachineAnswersAgain) {
 }
 
 TEST(Crash, ASilentPeerIsNoticedByWhoeverSendsToIt) {
-    Pair p(1);
-    p.connected();
+    ConnectedPair p(1);
     p.world.crash(p.b, CrashKind::PowerCut);
     p.say(p.host_a, p.client, "are you there?");
     p.world.run_for(seconds(4));
@@ -442,8 +427,7 @@ TEST(Network, WhoIsOutOfFileDescriptorsNeitherConnectsNorAccepts) {
 }
 
 TEST(Network, OneWayOfACutLinkHealsAlone) {
-    Pair pair(1);
-    pair.connected();
+    ConnectedPair pair(1);
     pair.world.cut(pair.a, pair.b);
     pair.world.heal(pair.a, pair.b, true);
     pair.say(pair.host_a, pair.client, "there");

@@ -5,8 +5,8 @@
 namespace asterias::sim {
 namespace {
 
-NodeOptions options(TurnStyle turns, size_t shards = 1) {
-    return {.shards = shards, .turns = turns};
+port::Shard& boot_shard(World& world, TurnStyle turns) {
+    return boot_host(world, world.add_node("n", {.shards = 1, .turns = turns}))->shard();
 }
 
 struct Hook : port::TurnHook {
@@ -20,12 +20,14 @@ struct Hook : port::TurnHook {
     }
 };
 
-TEST(Turn, RunsWhatIsReadyAndWhatThatMakesReadyThenWorkThenSync) {
-    World world(1);
-    const NodeIndex n = world.add_node("n", options(TurnStyle::All));
-    port::Shard& shard = boot_host(world, n)->shard();
-    world.run_for(milliseconds(10));  // the turn after boot
+struct Turn : testing::Test {
+    World world{1};
+    port::Shard& shard = boot_shard(world, TurnStyle::All);
     std::vector<std::string> log;
+};
+
+TEST_F(Turn, RunsWhatIsReadyAndWhatThatMakesReadyThenWorkThenSync) {
+    world.run_for(milliseconds(10));  // the turn after boot
     Hook sync(&log, "sync"), work1(&log, "work1"), work2(&log, "work2");
     shard.add_turn_hook(port::TurnPhase::Sync, sync);
     shard.add_turn_hook(port::TurnPhase::Work, work1);
@@ -43,12 +45,8 @@ TEST(Turn, RunsWhatIsReadyAndWhatThatMakesReadyThenWorkThenSync) {
     shard.remove_turn_hook(sync);
 }
 
-TEST(Turn, AHookMayPostWhichBeginsTheNextTurn) {
-    World world(1);
-    const NodeIndex n = world.add_node("n", options(TurnStyle::All));
-    port::Shard& shard = boot_host(world, n)->shard();
+TEST_F(Turn, AHookMayPostWhichBeginsTheNextTurn) {
     world.run_for(milliseconds(10));
-    std::vector<std::string> log;
     Hook work(&log, "work");
     work.then = [&] {
         if (log.size() == 2) shard.post([&] { log.push_back("posted"); });
@@ -60,11 +58,7 @@ TEST(Turn, AHookMayPostWhichBeginsTheNextTurn) {
     shard.remove_turn_hook(work);
 }
 
-TEST(Turn, AHookRemovedByAnotherIsNotCalled) {
-    World world(1);
-    const NodeIndex n = world.add_node("n", options(TurnStyle::All));
-    port::Shard& shard = boot_host(world, n)->shard();
-    std::vector<std::string> log;
+TEST_F(Turn, AHookRemovedByAnotherIsNotCalled) {
     Hook first(&log, "first"), second(&log, "second"), third(&log, "third");
     first.then = [&] { shard.remove_turn_hook(second); };
     for (Hook* hook : {&first, &second, &third})
@@ -75,10 +69,9 @@ TEST(Turn, AHookRemovedByAnotherIsNotCalled) {
     shard.remove_turn_hook(third);
 }
 
-TEST(Turn, LengthIsDrawnAndNowIsConstantWithinEach) {
+TEST(DrawnTurn, LengthIsDrawnAndNowIsConstantWithinEach) {
     World world(3);
-    const NodeIndex n = world.add_node("n", options(TurnStyle::Drawn));
-    port::Shard& shard = boot_host(world, n)->shard();
+    port::Shard& shard = boot_shard(world, TurnStyle::Drawn);
     std::vector<std::string> unused;
     std::map<size_t, int> lengths;  // how often a turn took so many
     std::vector<Instant> seen;
@@ -102,10 +95,7 @@ TEST(Turn, LengthIsDrawnAndNowIsConstantWithinEach) {
     shard.remove_turn_hook(end);
 }
 
-TEST(Turn, AShardThatPostsForEverLetsTimePass) {
-    World world(1);
-    const NodeIndex n = world.add_node("n", options(TurnStyle::All));
-    port::Shard& shard = boot_host(world, n)->shard();
+TEST_F(Turn, AShardThatPostsForEverLetsTimePass) {
     size_t runs = 0;
     struct Again {
         port::Shard& shard;
@@ -122,8 +112,7 @@ TEST(Turn, AShardThatPostsForEverLetsTimePass) {
 
 TEST(Timers, FireAtTheirDeadlineEqualOnesInOrderOfArming) {
     World world(5);
-    const NodeIndex n = world.add_node("n", options(TurnStyle::Drawn));
-    port::Shard& shard = boot_host(world, n)->shard();
+    port::Shard& shard = boot_shard(world, TurnStyle::Drawn);
     std::vector<int> order;
     const Instant start = shard.clock().now();
     shard.timers().after(milliseconds(20), [&] {
@@ -140,8 +129,7 @@ TEST(Timers, FireAtTheirDeadlineEqualOnesInOrderOfArming) {
 
 TEST(Timers, ACancelledOneNeverRunsEvenIfItWasReady) {
     World world(5);
-    const NodeIndex n = world.add_node("n", options(TurnStyle::All));
-    port::Shard& shard = boot_host(world, n)->shard();
+    port::Shard& shard = boot_shard(world, TurnStyle::All);
     int ran = 0;
     port::TimerId second{};
     shard.timers().after(milliseconds(10), [&] {
@@ -165,7 +153,7 @@ TEST(Timers, ACancelledOneNeverRunsEvenIfItWasReady) {
 
 TEST(Submit, KeepsTheOrderOfEachPairOfShards) {
     World world(11);
-    const NodeIndex n = world.add_node("n", options(TurnStyle::Drawn, 3));
+    const NodeIndex n = world.add_node("n", {.shards = 3, .turns = TurnStyle::Drawn});
     Host* host = boot_host(world, n);
     std::vector<int> from_one, from_two;
     for (int i = 0; i < 200; ++i) {

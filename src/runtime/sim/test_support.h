@@ -134,4 +134,8 @@ struct Pair {
     DialResult dialed;
 };
 
+struct ConnectedPair : Pair {
+    explicit ConnectedPair(uint64_t seed, LinkProfile link = {}) : Pair(seed, link) { connected(); }
+};
+
 }  // namespace asterias::sim

@@ -48,8 +48,7 @@ TEST(Trace, DependsOnTheOrderAndOnTheBytesOnTheWire) {
     EXPECT_NE(ab.trace_hash(), ba.trace_hash());
     uint64_t hashes[2];
     for (int i = 0; i < 2; ++i) {
-        Pair p(1);
-        p.connected();
+        ConnectedPair p(1);
         p.say(p.host_a, p.client, i ? "x" : "y");
         p.world.run_for(seconds(1));
         hashes[i] = p.world.trace_hash();
@@ -141,8 +140,7 @@ TEST(Crash, MayStrikeAtEveryCrashPointAndLeavesNothingBehind) {
 }
 
 TEST(Crash, NothingThatADoomedNodeDoesHasAnEffect) {
-    Pair p(1);
-    p.connected();
+    ConnectedPair p(1);
     bool ran = false;
     p.host_a->shard().post([&] {
         port::Shard& shard = p.host_a->shard();

@@ -119,6 +119,11 @@ struct Client {
         const int n = SSL_read(ssl, text.data(), static_cast<int>(most));
         return text.substr(0, static_cast<size_t>(std::max(n, 0)));
     }
+    std::string echo(const std::string& text) {
+        write(text);
+        send();
+        return read(text.size());
+    }
     // Whether the other side ends within a long time.
     bool ended() const {
         const timeval patience{20, 0};
@@ -157,9 +162,12 @@ struct Echo final : port::ConnectionHandler {
 
 struct Bench {
     explicit Bench(RuntimeOptions options = {}) : world(options) {}
-    // Runs `client` on a thread of its own against an echo on `shard`.
-    port::Task<void> run(port::Shard& shard, size_t step,
-                         std::function<void(port::Address)> client) {
+    // Runs `client` on a thread of its own against an echo on shard 0.
+    void run(size_t step, const std::function<void(port::Address)>& client) {
+        world.run([&](port::Shard& shard) { return serve(shard, step, client); });
+    }
+    port::Task<void> serve(port::Shard& shard, size_t step,
+                           std::function<void(port::Address)> client) {
         if (!plain) how.tls = *Tls::load(make_files(files.path()));
         // A port that the system chooses speaks TLS like any other.
         auto listener = world.runtime().listen(
@@ -199,25 +207,21 @@ TEST(Tls, EveryByteComesBackAndTheEndIsSaid) {
     std::string text(300'000, 'x');
     for (size_t i = 0; i < text.size(); ++i)
         text[i] = static_cast<char>('a' + i * 7 % 26);
-    b.world.run([&](port::Shard& shard) {
-        return b.run(shard, 100'000, [&](port::Address at) {
-            EXPECT_EQ(ask(at, "hello"), "hello");
-            EXPECT_TRUE(ask(at, text) == text);
-        });
+    b.run(100'000, [&](port::Address at) {
+        EXPECT_EQ(ask(at, "hello"), "hello");
+        EXPECT_TRUE(ask(at, text) == text);
     });
 }
 
 TEST(Tls, WhatIsNoTlsReachesNoHandler) {
     Bench b;
-    b.world.run([&](port::Shard& shard) {
-        return b.run(shard, 100, [&](port::Address at) {
-            const Fd fd = connected(at);
-            EXPECT_EQ(::send(fd.get(), "PING\r\n", 6, MSG_NOSIGNAL), 6);
-            char buffer[100];
-            while (::recv(fd.get(), buffer, sizeof buffer, 0) > 0) {
-            }
-            EXPECT_EQ(ask(at, "x"), "x");
-        });
+    b.run(100, [&](port::Address at) {
+        const Fd fd = connected(at);
+        EXPECT_EQ(::send(fd.get(), "PING\r\n", 6, MSG_NOSIGNAL), 6);
+        char buffer[100];
+        while (::recv(fd.get(), buffer, sizeof buffer, 0) > 0) {
+        }
+        EXPECT_EQ(ask(at, "x"), "x");
     });
     const std::string failures = "asterias_net_tls_handshake_failures_total{shard=\"0\"} 1\n";
     EXPECT_NE(b.world.registry.print().find(failures), std::string::npos);
@@ -228,68 +232,56 @@ TEST(Tls, TheOldestHandshakeMakesRoomAndASlowOneIsGivenUp) {
     options.tls_handshakes_max = 2;
     options.tls_handshake_timeout = seconds(1);
     Bench b(options);
-    b.world.run([&](port::Shard& shard) {
-        return b.run(shard, 100, [&](port::Address at) {
-            std::vector<Fd> silent;
-            for (int i = 0; i < 5; ++i)
-                silent.push_back(connected(at));
-            EXPECT_EQ(ask(at, "x"), "x");
-            char byte;
-            for (const Fd& fd : silent)
-                EXPECT_LE(::recv(fd.get(), &byte, 1, 0), 0);
-        });
+    b.run(100, [&](port::Address at) {
+        std::vector<Fd> silent;
+        for (int i = 0; i < 5; ++i)
+            silent.push_back(connected(at));
+        EXPECT_EQ(ask(at, "x"), "x");
+        char byte;
+        for (const Fd& fd : silent)
+            EXPECT_LE(::recv(fd.get(), &byte, 1, 0), 0);
     });
     EXPECT_NE(b.world.sink.text().find("too many handshakes"), std::string::npos);
     EXPECT_NE(b.world.sink.text().find("took too long"), std::string::npos);
 }
 
 TEST(Tls, WhoOnlyConnectsGivesWayToWhoSpoke) {
-    RuntimeOptions options;
-    options.tls_handshakes_max = 2;
-    Bench b(options);
-    b.world.run([&](port::Shard& shard) {
-        return b.run(shard, 100, [&](port::Address at) {
-            std::vector<Fd> silent;
-            Client client(at, [&] {
-                for (int i = 0; i < 5; ++i)
-                    silent.push_back(connected(at));
-                char byte;
-                for (size_t i = 0; i < 4; ++i)
-                    EXPECT_LE(::recv(silent[i].get(), &byte, 1, 0), 0);
-            });
-            client.write("x");
-            client.send();
-            EXPECT_EQ(client.read(1), "x");
+    Bench b({.tls_handshakes_max = 2});
+    b.run(100, [&](port::Address at) {
+        std::vector<Fd> silent;
+        Client client(at, [&] {
+            for (int i = 0; i < 5; ++i)
+                silent.push_back(connected(at));
+            char byte;
+            for (size_t i = 0; i < 4; ++i)
+                EXPECT_LE(::recv(silent[i].get(), &byte, 1, 0), 0);
         });
+        EXPECT_EQ(client.echo("x"), "x");
     });
 }
 
 TEST(Tls, TheEndThatCameWithTheLastBytesIsHeard) {
     Bench b;
-    b.world.run([&](port::Shard& shard) {
-        return b.run(shard, 100, [&](port::Address at) {
-            Client client(at);
-            client.write("x");
-            SSL_shutdown(client.ssl);
-            client.send();
-            EXPECT_EQ(client.read(1), "x");
-            EXPECT_TRUE(client.ended());
-            // The same of bytes that are no record.
-            Client broken(at);
-            broken.write("x");
-            BIO_write(broken.records, "\x17\x03\x03\x00\x20", 5);
-            BIO_write(broken.records, std::string(32, 'A').data(), 32);
-            broken.send();
-            EXPECT_TRUE(broken.ended());
-        });
+    b.run(100, [&](port::Address at) {
+        Client client(at);
+        client.write("x");
+        SSL_shutdown(client.ssl);
+        client.send();
+        EXPECT_EQ(client.read(1), "x");
+        EXPECT_TRUE(client.ended());
+        // The same of bytes that are no record.
+        Client broken(at);
+        broken.write("x");
+        BIO_write(broken.records, "\x17\x03\x03\x00\x20", 5);
+        BIO_write(broken.records, std::string(32, 'A').data(), 32);
+        broken.send();
+        EXPECT_TRUE(broken.ended());
     });
 }
 
 TEST(Tls, WhatComesWhileARecordIsHalfReadIsReadToo) {
     constexpr size_t kFirst = 16'000, kSecond = 100;
-    RuntimeOptions options;
-    options.read_buffer_bytes = 4096;  // a record takes several turns
-    Bench b(options);
+    Bench b({.read_buffer_bytes = 4096});  // a record takes several turns
     std::latch half_read(1), sent(1);
     b.decide = [&, calls = 0](size_t available) mutable -> port::Consumed {
         if (available == 1) return {1, 0};
@@ -302,74 +294,63 @@ TEST(Tls, WhatComesWhileARecordIsHalfReadIsReadToo) {
         if (available == kFirst + kSecond) return {available, 0};
         return {0, calls < 2 ? 2 * available : kFirst + kSecond};
     };
-    b.world.run([&](port::Shard& shard) {
-        return b.run(shard, 0, [&](port::Address at) {
-            Client client(at);
-            client.write("x");
-            client.send();
-            EXPECT_EQ(client.read(1), "x");
-            client.write(std::string(kFirst, 'a'));
-            client.send();
-            half_read.wait();
-            client.write(std::string(kSecond, 'b'));
-            client.send();
-            sent.count_down();
-            const timeval patience{20, 0};
-            ::setsockopt(client.fd.get(), SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-            size_t got = 0;
-            for (std::string part = "?"; !part.empty() && got < kFirst + kSecond;
-                 got += part.size())
-                part = client.read(kFirst);
-            EXPECT_EQ(got, kFirst + kSecond);
-        });
+    b.run(0, [&](port::Address at) {
+        Client client(at);
+        EXPECT_EQ(client.echo("x"), "x");
+        client.write(std::string(kFirst, 'a'));
+        client.send();
+        half_read.wait();
+        client.write(std::string(kSecond, 'b'));
+        client.send();
+        sent.count_down();
+        const timeval patience{20, 0};
+        ::setsockopt(client.fd.get(), SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+        size_t got = 0;
+        for (std::string part = "?"; !part.empty() && got < kFirst + kSecond; got += part.size())
+            part = client.read(kFirst);
+        EXPECT_EQ(got, kFirst + kSecond);
     });
 }
 
 TEST(Tls, KeysMayChangeButWhoDoesNothingElseIsClosed) {
     Bench b;
-    b.world.run([&](port::Shard& shard) {
-        return b.run(shard, 100, [&](port::Address at) {
-            Client honest(at);
-            for (int i = 0; i < 20; ++i)
-                honest.change_key();
-            honest.write("x");
-            honest.send();
-            EXPECT_EQ(honest.read(1), "x");
+    b.run(100, [&](port::Address at) {
+        Client honest(at);
+        for (int i = 0; i < 20; ++i)
+            honest.change_key();
+        EXPECT_EQ(honest.echo("x"), "x");
 
-            Client silent(at), busy(at);
-            for (int i = 0; i < 10'000; ++i)
-                silent.change_key();
-            silent.send();
-            EXPECT_TRUE(silent.ended());
-            // A byte of data now and then does not help.
-            for (int i = 0; i < 10'000; ++i) {
-                busy.change_key();
-                if (i % 1000 == 0) busy.write("x");
-            }
-            busy.send();
-            EXPECT_TRUE(busy.ended());
-            EXPECT_EQ(ask(at, "x"), "x");
-        });
+        Client silent(at), busy(at);
+        for (int i = 0; i < 10'000; ++i)
+            silent.change_key();
+        silent.send();
+        EXPECT_TRUE(silent.ended());
+        // A byte of data now and then does not help.
+        for (int i = 0; i < 10'000; ++i) {
+            busy.change_key();
+            if (i % 1000 == 0) busy.write("x");
+        }
+        busy.send();
+        EXPECT_TRUE(busy.ended());
+        EXPECT_EQ(ask(at, "x"), "x");
     });
 }
 
 TEST(Tls, AHandshakeThatOnlyGrowsIsGivenUp) {
     Bench b;
-    b.world.run([&](port::Shard& shard) {
-        return b.run(shard, 100, [&](port::Address at) {
-            const Fd fd = connected(at);
-            // The first fragments of one ClientHello of 120 KiB.
-            std::string hello("\x01\x01\xe0\x00", 4);
-            hello.resize(72 * 1024, 'x');
-            for (size_t i = 0; i < hello.size(); i += 8192) {
-                const std::string record =
-                    std::string("\x16\x03\x01\x20\x00", 5) + hello.substr(i, 8192);
-                ::send(fd.get(), record.data(), record.size(), MSG_NOSIGNAL);
-            }
-            char buffer[100];
-            while (::recv(fd.get(), buffer, sizeof buffer, 0) > 0) {
-            }
-        });
+    b.run(100, [&](port::Address at) {
+        const Fd fd = connected(at);
+        // The first fragments of one ClientHello of 120 KiB.
+        std::string hello("\x01\x01\xe0\x00", 4);
+        hello.resize(72 * 1024, 'x');
+        for (size_t i = 0; i < hello.size(); i += 8192) {
+            const std::string record =
+                std::string("\x16\x03\x01\x20\x00", 5) + hello.substr(i, 8192);
+            ::send(fd.get(), record.data(), record.size(), MSG_NOSIGNAL);
+        }
+        char buffer[100];
+        while (::recv(fd.get(), buffer, sizeof buffer, 0) > 0) {
+        }
     });
     EXPECT_NE(b.world.sink.text().find("64 KiB came"), std::string::npos);
 }
@@ -380,27 +361,23 @@ TEST(Tls, AListenersBoundIsItsOwnAndRefusesWithoutLingering) {
         b.how.connections_max = 1;
         b.how.refuse = [] { return std::string_view("full"); };
         b.plain = !sealed;
-        b.world.run([&](port::Shard& shard) {
-            return b.run(shard, 100, [&](port::Address at) {
-                if (sealed) {
-                    Client first(at);
-                    first.write("x");
-                    first.send();
-                    EXPECT_EQ(first.read(1), "x");
-                    EXPECT_EQ(ask(at, ""), "full");
-                    return;
-                }
-                const Fd first = connected(at);
-                char buffer[100];
-                EXPECT_EQ(::send(first.get(), "x", 1, 0), 1);
-                EXPECT_EQ(::recv(first.get(), buffer, sizeof buffer, 0), 1);
-                for (int i = 0; i < 50; ++i) {
-                    const Fd next = connected(at);
-                    EXPECT_EQ(::recv(next.get(), buffer, sizeof buffer, 0), 4);
-                    EXPECT_EQ(::recv(next.get(), buffer, sizeof buffer, 0), 0);
-                    // It does not close its side: nobody waits for that.
-                }
-            });
+        b.run(100, [&](port::Address at) {
+            if (sealed) {
+                Client first(at);
+                EXPECT_EQ(first.echo("x"), "x");
+                EXPECT_EQ(ask(at, ""), "full");
+                return;
+            }
+            const Fd first = connected(at);
+            char buffer[100];
+            EXPECT_EQ(::send(first.get(), "x", 1, 0), 1);
+            EXPECT_EQ(::recv(first.get(), buffer, sizeof buffer, 0), 1);
+            for (int i = 0; i < 50; ++i) {
+                const Fd next = connected(at);
+                EXPECT_EQ(::recv(next.get(), buffer, sizeof buffer, 0), 4);
+                EXPECT_EQ(::recv(next.get(), buffer, sizeof buffer, 0), 0);
+                // It does not close its side: nobody waits for that.
+            }
         });
         EXPECT_EQ(b.echoes_made, 1);
     }
