@@ -4,17 +4,15 @@
 #include <gtest/gtest.h>
 
 #include "edge/http/pages.h"
-#include "runtime/sim/test_support.h"
+#include "edge/shared/door_test_bench.h"
 
 namespace asterias::edge_http {
 namespace {
 
+using edge::is_http, edge::repeated;
+
 struct Bench {
-    explicit Bench(Options options = {}) : world(1) {
-        server = world.add_node("s", {});
-        client = world.add_node("c", {});
-        host = sim::boot_host(world, server);
-        guest = sim::boot_host(world, client);
+    explicit Bench(Options options = {}) {
         options.address = {"s", 80};
         Pages pages;
         pages.metrics = [this] {
@@ -47,30 +45,30 @@ struct Bench {
         b->asked.push_back({request, request.query, request.body});
         co_return b->api_reply;
     }
-    sim::Collector& connect() {
-        auto& c = guest->own<sim::Collector>();
-        auto& result = guest->own<sim::DialResult>();
-        guest->scope().spawn("dial",
-                             sim::dial_into(guest->shard(), {"s", 80}, "", seconds(1), c, result));
-        EXPECT_TRUE(world.run_until([&] { return result.done; }, seconds(1)));
-        return c;
+    sim::Collector& connect() { return edge::connect_to(80, world, *guest); }
+    void send(sim::Collector& c, std::string text, Duration wait = milliseconds(200)) {
+        guest->shard().post([&c, text] { c.connection->out().append(text); });
+        world.run_for(wait);
     }
     sim::Collector& ask(std::string text) {
         auto& c = connect();
-        guest->shard().post([&c, text] { c.connection->out().append(text); });
-        world.run_for(milliseconds(200));
+        send(c, std::move(text));
         return c;
     }
 
-    sim::World world;
-    sim::NodeIndex server, client;
-    sim::Host *host, *guest;
+    sim::World world{1};
+    sim::NodeIndex server = world.add_node("s", {}), client = world.add_node("c", {});
+    sim::Host *host = sim::boot_host(world, server), *guest = sim::boot_host(world, client);
     std::unique_ptr<Door>* door;
     std::string metrics = "m 1\n";
     std::vector<Check> checks{{"loops", ""}, {"disk", ""}, {"keyspaces", ""}};
     int made = 0, statuses = 0, at_once = 0, most_at_once = 0;
     std::vector<Request> asked;
     Response api_reply = json_response("{}");
+};
+
+struct HttpDoor : testing::Test {
+    Bench b;
 };
 
 size_t count(const std::string& text, std::string_view what) {
@@ -80,8 +78,7 @@ size_t count(const std::string& text, std::string_view what) {
     return n;
 }
 
-TEST(HttpDoor, PipelinedRequestsAreAnsweredInOrderAlsoBehindAPageThatTakesTime) {
-    Bench b;
+TEST_F(HttpDoor, PipelinedRequestsAreAnsweredInOrderAlsoBehindAPageThatTakesTime) {
     auto& c = b.ask(
         "GET /metrics HTTP/1.1\r\nHost: s\r\n\r\nGET /status HTTP/1.1\r\nHost: s\r\n\r\n"
         "GET /health HTTP/1.1\r\nHost: s\r\n\r\n");
@@ -91,14 +88,13 @@ TEST(HttpDoor, PipelinedRequestsAreAnsweredInOrderAlsoBehindAPageThatTakesTime) 
     EXPECT_FALSE(c.ended || c.closed) << "kept alive";
 }
 
-TEST(HttpDoor, HeadSendsTheHeadOnly) {
-    Bench b;
+TEST_F(HttpDoor, HeadSendsTheHeadOnly) {
     auto& c = b.ask("HEAD /metrics HTTP/1.1\r\nHost: s\r\n\r\n");
     EXPECT_NE(c.received.find("Content-Length: 4\r\n"), std::string::npos);
     EXPECT_TRUE(c.received.ends_with("\r\n\r\n"));
 }
 
-TEST(HttpDoor, WhatItDoesNotUnderstandIsRefusedAndTheConnectionClosed) {
+TEST(HttpRequests, WhatItDoesNotUnderstandIsRefusedAndTheConnectionClosed) {
     const std::pair<const char*, const char*> cases[] = {
         {"nonsense\r\n\r\n", "400"},
         {"GET /metrics HTTP/1.1\r\n\r\n", "400"},  // no Host
@@ -116,26 +112,24 @@ TEST(HttpDoor, WhatItDoesNotUnderstandIsRefusedAndTheConnectionClosed) {
     }
 }
 
-TEST(HttpDoor, AHeadWithoutAnEndIsRefusedAtItsBound) {
-    Bench b;
+TEST_F(HttpDoor, AHeadWithoutAnEndIsRefusedAtItsBound) {
     auto& c = b.ask("GET / HTTP/1.1\r\nX: " + std::string(17 * 1024, 'x'));
-    EXPECT_TRUE(c.received.starts_with("HTTP/1.1 431")) << c.received;
+    EXPECT_TRUE(is_http(c.received, 431));
     EXPECT_TRUE(c.ended || c.closed);
 }
 
-TEST(HttpDoor, BytesThatCanBeNoRequestAreRefusedAtOnce) {
+TEST(HttpRequests, BytesThatCanBeNoRequestAreRefusedAtOnce) {
     for (const std::string bytes :
          {"\x16\x03\x01", "\rG", "\n", " GET", "GET / HTTP/1.1\n", "GET /\x01", "GE\xc3\xa4",
           "GET / HTTP/1.1\r\nHost: s\n", "GET / HTTP/1.1\rX", "*3\r\n", "GET /\r\n"}) {
         Bench b;
         auto& c = b.ask(bytes);
-        EXPECT_TRUE(c.received.starts_with("HTTP/1.1 400")) << bytes << ": " << c.received;
+        EXPECT_TRUE(is_http(c.received, 400)) << bytes;
         EXPECT_TRUE(c.ended || c.closed) << bytes;
     }
 }
 
-TEST(HttpDoor, ARequestThatDoesNotEndInTimeIsRefusedHoweverItTrickles) {
-    Bench b;
+TEST_F(HttpDoor, ARequestThatDoesNotEndInTimeIsRefusedHoweverItTrickles) {
     auto& c = b.ask("GET /metrics HTTP/1.1\r\nHost: s\r\n\r\nGET /me");
     ASSERT_TRUE(c.received.starts_with("HTTP/1.1 200"));
     for (int i = 0; i < 9; ++i) {
@@ -150,8 +144,7 @@ TEST(HttpDoor, ARequestThatDoesNotEndInTimeIsRefusedHoweverItTrickles) {
     EXPECT_TRUE(c.ended || c.closed);
 }
 
-TEST(HttpDoor, AConnectionBetweenRequestsIsKeptForItsTimeAndThenClosed) {
-    Bench b;
+TEST_F(HttpDoor, AConnectionBetweenRequestsIsKeptForItsTimeAndThenClosed) {
     for (const char* before : {"", "GET /status HTTP/1.1\r\nHost: s\r\n\r\n",
                                "GET /status HTTP/1.1\r\nHost: s\r\n\r\n\r\n"}) {
         auto& c = b.ask(before);
@@ -164,7 +157,7 @@ TEST(HttpDoor, AConnectionBetweenRequestsIsKeptForItsTimeAndThenClosed) {
     }
 }
 
-TEST(HttpDoor, KeepAliveIsWhatTheVersionAndTheClientSay) {
+TEST(HttpRequests, KeepAliveIsWhatTheVersionAndTheClientSay) {
     for (const auto& [head, kept] :
          {std::pair{"GET /health HTTP/1.1\r\nHost: s\r\nConnection: close\r\n\r\n", false},
           {"GET /health HTTP/1.0\r\n\r\n", false},
@@ -173,8 +166,8 @@ TEST(HttpDoor, KeepAliveIsWhatTheVersionAndTheClientSay) {
         auto& c = b.ask(head);
         EXPECT_EQ(!(c.ended || c.closed), kept) << head;
         // A client of HTTP/1.0 waits for the end unless it is told.
-        EXPECT_NE(c.received.find(kept ? "\r\nConnection: keep-alive\r\n" : "Connection: close"),
-                  std::string::npos)
+        EXPECT_TRUE(
+            c.received.contains(kept ? "\r\nConnection: keep-alive\r\n" : "Connection: close"))
             << c.received;
     }
 }
@@ -185,22 +178,19 @@ std::string told(Bench& b, const std::string& path) {
     return all.substr(9, 3) + " " + all.substr(all.find("\r\n\r\n") + 4);
 }
 
-TEST(HttpDoor, APageMayBeAskedForByItsWholeAddress) {
-    Bench b;
+TEST_F(HttpDoor, APageMayBeAskedForByItsWholeAddress) {
     EXPECT_TRUE(told(b, "http://s:80/metrics").starts_with("200 ")) << "as proxies do";
     EXPECT_TRUE(told(b, "HTTP://s/readyz?verbose").starts_with("200 [+]"));
     EXPECT_TRUE(told(b, "http://s").starts_with("404 "));
 }
 
-TEST(HttpDoor, EachCodeHasItsReason) {
-    Bench b;
+TEST_F(HttpDoor, EachCodeHasItsReason) {
     b.api_reply.code = 504;
     EXPECT_TRUE(b.ask("GET /v1/x HTTP/1.1\r\nHost: s\r\n\r\n")
                     .received.starts_with("HTTP/1.1 504 Gateway Timeout\r\n"));
 }
 
-TEST(HttpDoor, ANodeThatIsNotReadyListsItsChecksAndIsAliveAllTheSame) {
-    Bench b;
+TEST_F(HttpDoor, ANodeThatIsNotReadyListsItsChecksAndIsAliveAllTheSame) {
     b.checks[2].trouble = "default: no leader";
     const std::string list =
         "[+]loops ok\n[+]disk ok\n[-]keyspaces failed: default: no leader\nreadyz check failed\n";
@@ -211,8 +201,7 @@ TEST(HttpDoor, ANodeThatIsNotReadyListsItsChecksAndIsAliveAllTheSame) {
     EXPECT_EQ(told(b, "/livez"), "503 [-]loops failed: shard 0\nlivez check failed\n");
 }
 
-TEST(HttpDoor, ChecksAreListedOnRequestAndCanBeLeftOut) {
-    Bench b;
+TEST_F(HttpDoor, ChecksAreListedOnRequestAndCanBeLeftOut) {
     EXPECT_EQ(told(b, "/readyz"), "200 ok\n");
     EXPECT_EQ(told(b, "/livez?verbose"), "200 [+]loops ok\nok\n");
     b.checks[1].trouble = "full";
@@ -226,8 +215,7 @@ TEST(HttpDoor, ChecksAreListedOnRequestAndCanBeLeftOut) {
     EXPECT_TRUE(told(b, "/readyz?exclude=%4").starts_with("400 "));
 }
 
-TEST(HttpDoor, AQueryIsDecodedAndAnsweredInOrder) {
-    Bench b;
+TEST_F(HttpDoor, AQueryIsDecodedAndAnsweredInOrder) {
     b.api_reply = json_response("[1]", 409);
     auto& c = b.ask(
         "POST /v1/replica?op=add&keyspace=a%20b%2Bc+d&node=4&&node=5&empty= HTTP/1.1\r\nHost: s\r\n"
@@ -244,34 +232,26 @@ TEST(HttpDoor, AQueryIsDecodedAndAnsweredInOrder) {
     EXPECT_FALSE(c.ended || c.closed);
 }
 
-TEST(HttpDoor, APostIsACommandOnlyWithTheHeaderThatNoBrowserSends) {
-    Bench b;
+TEST_F(HttpDoor, APostIsACommandOnlyWithTheHeaderThatNoBrowserSends) {
     auto& c = b.ask("POST /v1/replica?op=remove HTTP/1.1\r\nHost: s\r\nContent-Length: 0\r\n\r\n");
-    EXPECT_TRUE(c.received.starts_with("HTTP/1.1 403")) << c.received;
+    EXPECT_TRUE(is_http(c.received, 403));
     EXPECT_TRUE(b.asked.empty());
     // A page whose own name was turned to this address may send any header, but not drop Origin.
     auto& page = b.ask(
         "POST /v1/replica?op=remove HTTP/1.1\r\nHost: evil.example\r\nAsterias-Command: 1\r\n"
         "Origin: http://evil.example\r\nContent-Length: 0\r\n\r\n");
-    EXPECT_TRUE(page.received.starts_with("HTTP/1.1 403")) << page.received;
+    EXPECT_TRUE(is_http(page.received, 403));
     EXPECT_TRUE(b.asked.empty());
     for (const char* query : {"%", "a=%4", "a=%zz"})
-        EXPECT_TRUE(b.ask("GET /v1/why?" + std::string(query) + " HTTP/1.1\r\nHost: s\r\n\r\n")
-                        .received.starts_with("HTTP/1.1 400"))
-            << query;
+        EXPECT_TRUE(told(b, "/v1/why?" + std::string(query)).starts_with("400 ")) << query;
     EXPECT_TRUE(b.asked.empty());
 }
 
-TEST(HttpDoor, WhoDoesNotReadItsPagesIsNotReadFrom) {
-    Bench b;
+TEST_F(HttpDoor, WhoDoesNotReadItsPagesIsNotReadFrom) {
     b.metrics = std::string(100'000, 'm');
     auto& c = b.connect();
     c.connection->pause_reading(true);
-    std::string all;
-    for (int i = 0; i < 1000; ++i)
-        all += "GET /metrics HTTP/1.1\r\nHost: s\r\n\r\n";
-    b.guest->shard().post([&] { c.connection->out().append(all); });
-    b.world.run_for(seconds(1));
+    b.send(c, repeated("GET /metrics HTTP/1.1\r\nHost: s\r\n\r\n", 1000), seconds(1));
     EXPECT_LT(b.made, 50) << "100 MB of pages wait in memory";
     c.connection->pause_reading(false);
     b.world.run_until([&] { return c.received.size() > 1000 * 100'000u; }, seconds(60));
@@ -279,17 +259,11 @@ TEST(HttpDoor, WhoDoesNotReadItsPagesIsNotReadFrom) {
     EXPECT_EQ(count(c.received, "HTTP/1.1 200 OK"), 1000u);
 }
 
-TEST(HttpDoor, WhoGoesOnAskingDoesNotKeepTheDoorFromClosing) {
-    Bench b;
-    std::string all;
-    for (int i = 0; i < 100; ++i)
-        all += "GET /status HTTP/1.1\r\nHost: s\r\n\r\n";
+TEST_F(HttpDoor, WhoGoesOnAskingDoesNotKeepTheDoorFromClosing) {
+    const std::string all = repeated("GET /status HTTP/1.1\r\nHost: s\r\n\r\n", 100);
     // Of two connections one always waits for a page.
-    for (int i = 0; i < 2; ++i) {
-        auto& c = b.connect();
-        b.guest->shard().post([&c, all] { c.connection->out().append(all); });
-        b.world.run_for(milliseconds(10));
-    }
+    for (int i = 0; i < 2; ++i)
+        b.send(b.connect(), all, milliseconds(10));
     bool closed = false;
     const auto close = [](Door* door, bool* out) -> port::Task<> {
         co_await door->close();
@@ -301,21 +275,19 @@ TEST(HttpDoor, WhoGoesOnAskingDoesNotKeepTheDoorFromClosing) {
     b.world.run_for(seconds(5));
 }
 
-TEST(HttpDoor, TheDoorMayGoInTheTurnInWhichAConnectionEnds) {
-    Bench b;
+TEST_F(HttpDoor, TheDoorMayGoInTheTurnInWhichAConnectionEnds) {
     auto& c = b.connect();
     b.world.run_for(milliseconds(10));
     b.guest->shard().post([&c] { c.connection.reset(); });
     for (int i = 0; i < 2000 && (*b.door); ++i) {
         b.world.step();
-        if (i == 3) b.host->shard().post([&b] { b.door->reset(); });
+        if (i == 3) b.host->shard().post([&] { b.door->reset(); });
     }
 }
 
 // However many ask: each page is made once at a time, and nobody gets one that was begun before it
 // asked.
-TEST(Http, ManyWhoAskForAPageThatTakesTimeShareTheNext) {
-    Bench b;
+TEST_F(HttpDoor, ManyWhoAskForAPageThatTakesTimeShareTheNext) {
     std::vector<sim::Collector*> clients;
     for (int i = 0; i < 50; ++i)
         clients.push_back(&b.connect());
@@ -338,32 +310,26 @@ std::string put_of(size_t bytes, size_t sent) {
     return head_of("PUT /data", "Content-Length: " + std::to_string(bytes) + "\r\n") +
            std::string(sent, 'b');
 }
-void send(Bench& b, sim::Collector& c, const std::string& text) {
-    b.guest->shard().post([&c, text] { c.connection->out().append(text); });
-    b.world.run_for(milliseconds(200));
-}
 std::string status_of(const sim::Collector& c) { return c.received.substr(9, 3); }
 
-TEST(HttpDoor, AClientThatExpectsItIsToldToSendItsBody) {
-    Bench b;
+TEST_F(HttpDoor, AClientThatExpectsItIsToldToSendItsBody) {
     auto& c = b.ask(head_of("PUT /data", "Content-Length: 2\r\nExpect: 100-continue\r\n"));
     EXPECT_EQ(c.received, "HTTP/1.1 100 Continue\r\n\r\n");
-    send(b, c, "hi" + put_of(1, 1));
+    b.send(c, "hi" + put_of(1, 1));
     ASSERT_EQ(b.asked.size(), 2u);
     EXPECT_EQ(b.asked[0].body.str() + b.asked[1].body.str(), "hib");
 }
 
-TEST(HttpDoor, ALargeBodyMayTakeLongIfItKeepsComing) {
-    Bench b;
+TEST_F(HttpDoor, ALargeBodyMayTakeLongIfItKeepsComing) {
     auto& c = b.ask(put_of(kMiB, 0));
     for (int i = 0; i < 4; ++i) {
         b.world.run_for(seconds(8));
-        send(b, c, std::string(kMiB / 4, 'b'));
+        b.send(c, std::string(kMiB / 4, 'b'));
     }
     EXPECT_EQ(status_of(c), "200");
 }
 
-TEST(HttpDoor, UnfinishedBodiesKeepOutOnlyLargeOnesAndOnlyForAWhile) {
+TEST(HttpLimits, UnfinishedBodiesKeepOutOnlyLargeOnesAndOnlyForAWhile) {
     Bench b({.buffers_bytes_max = kMiB});
     auto& slow = b.ask(put_of(2 * kMiB, kMiB));
     EXPECT_EQ(status_of(b.ask(put_of(100'000, 100'000))), "503");
@@ -373,12 +339,12 @@ TEST(HttpDoor, UnfinishedBodiesKeepOutOnlyLargeOnesAndOnlyForAWhile) {
     EXPECT_EQ(status_of(b.ask(put_of(100'000, 100'000))), "200");
 }
 
-TEST(HttpDoor, UnreadAnswersKeepOutLargeOnesUntilTheirClientIsDisconnected) {
+TEST(HttpLimits, UnreadAnswersKeepOutLargeOnesUntilTheirClientIsDisconnected) {
     Bench b({.buffers_bytes_max = kMiB});
     b.api_reply.body = Bytes::copy(std::string(8 * kMiB, 'a'));
     auto& deaf = b.connect();
     deaf.connection->pause_reading(true);
-    send(b, deaf, head_of("GET /data"));
+    b.send(deaf, head_of("GET /data"));
     EXPECT_EQ(status_of(b.ask(head_of("GET /data"))), "503");
     b.api_reply.took_effect = true;
     EXPECT_EQ(status_of(b.ask(head_of("PUT /data"))), "504");
@@ -386,8 +352,7 @@ TEST(HttpDoor, UnreadAnswersKeepOutLargeOnesUntilTheirClientIsDisconnected) {
     EXPECT_EQ(status_of(b.ask(head_of("GET /data"))), "200");
 }
 
-TEST(HttpDoor, AViewerThatDoesNotReadIsCutOffAndTheOthersMissNothing) {
-    Bench b;
+TEST_F(HttpDoor, AViewerThatDoesNotReadIsCutOffAndTheOthersMissNothing) {
     Events& events = (*b.door)->events();
     events.on_viewer([] { return event_text("first", "a\nb"); });
     auto& reader = b.ask(head_of("GET /v1/events"));
@@ -405,7 +370,7 @@ TEST(HttpDoor, AViewerThatDoesNotReadIsCutOffAndTheOthersMissNothing) {
     EXPECT_EQ(events.viewers(), 0u);
 }
 
-TEST(HttpDoor, ViewersLeaveRoomForProbes) {
+TEST(HttpLimits, ViewersLeaveRoomForProbes) {
     Bench b({.connections_max = 2});
     EXPECT_EQ(status_of(b.ask(head_of("GET /v1/events"))), "200");
     EXPECT_EQ(status_of(b.ask(head_of("GET /v1/events"))), "503");
@@ -413,7 +378,7 @@ TEST(HttpDoor, ViewersLeaveRoomForProbes) {
     EXPECT_EQ((*b.door)->events().viewers(), 1u);
 }
 
-TEST(HttpDoor, HttpOpenSaysWhichOfTheOlderRoutesAreProtected) {
+TEST(HttpRequests, HttpOpenSaysWhichOfTheOlderRoutesAreProtected) {
     for (const auto& [open, wanted] : {std::pair{"orders", "200 200 200 200 403 "},
                                        {"status", "200 200 200 403 403 "},
                                        {"probes", "200 403 403 403 403 "},

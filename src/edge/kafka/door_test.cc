@@ -126,11 +126,8 @@ TEST_F(KafkaDoorTest, TheRequestsOfAllConnectionsOfAUserKeepItsRate) {
     add_user("default",
              {.serial = 1, .enabled = true, .no_password = true, .commands_per_second = 10});
     open();
-    const std::string request = request_of(kDescribeGroups, big_endian(0, 4));
+    const std::string fifty = edge::repeated(request_of(kDescribeGroups, big_endian(0, 4)), 50);
     constexpr size_t kResponseBytes = 12;
-    std::string fifty;
-    for (int i = 0; i < 50; ++i)
-        fifty += request;
     auto &one = connect(), &other = connect();
     const auto answered = [&] {
         return static_cast<double>((one.received.size() + other.received.size()) / kResponseBytes);
@@ -144,6 +141,7 @@ TEST_F(KafkaDoorTest, TheRequestsOfAllConnectionsOfAUserKeepItsRate) {
 
 // Tests how the store's replies map to the error code of a Kafka response.
 struct KafkaCodeTest : KafkaDoorTest {
+    void SetUp() override { open(); }
     static std::string text(const std::string& value) {
         return big_endian(value.size(), 2) + value;
     }
@@ -168,14 +166,12 @@ struct KafkaCodeTest : KafkaDoorTest {
 };
 
 TEST_F(KafkaCodeTest, ClientsTryAgainWhileAKeyspaceIsBeingRestored) {
-    open();
     const kv::Reply loading = kv::Reply::error("LOADING nothing was done");
     EXPECT_EQ(of_produce(loading), Code::NotLeaderOrFollower);
     EXPECT_EQ(of_heartbeat(loading), Code::CoordinatorNotAvailable);
 }
 
 TEST_F(KafkaCodeTest, AConsumerAsksTheSameNodeForItsOffsetsAgain) {
-    open();
     std::string request = request_of(kOffsetFetch, text("g") + big_endian(UINT32_MAX, 4));
     request[7] = 2;  // the first version with a code for the whole request
     EXPECT_EQ(code_at(12, request, kv::Reply::error("TRYAGAIN the leader has changed")),
@@ -185,7 +181,6 @@ TEST_F(KafkaCodeTest, AConsumerAsksTheSameNodeForItsOffsetsAgain) {
 // librdkafka treats a commit as successful unless all of its partitions fail.
 TEST_F(KafkaCodeTest, ALargeCommitWhoseSecondPartIsInDoubtFailsForAllPartitions) {
     constexpr int32_t kPartitions = consumer::kOffsetsMax + 1;
-    open();
     int parts = 0;
     store.script = [&](const kv::Command& command) {
         if (command.facet == kv::Facet::Topics)
@@ -208,13 +203,11 @@ TEST_F(KafkaCodeTest, ALargeCommitWhoseSecondPartIsInDoubtFailsForAllPartitions)
 }
 
 TEST_F(KafkaCodeTest, ALowSequenceNumberIsNoSuccessAtALeaderOfAnEarlierVersion) {
-    open();
     const topic::Positions answer{{topic::Position{topic::Refusal::EarlierSequence}}};
     EXPECT_EQ(of_produce(kv::Reply::bulk(members::encode(answer))), Code::OutOfOrderSequenceNumber);
 }
 
 TEST_F(KafkaCodeTest, TheLogHasTheTextOfAnUnexpectedError) {
-    open();
     EXPECT_EQ(of_heartbeat(kv::Reply::error("ERR a surprise")), Code::UnknownServerError);
     EXPECT_TRUE(log.all.contains("a surprise")) << log.all;
 }

@@ -2,7 +2,6 @@
 #include <gtest/gtest.h>
 
 #include "edge/resp/door_test_bench.h"
-#include "runtime/sim/test_support.h"
 
 namespace asterias::edge_resp::auth_test {
 namespace {
@@ -57,78 +56,51 @@ struct LineCounter : LogSink {
     bool enabled(LogLevel) const override { return true; }
 };
 
-struct Bench {
-    explicit Bench(bool closed = true) {
-        keeper.closed = closed;
-        server = world.add_node("s", {});
-        client = world.add_node("c", {});
-        host = sim::boot_host(world, server);
-        guest = sim::boot_host(world, client);
-        strategy = &host->own<Played>();
-        Options options;
-        options.guard = &keeper;
-        door = &host->own<std::unique_ptr<Opened>>(std::make_unique<Opened>(
-            *host, *strategy, About{}, options, host->own<Registry>(), Log(sink, "t")));
-    }
-    sim::Collector& connect() {
-        auto& c = guest->own<sim::Collector>();
-        auto& result = guest->own<sim::DialResult>();
-        guest->scope().spawn(
-            "dial", sim::dial_into(guest->shard(), {"s", 6379}, "", seconds(1), c, result));
-        EXPECT_TRUE(world.run_until([&] { return result.done; }, seconds(1)));
-        return c;
-    }
-    // What it answers to `text`.
-    std::string say(sim::Collector& c, std::string text, Duration wait = milliseconds(50)) {
-        const size_t before = c.received.size();
-        guest->shard().post([&c, text] { c.connection->out().append(text); });
-        world.run_for(wait);
-        return c.received.substr(before);
-    }
-
-    Keeper keeper;  // outlives the world, as does the sink
+// These parts outlive the world.
+struct Fakes {
+    Keeper keeper;
     LineCounter sink;
-    sim::World world{1};
-    sim::NodeIndex server, client;
-    sim::Host *host, *guest;
-    Played* strategy;
-    std::unique_ptr<Opened>* door;
+    Played store;
+};
+
+struct Bench : Fakes, edge_resp::Bench {
+    Bench() : edge_resp::Bench({.guard = &keeper}, &store, &sink) {}
+};
+
+struct RespGuest : testing::Test {
+    Bench b;
+    sim::Collector& c = b.connect();
 };
 
 const std::string kWrong = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
 const std::string kNoAuth = "-NOAUTH Authentication required.\r\n";
 
-TEST(RespAuth, NothingRunsBeforeThePasswordAndEverythingAfterIt) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespGuest, NothingRunsBeforeThePasswordAndEverythingAfterIt) {
     EXPECT_EQ(b.say(c, "GET a\r\nPING\r\nCONFIG GET *\r\nASTERIAS.REQUEST c 1 GET a\r\n"),
               kNoAuth + kNoAuth + kNoAuth + kNoAuth);
-    EXPECT_EQ(b.strategy->asked, 0u);
+    EXPECT_EQ(b.store.asked, 0u);
     EXPECT_EQ(b.say(c, "NOSUCH\r\n"),
               "-ERR unknown command 'NOSUCH', with args beginning with: \r\n");
     EXPECT_EQ(b.say(c, "GET\r\n"), "-ERR wrong number of arguments for 'get' command\r\n");
     EXPECT_EQ(b.say(c, "AUTH a b c\r\n"), "-ERR syntax error\r\n");
     EXPECT_EQ(b.say(c, "AUTH secret\r\nGET a\r\n"), "+OK\r\n$-1\r\n");
-    EXPECT_EQ(b.strategy->asked, 1u);
+    EXPECT_EQ(b.store.asked, 1u);
     EXPECT_EQ(b.say(c, "AUTH bob b\r\n"), "+OK\r\n");
 }
 
 TEST(RespAuth, TheFirstUserComesWhileATransactionWaitsForWhatWasAskedBeforeIt) {
-    Bench b(false);
-    b.strategy->holds = true;
+    Bench b;
+    b.keeper.closed = false;
+    b.store.holds = true;
     auto& c = b.connect();
     EXPECT_EQ(b.say(c, "GET x\r\nMULTI\r\nAUTH secret\r\nEXEC\r\n"), "");
     b.keeper.closed = true;
-    b.host->shard().post([&] { std::exchange(b.strategy->held, {}).front()({{}, {}}); });
-    b.world.run_for(milliseconds(50));
-    EXPECT_NE(c.received.find("*1\r\n-ERR AUTH <password> called without any password"),
-              std::string::npos)
+    b.on_server([&] { std::exchange(b.store.held, {}).front()({{}, {}}); });
+    EXPECT_TRUE(c.received.contains("*1\r\n-ERR AUTH <password> called without any password"))
         << c.received;
 }
 
-TEST(RespAuth, AWrongPasswordIsAnsweredLaterEachTimeAndChangesNothing) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespGuest, AWrongPasswordIsAnsweredLaterEachTimeAndChangesNothing) {
     EXPECT_EQ(b.say(c, "AUTH bad\r\nGET a\r\n", milliseconds(90)), "");
     b.world.run_for(milliseconds(50));
     EXPECT_EQ(c.received, kWrong + kNoAuth);
@@ -140,9 +112,7 @@ TEST(RespAuth, AWrongPasswordIsAnsweredLaterEachTimeAndChangesNothing) {
     EXPECT_EQ(b.say(c, "GET a\r\n"), "$-1\r\n") << "who was in stays in, as in Redis";
 }
 
-TEST(RespAuth, HelloAuthenticatesAndChangesNothingWhenItFails) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespGuest, HelloAuthenticatesAndChangesNothingWhenItFails) {
     EXPECT_TRUE(b.say(c, "HELLO 3\r\n").starts_with("-NOAUTH HELLO must be called with"));
     EXPECT_EQ(b.say(c, "HELLO 3 AUTH bob x SETNAME n\r\n", milliseconds(200)), kWrong);
     EXPECT_TRUE(b.say(c, "HELLO 3 AUTH bob b SETNAME n\r\n").starts_with("%7\r\n"));
@@ -150,15 +120,12 @@ TEST(RespAuth, HelloAuthenticatesAndChangesNothingWhenItFails) {
     EXPECT_EQ(b.say(c, "RESET\r\nGET a\r\n"), "+RESET\r\n" + kNoAuth);
 }
 
-TEST(RespAuth, WhatFollowsAnAuthWaitsForItsVerdictAndKeepsItsOrder) {
-    Bench b;
+TEST_F(RespGuest, WhatFollowsAnAuthWaitsForItsVerdictAndKeepsItsOrder) {
     b.keeper.answers = false;
-    auto& c = b.connect();
     EXPECT_EQ(b.say(c, "AUTH secret\r\nGET a\r\n"), "");
-    EXPECT_EQ(b.strategy->asked, 0u);
+    EXPECT_EQ(b.store.asked, 0u);
     ASSERT_EQ(b.keeper.waiting.size(), 1u);
-    b.host->shard().post([&b] { b.keeper.waiting[0].first(b.keeper.waiting[0].second); });
-    b.world.run_for(milliseconds(50));
+    b.on_server([&] { b.keeper.waiting[0].first(b.keeper.waiting[0].second); });
     EXPECT_EQ(c.received, "+OK\r\n$-1\r\n");
 }
 
@@ -173,8 +140,7 @@ TEST(RespAuth, BeforeThePasswordRequestsAreSmall) {
 
 TEST(RespAuth, WhoDoesNotAuthenticateInTimeIsClosed) {
     Bench b;
-    auto& silent = b.connect();
-    auto& user = b.connect();
+    auto &silent = b.connect(), &user = b.connect();
     b.say(user, "AUTH secret\r\n");
     EXPECT_EQ((*b.door)->connections(), 2u);
     b.world.run_for(seconds(11));
@@ -186,10 +152,7 @@ TEST(RespAuth, WhoDoesNotAuthenticateInTimeIsClosed) {
 TEST(RespAuth, WhoAsksTooMuchBeforeThePasswordIsClosedWithAWord) {
     Bench b;
     auto& flood = b.connect();
-    std::string text;
-    for (int i = 0; i < 10'000; ++i)
-        text += "a\n";
-    b.say(flood, text);
+    b.say(flood, repeated("a\n", 10'000));
     EXPECT_EQ((*b.door)->connections(), 0u);
     EXPECT_TRUE(flood.received.ends_with(
         "-ERR too many commands before AUTH (guest-commands-max); the connection is closed\r\n"))
@@ -206,21 +169,14 @@ TEST(RespAuth, WhoAsksTooMuchBeforeThePasswordIsClosedWithAWord) {
         EXPECT_EQ(b.say(patient, "GET a\r\n"), kNoAuth) << "it was a user once";
 }
 
-TEST(RespAuth, BeforeThePasswordUnreadRepliesAreFew) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespGuest, BeforeThePasswordUnreadRepliesAreFew) {
     const std::string name(120, 'x');
-    std::string text;
-    for (int i = 0; i < 6; ++i)
-        text += name + " " + name + "\r\n";
-    b.say(c, text);
+    b.say(c, repeated(name + " " + name + "\r\n", 6));
     EXPECT_EQ((*b.door)->connections(), 0u);
     EXPECT_LE(c.received.size(), 2000u);
 }
 
-TEST(RespAuth, WhoIsClosedForTheTimeLeavesNoOutputBehind) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespGuest, WhoIsClosedForTheTimeLeavesNoOutputBehind) {
     b.say(c, "AUTH secret\r\n");
     const std::string big(1024 * 1024, 'x');
     b.guest->shard().post([&] {
@@ -234,22 +190,18 @@ TEST(RespAuth, WhoIsClosedForTheTimeLeavesNoOutputBehind) {
     EXPECT_LT(c.received.size(), big.size()) << "the rest was kept for it";
 }
 
-TEST(RespAuth, TheGuardHearsWhoAsksAndWhenNobodyWaitsAnyMore) {
-    Bench b;
+TEST_F(RespGuest, TheGuardHearsWhoAsksAndWhenNobodyWaitsAnyMore) {
     b.keeper.answers = false;
-    auto& c = b.connect();
     b.say(c, "AUTH secret\r\n");
     EXPECT_FALSE(b.keeper.asked_of.empty());
     EXPECT_EQ(b.keeper.asked_of.find(':'), std::string::npos) << b.keeper.asked_of;
     EXPECT_EQ(b.keeper.given_up, 0u);
-    b.guest->shard().post([&c] { c.connection.reset(); });
+    b.guest->shard().post([&] { c.connection.reset(); });
     b.world.run_for(seconds(11));
     EXPECT_EQ(b.keeper.given_up, 1u);
 }
 
-TEST(RespAuth, WhoWantsNoReplyHearsNoneToAuth) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespGuest, WhoWantsNoReplyHearsNoneToAuth) {
     b.say(c, "AUTH secret\r\n");
     EXPECT_EQ(b.say(c, "CLIENT REPLY SKIP\r\nAUTH secret\r\nECHO hi\r\n"), "$2\r\nhi\r\n");
     EXPECT_EQ(b.say(c, "CLIENT REPLY OFF\r\nAUTH secret\r\nCLIENT REPLY ON\r\n"), "+OK\r\n");
@@ -266,9 +218,7 @@ TEST(RespAuth, AFloodOfWrongPasswordsIsOneLineASecond) {
     EXPECT_NE(b.sink.last.find("9 more not shown"), std::string::npos) << b.sink.last;
 }
 
-TEST(RespAuth, WithinMultiItIsCheckedBeforeTheRestRunsAndAnsweredInItsPlace) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespGuest, WithinMultiItIsCheckedBeforeTheRestRunsAndAnsweredInItsPlace) {
     b.say(c, "AUTH secret\r\n");
     EXPECT_EQ(b.say(c,
                     "MULTI\r\nAUTH bob b\r\nGET a\r\nAUTH bob x\r\nAUTH 1 2 3\r\nEXEC\r\n"
@@ -281,25 +231,23 @@ TEST(RespAuth, WithinMultiItIsCheckedBeforeTheRestRunsAndAnsweredInItsPlace) {
     EXPECT_EQ(b.say(c, "GET a\r\n"), "_\r\n");
 }
 
-TEST(RespAuth, WhoLeavesWhileItsTransactionIsCheckedLeavesNothing) {
-    Bench b;
-    auto &c = b.connect(), &stays = b.connect(), &admin = b.connect();
+TEST_F(RespGuest, WhoLeavesWhileItsTransactionIsCheckedLeavesNothing) {
+    auto &stays = b.connect(), &admin = b.connect();
     for (auto* one : {&c, &stays, &admin})
         b.say(*one, "AUTH secret\r\n");
     b.keeper.answers = false;
-    const size_t asked = b.strategy->asked;
+    const size_t asked = b.store.asked;
     b.say(c, "MULTI\r\nAUTH bob b\r\nGET a\r\nEXEC\r\n");
     b.say(stays, "MULTI\r\nAUTH bob b\r\nGET a\r\nEXEC\r\n");
     ASSERT_EQ(b.keeper.waiting.size(), 2u);
-    EXPECT_EQ(b.strategy->asked, asked) << "not before the password is known";
+    EXPECT_EQ(b.store.asked, asked) << "not before the password is known";
     EXPECT_EQ(b.say(admin, "CLIENT KILL ID 1\r\n"), ":1\r\n");
     EXPECT_EQ(b.keeper.given_up, 1u);
-    b.host->shard().post([&b] {
+    b.on_server([&] {
         for (auto& [done, verdict] : b.keeper.waiting)
             done(verdict);
     });
-    b.world.run_for(milliseconds(50));
-    EXPECT_EQ(b.strategy->asked, asked + 1);
+    EXPECT_EQ(b.store.asked, asked + 1);
     EXPECT_TRUE(stays.received.ends_with("*2\r\n+OK\r\n$-1\r\n")) << stays.received;
 }
 
@@ -327,7 +275,8 @@ TEST(RespAuth, TooManyChecksAreSaidToBeSo) {
 }
 
 TEST(RespAuth, WithoutUsersTheDoorIsOpenAndAuthAnswersAsRedisDoes) {
-    Bench b(false);
+    Bench b;
+    b.keeper.closed = false;
     auto& c = b.connect();
     EXPECT_EQ(b.say(c, "GET a\r\n"), "$-1\r\n");
     EXPECT_EQ(b.say(c, "AUTH x\r\n"),

@@ -5,9 +5,9 @@
 namespace asterias::edge_resp::door_test {
 namespace {
 
-TEST(RespDoor, RepliesKeepTheOrderOfTheRequestsWhoeverAnswersThem) {
-    Bench b;
-    auto& c = b.connect();
+using RespConnection = OneClient;
+
+TEST_F(RespConnection, RepliesKeepTheOrderOfTheRequestsWhoeverAnswersThem) {
     b.say(c, "SET a 1\r\nPING\r\nGET a\r\nECHO x\r\n");
     ASSERT_EQ(b.strategy->asked.size(), 2u);
     EXPECT_EQ(c.received, "") << "PING waits for what was asked before it";
@@ -17,9 +17,7 @@ TEST(RespDoor, RepliesKeepTheOrderOfTheRequestsWhoeverAnswersThem) {
     EXPECT_EQ(c.received, "+OK\r\n+PONG\r\n$1\r\n1\r\n$1\r\nx\r\n");
 }
 
-TEST(RespDoor, PingTakesOneArgumentAtMost) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespConnection, PingTakesOneArgumentAtMost) {
     b.say(c, "PING\r\nPING a\r\nPING a b\r\n");
     EXPECT_EQ(c.received,
               "+PONG\r\n$1\r\na\r\n-ERR wrong number of arguments for 'ping' command\r\n");
@@ -45,35 +43,28 @@ TEST(RespDoor, InfoTellsTheSectionsThatAreNamed) {
         EXPECT_EQ(told(std::string("INFO ") + all), told("INFO")) << all;
 }
 
-TEST(RespDoor, InfoCountsTheKeysOfAllKeyspacesAndFallsBackToWhatItKnew) {
-    Bench b;
+TEST_F(RespConnection, InfoCountsTheKeysOfAllKeyspacesAndFallsBackToWhatItKnew) {
     b.strategy->there = {7, {KeyspaceId(1), KeyspaceId(5)}};
-    auto& c = b.connect();
     const auto figures = [](std::vector<int64_t> numbers) {
-        kv::Reply reply;
-        reply.kind = kv::Reply::Kind::Array;
+        kv::Reply reply = kv::Reply::list();
         for (const int64_t n : numbers)
             reply.items.push_back(kv::Reply::number(n));
         return reply;
     };
     const std::string told =
         "# Keyspace\r\ndb0:keys=12,expires=4,avg_ttl=0\r\ndb3:keys=5,expires=0,avg_ttl=0\r\n";
-    b.say(c, "INFO keyspace\r\nPING\r\n");
-    EXPECT_EQ(c.received, "");
+    EXPECT_EQ(b.say(c, "INFO keyspace\r\nPING\r\n"), "");
     b.answer(0, figures({0, 10, 4}));
     ASSERT_EQ(b.strategy->asked.size(), 2u);
     EXPECT_EQ(b.strategy->asked[1].request.command.keyspace, KeyspaceId(5));
     b.answer(1, figures({0, 2, 0, 3, 5, 0}));
     EXPECT_EQ(c.received, "$" + std::to_string(told.size()) + "\r\n" + told + "\r\n+PONG\r\n");
-    c.received.clear();
-    b.say(c, "INFO keyspace\r\n");
+    b.say_anew(c, "INFO keyspace\r\n");
     b.answer(2, kv::Reply::error("CLUSTERDOWN nobody leads"));
     EXPECT_TRUE(c.received.ends_with(told + "asterias_keyspace_stale:1\r\n\r\n")) << c.received;
 }
 
-TEST(RespDoor, HelloInTheMiddleOfAPipelineChangesOnlyWhatFollows) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespConnection, HelloInTheMiddleOfAPipelineChangesOnlyWhatFollows) {
     b.say(c, "GET a\r\nHELLO 3\r\nGET b\r\n");
     b.answer(1, kv::Reply::nil());
     b.answer(0, kv::Reply::nil());
@@ -81,9 +72,7 @@ TEST(RespDoor, HelloInTheMiddleOfAPipelineChangesOnlyWhatFollows) {
     EXPECT_TRUE(c.received.ends_with("_\r\n")) << c.received;
 }
 
-TEST(RespDoor, SelectHoldsForWhatFollows) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespConnection, SelectHoldsForWhatFollows) {
     b.say(c, "GET a\r\nSELECT 3\r\nGET a\r\nSELECT 16\r\n");
     ASSERT_EQ(b.strategy->asked.size(), 2u);
     EXPECT_EQ(b.strategy->asked[0].request.command.database, 0);
@@ -91,14 +80,11 @@ TEST(RespDoor, SelectHoldsForWhatFollows) {
     EXPECT_EQ(b.strategy->asked[0].request.stream, b.strategy->asked[1].request.stream);
 }
 
-TEST(RespDoor, AHalfClosedClientGetsAllItsAnswers) {
-    Bench b;
-    auto& c = b.connect();
-    b.guest->shard().post([&c] {
+TEST_F(RespConnection, AHalfClosedClientGetsAllItsAnswers) {
+    b.on_client([&] {
         c.connection->out().append(std::string_view("SET a 1\r\nGET a\r\n"));
         c.connection->close_after_flush();
     });
-    b.world.run_for(milliseconds(50));
     ASSERT_EQ(b.strategy->asked.size(), 2u);
     EXPECT_EQ((*b.door)->connections(), 1u);
     b.answer(0, kv::Reply::ok());
@@ -160,38 +146,28 @@ TEST(RespDoor, QuitAndProtocolErrorsCloseBehindTheRepliesOwed) {
 }
 
 TEST(RespDoor, WhoClosesLeavesItsUnansweredCommandsOnTheBill) {
-    Options options;
-    options.inflight_bytes_max = 1000;
-    Bench b(options);
+    Bench b({.inflight_bytes_max = 1000});
     auto& gone = b.connect();
     b.say(gone, "GET a\r\nSET a " + std::string(2000, 'x') + "\r\n");
     ASSERT_EQ(b.strategy->asked.size(), 2u);
-    b.guest->shard().post([&gone] { gone.connection.reset(); });
-    b.world.run_for(milliseconds(50));
+    b.on_client([&gone] { gone.connection.reset(); });
     b.answer(0, kv::Reply::nil());  // nobody is there to take it: the connection is reset
     ASSERT_EQ((*b.door)->connections(), 0u);
     auto& next = b.connect();
-    b.say(next, "GET a\r\n");
-    EXPECT_EQ(next.received, "-" + std::string(execute::kBusyMemory) + "\r\n");
+    EXPECT_EQ(b.say(next, "GET a\r\n"), "-" + std::string(execute::kBusyMemory) + "\r\n");
     b.answer(1, kv::Reply::ok());
     b.say(next, "GET a\r\n");
     EXPECT_EQ(b.strategy->asked.size(), 3u) << "its bytes are free again";
 }
 
 TEST(RespDoor, RepliesUnderWayOfAllConnectionsAreBoundedAndNobodyIsForgotten) {
-    Options options;
-    options.replies_bytes_max = 64 * 1024 * 1024;  // 16 of what a door expects at first
-    Bench b(options);
+    Bench b({.replies_bytes_max = 64 * 1024 * 1024});  // 16 of what a door expects at first
     constexpr size_t kClients = 10, kEach = 8;
     std::vector<sim::Collector*> clients;
     for (size_t i = 0; i < kClients; ++i)
         clients.push_back(&b.connect());
-    for (auto* c : clients) {
-        std::string all;
-        for (size_t k = 0; k < kEach; ++k)
-            all += "GET k\r\n";
-        b.say(*c, all);
-    }
+    for (auto* c : clients)
+        b.say(*c, repeated("GET k\r\n", kEach));
     EXPECT_EQ(b.strategy->asked.size(), 16u);
     size_t most = 0;
     for (size_t i = 0; i < kClients * kEach; ++i) {
@@ -206,9 +182,7 @@ TEST(RespDoor, RepliesUnderWayOfAllConnectionsAreBoundedAndNobodyIsForgotten) {
 
 // What they wait to say owes nothing, so that nothing of theirs will complete.
 TEST(RespDoor, WhoRestsForWantOfRoomIsCalledAlsoWhenNothingIsUnderWayAnyMore) {
-    Options options;
-    options.replies_bytes_max = 8 * 1024 * 1024;  // two of what a door expects at first
-    Bench b(options);
+    Bench b({.replies_bytes_max = 8 * 1024 * 1024});  // two of what a door expects at first
     auto& busy = b.connect();
     b.say(busy, "GET a\r\nGET b\r\n");
     ASSERT_EQ(b.strategy->asked.size(), 2u);
@@ -226,9 +200,7 @@ TEST(RespDoor, WhoRestsForWantOfRoomIsCalledAlsoWhenNothingIsUnderWayAnyMore) {
 
 // They ask a keyspace without a leader; it must not keep everybody from the others.
 TEST(RespDoor, WhoWaitsForLongTakesNoRoomFromThoseWhoAskOthers) {
-    Options options;
-    options.replies_bytes_max = 8 * 1024 * 1024;  // two of what a door expects at first
-    Bench b(options);
+    Bench b({.replies_bytes_max = 8 * 1024 * 1024});  // two of what a door expects at first
     auto &stuck = b.connect(), &healthy = b.connect();
     b.say(stuck, "GET dead\r\nGET dead\r\n");
     b.say(healthy, "GET a\r\n");
@@ -245,9 +217,7 @@ TEST(RespDoor, WhoWaitsForLongTakesNoRoomFromThoseWhoAskOthers) {
 }
 
 TEST(RespDoor, ReadingRestsAtPipelineMaxAndGoesOnWithNothingLost) {
-    Options options;
-    options.pipeline_max = 4;
-    Bench b(options);
+    Bench b({.pipeline_max = 4});
     auto& c = b.connect();
     std::string all;
     for (int i = 0; i < 10; ++i)
@@ -263,30 +233,21 @@ TEST(RespDoor, ReadingRestsAtPipelineMaxAndGoesOnWithNothingLost) {
 }
 
 TEST(RespDoor, WhatAHalfClosedClientSentBeyondPipelineMaxIsStillDone) {
-    Options options;
-    options.pipeline_max = 2;
-    Bench b(options);
+    Bench b({.pipeline_max = 2});
     auto& c = b.connect();
-    b.guest->shard().post([&c] {
+    b.on_client([&c] {
         c.connection->out().append(std::string_view("GET a\r\nGET b\r\nGET c\r\n"));
         c.connection->close_after_flush();
     });
-    b.world.run_for(milliseconds(50));
     b.answer(0, kv::Reply::nil());
     b.answer(1, kv::Reply::nil());
     EXPECT_EQ(b.strategy->asked.size(), 3u);
 }
 
 TEST(RespDoor, WhoReadsItsRepliesSlowlyIsNotReadFrom) {
-    Options options;
-    options.unsent_bytes_max = 2 * 1024 * 1024;
-    Bench b(options);
+    Bench b({.unsent_bytes_max = 2 * 1024 * 1024});
     auto& c = b.connect();
-    const std::string echo = "ECHO " + std::string(10'000, 'x') + "\r\n";
-    std::string all;
-    for (int i = 0; i < 2000; ++i)
-        all += echo;
-    b.guest->shard().post([&c, &all] { c.connection->out().append(all); });
+    b.send(c, repeated("ECHO " + std::string(10'000, 'x') + "\r\n", 2000));
     for (int i = 0; i < 5; ++i) {
         c.connection->pause_reading(true);
         b.world.run_for(milliseconds(50));
@@ -302,10 +263,7 @@ TEST(RespDoor, LongPipelinesWaitWhileTheStoreIsBusyAndShortOnesDoNot) {
     Bench b;
     b.strategy->crowd = 150;
     auto &many = b.connect(), &one = b.connect();
-    std::string all;
-    for (int i = 0; i < 1000; ++i)
-        all += "INCR n\r\n";
-    b.say(many, all);
+    b.say(many, repeated("INCR n\r\n", 1000));
     size_t most = 0;
     for (size_t i = 0; i < b.strategy->asked.size(); ++i) {
         most = std::max(most, b.strategy->asked.size() - i);
@@ -319,9 +277,7 @@ TEST(RespDoor, LongPipelinesWaitWhileTheStoreIsBusyAndShortOnesDoNot) {
 }
 
 TEST(RespDoor, ConnectionsAreBounded) {
-    Options options;
-    options.connections_max = 1;
-    Bench b(options);
+    Bench b({.connections_max = 1});
     b.connect();
     auto& second = b.connect();
     b.world.run_for(milliseconds(50));
@@ -329,33 +285,24 @@ TEST(RespDoor, ConnectionsAreBounded) {
     EXPECT_TRUE(second.ended || second.closed);
 }
 
-TEST(RespDoor, AnAnswerThatComesAfterItsConnectionOrItsDoorIsDropped) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespConnection, AnAnswerThatComesAfterItsConnectionOrItsDoorIsDropped) {
     b.say(c, "GET a\r\nGET b\r\n");
-    b.guest->shard().post([&c] { c.connection.reset(); });
-    b.world.run_for(milliseconds(50));
+    b.on_client([&] { c.connection.reset(); });
     b.answer(0, kv::Reply::nil());
-    b.host->shard().post([&b] { b.door->reset(); });
-    b.world.run_for(milliseconds(50));
+    b.on_server([&] { b.door->reset(); });
     b.answer(1, kv::Reply::nil());
 }
 
-TEST(RespDoor, ADoorMayGoInTheTurnInWhichItsConnectionsEnd) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespConnection, ADoorMayGoInTheTurnInWhichItsConnectionsEnd) {
     b.say(c, "GET a\r\n");
     b.say(c, "QUIT\r\n");
-    b.host->shard().post([&b] {
+    b.on_server([&] {
         b.strategy->answer(0, kv::Reply::nil());  // ends the session
         b.door->reset();
     });
-    b.world.run_for(milliseconds(50));
 }
 
-TEST(RespDoor, ARequestIdentityGoesWithItsCommand) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespConnection, ARequestIdentityGoesWithItsCommand) {
     b.say(c,
           "ASTERIAS.REQUEST me 7 INCR n\r\nASTERIAS.REQUEST me 0 INCR n\r\nASTERIAS.REQUEST me 1 "
           "PING\r\n");
@@ -365,18 +312,14 @@ TEST(RespDoor, ARequestIdentityGoesWithItsCommand) {
 }
 
 TEST(RespDoor, AKeyMayBeLongerThanAnyValue) {
-    Options options;
-    options.value_bytes_max = 1024;
-    Bench b(options);
+    Bench b({.value_bytes_max = 1024});
     auto& c = b.connect();
     b.say(c, "*2\r\n$3\r\nGET\r\n$2000\r\n" + std::string(2000, 'k') + "\r\n");
     EXPECT_EQ(b.strategy->asked.size(), 1u);
     EXPECT_EQ(c.received, "");
 }
 
-TEST(RespDoor, RestoreNamesItselfWhereItsDeadlineCannotBe) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespConnection, RestoreNamesItselfWhereItsDeadlineCannotBe) {
     rdb::DumpBuilder value(rdb::Type::String);
     value.add({.value = "v"});
     const Bytes dump = value.payload();
@@ -393,9 +336,7 @@ std::pair<std::string, std::string> cut_set(size_t size, size_t missing) {
 }
 
 TEST(RespDoor, UnfinishedRequestsOfAllAreBoundedAndEachEndsInTheEnd) {
-    Options options;
-    options.requests_bytes_max = 5'000'000;
-    Bench b(options);
+    Bench b({.requests_bytes_max = 5'000'000});
     const Gauge& held = b.registry->gauge("asterias_resp_unfinished_bytes", "");
     const auto [most, rest] = cut_set(4'000'000, 1);
     std::vector<sim::Collector*> clients;
@@ -410,19 +351,16 @@ TEST(RespDoor, UnfinishedRequestsOfAllAreBoundedAndEachEndsInTheEnd) {
     b.say(b.connect(), "SET small " + std::string(1000, 'x') + "\r\n");
     EXPECT_EQ(b.strategy->asked.size(), 1u) << "small ones do not wait";
     for (auto* c : clients)
-        b.guest->shard().post([c, &rest] { c->connection->out().append(rest); });
+        b.send(*c, rest);
     b.world.run_for(seconds(1));
     EXPECT_EQ(b.strategy->asked.size(), 11u);
     EXPECT_EQ(held.value(), 0);
 }
 
 TEST(RespDoor, WhoHoldsUpOtherUnfinishedRequestsIsClosed) {
-    Options options;
-    options.requests_bytes_max = 300'000;
-    Bench b(options);
+    Bench b({.requests_bytes_max = 300'000});
     const auto [most, rest] = cut_set(500'000, 1);
-    auto& idle = b.connect();
-    auto& too = b.connect();
+    auto &idle = b.connect(), &too = b.connect();
     b.say(idle, most);
     b.say(too, most);
     auto& whole = b.connect();

@@ -5,12 +5,11 @@
 #include <gtest/gtest.h>
 
 #include "edge/resp/door.h"
-#include "edge/shared/gateway_test_bench.h"
-#include "runtime/sim/test_support.h"
+#include "edge/shared/door_test_bench.h"
 
 namespace asterias::edge_resp {
 
-using edge::About, edge::FakeMessages, edge::Options, edge::Played;
+using edge::About, edge::FakeMessages, edge::list_of, edge::Options, edge::Played, edge::repeated;
 
 // A door that listens, with its gateway.
 struct Opened {
@@ -28,18 +27,13 @@ struct Opened {
 };
 
 struct Bench {
-    explicit Bench(Options options = {}, uint64_t seed = 1) : world(seed) {
-        server = world.add_node("s", {});
-        client = world.add_node("c", {});
-        host = sim::boot_host(world, server);
-        guest = sim::boot_host(world, client);
-        strategy = &host->own<Played>();
-        About about;
-        about.messages = messages;
+    // `store` and `sink`, if given, replace `strategy` and the log of the world.
+    explicit Bench(Options options = {}, execute::Strategy* store = nullptr,
+                   LogSink* sink = nullptr) {
         options.drain_timeout = seconds(5);
-        registry = &host->own<Registry>();
         door = &host->own<std::unique_ptr<Opened>>(std::make_unique<Opened>(
-            *host, *strategy, about, options, *registry, Log(world.log(server), "t")));
+            *host, store ? *store : *strategy, About{.messages = messages}, options, *registry,
+            Log(sink ? *sink : world.log(server), "t")));
     }
     void close_door(bool& closed) {
         const auto close = [](Door* closing, bool* done) -> port::Task<> {
@@ -48,32 +42,59 @@ struct Bench {
         };
         host->scope().spawn("close", close(&(*door)->door, &closed));
     }
-    sim::Collector& connect() {
-        auto& c = guest->own<sim::Collector>();
-        auto& result = guest->own<sim::DialResult>();
-        guest->scope().spawn(
-            "dial", sim::dial_into(guest->shard(), {"s", 6379}, "", seconds(1), c, result));
-        EXPECT_TRUE(world.run_until([&] { return result.done; }, seconds(1)));
-        return c;
+    sim::Collector& connect(uint16_t port = 6379) { return edge::connect_to(port, world, *guest); }
+    void on_server(port::Callback action) {
+        host->shard().post(std::move(action));
+        world.run_for(kMoment);
     }
-    void say(sim::Collector& c, std::string text) {
+    void on_client(port::Callback action) {
+        guest->shard().post(std::move(action));
+        world.run_for(kMoment);
+    }
+    // Sends `text` in the next turn of the client. No time passes.
+    void send(sim::Collector& c, std::string text) {
         guest->shard().post([&c, text] { c.connection->out().append(text); });
-        world.run_for(milliseconds(50));
+    }
+    // Sends `text`, and returns the bytes that `c` receives during `wait`.
+    std::string say(sim::Collector& c, std::string text, Duration wait = kMoment) {
+        const size_t before = c.received.size();
+        send(c, std::move(text));
+        world.run_for(wait);
+        return c.received.substr(before);
+    }
+    // Like say(), but first discards what `c` has received.
+    std::string say_anew(sim::Collector& c, std::string text) {
+        c.received.clear();
+        return say(c, std::move(text));
     }
     void answer(size_t i, kv::Reply reply) {
-        host->shard().post(
-            [this, i, r = std::move(reply)]() mutable { strategy->answer(i, std::move(r)); });
-        world.run_for(milliseconds(50));
+        on_server([&] { strategy->answer(i, std::move(reply)); });
     }
 
+    static constexpr Duration kMoment = milliseconds(50);
     FakeMessages heard;  // outlives the door, which the world holds
     FakeMessages* messages = &heard;
-    sim::World world;
-    sim::NodeIndex server, client;
-    sim::Host *host, *guest;
-    Played* strategy;
-    Registry* registry;
+    sim::World world{1};
+    sim::NodeIndex server = world.add_node("s", {}), client = world.add_node("c", {});
+    sim::Host *host = sim::boot_host(world, server), *guest = sim::boot_host(world, client);
+    Played* strategy = &host->own<Played>();
+    Registry* registry = &host->own<Registry>();
     std::unique_ptr<Opened>* door;
+};
+
+// The fixture of tests that begin with one connected client.
+struct OneClient : testing::Test {
+    std::string say(const std::string& text) { return b.say_anew(c, text); }
+    // Answers the command number `i`, and returns what the client receives.
+    std::string answer(size_t i, kv::Reply reply) {
+        c.received.clear();
+        b.answer(i, std::move(reply));
+        return c.received;
+    }
+    size_t asked() const { return b.strategy->asked.size(); }
+
+    Bench b;
+    sim::Collector& c = b.connect();
 };
 
 }  // namespace asterias::edge_resp

@@ -1,5 +1,6 @@
 // What the door notes of the commands that ran, and who asks for it.
 #include "edge/resp/door_test_bench.h"
+#include "proto/resp/request_test_words.h"
 
 namespace asterias::edge_resp::records_test {
 
@@ -7,12 +8,7 @@ using namespace edge;
 
 namespace {
 
-resp::Request request_of(std::initializer_list<std::string_view> words) {
-    resp::Request request;
-    for (const auto word : words)
-        request.push_back(Bytes::copy(word));
-    return request;
-}
+using resp::request_of;
 
 const resp::CommandSpec& spec(std::string_view name) { return *resp::find_command(name); }
 
@@ -52,19 +48,9 @@ struct Two : Parameters {
 struct Recorded : testing::Test {
     OneNode node;
     Two parameters;
-    Bench b{[this] {
-        Options options;
-        options.records = &node;
-        options.parameters = &parameters;
-        options.debug = DebugFor::Everybody;
-        return options;
-    }()};
+    Bench b{{.debug = DebugFor::Everybody, .parameters = &parameters, .records = &node}};
     sim::Collector& c = b.connect();
-    std::string say(const std::string& text) {
-        c.received.clear();
-        b.say(c, text + "\r\n");
-        return c.received;
-    }
+    std::string say(const std::string& text) { return b.say_anew(c, text + "\r\n"); }
     CommandSums sums(std::string_view name) { return node.records.sums(spec(name).id); }
 };
 
@@ -82,7 +68,7 @@ TEST(Records, AnEntryOfTheSlowLogIsTrimmedAsRedisDoes) {
 }
 
 TEST(Records, PasswordsAreNotKept) {
-    const auto kept = [](std::string_view name, std::initializer_list<std::string_view> words) {
+    const auto kept = [](std::string_view name, const std::vector<std::string>& words) {
         std::string all;
         for (const auto& text : arguments_of(note_of(spec(name), request_of(words))))
             all += text + " ";
@@ -164,9 +150,9 @@ TEST_F(Recorded, WhatIsSlowIsInTheSlowLogWithItsClient) {
     b.world.run_for(milliseconds(50));
     const std::string log = say("SLOWLOG GET");
     EXPECT_TRUE(log.starts_with("*1\r\n*6\r\n:0\r\n:")) << log;
-    EXPECT_NE(log.find("*3\r\n$5\r\nDEBUG\r\n$5\r\nSLEEP\r\n$4\r\n0.02\r\n"
-                       "$7\r\nc:32770\r\n$2\r\nme\r\n"),
-              std::string::npos)
+    EXPECT_TRUE(
+        log.contains("*3\r\n$5\r\nDEBUG\r\n$5\r\nSLEEP\r\n$4\r\n0.02\r\n"
+                     "$7\r\nc:32770\r\n$2\r\nme\r\n"))
         << log;
     EXPECT_EQ(say("SLOWLOG LEN"), ":1\r\n");
     EXPECT_EQ(say("SLOWLOG GET -2"), "-ERR count should be greater than or equal to -1\r\n");
@@ -213,10 +199,7 @@ TEST_F(Recorded, OfATransactionItsCommandsAreLoggedAndNotExecUnlessTheStoreDecid
     EXPECT_NE(log.find("DEBUG"), std::string::npos) << log;
     say("SLOWLOG RESET\r\nMULTI\r\nSET k v\r\nEXEC");
     b.world.run_for(milliseconds(30));
-    kv::Reply reply;
-    reply.kind = kv::Reply::Kind::Array;
-    reply.items = {kv::Reply::ok()};
-    b.answer(0, std::move(reply));
+    b.answer(0, list_of({kv::Reply::ok()}));
     log = say("SLOWLOG GET");
     EXPECT_TRUE(log.starts_with("*1\r\n")) << log;
     EXPECT_NE(log.find("EXEC"), std::string::npos) << log;
@@ -228,8 +211,7 @@ TEST_F(Recorded, DebugSleepHoldsUpItsConnectionOnly) {
     auto& other = b.connect();
     say("DEBUG SLEEP 5\r\nPING");
     EXPECT_EQ(c.received, "");
-    b.say(other, "PING\r\n");
-    EXPECT_EQ(other.received, "+PONG\r\n");
+    EXPECT_EQ(b.say(other, "PING\r\n"), "+PONG\r\n");
     b.world.run_for(seconds(5));
     EXPECT_EQ(c.received, "+OK\r\n+PONG\r\n");
 }
@@ -245,10 +227,7 @@ TEST_F(Recorded, InATransactionDebugTakesNothingElseEither) {
 
 // What is short to ask for and long to make keeps the loop from nobody else.
 TEST_F(Recorded, CommandsAboutTheNodeAreBoundedInWhatTheyTake) {
-    std::string many = "CONFIG GET", patterns;
-    for (int i = 0; i < 1000; ++i)
-        many += " a?";
-    EXPECT_EQ(say(many),
+    EXPECT_EQ(say("CONFIG GET" + repeated(" a?", 1000)),
               "-ERR too many arguments: a command about the node takes at most 1000 "
               "(local-arguments-max)\r\n");
     const std::string glob =
@@ -261,16 +240,11 @@ TEST_F(Recorded, CommandsAboutTheNodeAreBoundedInWhatTheyTake) {
     const uint64_t before = cut();
     say("INFO server\r\nINFO server\r\nINFO server\r\nINFO server");
     EXPECT_EQ(cut(), before);
-    std::string lolwut;
-    for (int i = 0; i < 100; ++i)
-        lolwut += "LOLWUT VERSION 5 66 32\r\n";
-    say(lolwut + "ECHO last");
+    say(repeated("LOLWUT VERSION 5 66 32\r\n", 100) + "ECHO last");
     EXPECT_GT(cut(), before) << "a hundred are more than one turn's";
     EXPECT_TRUE(c.received.ends_with("$4\r\nlast\r\n"));
     EXPECT_LT(say("LOLWUT VERSION 5 1000 1000").size(), 3000u);
-    std::string transaction = "MULTI\r\n";
-    for (int i = 0; i < 65; ++i)
-        transaction += "CLIENT LIST\r\n";
+    const std::string transaction = "MULTI\r\n" + repeated("CLIENT LIST\r\n", 65);
     EXPECT_TRUE(
         say(transaction + "EXEC")
             .ends_with("-ERR the transaction may have at most 64 commands about the node "
@@ -344,10 +318,7 @@ TEST_F(Recorded, AnExecThatWaitsForAPasswordIsCountedOnceFromItsArrivalOn) {
     say("MULTI\r\nAUTH default x\r\nSET k v\r\nEXEC");
     ASSERT_EQ(b.strategy->asked.size(), 1u);
     EXPECT_EQ(sums("exec").calls, 0u);
-    kv::Reply done;
-    done.kind = kv::Reply::Kind::Array;
-    done.items = {kv::Reply::ok()};
-    b.answer(0, done);
+    b.answer(0, list_of({kv::Reply::ok()}));
     EXPECT_EQ(sums("exec").calls, 1u);
     EXPECT_EQ(sums("auth").calls, 1u);
     EXPECT_EQ(sums("set").calls, 1u);

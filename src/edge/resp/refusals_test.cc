@@ -14,7 +14,9 @@ std::vector<std::string> lines(const std::string& text) {
     return all;
 }
 
-TEST(RespRefusals, APipelineOfWhichSomethingTookEffectIsNotToBeSentAgain) {
+using RespRefusals = OneClient;
+
+TEST(RespPipelines, APipelineOfWhichSomethingTookEffectIsNotToBeSentAgain) {
     for (const bool first_last : {false, true}) {
         Bench b;
         auto& c = b.connect();
@@ -34,18 +36,14 @@ TEST(RespRefusals, APipelineOfWhichSomethingTookEffectIsNotToBeSentAgain) {
     }
 }
 
-TEST(RespRefusals, AReadThatWasAnsweredMayBeAskedAgain) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespRefusals, AReadThatWasAnsweredMayBeAskedAgain) {
     b.say(c, "INCR n\r\nGET a\r\n");
     b.answer(0, kRefused);
     b.answer(1, kv::Reply::nil());
     EXPECT_EQ(c.received, kRefusal + "$-1\r\n");
 }
 
-TEST(RespRefusals, WhatIsRefusedFurtherBackChangesNothing) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespRefusals, WhatIsRefusedFurtherBackChangesNothing) {
     b.say(c, "GET a\r\nINCR n\r\nINCR m\r\n");
     b.answer(1, kRefused);
     b.answer(2, kv::Reply::number(1));
@@ -57,14 +55,12 @@ TEST(RespRefusals, WhatIsRefusedFurtherBackChangesNothing) {
 
 // A leader is away for a moment: what of a pipeline arrives when it is back must not be done, since
 // all of it comes again.
-TEST(RespRefusals, TheRestOfALongPipelineIsRefusedUntilTheClientPauses) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespRefusals, TheRestOfALongPipelineIsRefusedUntilTheClientPauses) {
     std::string pipeline;
     constexpr size_t kCommands = 10'000;
     for (size_t i = 0; i < kCommands; ++i)
         pipeline += "SET key:" + std::to_string(i) + " " + std::string(100, 'x') + "\r\n";
-    b.guest->shard().post([&] { c.connection->out().append(pipeline); });
+    b.send(c, pipeline);
     size_t answered = 0, refused = 0;
     for (int i = 0; i < 2000; ++i) {
         b.world.run_for(microseconds(100));
@@ -82,17 +78,14 @@ TEST(RespRefusals, TheRestOfALongPipelineIsRefusedUntilTheClientPauses) {
     EXPECT_LT(refused, kCommands) << "it came in several pieces";
     for (const auto& line : said)
         ASSERT_EQ(line + "\r\n", kRefusal);
-    c.received.clear();
-    b.say(c, "SET a 1\r\n");
+    b.say_anew(c, "SET a 1\r\n");
     ASSERT_EQ(b.strategy->asked.size(), answered + 1);
     b.answer(answered, kv::Reply::ok());
     EXPECT_EQ(c.received, "+OK\r\n") << "a pause ends the pipeline";
 }
 
 // Whoever sends it after the refusal knows of that, however soon.
-TEST(RespRefusals, WhatComesAfterTheAnswerIsDone) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespRefusals, WhatComesAfterTheAnswerIsDone) {
     b.say(c, "SET a 1\r\n");
     b.host->shard().post([&] { b.strategy->answer(0, kRefused); });
     ASSERT_TRUE(b.world.run_until([&] { return c.received == kRefusal; }, seconds(1)));
@@ -101,9 +94,7 @@ TEST(RespRefusals, WhatComesAfterTheAnswerIsDone) {
 }
 
 // Else a client that asks all the time would wait for its refusals twice as long.
-TEST(RespRefusals, WhatCameAfterAPauseIsAnotherPipeline) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespRefusals, WhatCameAfterAPauseIsAnotherPipeline) {
     b.say(c, "INCR n\r\nGET a\r\n");
     b.say(c, "INCR m\r\n");
     b.answer(0, kRefused);
@@ -114,33 +105,24 @@ TEST(RespRefusals, WhatCameAfterAPauseIsAnotherPipeline) {
     EXPECT_EQ(c.received, kRefusal + kRefusal + ":1\r\n");
 }
 
-TEST(RespRefusals, WhoNeverPausesGoesOnAfterASecond) {
-    Bench b;
-    auto& c = b.connect();
-    b.guest->shard().post([&] { c.connection->out().append(std::string_view("INCR n\r\n")); });
+TEST_F(RespRefusals, WhoNeverPausesGoesOnAfterASecond) {
+    b.send(c, "INCR n\r\n");
     ASSERT_TRUE(b.world.run_until([&] { return !b.strategy->asked.empty(); }, seconds(1)));
     b.host->shard().post([&] { b.strategy->answer(0, kRefused); });
     int sent = 0;
     while (b.strategy->asked.size() < 2 && sent < 2000) {
         ++sent;
-        b.guest->shard().post([&] { c.connection->out().append(std::string_view("INCR n\r\n")); });
-        b.world.run_for(milliseconds(1));
+        b.say(c, "INCR n\r\n", milliseconds(1));
     }
     EXPECT_GT(sent, 900);
     EXPECT_LT(sent, 1100);
 }
 
-TEST(RespRefusals, ATransactionBehindItIsRefusedAsAWhole) {
-    Bench b;
-    auto& c = b.connect();
-    b.guest->shard().post(
-        [&] { c.connection->out().append(std::string_view("GET a\r\nPUBLISH news 1\r\n")); });
+TEST_F(RespRefusals, ATransactionBehindItIsRefusedAsAWhole) {
+    b.send(c, "GET a\r\nPUBLISH news 1\r\n");
     ASSERT_TRUE(b.world.run_until([&] { return !b.strategy->asked.empty(); }, seconds(1)));
     b.host->shard().post([&] { b.strategy->answer(0, kRefused); });
-    b.guest->shard().post([&] {
-        c.connection->out().append(std::string_view("MULTI\r\nINCR n\r\nEXEC\r\nECHO x\r\n"));
-    });
-    b.world.run_for(milliseconds(50));
+    b.say(c, "MULTI\r\nINCR n\r\nEXEC\r\nECHO x\r\n");
     EXPECT_EQ(c.received, kRefusal + kRefusal + "+OK\r\n+QUEUED\r\n" + kRefusal + "$1\r\nx\r\n");
     EXPECT_TRUE(b.heard.published.empty());
     EXPECT_EQ(b.strategy->asked.size(), 1u);

@@ -29,8 +29,7 @@ struct Sliced : Bench {
     }
     // Each keyspace has one key, which is its number, and counts so many keys.
     std::string ask(const std::string& command) {
-        asker->received.clear();
-        say(*asker, command + "\r\n");
+        say_anew(*asker, command + "\r\n");
         for (size_t next; (next = strategy->answered) < strategy->asked.size();) {
             const kv::Command& asked = strategy->asked[next].request.command;
             const uint64_t id = asked.keyspace ? asked.keyspace.value : 2;

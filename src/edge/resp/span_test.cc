@@ -9,29 +9,11 @@ using edge::Cursors;
 
 namespace {
 
-kv::Reply list(std::vector<kv::Reply> items) {
-    kv::Reply reply;
-    reply.kind = kv::Reply::Kind::Array;
-    reply.items = std::move(items);
-    return reply;
-}
 kv::Reply word(std::string_view text) { return kv::Reply::bulk(Bytes::copy(text)); }
 
-struct Spans : testing::Test {
-    Bench b;
-    sim::Collector& c = b.connect();
+struct Spans : OneClient {
     Spans() { b.strategy->there = {7, {KeyspaceId(1), KeyspaceId(2)}}; }
-    std::string say(const std::string& text) {
-        c.received.clear();
-        b.say(c, text);
-        return c.received;
-    }
-    std::string answer(kv::Reply reply) {
-        c.received.clear();
-        b.answer(asked() - 1, std::move(reply));
-        return c.received;
-    }
-    size_t asked() const { return b.strategy->asked.size(); }
+    std::string answer(kv::Reply reply) { return OneClient::answer(asked() - 1, std::move(reply)); }
     const kv::Command& sent() const { return b.strategy->asked.back().request.command; }
     // The cursor in a reply of SCAN.
     static std::string cursor(const std::string& reply) {
@@ -83,15 +65,15 @@ TEST_F(Spans, WhichKeyspacesThereAreIsToldWithTheFirstAnswer) {
 TEST_F(Spans, ACursorIsNotHonouredByAnOlderCatalogueThanThatWhichItWasGivenBy) {
     say("SCAN 0\r\n");
     EXPECT_EQ(sent().generation, 0u);
-    const std::string first = cursor(answer(list({word("k5"), list({})})));
+    const std::string first = cursor(answer(list_of({word("k5"), list_of({})})));
     say("SCAN " + first + "\r\n");
     EXPECT_EQ(sent().generation, 7u);
     b.strategy->there = {9, {KeyspaceId(1), KeyspaceId(5)}};
-    const std::string second = cursor(answer(list({kv::Reply::nil(), list({})})));
+    const std::string second = cursor(answer(list_of({kv::Reply::nil(), list_of({})})));
     say("SCAN " + second + "\r\n");
     EXPECT_EQ(sent().keyspace, KeyspaceId(5));
     EXPECT_EQ(sent().generation, 9u);
-    EXPECT_TRUE(answer(list({kv::Reply::nil(), list({})})).starts_with("*2\r\n$1\r\n0\r\n"));
+    EXPECT_TRUE(answer(list_of({kv::Reply::nil(), list_of({})})).starts_with("*2\r\n$1\r\n0\r\n"));
 }
 
 TEST_F(Spans, APatternTooLongIsRefusedAtTheDoor) {
@@ -107,11 +89,11 @@ TEST_F(Spans, APatternTooLongIsRefusedAtTheDoor) {
 TEST_F(Spans, KeysAreThoseOfAll) {
     say("KEYS a*\r\n");
     EXPECT_EQ(sent().values[0].view(), "a*");
-    answer(list({word("a1")}));
-    EXPECT_EQ(answer(list({word("a2")})), "*2\r\n$2\r\na1\r\n$2\r\na2\r\n");
+    answer(list_of({word("a1")}));
+    EXPECT_EQ(answer(list_of({word("a2")})), "*2\r\n$2\r\na1\r\n$2\r\na2\r\n");
     say("RANDOMKEY\r\n");
-    answer(list({kv::Reply::number(0), kv::Reply::nil()}));
-    EXPECT_EQ(answer(list({kv::Reply::number(3), word("x")})), "$1\r\nx\r\n");
+    answer(list_of({kv::Reply::number(0), kv::Reply::nil()}));
+    EXPECT_EQ(answer(list_of({kv::Reply::number(3), word("x")})), "$1\r\nx\r\n");
 }
 
 TEST_F(Spans, AFlushThatFailsInTheMiddleDoesNotSayThatNothingWasDone) {
@@ -132,17 +114,18 @@ TEST_F(Spans, AScanGoesThroughTheKeyspacesByCursor) {
     EXPECT_EQ(sent().number, 7);
     EXPECT_EQ(sent().number2, 1 + static_cast<int64_t>(kv::Type::String));
     EXPECT_EQ(sent().values[0].view(), "k*");
-    const std::string first = cursor(answer(list({word("k5"), list({word("k1"), word("k4")})})));
+    const std::string first =
+        cursor(answer(list_of({word("k5"), list_of({word("k1"), word("k4")})})));
     ASSERT_NE(first, "0");
     say("SCAN " + first + "\r\n");
     EXPECT_EQ(sent().keyspace, KeyspaceId(1));
     EXPECT_EQ(sent().values[1].view(), "k5");
-    const std::string second = cursor(answer(list({kv::Reply::nil(), list({})})));
+    const std::string second = cursor(answer(list_of({kv::Reply::nil(), list_of({})})));
     ASSERT_NE(second, "0");
     say("SCAN " + second + "\r\n");
     EXPECT_EQ(sent().keyspace, KeyspaceId(2));
     EXPECT_EQ(sent().values[1].view(), "");
-    EXPECT_EQ(answer(list({kv::Reply::nil(), list({word("z")})})),
+    EXPECT_EQ(answer(list_of({kv::Reply::nil(), list_of({word("z")})})),
               "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nz\r\n");
     EXPECT_TRUE(say("SCAN " + first + "\r\n").starts_with("-ERR this cursor no longer exists"));
 }
@@ -161,7 +144,7 @@ TEST_F(Spans, ATransactionTakesAFlushAndNoReadOfAllKeys) {
     EXPECT_EQ(say("MULTI\r\nSET a 1\r\nFLUSHALL\r\nEXEC\r\n"), "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
     ASSERT_EQ(sent().batch.size(), 2u);
     EXPECT_EQ(sent().batch[1].op, kv::Op::Flush);
-    EXPECT_EQ(answer(list({kv::Reply::ok(), kv::Reply::ok()})), "*2\r\n+OK\r\n+OK\r\n");
+    EXPECT_EQ(answer(list_of({kv::Reply::ok(), kv::Reply::ok()})), "*2\r\n+OK\r\n+OK\r\n");
     EXPECT_TRUE(say("MULTI\r\nKEYS *\r\n").find("-ERR 'keys' cannot be used inside MULTI") !=
                 std::string::npos);
     EXPECT_TRUE(say("EXEC\r\n").starts_with("-EXECABORT"));
@@ -178,15 +161,10 @@ TEST_F(Spans, ACursorOfAnotherNodeIsAskedForThere) {
     Registry registry;
     auto& door = b.host->own<std::unique_ptr<Opened>>(std::make_unique<Opened>(
         *b.host, *b.strategy, about, Options(), registry, Log(b.world.log(b.server), "t"), 6380));
-    auto& mine = b.guest->own<sim::Collector>();
-    auto& dialled = b.guest->own<sim::DialResult>();
-    b.guest->scope().spawn(
-        "dial", sim::dial_into(b.guest->shard(), {"s", 6380}, "", seconds(1), mine, dialled));
-    ASSERT_TRUE(b.world.run_until([&] { return dialled.done; }, seconds(1)));
+    auto& mine = b.connect(6380);
     const auto answer = [&](Result<Cursors::Place> place) {
         mine.received.clear();
-        b.host->shard().post([&, place = std::move(place)]() mutable { found(std::move(place)); });
-        b.world.run_for(milliseconds(50));
+        b.on_server([&, place = std::move(place)]() mutable { found(std::move(place)); });
     };
     const uint64_t away = uint64_t{5} << 41 | 77;
     b.say(mine, "SCAN " + std::to_string(away) + "\r\nPING\r\n");
@@ -198,7 +176,7 @@ TEST_F(Spans, ACursorOfAnotherNodeIsAskedForThere) {
     EXPECT_EQ(sent().keyspace, KeyspaceId(2));
     EXPECT_EQ(sent().values[1].view(), "k5");
     EXPECT_EQ(sent().generation, 5u);
-    this->answer(list({kv::Reply::nil(), list({})}));
+    this->answer(list_of({kv::Reply::nil(), list_of({})}));
     EXPECT_EQ(mine.received, "*2\r\n$1\r\n0\r\n*0\r\n+PONG\r\n");
     b.say(mine, "SCAN " + std::to_string(away) + "\r\n");
     answer(fail(Errc::NotFound, "gone"));
@@ -206,8 +184,7 @@ TEST_F(Spans, ACursorOfAnotherNodeIsAskedForThere) {
     b.say(mine, "SCAN " + std::to_string(away) + "\r\n");
     answer(fail(Errc::Unavailable, "down"));
     EXPECT_TRUE(mine.received.starts_with("-TRYAGAIN ")) << mine.received;
-    b.host->shard().post([&door] { door.reset(); });
-    b.world.run_for(milliseconds(50));
+    b.on_server([&door] { door.reset(); });
 }
 
 TEST(Cursors, HoldUntilTheNextIsUsedOrForTenMinutesOrWhileThereIsRoom) {

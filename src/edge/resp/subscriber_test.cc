@@ -11,11 +11,12 @@ std::string pushed(char type, std::initializer_list<std::string_view> words) {
     return out;
 }
 std::string noticed(std::string_view verb, std::string_view name, int count, char type = '*') {
-    std::string out = type + std::string("3\r\n$") + std::to_string(verb.size()) + "\r\n" +
-                      std::string(verb) + "\r\n$" + std::to_string(name.size()) + "\r\n" +
-                      std::string(name) + "\r\n:" + std::to_string(count) + "\r\n";
-    return out;
+    return type + std::string("3\r\n$") + std::to_string(verb.size()) + "\r\n" + std::string(verb) +
+           "\r\n$" + std::to_string(name.size()) + "\r\n" + std::string(name) +
+           "\r\n:" + std::to_string(count) + "\r\n";
 }
+
+using RespSubscriber = OneClient;
 
 TEST(RespMessages, WhoListensHearsByChannelAndByPattern) {
     Bench b;
@@ -32,9 +33,7 @@ TEST(RespMessages, WhoListensHearsByChannelAndByPattern) {
                   pushed('*', {"pmessage", "a*", "ab", "y"}) + pushed('*', {"smessage", "a", "z"}));
 }
 
-TEST(RespMessages, Resp2OnlyListensWhileItListensAndResp3DoesAll) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespSubscriber, Resp2OnlyListensWhileItListensAndResp3DoesAll) {
     b.say(c, "SUBSCRIBE a\r\nGET k\r\nCONFIG GET x\r\nPING\r\nPING hi\r\nUNSUBSCRIBE\r\nPING\r\n");
     const std::string rest =
         "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
@@ -46,24 +45,19 @@ TEST(RespMessages, Resp2OnlyListensWhileItListensAndResp3DoesAll) {
     EXPECT_TRUE(b.strategy->asked.empty());
     auto& three = b.connect();
     b.say(three, "HELLO 3\r\n");
-    three.received.clear();
-    b.say(three, "SUBSCRIBE a\r\nPUBLISH a x\r\nPING\r\n");
+    b.say_anew(three, "SUBSCRIBE a\r\nPUBLISH a x\r\nPING\r\n");
     EXPECT_EQ(three.received, noticed("subscribe", "a", 1, '>') +
                                   pushed('>', {"message", "a", "x"}) + ":1\r\n+PONG\r\n");
 }
 
-TEST(RespMessages, UnsubscribeAlwaysAnswers) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespSubscriber, UnsubscribeAlwaysAnswers) {
     b.say(c, "UNSUBSCRIBE\r\nPUNSUBSCRIBE x\r\nSUNSUBSCRIBE\r\n");
     EXPECT_EQ(c.received, "*3\r\n$11\r\nunsubscribe\r\n$-1\r\n:0\r\n" +
                               noticed("punsubscribe", "x", 0) +
                               "*3\r\n$12\r\nsunsubscribe\r\n$-1\r\n:0\r\n");
 }
 
-TEST(RespMessages, APublishWaitsForWhatItsConnectionAskedBefore) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespSubscriber, APublishWaitsForWhatItsConnectionAskedBefore) {
     b.say(c, "SET k v\r\nPUBLISH a 1\r\nPUBLISH a 2\r\nGET k\r\n");
     EXPECT_TRUE(b.messages->published.empty());
     ASSERT_EQ(b.strategy->asked.size(), 2u);
@@ -74,17 +68,11 @@ TEST(RespMessages, APublishWaitsForWhatItsConnectionAskedBefore) {
     EXPECT_EQ(c.received, "+OK\r\n:0\r\n:0\r\n$-1\r\n");
 }
 
-TEST(RespMessages, InATransactionItIsDoneWhenTheRestIsCommitted) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespSubscriber, InATransactionItIsDoneWhenTheRestIsCommitted) {
     b.say(c, "HELLO 3\r\nSUBSCRIBE a\r\n");
-    c.received.clear();
-    b.say(c, "MULTI\r\nSET k v\r\nPUBLISH a x\r\nEXEC\r\n");
+    b.say_anew(c, "MULTI\r\nSET k v\r\nPUBLISH a x\r\nEXEC\r\n");
     EXPECT_TRUE(b.messages->published.empty());
-    kv::Reply all;
-    all.kind = kv::Reply::Kind::Array;
-    all.items.push_back(kv::Reply::ok());
-    b.answer(0, all);
+    b.answer(0, list_of({kv::Reply::ok()}));
     EXPECT_EQ(c.received, "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:1\r\n" +
                               pushed('>', {"message", "a", "x"}));
     // Without data it waits for what was asked before it, all the same.
@@ -104,17 +92,14 @@ TEST(RespMessages, ASubscriptionIsConfirmedWhenItIsKnownAndNothingComesAheadOfTh
     b.say(hears, "SUBSCRIBE a\r\nGET k\r\nUNSUBSCRIBE a\r\nPING\r\n");
     b.say(says, "PUBLISH a x\r\n");
     EXPECT_EQ(hears.received, "");
-    b.host->shard().post([&b] { b.messages->unconfirmed[0](); });
-    b.world.run_for(milliseconds(50));
+    b.on_server([&b] { b.messages->unconfirmed[0](); });
     EXPECT_TRUE(hears.received.starts_with(noticed("subscribe", "a", 1) +
                                            pushed('*', {"message", "a", "x"}) +
                                            "-ERR Can't execute 'get'"));
     EXPECT_TRUE(hears.received.ends_with(noticed("unsubscribe", "a", 0) + "+PONG\r\n"));
 }
 
-TEST(RespMessages, SubscribingWaitsForItsTurnAndFullSaysSo) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespSubscriber, SubscribingWaitsForItsTurnAndFullSaysSo) {
     b.say(c, "GET k\r\nSUBSCRIBE a\r\nGET l\r\n");
     EXPECT_TRUE(b.messages->names(pubsub::Kind::Channel).empty());
     EXPECT_EQ(b.strategy->asked.size(), 1u);
@@ -152,8 +137,7 @@ TEST(RespMessages, WhoGoesOrResetsListensNoMore) {
     b.say(reset, "SUBSCRIBE a\r\nRESET\r\nECHO x\r\n");
     EXPECT_EQ(reset.received, noticed("subscribe", "a", 1) + "+RESET\r\n$1\r\nx\r\n");
     EXPECT_EQ(b.messages->listeners(pubsub::Kind::Channel, "a"), 1u);
-    b.guest->shard().post([&gone] { gone.connection.reset(); });
-    b.world.run_for(milliseconds(50));
+    b.on_client([&gone] { gone.connection.reset(); });
     EXPECT_EQ(b.messages->listeners(pubsub::Kind::Channel, "a"), 0u);
 }
 
@@ -165,9 +149,7 @@ TEST(RespMessages, WhoDoesNotReadIsCutOffAndHoldsUpNobody) {
     b.say(slow, "SUBSCRIBE a\r\n");
     b.say(reads, "SUBSCRIBE a\r\n");
     slow.connection->pause_reading(true);
-    std::string all;
-    for (int i = 0; i < 400; ++i)
-        all += "PUBLISH a " + std::string(10'000, 'x') + "\r\n";
+    const std::string all = repeated("PUBLISH a " + std::string(10'000, 'x') + "\r\n", 400);
     reads.received.clear();
     for (int round = 0; round < 4; ++round)
         b.say(says, all);
@@ -178,20 +160,17 @@ TEST(RespMessages, WhoDoesNotReadIsCutOffAndHoldsUpNobody) {
     EXPECT_EQ(reads.received.size(), 1600 * each);
 }
 
-TEST(RespMessages, WhatTakesLongerThanATurnIsAnsweredInTurnAndInATransactionToo) {
-    Bench b;
-    auto& c = b.connect();
+TEST_F(RespSubscriber, WhatTakesLongerThanATurnIsAnsweredInTurnAndInATransactionToo) {
     b.say(c, "HELLO 3\r\nSUBSCRIBE a\r\n");
     c.received.clear();
     b.messages->busy = true;
     const auto answer = [&] {
         ASSERT_EQ(b.messages->waiting.size(), 1u) << "one at a time";
-        b.host->shard().post([&b] {
+        b.on_server([&] {
             auto first = std::move(b.messages->waiting.front());
             b.messages->waiting.pop_front();
             first();
         });
-        b.world.run_for(milliseconds(50));
     };
     b.say(c, "PUBLISH b 1\r\nPUBLISH b 2\r\nPUBSUB CHANNELS *\r\nPING\r\n");
     EXPECT_EQ(c.received, "");
@@ -200,10 +179,9 @@ TEST(RespMessages, WhatTakesLongerThanATurnIsAnsweredInTurnAndInATransactionToo)
     answer();
     answer();
     EXPECT_EQ(c.received, ":0\r\n:0\r\n" + pushed('*', {"a"}) + "+PONG\r\n");
-    c.received.clear();
-    b.say(c,
-          "MULTI\r\nPUBLISH a 3\r\nHELLO 2\r\nPUBSUB CHANNELS\r\nHELLO 3\r\nPUBLISH b 4\r\n"
-          "EXEC\r\nPING\r\n");
+    b.say_anew(c,
+               "MULTI\r\nPUBLISH a 3\r\nHELLO 2\r\nPUBSUB CHANNELS\r\nHELLO 3\r\nPUBLISH b 4\r\n"
+               "EXEC\r\nPING\r\n");
     for (int i = 0; i < 3; ++i) {
         EXPECT_EQ(c.received.find("PONG"), std::string::npos);
         answer();
@@ -214,14 +192,8 @@ TEST(RespMessages, WhatTakesLongerThanATurnIsAnsweredInTurnAndInATransactionToo)
         << c.received;
 }
 
-TEST(RespMessages, NamesAndPatternsAreBounded) {
-    Bench b;
-    auto& c = b.connect();
-    const auto say = [&](const std::string& text) {
-        c.received.clear();
-        b.say(c, text + "\r\n");
-        return c.received;
-    };
+TEST_F(RespSubscriber, NamesAndPatternsAreBounded) {
+    const auto say = [&](const std::string& text) { return b.say_anew(c, text + "\r\n"); };
     const std::string longest(1024, 'x');
     const std::string channel =
         "-ERR the name of the channel is longer than 1024 bytes (channel-bytes-max)\r\n";

@@ -5,13 +5,6 @@
 namespace asterias::edge_resp::transaction_test {
 namespace {
 
-kv::Reply list(std::vector<kv::Reply> items) {
-    kv::Reply reply;
-    reply.kind = kv::Reply::Kind::Array;
-    reply.items = std::move(items);
-    return reply;
-}
-
 // RESTORE of `size` bytes, which takes a hundredth of them.
 std::string restore_of(size_t size, const std::string& key) {
     std::string packed("\0a", 2);
@@ -34,21 +27,9 @@ std::string restore_of(size_t size, const std::string& key) {
            "\r\n$1\r\n0\r\n$" + std::to_string(dump.size()) + "\r\n" + dump + "\r\n";
 }
 
-struct Transactions : testing::Test {
-    Bench b;
-    sim::Collector& c = b.connect();
-    // What the client hears of `text`.
-    std::string say(const std::string& text) {
-        c.received.clear();
-        b.say(c, text);
-        return c.received;
-    }
-    std::string answer(size_t i, kv::Reply reply) {
-        c.received.clear();
-        b.answer(i, std::move(reply));
-        return c.received;
-    }
-    size_t asked() const { return b.strategy->asked.size(); }
+const std::string kBusy = "-" + std::string(execute::kBusyMemory) + "\r\n";
+
+struct Transactions : OneClient {
     const kv::Command& sent(size_t i) const { return b.strategy->asked[i].request.command; }
 };
 
@@ -61,7 +42,7 @@ TEST_F(Transactions, WhatIsQueuedIsSentAsOneBatchAndAnsweredInItsPlaces) {
     ASSERT_EQ(sent(0).op, kv::Op::Batch);
     ASSERT_EQ(sent(0).batch.size(), 2u);
     EXPECT_EQ(sent(0).batch[1].op, kv::Op::Ttl);
-    EXPECT_EQ(answer(0, list({kv::Reply::ok(), kv::Reply::number(2600)})),
+    EXPECT_EQ(answer(0, list_of({kv::Reply::ok(), kv::Reply::number(2600)})),
               "*4\r\n+OK\r\n+PONG\r\n-ERR value is not an integer or out of range\r\n:3\r\n");
 }
 
@@ -78,7 +59,7 @@ TEST_F(Transactions, SelectHoldsForThoseBehindItAndForTheConnectionOnlyIfTheBatc
         ASSERT_EQ(sent(batch).op, kv::Op::Batch) << "what is behind it waits";
         EXPECT_EQ(sent(batch).batch[0].database, 0);
         EXPECT_EQ(sent(batch).batch[1].database, 3);
-        answer(batch, done ? list({kv::Reply::ok(), kv::Reply::ok()}) : kv::Reply::nil());
+        answer(batch, done ? list_of({kv::Reply::ok(), kv::Reply::ok()}) : kv::Reply::nil());
         ASSERT_EQ(asked(), batch + 2);
         EXPECT_EQ(sent(batch + 1).database, done ? 3 : 0);
         answer(batch + 1, kv::Reply::nil());
@@ -87,7 +68,7 @@ TEST_F(Transactions, SelectHoldsForThoseBehindItAndForTheConnectionOnlyIfTheBatc
 
 TEST_F(Transactions, HelloInsideSwitchesTheRepliesBehindIt) {
     say("MULTI\r\nGET a\r\nHELLO 3\r\nGET a\r\nEXEC\r\n");
-    const std::string heard = answer(0, list({kv::Reply::nil(), kv::Reply::nil()}));
+    const std::string heard = answer(0, list_of({kv::Reply::nil(), kv::Reply::nil()}));
     EXPECT_TRUE(heard.starts_with("*3\r\n$-1\r\n%7\r\n")) << heard;
     EXPECT_TRUE(heard.ends_with("_\r\n")) << heard;
     EXPECT_EQ(say("PING\r\n"), "+PONG\r\n");
@@ -120,7 +101,7 @@ TEST_F(Transactions, WatchAsksForVersionsBeforeAnythingBehindItAndExecSendsThem)
     EXPECT_EQ(say("WATCH a b\r\nMULTI\r\nSET c 1\r\nEXEC\r\n"), "");
     ASSERT_EQ(asked(), 1u);
     EXPECT_EQ(sent(0).op, kv::Op::Version);
-    EXPECT_EQ(answer(0, list({kv::Reply::number(7), kv::Reply::number(0)})),
+    EXPECT_EQ(answer(0, list_of({kv::Reply::number(7), kv::Reply::number(0)})),
               "+OK\r\n+OK\r\n+QUEUED\r\n");
     ASSERT_EQ(asked(), 2u);
     const auto& batch = sent(1).batch;
@@ -135,19 +116,19 @@ TEST_F(Transactions, WatchAsksForVersionsBeforeAnythingBehindItAndExecSendsThem)
 
 TEST_F(Transactions, AKeyWatchedTwiceKeepsItsFirstVersionAndDiscardOrUnwatchEndsIt) {
     say("WATCH a\r\n");
-    answer(0, list({kv::Reply::number(7)}));
+    answer(0, list_of({kv::Reply::number(7)}));
     EXPECT_EQ(say("WATCH a\r\n"), "+OK\r\n");
     EXPECT_EQ(asked(), 1u);
     say("SELECT 1\r\nWATCH a\r\n");
     ASSERT_EQ(asked(), 2u) << "another key";
-    answer(1, list({kv::Reply::number(8)}));
+    answer(1, list_of({kv::Reply::number(8)}));
     say("MULTI\r\nGET a\r\nEXEC\r\n");
     ASSERT_EQ(sent(2).batch.size(), 3u);
     EXPECT_EQ(sent(2).batch[0].database, 0);
     EXPECT_EQ(sent(2).batch[1].database, 1);
     for (const char* end : {"UNWATCH\r\n", "MULTI\r\nDISCARD\r\n"}) {
         say("WATCH a\r\n");
-        answer(asked() - 1, list({kv::Reply::number(7)}));
+        answer(asked() - 1, list_of({kv::Reply::number(7)}));
         say(std::string(end) + "MULTI\r\nGET a\r\nEXEC\r\n");
         EXPECT_EQ(sent(asked() - 1).batch.size(), 1u) << end;
     }
@@ -170,25 +151,19 @@ TEST_F(Transactions, AnErrorOfTheStoreIsTheAnswerToExecAsAWhole) {
 }
 
 TEST_F(Transactions, ATransactionThatIsTooLongFails) {
-    std::string many = "MULTI\r\n";
-    for (size_t i = 0; i < 10'001; ++i)
-        many += "PING\r\n";
-    const std::string heard = say(many);
+    const std::string heard = say("MULTI\r\n" + repeated("PING\r\n", 10'001));
     EXPECT_TRUE(heard.ends_with("(transaction-commands-max, transaction-bytes-max)\r\n"));
     EXPECT_TRUE(say("EXEC\r\n").starts_with("-EXECABORT "));
 }
 
 TEST(TransactionMemory, WhatRestoreInflatesCountsAndExecIsRefusedAsAWhole) {
-    Options options;
-    options.value_bytes_max = 100'000;
-    Bench b(options);
+    Bench b({.value_bytes_max = 100'000});
     auto& c = b.connect();
     b.say(c, "MULTI\r\n" + restore_of(99'999, "a") + restore_of(99'999, "b") + "EXEC\r\n");
     ASSERT_EQ(b.strategy->asked.size(), 1u) << "twice value-bytes-max";
-    b.answer(0, list({kv::Reply::ok(), kv::Reply::ok()}));
-    c.received.clear();
-    b.say(c, "MULTI\r\n" + restore_of(99'999, "a") + restore_of(99'999, "b") +
-                 "SET c 1\r\nEXEC\r\nMULTI\r\nEXEC\r\n");
+    b.answer(0, list_of({kv::Reply::ok(), kv::Reply::ok()}));
+    b.say_anew(c, "MULTI\r\n" + restore_of(99'999, "a") + restore_of(99'999, "b") +
+                      "SET c 1\r\nEXEC\r\nMULTI\r\nEXEC\r\n");
     EXPECT_EQ(b.strategy->asked.size(), 1u);
     EXPECT_EQ(c.received,
               "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n-ERR the transaction is too large: it may "
@@ -197,11 +172,8 @@ TEST(TransactionMemory, WhatRestoreInflatesCountsAndExecIsRefusedAsAWhole) {
 }
 
 TEST(TransactionMemory, WatchedKeysAreBoundedAndCharged) {
-    Options options;
-    options.inflight_bytes_max = 3'000'000;
-    Bench b(options);
-    auto& c = b.connect();
-    auto& other = b.connect();
+    Bench b({.inflight_bytes_max = 3'000'000});
+    auto &c = b.connect(), &other = b.connect();
     std::vector<kv::Reply> versions;
     for (int i = 0; i < 64; ++i) {
         versions.push_back(kv::Reply::number(1));
@@ -213,11 +185,9 @@ TEST(TransactionMemory, WatchedKeysAreBoundedAndCharged) {
         }
         b.say(c, request);
         if (b.strategy->asked.size() < static_cast<size_t>(i / 8 + 1)) break;
-        b.answer(static_cast<size_t>(i / 8), list(std::exchange(versions, {})));
+        b.answer(static_cast<size_t>(i / 8), list_of(std::exchange(versions, {})));
     }
-    const std::string busy = "-" + std::string(execute::kBusyMemory) + "\r\n";
-    b.say(other, "GET a\r\n");
-    EXPECT_EQ(other.received, busy);
+    EXPECT_EQ(b.say(other, "GET a\r\n"), kBusy);
     b.say(c, "UNWATCH\r\n");
     other.received.clear();
     const size_t asked = b.strategy->asked.size();
@@ -226,13 +196,9 @@ TEST(TransactionMemory, WatchedKeysAreBoundedAndCharged) {
 }
 
 TEST(TransactionMemory, WhatRestoreInflatesIsChargedToTheDoor) {
-    Options options;
-    options.inflight_bytes_max = 250'000;
-    Bench b(options);
+    Bench b({.inflight_bytes_max = 250'000});
     auto& c = b.connect();
-    std::string all;
-    for (int i = 0; i < 10; ++i)
-        all += restore_of(100'000, "a");
+    const std::string all = repeated(restore_of(100'000, "a"), 10);
     b.say(c, all);
     EXPECT_EQ(b.strategy->asked.size(), 3u);
     for (size_t i = 0; i < 3; ++i)
@@ -242,40 +208,28 @@ TEST(TransactionMemory, WhatRestoreInflatesIsChargedToTheDoor) {
 }
 
 TEST(TransactionMemory, WhatIsQueuedIsChargedToTheDoorUntilItEnds) {
-    Options options;
-    options.inflight_bytes_max = 1000;
-    Bench b(options);
-    auto& c = b.connect();
-    auto& other = b.connect();
+    Bench b({.inflight_bytes_max = 1000});
+    auto &c = b.connect(), &other = b.connect();
     b.say(c, "MULTI\r\nSET a " + std::string(1000, 'x') + "\r\n");
-    const std::string busy = "-" + std::string(execute::kBusyMemory) + "\r\n";
-    b.say(other, "GET a\r\n");
-    EXPECT_EQ(other.received, busy);
+    EXPECT_EQ(b.say(other, "GET a\r\n"), kBusy);
     b.say(c, "DISCARD\r\n");
     b.say(other, "GET a\r\n");
     EXPECT_EQ(b.strategy->asked.size(), 1u);
     b.answer(0, kv::Reply::nil());
     b.say(c, "MULTI\r\nSET a " + std::string(1000, 'x') + "\r\nGET a\r\n");
-    EXPECT_TRUE(c.received.ends_with(busy));
-    b.guest->shard().post([&c] { c.connection->close_after_flush(); });
-    b.world.run_for(milliseconds(50));
+    EXPECT_TRUE(c.received.ends_with(kBusy));
+    b.on_client([&c] { c.connection->close_after_flush(); });
     b.say(other, "GET a\r\n");
     EXPECT_EQ(b.strategy->asked.size(), 2u) << "its connection is gone";
 }
 
 TEST(TransactionMemory, WhatIsWatchedIsChargedToTheDoorUntilItIsForgotten) {
-    Options options;
-    options.inflight_bytes_max = 1000;
-    Bench b(options);
-    auto& c = b.connect();
-    auto& other = b.connect();
-    const std::string busy = "-" + std::string(execute::kBusyMemory) + "\r\n";
+    Bench b({.inflight_bytes_max = 1000});
+    auto &c = b.connect(), &other = b.connect();
     const auto watch = [&] {
         b.say(c, "WATCH " + std::string(1000, 'x') + "\r\n");
-        b.answer(b.strategy->asked.size() - 1, list({kv::Reply::number(0)}));
-        other.received.clear();
-        b.say(other, "WATCH a\r\n");
-        EXPECT_EQ(other.received, busy);
+        b.answer(b.strategy->asked.size() - 1, list_of({kv::Reply::number(0)}));
+        EXPECT_EQ(b.say_anew(other, "WATCH a\r\n"), kBusy);
     };
     const auto room = [&] {
         const size_t asked = b.strategy->asked.size();
@@ -288,14 +242,13 @@ TEST(TransactionMemory, WhatIsWatchedIsChargedToTheDoorUntilItIsForgotten) {
     room();
     watch();
     b.say(c, "MULTI\r\nEXEC\r\n");  // asks whether the key is as it was
-    b.answer(b.strategy->asked.size() - 1, list({}));
+    b.answer(b.strategy->asked.size() - 1, list_of({}));
     room();
     watch();
     b.say(c, "RESET\r\n");
     room();
     watch();
-    b.guest->shard().post([&c] { c.connection->close_after_flush(); });
-    b.world.run_for(milliseconds(50));
+    b.on_client([&c] { c.connection->close_after_flush(); });
     room();
 }
 
@@ -303,9 +256,9 @@ TEST(TransactionMemory, WhatANodeTellsInOneIsBounded) {
     Bench b;
     auto &c = b.connect(), &hears = b.connect();
     b.say(hears, "SUBSCRIBE a\r\n");
-    std::string all = "MULTI\r\n";
-    for (int i = 0; i < 20; ++i)
-        all += "*2\r\n$4\r\nECHO\r\n$500000\r\n" + std::string(500'000, 'x') + "\r\n";
+    const std::string all =
+        "MULTI\r\n" +
+        repeated("*2\r\n$4\r\nECHO\r\n$500000\r\n" + std::string(500'000, 'x') + "\r\n", 20);
     b.say(c, all + "SELECT 3\r\nPING\r\nPUBLISH a x\r\nEXEC\r\n");
     b.world.run_for(seconds(20));
     EXPECT_LT(c.received.size(), 10u * 1024 * 1024);
@@ -313,8 +266,7 @@ TEST(TransactionMemory, WhatANodeTellsInOneIsBounded) {
         "-ERR not executed: the replies before it are too long (transaction-local-bytes-max)\r\n";
     EXPECT_TRUE(c.received.ends_with(refused + "+OK\r\n" + refused + ":1\r\n"));
     EXPECT_TRUE(hears.received.ends_with("$1\r\nx\r\n"));
-    c.received.clear();
-    b.say(c, "GET k\r\n");
+    b.say_anew(c, "GET k\r\n");
     EXPECT_EQ(b.strategy->asked[0].request.command.database, 3);
 }
 

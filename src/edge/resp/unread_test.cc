@@ -5,25 +5,18 @@ namespace asterias::edge_resp::unread_test {
 namespace {
 
 std::string echoes(size_t count, size_t bytes) {
-    std::string all;
-    for (size_t i = 0; i < count; ++i)
-        all += "ECHO " + std::string(bytes, 'x') + "\r\n";
-    return all;
+    return repeated("ECHO " + std::string(bytes, 'x') + "\r\n", count);
 }
 
 Options small_door(size_t together) {
-    Options options;
-    options.unsent_bytes_max = 1024 * 1024;
-    options.replies_bytes_max = together;
-    return options;
+    return {.unsent_bytes_max = 1024 * 1024, .replies_bytes_max = together};
 }
 
 TEST(RespUnread, ALongPipelineIsTakenWholeBeforeItsRepliesAreRead) {
     Bench b(small_door(64 * 1024 * 1024));
     auto& c = b.connect();
     c.connection->pause_reading(true);
-    const std::string all = echoes(2000, 10'000);
-    b.guest->shard().post([&] { c.connection->out().append(all); });
+    b.send(c, echoes(2000, 10'000));
     EXPECT_TRUE(b.world.run_until([&] { return c.connection->unsent() == 0; }, seconds(10)));
     c.connection->pause_reading(false);
     b.world.run_for(seconds(10));
@@ -32,8 +25,7 @@ TEST(RespUnread, ALongPipelineIsTakenWholeBeforeItsRepliesAreRead) {
 
 TEST(RespUnread, BeyondTheRoomOfAllWhoHoldsMostAndReadsNothingIsClosed) {
     Bench b(small_door(4 * 1024 * 1024));
-    auto& large = b.connect();
-    auto& small = b.connect();
+    auto &large = b.connect(), &small = b.connect();
     for (auto* c : {&large, &small})
         c->connection->pause_reading(true);
     const std::string much = echoes(1000, 10'000), less = echoes(150, 10'000);

@@ -51,6 +51,24 @@ struct ScriptedStore : Played {
     std::function<kv::Reply(const kv::Command&)> script;
 };
 
+// Connects a new client on `guest` to a port of the host "s".
+template <typename Client = sim::Collector>
+Client& connect_to(uint16_t port, sim::World& world, sim::Host& guest) {
+    auto& client = guest.own<Client>();
+    auto& result = guest.own<sim::DialResult>();
+    guest.scope().spawn("dial",
+                        sim::dial_into(guest.shard(), {"s", port}, "", seconds(1), client, result));
+    EXPECT_TRUE(world.run_until([&] { return result.done; }, seconds(1)));
+    return client;
+}
+
+inline std::string repeated(std::string_view text, size_t times) {
+    std::string all;
+    while (times-- > 0)
+        all += text;
+    return all;
+}
+
 struct DoorBench : testing::Test {
     static constexpr uint16_t kPort = 7000;
 
@@ -77,12 +95,7 @@ struct DoorBench : testing::Test {
 
     template <typename Client = sim::Collector>
     Client& connect() {
-        auto& client = guest->own<Client>();
-        auto& result = guest->own<sim::DialResult>();
-        guest->scope().spawn(
-            "dial", sim::dial_into(guest->shard(), {"s", kPort}, "", seconds(1), client, result));
-        EXPECT_TRUE(world.run_until([&] { return result.done; }, seconds(1)));
-        return client;
+        return connect_to<Client>(kPort, world, *guest);
     }
     void say(sim::Collector& client, std::string text, Duration wait = milliseconds(50)) {
         guest->shard().post([&client, bytes = std::move(text)] {

@@ -2,12 +2,13 @@
 #include <gtest/gtest.h>
 
 #include "edge/shared/gateway_test_bench.h"
+#include "proto/resp/request_test_words.h"
 #include "runtime/sim/test_support.h"
 
 namespace asterias::edge {
 namespace {
 
-using Words = std::vector<std::string_view>;
+using Words = std::vector<std::string>;
 using kv::Reply;
 
 struct Calls : testing::Test {
@@ -29,11 +30,8 @@ struct Calls : testing::Test {
         world.run_for(milliseconds(2));
     }
     Started& start(Call call, const std::vector<Words>& commands) {
-        for (const Words& words : commands) {
-            resp::Request& command = call.commands.emplace_back();
-            for (const std::string_view word : words)
-                command.push_back(Bytes::copy(word));
-        }
+        for (const Words& words : commands)
+            call.commands.push_back(resp::request_of(words));
         Started& one = started.emplace_back();
         act([&] {
             one.give_up = gateway->run(std::move(call), [&one](Answer answer) {
