@@ -13,6 +13,10 @@ namespace {
 
 using Flags = std::map<std::string, std::string>;
 
+const std::string kTls = "tls-cert = \"c\"\ntls-key = \"k\"\n";
+const std::string kUsers =
+    "[users]\na = \"scrypt$10$8$1$" + std::string(32, '0') + "$" + std::string(64, '0') + "\"\n";
+
 Loaded of_file(std::string text, Flags flags = {}) {
     Said said;
     said.file = {"n.toml", std::move(text)};
@@ -71,10 +75,8 @@ TEST(Config, WordsOfRedisAreAnsweredWithOurs) {
     EXPECT_EQ(problems(of_file("port = 6380\nbind = \"::1\"\n")),
               "n.toml:1: there is no setting 'port'; did you mean resp-port (0 to 65535)?\n"
               "n.toml:2: there is no setting 'bind'; did you mean host (text)?\n");
-    EXPECT_NE(problems(of_file("requirepass = \"x\"\n")).find("asterias user hash"),
-              std::string::npos);
-    EXPECT_NE(problems(of_file("appendonly = \"yes\"\n")).find("nothing to set"),
-              std::string::npos);
+    EXPECT_TRUE(problems(of_file("requirepass = \"x\"\n")).contains("asterias user hash"));
+    EXPECT_TRUE(problems(of_file("appendonly = \"yes\"\n")).contains("nothing to set"));
 }
 
 TEST(Config, AVariableThatNobodyKnowsIsRefusedByName) {
@@ -192,8 +194,7 @@ TEST(Config, WhatWasMeantOtherwiseIsNotJudgedByItsDefault) {
     for (const auto& told : bare)
         EXPECT_EQ(told.find("hunter2"), told.npos) << told;
     EXPECT_NE(bare[2].find("have to set tls-cert and tls-key, private-network."), bare[2].npos);
-    EXPECT_NE(of_file("log-level = loud\n").problems[0].find("log-level cannot be read: "),
-              std::string::npos);
+    EXPECT_TRUE(of_file("log-level = loud\n").problems[0].contains("log-level cannot be read: "));
     EXPECT_NE(of_file("log-level = loud\n")
                   .problems[0]
                   .find("; it takes debug, info, warn or error, in quotes"),
@@ -210,16 +211,12 @@ TEST(Config, WhatWasMeantOtherwiseIsNotJudgedByItsDefault) {
 
 TEST(Config, BeyondLoopbackItNamesTheThreeWaysOutAndWhatIsMissing) {
     const std::string host = "host = \"192.0.2.1\"\n";
-    const std::string tls = "tls-cert = \"c\"\ntls-key = \"k\"\n";
-    const std::string user = "[users]\na = \"scrypt$10$8$1$" + std::string(32, '0') + "$" +
-                             std::string(64, '0') + "\"\n";
     EXPECT_EQ(problems(of_file(host + "insecure = true\n")), "");
-    EXPECT_EQ(problems(of_file(host + tls + "private-network = true\n" + user)), "");
-    EXPECT_NE(problems(of_file(host))
-                  .find("have to set tls-cert and tls-key, [users] in the file, private-network."),
-              std::string::npos);
-    EXPECT_NE(problems(of_file(host + tls + user)).find("have to set private-network."),
-              std::string::npos);
+    EXPECT_EQ(problems(of_file(host + kTls + "private-network = true\n" + kUsers)), "");
+    EXPECT_TRUE(
+        problems(of_file(host))
+            .contains("have to set tls-cert and tls-key, [users] in the file, private-network."));
+    EXPECT_TRUE(problems(of_file(host + kTls + kUsers)).contains("have to set private-network."));
     EXPECT_EQ(problems(of_file("tls-key = \"k\"\n")),
               "n.toml:1: --tls-cert and tls-key go together, but the certificate is missing. Give "
               "its file with tls-cert, or leave both out.\n");
@@ -227,9 +224,6 @@ TEST(Config, BeyondLoopbackItNamesTheThreeWaysOutAndWhatIsMissing) {
               "n.toml:1: tls-client-ca works only with TLS, but --tls-cert is missing. Set it and "
               "tls-key, or leave tls-client-ca out.\n");
 }
-
-const std::string kUsers =
-    "[users]\na = \"scrypt$10$8$1$" + std::string(32, '0') + "$" + std::string(64, '0') + "\"\n";
 
 Reloaded again(const Loaded& running, std::string text) {
     Said said;
@@ -266,26 +260,24 @@ TEST(Config, WhatMayBeBelowZeroIsReadAndPrintedSo) {
 }
 
 TEST(Config, AReloadIsJudgedByWhatRunsAndOpensNoDoor) {
-    const std::string tls = "tls-cert = \"c\"\ntls-key = \"k\"\n";
     const std::string ca = "tls-client-ca = \"a\"\n";
     const std::string far = "host = \"192.0.2.1\"\nprivate-network = true\n";
-    const Loaded running = of_file(far + tls + ca + kUsers);
+    const Loaded running = of_file(far + kTls + ca + kUsers);
     ASSERT_EQ(problems(running), "");
-    EXPECT_EQ(problems(again(running, tls + ca + kUsers).loaded), "");
+    EXPECT_EQ(problems(again(running, kTls + ca + kUsers).loaded), "");
     // A file that was cut off, in three places; neither a host in it nor insecure helps.
     for (const char* begin : {"", "host = \"127.0.0.1\"\n", "insecure = true\n"}) {
         const auto told = [&](const std::string& rest) {
             return problems(again(running, begin + rest).loaded);
         };
-        EXPECT_NE(told(tls + ca).find("[users] is empty"), std::string::npos);
-        EXPECT_NE(told(tls + kUsers).find("tls-client-ca is missing"), std::string::npos);
+        EXPECT_NE(told(kTls + ca).find("[users] is empty"), std::string::npos);
+        EXPECT_NE(told(kTls + kUsers).find("tls-client-ca is missing"), std::string::npos);
         EXPECT_NE(told(kUsers).find("can turn TLS on or off"), std::string::npos);
     }
     // Protection may come.
-    const Loaded open = of_file(tls);
-    EXPECT_EQ(problems(again(open, tls + ca + kUsers).loaded), "");
-    EXPECT_NE(problems(again(of_file(""), tls).loaded).find("can turn TLS on or off"),
-              std::string::npos);
+    const Loaded open = of_file(kTls);
+    EXPECT_EQ(problems(again(open, kTls + ca + kUsers).loaded), "");
+    EXPECT_TRUE(problems(again(of_file(""), kTls).loaded).contains("can turn TLS on or off"));
 }
 
 TEST(Config, AHostIsAnAddressThatOthersCouldUseHoweverItIsWritten) {

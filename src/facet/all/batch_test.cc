@@ -12,8 +12,11 @@ namespace {
 
 using S = Store;
 
-TEST(Batch, EachCommandSeesThoseBeforeItAndAllIsOneWritePerKey) {
+struct Batch : testing::Test {
     Store s;
+};
+
+TEST_F(Batch, EachCommandSeesThoseBeforeItAndAllIsOneWritePerKey) {
     s.run(S::make(Op::Set, {"gone"}, {"x"}));
     const Reply reply = s.run(S::batch({
         S::make(Op::Set, {"a"}, {"1"}),
@@ -31,8 +34,7 @@ TEST(Batch, EachCommandSeesThoseBeforeItAndAllIsOneWritePerKey) {
     EXPECT_EQ(s.state.size(), 1u);
 }
 
-TEST(Batch, AnErrorDoesNotStopIt) {
-    Store s;
+TEST_F(Batch, AnErrorDoesNotStopIt) {
     const Reply reply =
         s.run(S::batch({S::make(Op::Set, {"a"}, {"x"}), S::make(Op::IncrBy, {"a"}, {}, 0, 1),
                         S::make(Op::Append, {"a"}, {"y"})}));
@@ -40,7 +42,7 @@ TEST(Batch, AnErrorDoesNotStopIt) {
     EXPECT_EQ(shown(s.run(S::make(Op::Get, {"a"}))), "xy");
 }
 
-TEST(Batch, AKeyThatMovedToAnotherGroupHasAnotherVersion) {
+TEST_F(Batch, AKeyThatMovedToAnotherGroupHasAnotherVersion) {
     const Record record{Type::String, HybridTime(1), Revision(5), 0, Bytes::literal("v")};
     const Command c = Store::make(Op::Version, {"k"});
     const auto told = [&](GroupId group) {
@@ -52,12 +54,11 @@ TEST(Batch, AKeyThatMovedToAnotherGroupHasAnotherVersion) {
     EXPECT_EQ(told(GroupId(3)), told(GroupId(3)));
 }
 
-TEST(Batch, NothingIsDoneOnceAWatchedVersionDiffers) {
-    Store s;
-    const auto version = [&s](const std::string& key) {
+TEST_F(Batch, NothingIsDoneOnceAWatchedVersionDiffers) {
+    const auto version = [this](const std::string& key) {
         return s.run(S::make(Op::Version, {key})).items[0].integer;
     };
-    const auto run_if = [&s](int64_t expected) {
+    const auto run_if = [this](int64_t expected) {
         return shown(s.run(S::batch(
             {S::make(Op::IfVersion, {"a"}, {}, 0, expected), S::make(Op::Set, {"b"}, {"x"})})));
     };
@@ -79,8 +80,7 @@ TEST(Batch, NothingIsDoneOnceAWatchedVersionDiffers) {
     EXPECT_EQ(run_if(0), "[OK]");
 }
 
-TEST(Batch, DatabasesAreThoseOfItsCommandsAndTheKeyspaceIsItsOwn) {
-    Store s;
+TEST_F(Batch, DatabasesAreThoseOfItsCommandsAndTheKeyspaceIsItsOwn) {
     Command there = S::make(Op::Set, {"a"}, {"there"});
     there.database = 2;
     Command batch = S::batch({there, S::make(Op::Get, {"a"}), S::make(Op::Copy, {"a", "a"})});
@@ -93,8 +93,7 @@ TEST(Batch, DatabasesAreThoseOfItsCommandsAndTheKeyspaceIsItsOwn) {
     EXPECT_EQ(s.state.size(), 2u);
 }
 
-TEST(Batch, ALimitIsThatOfTheWholeAndNothingIsDoneBeyondIt) {
-    Store s;
+TEST_F(Batch, ALimitIsThatOfTheWholeAndNothingIsDoneBeyondIt) {
     const std::string large(kValueBytesMax, 'x');
     std::vector<Command> sets(3, S::make(Op::Set, {"a"}, {large}));
     EXPECT_EQ(s.run(S::batch(sets)), Reply::error(kEffectsTooLong)) << "work counts, not the rest";
@@ -108,7 +107,7 @@ TEST(Batch, ALimitIsThatOfTheWholeAndNothingIsDoneBeyondIt) {
     EXPECT_EQ(s.run(S::batch({most, S::make(Op::Get, {"a"})})), Reply::error(kTooManyKeys));
 }
 
-TEST(Batch, IsAWriteAndGrowsIfOneOfItDoes) {
+TEST_F(Batch, IsAWriteAndGrowsIfOneOfItDoes) {
     const Command get = S::make(Op::Get, {"a"}), del = S::make(Op::Del, {"a"});
     const Command set = S::make(Op::Set, {"a"}, {"1"});
     EXPECT_FALSE(S::batch({get}).is_write());

@@ -8,8 +8,11 @@ namespace {
 
 using S = Store;
 
-TEST(Evaluate, SetConditionsAndOldValue) {
+struct Evaluate : testing::Test {
     Store s;
+};
+
+TEST_F(Evaluate, SetConditionsAndOldValue) {
     EXPECT_EQ(s.run(S::make(Op::Set, {"a"}, {"1"}, flag::kXx)), Reply::nil());
     EXPECT_EQ(s.run(S::make(Op::Set, {"a"}, {"1"}, flag::kNx)), Reply::ok());
     EXPECT_EQ(s.run(S::make(Op::Set, {"a"}, {"2"}, flag::kNx)), Reply::nil());
@@ -17,8 +20,7 @@ TEST(Evaluate, SetConditionsAndOldValue) {
     EXPECT_EQ(s.run(S::make(Op::Get, {"a"})), Reply::bulk(Bytes::literal("3")));
 }
 
-TEST(Evaluate, IncrementsRefuseWhatIsNoIntegerAndOverflow) {
-    Store s;
+TEST_F(Evaluate, IncrementsRefuseWhatIsNoIntegerAndOverflow) {
     EXPECT_EQ(s.run(S::make(Op::IncrBy, {"n"}, {}, 0, 5)), Reply::number(5));
     EXPECT_EQ(s.run(S::make(Op::IncrBy, {"n"}, {}, 0, INT64_MAX)).kind, Reply::Kind::Error);
     for (const char* bad : {"", "01", "+1", " 1", "1 ", "-0", "9223372036854775808"}) {
@@ -29,8 +31,7 @@ TEST(Evaluate, IncrementsRefuseWhatIsNoIntegerAndOverflow) {
     EXPECT_EQ(s.run(S::make(Op::IncrBy, {"n"}, {}, 0, 1)), Reply::number(-9223372036854775807));
 }
 
-TEST(Evaluate, AReadThatMeetsAPassedDeadlineWritesTheDeletion) {
-    Store s;
+TEST_F(Evaluate, AReadThatMeetsAPassedDeadlineWritesTheDeletion) {
     s.run(S::make(Op::Set, {"a"}, {"1"}, flag::kExpire | flag::kRelative, 500));
     EXPECT_EQ(s.run(S::make(Op::Ttl, {"a"})), Reply::number(500));
     s.now_ms += 499;
@@ -44,8 +45,7 @@ TEST(Evaluate, AReadThatMeetsAPassedDeadlineWritesTheDeletion) {
     EXPECT_EQ(s.run(S::make(Op::Get, {"a"})), Reply::nil());
 }
 
-TEST(Evaluate, ExpireConditions) {
-    Store s;
+TEST_F(Evaluate, ExpireConditions) {
     s.run(S::make(Op::Set, {"a"}, {"1"}));
     EXPECT_EQ(s.run(S::make(Op::ExpireAt, {"a"}, {}, flag::kXx, 9000)), Reply::number(0));
     EXPECT_EQ(s.run(S::make(Op::ExpireAt, {"a"}, {}, flag::kGt, 9000)), Reply::number(0));
@@ -57,12 +57,12 @@ TEST(Evaluate, ExpireConditions) {
     EXPECT_EQ(s.run(S::make(Op::Exists, {"a"})), Reply::number(0));
 }
 
-TEST(Evaluate, ABlindSetAndAnMSetReadNothing) {
+TEST_F(Evaluate, ABlindSetAndAnMSetReadNothing) {
     EXPECT_TRUE(keys_read(S::make(Op::Set, {"a"}, {"1"}, flag::kExpire, 5000)).empty());
     EXPECT_TRUE(keys_read(S::make(Op::MSet, {"a", "b"}, {"1", "2"})).empty());
 }
 
-TEST(Evaluate, AnMGetThatIsTooLongForOneFrameIsRefused) {
+TEST_F(Evaluate, AnMGetThatIsTooLongForOneFrameIsRefused) {
     Command c;
     c.op = Op::MGet;
     c.keys.assign(3, Bytes::literal("k"));
@@ -73,7 +73,7 @@ TEST(Evaluate, AnMGetThatIsTooLongForOneFrameIsRefused) {
               Reply::Kind::Error);
 }
 
-TEST(Evaluate, WhereValuesAreNotNeededARecordWithoutItsValueWillDo) {
+TEST_F(Evaluate, WhereValuesAreNotNeededARecordWithoutItsValueWillDo) {
     for (const int64_t expiry : {int64_t{0}, int64_t{50}}) {
         Record record{Type::String, HybridTime(7), Revision(3), expiry, Bytes::literal("value")};
         const Bytes whole = encode(record);
@@ -96,7 +96,7 @@ TEST(Evaluate, WhereValuesAreNotNeededARecordWithoutItsValueWillDo) {
 }
 
 // The tests of this room give evaluate() no more than that.
-TEST(Evaluate, AnExcerptHasThePartThatACommandReads) {
+TEST_F(Evaluate, AnExcerptHasThePartThatACommandReads) {
     Record record{Type::String, HybridTime(7), Revision(3), 50, Bytes::literal("0123456789")};
     const Bytes whole = encode(record);
     const auto read = [&](const Command& c) {
@@ -114,15 +114,14 @@ TEST(Evaluate, AnExcerptHasThePartThatACommandReads) {
     }
     EXPECT_EQ(read(S::make(Op::Set, {"a"}, {"v"}, flag::kGet)), record);
     // A number is told from what is too long for one.
-    S store;
-    store.run(S::make(Op::Set, {"n"}, {std::string(6000, '1')}));
-    EXPECT_EQ(store.run(S::make(Op::IncrBy, {"n"}, {}, 0, 1)).kind, Reply::Kind::Error);
-    EXPECT_EQ(store.run(S::make(Op::IncrByFloat, {"n"}, {"1"})).kind, Reply::Kind::Error);
-    store.run(S::make(Op::Set, {"n"}, {"-9223372036854775808"}));
-    EXPECT_EQ(shown(store.run(S::make(Op::IncrBy, {"n"}, {}, 0, 1))), "-9223372036854775807");
+    s.run(S::make(Op::Set, {"n"}, {std::string(6000, '1')}));
+    EXPECT_EQ(s.run(S::make(Op::IncrBy, {"n"}, {}, 0, 1)).kind, Reply::Kind::Error);
+    EXPECT_EQ(s.run(S::make(Op::IncrByFloat, {"n"}, {"1"})).kind, Reply::Kind::Error);
+    s.run(S::make(Op::Set, {"n"}, {"-9223372036854775808"}));
+    EXPECT_EQ(shown(s.run(S::make(Op::IncrBy, {"n"}, {}, 0, 1))), "-9223372036854775807");
 }
 
-TEST(Evaluate, HowLargeAKeyIsNeedsNoneOfItsValue) {
+TEST_F(Evaluate, HowLargeAKeyIsNeedsNoneOfItsValue) {
     for (const int64_t expiry : {int64_t{0}, int64_t{5000}}) {
         Record record{Type::String, HybridTime(7), Revision(3), expiry, Bytes::literal("12345")};
         record.value = Bytes::copy(std::string(1000, '1'));
@@ -141,7 +140,7 @@ TEST(Evaluate, HowLargeAKeyIsNeedsNoneOfItsValue) {
     }
 }
 
-TEST(Evaluate, FlushesInABatchMeetABoundedNumberOfKeys) {
+TEST_F(Evaluate, FlushesInABatchMeetABoundedNumberOfKeys) {
     Command keys = S::make(Op::MSet, {}, {});
     for (size_t i = 0; i < 60'000; ++i) {
         keys.keys.push_back(Bytes::copy(std::to_string(i)));
@@ -149,13 +148,12 @@ TEST(Evaluate, FlushesInABatchMeetABoundedNumberOfKeys) {
     }
     std::vector<Command> commands(10, S::make(Op::Flush, {}));
     commands.insert(commands.begin(), keys);
-    S store;
-    EXPECT_EQ(store.run(S::batch(commands)).items.size(), 11u);
+    EXPECT_EQ(s.run(S::batch(commands)).items.size(), 11u);
     commands.resize(1000, S::make(Op::Flush, {}));
-    EXPECT_EQ(store.run(S::batch(commands)), Reply::error(kFlushedTooMuch));
+    EXPECT_EQ(s.run(S::batch(commands)), Reply::error(kFlushedTooMuch));
 }
 
-TEST(Evaluate, TheWorkOfACommandIsTold) {
+TEST_F(Evaluate, TheWorkOfACommandIsTold) {
     Record record;
     record.value = Bytes::copy(std::string(999, 'x'));
     Command lcs = S::make(Op::Lcs, {"a", "a"}, {}, flag::kLength);
@@ -171,14 +169,12 @@ TEST(Evaluate, TheWorkOfACommandIsTold) {
     EXPECT_GE(undone.work, 5999u);
 }
 
-TEST(Evaluate, DeletingAKeyTwiceInOneCommandCountsOnce) {
-    Store s;
+TEST_F(Evaluate, DeletingAKeyTwiceInOneCommandCountsOnce) {
     s.run(S::make(Op::MSet, {"a", "b"}, {"1", "2"}));
     EXPECT_EQ(s.run(S::make(Op::Del, {"a", "a", "b", "c"})), Reply::number(2));
 }
 
-TEST(Evaluate, RepeatedKeysCountOnceWhereTheyAreDeletedAndEachTimeWhereTheyAreAskedFor) {
-    Store s;
+TEST_F(Evaluate, RepeatedKeysCountOnceWhereTheyAreDeletedAndEachTimeWhereTheyAreAskedFor) {
     s.run(S::make(Op::MSet, {"a", "b", "a"}, {"1", "2", "3"}));
     EXPECT_EQ(s.run(S::make(Op::Get, {"a"})), Reply::bulk(Bytes::literal("3")));
     EXPECT_EQ(s.run(S::make(Op::Exists, {"a", "b", "a", "c"})), Reply::number(3));
@@ -189,8 +185,7 @@ TEST(Evaluate, RepeatedKeysCountOnceWhereTheyAreDeletedAndEachTimeWhereTheyAreAs
     EXPECT_TRUE(s.state.empty());
 }
 
-TEST(Evaluate, ACommandOfTheMostKeysIsDoneAndOneOfMoreIsRefused) {
-    Store s;
+TEST_F(Evaluate, ACommandOfTheMostKeysIsDoneAndOneOfMoreIsRefused) {
     std::vector<std::string> keys, values(kKeysMax, "v");
     for (size_t i = 0; i < kKeysMax; ++i)
         keys.push_back(std::to_string(i * 7919 % kKeysMax));

@@ -12,6 +12,12 @@
 
 namespace asterias::kv {
 
+inline std::vector<Bytes> bytes_of_all(const std::vector<std::string>& texts) {
+    std::vector<Bytes> all(texts.size());
+    std::ranges::transform(texts, all.begin(), [](const auto& text) { return Bytes::copy(text); });
+    return all;
+}
+
 struct Store {
     std::map<Bytes, Bytes> state;
     uint64_t random = 1;
@@ -55,7 +61,7 @@ struct Store {
             return pair.first[0] == static_cast<uint8_t>(space);
         }));
     }
-    // The following three are for the keyspace of a facet. This one returns the first byte of the
+    // The following five are for the keyspace of a facet. This one returns the first byte of the
     // own key of each element.
     std::string tables() const {
         std::string all;
@@ -70,6 +76,16 @@ struct Store {
         if (found == state.end()) return {};
         const Bytes value = decode_record(found->second).value().value;
         return members::decode<Head>(value.suffix(kCollectionHeadBytes)).value();
+    }
+    // Changes the commit time of the head, as a restore from a backup does.
+    void restore_head(HybridTime commit_time) {
+        Bytes& stored = state.at(data_key({}, kFacetDatabase, kFacetKey.view()));
+        Record record = decode_record(stored).value();
+        record.commit_time = commit_time;
+        stored = encode(record);
+    }
+    bool has_timer(std::string_view name) const {
+        return state.contains(data_key({}, kLeaseDatabase, name));
     }
     // Lets time pass, and runs the timer whenever the head has asked for it. Returns how often.
     template <typename Head>
@@ -93,10 +109,8 @@ struct Store {
         c.flags = flags;
         c.number = number;
         c.number2 = number2;
-        for (auto& k : keys)
-            c.keys.push_back(Bytes::copy(k));
-        for (auto& v : values)
-            c.values.push_back(Bytes::copy(v));
+        c.keys = bytes_of_all(keys);
+        c.values = bytes_of_all(values);
         return c;
     }
     static Command batch(std::vector<Command> commands) {
@@ -107,10 +121,11 @@ struct Store {
     }
 };
 
-inline std::vector<Bytes> bytes_of_all(const std::vector<std::string>& texts) {
-    std::vector<Bytes> all(texts.size());
-    std::ranges::transform(texts, all.begin(), [](const auto& text) { return Bytes::copy(text); });
-    return all;
+inline std::string bracketed(const std::vector<std::string>& items) {
+    std::string text;
+    for (const std::string& item : items)
+        text += (text.empty() ? "" : ", ") + item;
+    return "[" + text + "]";
 }
 
 // As redis-cli without a terminal shows it: "OK", "(nil)", "3", "text", "[1, 2]", "(error) ...".

@@ -57,6 +57,10 @@ std::string shown_by(TestCopy& copy) {
     return all_shown([&copy](const kv::Command& read) { return copy.run(read); });
 }
 
+struct OneCopy : testing::Test {
+    TestCopy copy{1};
+};
+
 TEST(Copy, AloneItAnswersAsAnOrdinaryKeyspace) {
     for (uint64_t seed = 1; seed <= 10; ++seed) {
         Prng random(seed);
@@ -128,8 +132,7 @@ TEST(Copy, Rule13ADeletionTakesBackOnlyTheIncrementsThatItHasSeen) {
     EXPECT_EQ(one.say("GET n"), "4");
 }
 
-TEST(Copy, Rules2And3AWriteReplacesWhatItsContextHasAndNothingElse) {
-    TestCopy copy(1);
+TEST_F(OneCopy, Rules2And3AWriteReplacesWhatItsContextHasAndNothingElse) {
     copy.rules.keeps_siblings = true;
     std::array<Bytes, 2> contexts;
     contexts.fill(copy.run("ASTERIAS.SIBLINGS k").items[0].text);
@@ -147,8 +150,7 @@ TEST(Copy, Rules2And3AWriteReplacesWhatItsContextHasAndNothingElse) {
     EXPECT_TRUE(copy.say("SET other v").contains("no context of this key"));
 }
 
-TEST(Copy, Rule4ATombstoneKeepsAnOldStateOutUntilItIsDropped) {
-    TestCopy copy(1);
+TEST_F(OneCopy, Rule4ATombstoneKeepsAnOldStateOutUntilItIsDropped) {
     copy.say("SET k v");
     copy.say("SADD s a b");
     const auto old = copy.pages()[0];
@@ -207,8 +209,7 @@ TEST(Copy, Rule17AWriteBehindADeadlineThatItsCopyDidNotKnowStays) {
     }
 }
 
-TEST(Copy, AFractionDoesNotRememberADeletedSum) {
-    TestCopy copy(1);
+TEST_F(OneCopy, AFractionDoesNotRememberADeletedSum) {
     copy.say("INCRBYFLOAT f 1e17");
     copy.say("DEL f");
     EXPECT_EQ(copy.say("INCRBYFLOAT f 0.1"), "0.1");
@@ -281,8 +282,7 @@ TEST(Copy, ALargeHiddenTypeShowsAgainWhenTheOtherIsEmpty) {
     EXPECT_EQ(one.say("HLEN k"), "5000");
 }
 
-TEST(Copy, AFlushLeavesTombstonesInItsDatabaseOnly) {
-    TestCopy copy(1);
+TEST_F(OneCopy, AFlushLeavesTombstonesInItsDatabaseOnly) {
     for (int i = 0; i < 600; ++i)
         copy.say("SET k" + std::to_string(i) + " v");
     kv::Command elsewhere = translated("SET k v")->command;
@@ -295,8 +295,7 @@ TEST(Copy, AFlushLeavesTombstonesInItsDatabaseOnly) {
     EXPECT_EQ(copy.list(Verb::Keys).size(), 601u);
 }
 
-TEST(Copy, ACounterStopsAtItsShareUntilThatIsConfirmed) {
-    TestCopy copy(1);
+TEST_F(OneCopy, ACounterStopsAtItsShareUntilThatIsConfirmed) {
     copy.rules = {.is_tracked = true, .weight_max = 5};
     EXPECT_EQ(copy.say("INCRBY n 3"), "3");
     EXPECT_EQ(copy.say("DECRBY n 2"), "1");
@@ -308,8 +307,7 @@ TEST(Copy, ACounterStopsAtItsShareUntilThatIsConfirmed) {
     EXPECT_TRUE(copy.last.needs_all);
 }
 
-TEST(Copy, AConfirmationCountsOnlyForTheStateThatWasSent) {
-    TestCopy copy(1);
+TEST_F(OneCopy, AConfirmationCountsOnlyForTheStateThatWasSent) {
     copy.rules = {.is_tracked = true, .writes_max = 3};
     copy.say("SET a 1");
     copy.say("SADD b x");
@@ -335,8 +333,7 @@ TEST(Copy, Rule11TwoCopiesWithDifferentRingsDoNotBothForgetACell) {
     EXPECT_EQ(behind.say("GET k"), "v");
 }
 
-TEST(Copy, OnlyAnEmptyCopyIsSealed) {
-    TestCopy copy(1);
+TEST_F(OneCopy, OnlyAnEmptyCopyIsSealed) {
     copy.say("SET k v");
     EXPECT_EQ(copy.ask({.verb = Verb::Seal}).stop, Stop::Done);
     const auto cells = copy.pages()[0];

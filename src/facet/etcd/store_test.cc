@@ -38,9 +38,7 @@ protected:
         return ask<Changes>(Step::Changes, ChangesRequest{from, {KeyRange()}, true, is_live})
             .value();
     }
-    bool has_timer(const Bytes& name) const {
-        return state_.state.contains(kv::data_key(KeyspaceId(), kv::kLeaseDatabase, name.view()));
-    }
+    bool has_timer(const Bytes& name) const { return state_.has_timer(name.view()); }
     // Fires a timer, as the leader does when the timer expires.
     void ring(const Bytes& name) { state_.run(kv::timer_command(kv::Facet::Etcd, name)); }
     void sweep() {

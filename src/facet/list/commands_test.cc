@@ -11,19 +11,9 @@ namespace {
 using Model = std::vector<std::string>;
 using Words = std::vector<std::string>;
 
-std::string shown(const Model& model) {
-    std::string text;
-    for (const auto& value : model)
-        text += (text.empty() ? "" : ", ") + value;
-    return "[" + text + "]";
-}
-
-// As a client sees the list at `key`.
-class Subject {
-public:
-    Subject(std::function<std::string(const Words&)> say, std::string key, Prng& prng)
-        : say_(std::move(say)), key_(std::move(key)), prng_(prng) {}
-
+// Runs random commands on the list at `key_`, and on its model.
+class DrawnLists : public CallBench {
+protected:
     void push() {
         const bool left = prng_.chance(0.5);
         Words words{left ? "LPUSH" : "RPUSH", key_};
@@ -31,7 +21,7 @@ public:
             words.push_back(value());
             model.insert(left ? model.begin() : model.end(), words.back());
         }
-        ASSERT_EQ(say_(words), std::to_string(model.size()));
+        ASSERT_EQ(say(words), std::to_string(model.size()));
     }
     void pop() {
         const bool left = prng_.chance(0.5);
@@ -44,8 +34,8 @@ public:
             model.erase(at);
         }
         const bool was_empty = popped.empty() && model.empty();
-        ASSERT_EQ(say_({left ? "LPOP" : "RPOP", key_, std::to_string(count)}),
-                  was_empty ? "(nil)" : shown(popped));
+        ASSERT_EQ(say({left ? "LPOP" : "RPOP", key_, std::to_string(count)}),
+                  was_empty ? "(nil)" : bracketed(popped));
     }
     void read_or_replace() {
         const int64_t size = static_cast<int64_t>(model.size());
@@ -53,10 +43,10 @@ public:
         const std::string text = std::to_string(index);
         const bool there = index >= -size && index < size;
         const auto place = static_cast<size_t>(index < 0 ? index + size : index);
-        ASSERT_EQ(say_({"LINDEX", key_, text}), there ? model[place] : "(nil)");
+        ASSERT_EQ(say({"LINDEX", key_, text}), there ? model[place] : "(nil)");
         if (there) {
             const std::string replaced = value();
-            ASSERT_EQ(say_({"LSET", key_, text, replaced}), "OK");
+            ASSERT_EQ(say({"LSET", key_, text, replaced}), "OK");
             model[place] = replaced;
         }
     }
@@ -66,7 +56,7 @@ public:
         const auto at = std::ranges::find(model, pivot);
         const bool there = at != model.end();
         if (there) model.insert(before ? at : at + 1, added);
-        ASSERT_EQ(say_({"LINSERT", key_, before ? "BEFORE" : "AFTER", pivot, added}),
+        ASSERT_EQ(say({"LINSERT", key_, before ? "BEFORE" : "AFTER", pivot, added}),
                   there           ? std::to_string(model.size())
                   : model.empty() ? "0"
                                   : "-1");
@@ -82,13 +72,13 @@ public:
         if (count < 0) std::ranges::reverse(model);
         std::erase_if(model, goes);
         if (count < 0) std::ranges::reverse(model);
-        ASSERT_EQ(say_({"LREM", key_, std::to_string(count), gone}), std::to_string(removed));
+        ASSERT_EQ(say({"LREM", key_, std::to_string(count), gone}), std::to_string(removed));
     }
     void trim() {
         const size_t first = prng_.below(prng_.chance(0.2) ? model.size() + 2 : 9);
         const size_t gone = prng_.below(prng_.chance(0.2) ? model.size() + 2 : 9);
-        ASSERT_EQ(say_({"LTRIM", key_, std::to_string(first),
-                        std::to_string(-static_cast<int64_t>(gone) - 1)}),
+        ASSERT_EQ(say({"LTRIM", key_, std::to_string(first),
+                       std::to_string(-static_cast<int64_t>(gone) - 1)}),
                   "OK");
         if (first + gone >= model.size()) return model.clear();
         model.resize(model.size() - gone);
@@ -106,68 +96,47 @@ public:
         found.erase(found.begin(),
                     found.begin() + static_cast<std::ptrdiff_t>(std::min(rank - 1, found.size())));
         if (most && found.size() > most) found.resize(most);
-        ASSERT_EQ(
-            say_({"LPOS", key_, sought, "RANK", (from_right ? "-" : "") + std::to_string(rank),
-                  "COUNT", std::to_string(most)}),
-            shown(found));
+        ASSERT_EQ(say({"LPOS", key_, sought, "RANK", (from_right ? "-" : "") + std::to_string(rank),
+                       "COUNT", std::to_string(most)}),
+                  bracketed(found));
     }
-    void compare() { ASSERT_EQ(say_({"LRANGE", key_, "0", "-1"}), shown(model)); }
+    void compare() { ASSERT_EQ(say({"LRANGE", key_, "0", "-1"}), bracketed(model)); }
 
-    Model model;
-
-private:
     std::string value() {
         const uint64_t number = prng_.below(60);
         return std::to_string(number) + std::string(number % 10 ? 0 : 1100 + number, 'x');
     }
 
-    const std::function<std::string(const Words&)> say_;
-    const std::string key_;
-    Prng& prng_;
+    Model model;
+    std::string key_;
+    Prng prng_{0};
 };
 
 class Lists : public CallBench {};
 
-TEST_F(Lists, FollowAVector) {
+TEST_F(DrawnLists, FollowAVector) {
     for (const size_t size : {20u, 150u, 500u, 3000u}) {
         SCOPED_TRACE(size);
-        Prng prng(size);
-        Subject list([this](const Words& words) { return say(words); }, std::to_string(size), prng);
-        while (list.model.size() < size / 2)
-            list.push();
+        prng_ = Prng(size);
+        key_ = std::to_string(size);
+        model.clear();
+        while (model.size() < size / 2)
+            push();
         bool grows = true;
         for (int step = 0; step < 2000 && !HasFatalFailure(); ++step) {
-            if (list.model.size() > size) grows = false;
-            if (list.model.size() < size / 2) grows = true;
-            switch (prng.below(10)) {
-                case 0:
-                case 1:
-                case 2:
-                    grows ? list.push() : list.pop();
-                    break;
-                case 3:
-                    list.pop();
-                    break;
-                case 4:
-                    list.read_or_replace();
-                    break;
-                case 5:
-                    list.insert();
-                    break;
-                case 6:
-                    list.remove();
-                    break;
-                case 7:
-                    if (prng.chance(0.1)) list.trim();
-                    break;
-                case 8:
-                    list.search();
-                    break;
-                default:
-                    if (prng.chance(0.1)) list.compare();
-            }
+            if (model.size() > size) grows = false;
+            if (model.size() < size / 2) grows = true;
+            const uint64_t what = prng_.below(10);
+            if (what < 3) grows ? push() : pop();
+            if (what == 3) pop();
+            if (what == 4) read_or_replace();
+            if (what == 5) insert();
+            if (what == 6) remove();
+            if (what == 7 && prng_.chance(0.1)) trim();
+            if (what == 8) search();
+            if (what == 9 && prng_.chance(0.1)) compare();
         }
-        list.compare();
+        compare();
         EXPECT_EQ(unreachable(), 0u);
     }
 }
@@ -194,7 +163,7 @@ TEST_F(Lists, TakeElementsBetweenNeighbours) {
         model.erase(outermost);
         pivot = added;
     }
-    EXPECT_EQ(say({"LRANGE", "l", "0", "-1"}), shown(model));
+    EXPECT_EQ(say({"LRANGE", "l", "0", "-1"}), bracketed(model));
     EXPECT_GT(writes_most, 200u);  // they all got new positions
     EXPECT_EQ(unreachable(), 0u);
 }
@@ -269,7 +238,7 @@ TEST_F(Lists, GiveElementsToEachOther) {
                                    {"EXISTS", "b"},
                                    {"RPOPLPUSH", "b", "a"},
                                    {"LRANGE", "a", "0", "-1"}});
-    EXPECT_EQ(kv::shown(all), "[199, 0, (nil), [199, 0]]");
+    EXPECT_EQ(shown(all), "[199, 0, (nil), [199, 0]]");
     EXPECT_EQ(unreachable(), 0u);
 }
 

@@ -35,15 +35,6 @@ protected:
         } while (!after.empty());
         return ids;
     }
-    bool has_timer(const std::string& id) const {
-        return store.state.contains(kv::data_key({}, kv::kLeaseDatabase, id));
-    }
-    void restore() {
-        Bytes& head = store.state.at(kv::data_key({}, kv::kFacetDatabase, kv::kFacetKey.view()));
-        kv::Record record = kv::decode_record(head).value();
-        record.commit_time = HybridTime(77);
-        head = kv::encode(record);
-    }
 };
 
 struct Modelled {
@@ -200,22 +191,22 @@ TEST_F(Names, ALeaseEndsItsInstanceAndDoesNotOutliveARestore) {
     for (int i = 0; i < 300; ++i)
         say(Call::Register, "web l" + std::to_string(i) + " 10.0.0.1 80 TTL 1000");
     say(Call::Register, "web l0 10.0.0.1 80");
-    EXPECT_FALSE(has_timer("web l0"));
+    EXPECT_FALSE(store.has_timer("web l0"));
     say(Call::Expire, "web~l0");
     say(Call::Expire, "web~l1");
     catch_up();
     EXPECT_EQ(find("ALL").size(), 299U);
-    restore();
+    store.restore_head(HybridTime(77));
     EXPECT_TRUE(page_after(0).needs_sweep);
     catch_up();
     EXPECT_EQ(find("ALL"), Ids{"l0"});
     EXPECT_EQ(say(Call::Register, "other l299 10.0.0.1 80 TTL 1000"), "1");
-    while (has_timer("sweep"))
+    while (store.has_timer("sweep"))
         say(Call::Expire, "sweep");
     catch_up();
     EXPECT_EQ(find("ALL"), (Ids{"l0", "l299"}));
-    EXPECT_FALSE(has_timer("web l298"));
-    EXPECT_TRUE(has_timer("other l299"));
+    EXPECT_FALSE(store.has_timer("web l298"));
+    EXPECT_TRUE(store.has_timer("other l299"));
 }
 
 TEST_F(Names, ASearchWalksItsSmallestIndexAndAWatchThatIsBehindBeginsAnew) {

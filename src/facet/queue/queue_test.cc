@@ -232,10 +232,7 @@ TEST_F(Queues, ConsumersTakeTurnsAndTheEndOfTheirHolderGivesMessagesBackInOrder)
 TEST_F(Queues, ARestoreEndsAllSessions) {
     TestChannel channel(*this, 1);
     EXPECT_EQ(channel.send({{}}).steps_run, 1U);
-    Bytes& stored = store.state.at(kv::data_key({}, kv::kFacetDatabase, kv::kFacetKey.view()));
-    kv::Record record = kv::decode_record(stored).value();
-    record.commit_time = HybridTime(7);
-    stored = kv::encode(record);
+    store.restore_head(HybridTime(7));
     run(Call::Hold, kHolder);
     EXPECT_EQ(channel.send({{}}).steps_run, 0U);
 }

@@ -4,6 +4,7 @@
 
 #include "core/users/roles.h"
 #include "core/users/rules.h"
+#include "proto/resp/request_test_words.h"
 
 namespace asterias::rights {
 namespace {
@@ -16,9 +17,7 @@ users::Rights rights_of(std::string_view rules) {
 
 // "OK", or the reason and the object of the denial.
 std::string verdict(std::string_view rules, std::string_view command) {
-    resp::Request request;
-    for (const std::string& word : users::split_rules(command))
-        request.push_back(Bytes::copy(word));
+    const resp::Request request = resp::request_of(users::split_rules(command));
     const auto& spec = *std::get<const resp::CommandSpec*>(resp::resolve_command(request));
     const auto denial = check(rights_of(rules), spec, request);
     return denial ? std::string(denial->word()) + " " + std::string(denial->object) : "OK";

@@ -3,6 +3,7 @@
 #include "facet/all/kv_test_store.h"
 #include "facet/all/translate.h"
 #include "facet/lua/sha1.h"
+#include "proto/resp/request_test_words.h"
 
 namespace asterias::kv {
 namespace {
@@ -12,9 +13,7 @@ using Words = std::vector<std::string>;
 class Script : public testing::Test {
 protected:
     Command command_of(const Words& words) const {
-        resp::Request request;
-        for (const std::string& word : words)
-            request.push_back(Bytes::copy(word));
+        const resp::Request request = resp::request_of(words);
         const auto* spec = std::get<const resp::CommandSpec*>(resp::resolve_command(request));
         return std::get<Translated>(translate(*spec, request, 0, limits)).command;
     }

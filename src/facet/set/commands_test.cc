@@ -44,28 +44,11 @@ public:
         : call_(std::move(call)), prng_(seed), names_(names) {}
 
     void step() {
-        switch (prng_.below(12)) {
-            case 0:
-            case 1:
-            case 2:
-            case 3:
-                return add();
-            case 4:
-                return remove();
-            case 5:
-                return ask();
-            case 6:
-                return move();
-            case 7:
-                return pop();
-            case 8:
-                return choose();
-            case 9:
-            case 10:
-                return combine();
-            default:
-                return drop();
-        }
+        using F = Follower;
+        constexpr void (F::* kSteps[])() = {&F::add,    &F::add,     &F::add,     &F::add,
+                                            &F::remove, &F::ask,     &F::move,    &F::pop,
+                                            &F::choose, &F::combine, &F::combine, &F::drop};
+        (this->*kSteps[prng_.below(std::size(kSteps))])();
     }
     const Names& model(const std::string& key) { return model_[key]; }
 

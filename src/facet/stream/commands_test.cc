@@ -9,6 +9,7 @@
 #include "facet/all/translate.h"
 #include "facet/stream/blocking.h"
 #include "facet/stream/replies.h"
+#include "proto/resp/request_test_words.h"
 #include "wire/rdb/dump.h"
 
 namespace asterias::kv {
@@ -24,9 +25,7 @@ protected:
         return {std::istream_iterator<string>(in), {}};
     }
     static Translation translated(const Words& words) {
-        resp::Request request;
-        for (const string& word : words)
-            request.push_back(Bytes::copy(word));
+        const resp::Request request = resp::request_of(words);
         const auto* spec = std::get<const resp::CommandSpec*>(resp::resolve_command(request));
         return translate(*spec, request, 0, {kKeyBytesMax, kValueBytesMax, 16});
     }
@@ -193,15 +192,10 @@ struct Model {
     uint64_t last = 0, delivered = 0;
 
     static string id(uint64_t number) { return to_string(number) + "-0"; }
-    static string list(const Words& items) {
-        string text;
-        for (const string& item : items)
-            text += (text.empty() ? "" : ", ") + item;
-        return "[" + text + "]";
-    }
     string entry(uint64_t number) const {
         const auto found = entries.find(number);
-        return list({id(number), found == entries.end() ? "(nil)" : list({"f", found->second})});
+        return bracketed(
+            {id(number), found == entries.end() ? "(nil)" : bracketed({"f", found->second})});
     }
     size_t trim(size_t length, uint64_t least) {
         const size_t before = entries.size();
@@ -244,10 +238,10 @@ protected:
         Words found;
         for (auto it = m.entries.lower_bound(a); it != m.entries.end() && it->first <= b; ++it)
             found.push_back(m.entry(it->first));
-        expect("XRANGE s " + to_string(a) + " " + to_string(b), Model::list(found));
+        expect("XRANGE s " + to_string(a) + " " + to_string(b), bracketed(found));
         std::ranges::reverse(found);
         found.resize(std::min<size_t>(found.size(), 5));
-        expect("XREVRANGE s " + to_string(b) + " " + to_string(a) + " COUNT 5", Model::list(found));
+        expect("XREVRANGE s " + to_string(b) + " " + to_string(a) + " COUNT 5", bracketed(found));
         expect("XLEN s", to_string(m.entries.size()));
     }
     void deliver(const string& consumer) {
@@ -260,7 +254,7 @@ protected:
             m.pending[it->first] = {consumer, store.now_ms, 1};
         }
         expect("XREADGROUP GROUP g " + consumer + " COUNT 9 STREAMS s >",
-               found.empty() ? "(nil)" : Model::list({"s", Model::list(found)}));
+               found.empty() ? "(nil)" : bracketed({"s", bracketed(found)}));
     }
     void deliver_again(const string& consumer) {
         Words found;
@@ -270,7 +264,7 @@ protected:
             if (m.entries.contains(id)) pending = {consumer, store.now_ms, pending.count + 1};
         }
         expect("XREADGROUP GROUP g " + consumer + " COUNT 4 STREAMS s 0",
-               Model::list({"s", Model::list(found)}));
+               bracketed({"s", bracketed(found)}));
     }
     void acknowledge(const string& consumer) {
         if (prng.below(40) == 0) {
@@ -301,19 +295,19 @@ protected:
             ++it;
         }
         expect("XAUTOCLAIM s g " + consumer + " 20 " + to_string(from) + " COUNT 2",
-               Model::list({Model::id(it == m.pending.end() ? 0 : it->first), Model::list(claimed),
-                            Model::list(deleted)}));
+               bracketed({Model::id(it == m.pending.end() ? 0 : it->first), bracketed(claimed),
+                          bracketed(deleted)}));
     }
     void compare_pending(const string& consumer) {
         Words all, own;
         for (const auto& [id, pending] : m.pending) {
             all.push_back(
-                Model::list({Model::id(id), pending.consumer,
-                             to_string(store.now_ms - pending.at_ms), to_string(pending.count)}));
+                bracketed({Model::id(id), pending.consumer, to_string(store.now_ms - pending.at_ms),
+                           to_string(pending.count)}));
             if (pending.consumer == consumer) own.push_back(all.back());
         }
-        expect("XPENDING s g - + 99999", Model::list(all));
-        expect("XPENDING s g - + 99999 " + consumer, Model::list(own));
+        expect("XPENDING s g - + 99999", bracketed(all));
+        expect("XPENDING s g - + 99999 " + consumer, bracketed(own));
     }
 
     Prng prng{GetParam()};

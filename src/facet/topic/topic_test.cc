@@ -15,6 +15,11 @@ Position send(Bench& bench, records::Producer producer, int32_t sequence,
         {.producer = producer, .base_sequence = sequence, .is_transactional = is_transactional});
 }
 
+struct PlainTopic : testing::Test {
+    PlainTopic() { bench.configure({}); }
+    Bench bench;
+};
+
 TEST(TopicSettings, TakeWhatPeopleTypeAndNameWhatIsWrong) {
     Settings settings;
     EXPECT_TRUE(set(settings, "Retention.MS", " 2 H\r\n"));
@@ -58,9 +63,7 @@ TEST(TopicList, ChangesOnlyFromWhatTheCallerHasSeen) {
     EXPECT_NE(page.version, before.version);
 }
 
-TEST(TopicList, ADeletedTopicLeavesNothingAndItsProducersGoOn) {
-    Bench bench;
-    bench.configure({});
+TEST_F(PlainTopic, ADeletedTopicLeavesNothingAndItsProducersGoOn) {
     send(bench, {4, 0}, 0);
     bench.change({bench.topic, {}});
     EXPECT_EQ(bench.tables(), "d");
@@ -73,9 +76,7 @@ TEST(TopicList, ADeletedTopicLeavesNothingAndItsProducersGoOn) {
     EXPECT_EQ(bench.pass(30 * kDay), 0u);
 }
 
-TEST(TopicList, AGroupThatHasLostItsPartitionsRefusesAChangeButNotTheDeletion) {
-    Bench bench;
-    bench.configure({});
+TEST_F(PlainTopic, AGroupThatHasLostItsPartitionsRefusesAChangeButNotTheDeletion) {
     bench.stores.erase(bench.group);
     Topic grown = *bench.topic;
     grown.partitions = 9;
@@ -84,9 +85,7 @@ TEST(TopicList, AGroupThatHasLostItsPartitionsRefusesAChangeButNotTheDeletion) {
     EXPECT_EQ(bench.change({grown, {}}), std::nullopt);
 }
 
-TEST(TopicAppend, SequenceNumbersKeepOrderAndStoreOnce) {
-    Bench bench;
-    bench.configure({});
+TEST_F(PlainTopic, SequenceNumbersKeepOrderAndStoreOnce) {
     EXPECT_EQ(send(bench, {1, 0}, 1).refusal, Refusal::OutOfOrderSequence);
     for (int32_t sequence = 0; sequence < 7; ++sequence)
         EXPECT_EQ(send(bench, {1, 0}, sequence).offset, sequence);
@@ -122,9 +121,7 @@ TEST(TopicAppend, TheSettingsRefuseAndStamp) {
     EXPECT_EQ(bench.look(1).timestamp, stamp);
 }
 
-TEST(TopicTransactions, LateAndRepeatedCallsChangeNothing) {
-    Bench bench;
-    bench.configure({});
+TEST_F(PlainTopic, LateAndRepeatedCallsChangeNothing) {
     const std::vector own{bench.own};
     EXPECT_EQ(send(bench, {1, 0}, 0, true).refusal, Refusal::NoTransaction);
     bench.ask(End{own, {1, 0}, 1, false});
@@ -141,9 +138,7 @@ TEST(TopicTransactions, LateAndRepeatedCallsChangeNothing) {
     EXPECT_EQ(bench.shown(), "");
 }
 
-TEST(TopicFetch, GivesOneBatchAboveItsLimitsAndBeginsInsideABatch) {
-    Bench bench;
-    bench.configure({});
+TEST_F(PlainTopic, GivesOneBatchAboveItsLimitsAndBeginsInsideABatch) {
     bench.append({keyed("a", "1"), keyed("b", "2")});
     bench.append({keyed("c", "3")});
     EXPECT_EQ(records::split(bench.fetch(1, true, 1).batches).size(), 1u);
@@ -156,9 +151,7 @@ TEST(TopicFetch, GivesOneBatchAboveItsLimitsAndBeginsInsideABatch) {
                     .batches.empty());
 }
 
-TEST(TopicLook, FindsTimesInAnyOrderAlsoBehindADeletedFutureRecord) {
-    Bench bench;
-    bench.configure({});
+TEST_F(PlainTopic, FindsTimesInAnyOrderAlsoBehindADeletedFutureRecord) {
     bench.append({keyed("k", "v", INT64_MAX)});
     for (int64_t offset = 1; offset < 3 * kBlockBatches + 9; ++offset)
         bench.append({keyed("k", "v", offset % 2 ? offset : 0)});

@@ -63,28 +63,15 @@ void SortedSets::change(Prng& prng, Model& model, const std::string& member) {
     const auto it = model.find(member);
     const bool there = it != model.end();
     const double score = draw_score(prng), old = there ? it->second : 0;
-    bool allowed = true;
+    const std::pair<const char*, bool> conditions[] = {{"NX", !there},
+                                                       {"XX", there},
+                                                       {"GT", !there || score > old},
+                                                       {"LT", !there || score < old}};
+    const uint64_t which = prng.below(8);
+    const bool is_plain = which >= std::size(conditions),
+               allowed = is_plain || conditions[which].second;
     Words words{"ZADD", "z"};
-    switch (prng.below(8)) {
-        case 0:
-            words.emplace_back("NX");
-            allowed = !there;
-            break;
-        case 1:
-            words.emplace_back("XX");
-            allowed = there;
-            break;
-        case 2:
-            words.emplace_back("GT");
-            allowed = !there || score > old;
-            break;
-        case 3:
-            words.emplace_back("LT");
-            allowed = !there || score < old;
-            break;
-        default:
-            break;
-    }
+    if (!is_plain) words.emplace_back(conditions[which].first);
     const bool counts_changes = prng.chance(0.5);
     if (counts_changes) words.emplace_back("CH");
     words.push_back(text(score));

@@ -9,7 +9,9 @@
 
 #include <gtest/gtest.h>
 
+#include "base/ascii.h"
 #include "proto/resp/command_table.h"
+#include "proto/resp/request_test_words.h"
 
 namespace asterias::resp {
 namespace {
@@ -22,10 +24,8 @@ std::string path() {
 }
 
 std::string shown(std::string_view name) {
-    std::string text(name);
+    std::string text = upper_case(name);
     std::ranges::replace(text, '|', ' ');
-    for (char& c : text)
-        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 32);
     return "`" + text + "`";
 }
 
@@ -109,11 +109,8 @@ TEST(RespCompat, NoCommandIsBothDoneAndNot) {
 }
 
 TEST(RespCompat, WhatIsNotDoneSaysWhy) {
-    const auto refusal = [](std::initializer_list<std::string_view> words) {
-        Request request;
-        for (const auto word : words)
-            request.push_back(Bytes::copy(word));
-        const auto resolved = resolve_command(request);
+    const auto refusal = [](const std::vector<std::string>& words) {
+        const auto resolved = resolve_command(request_of(words));
         const auto* refused = std::get_if<CommandRefused>(&resolved);
         return refused ? refused->text : "";
     };

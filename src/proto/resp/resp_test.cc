@@ -16,6 +16,7 @@
 #include "proto/resp/parser.h"
 #include "proto/resp/reply.h"
 #include "proto/resp/reply_parser.h"
+#include "proto/resp/request_test_words.h"
 
 namespace asterias::resp {
 namespace {
@@ -34,13 +35,6 @@ Words words_of(const Request& request) {
     for (const auto& argument : request)
         words.push_back(argument.str());
     return words;
-}
-
-Request request_of(const Words& words) {
-    Request request;
-    for (const auto& word : words)
-        request.push_back(Bytes::copy(word));
-    return request;
 }
 
 Words random_words(Prng& prng) {
@@ -373,28 +367,21 @@ TEST(RespCommandInfo, RepliesHaveTheShapesOfRedis) {
     EXPECT_EQ(command_reply(ProtocolVersion::Resp3, {"command", "docs", "get", "nope"}),
               "{\"get\": {\"summary\": \"Returns the string at a key\", \"group\": \"string\", "
               "\"arguments\": [{\"name\": \"key\", \"type\": \"key\"}]}}");
-    EXPECT_NE(command_reply(ProtocolVersion::Resp3, {"command", "docs", "expire"})
-                  .find("{\"name\": \"choice\", \"type\": \"oneof\", \"flags\": set[optional], "
-                        "\"arguments\": [{\"name\": \"nx\", \"type\": \"pure-token\", \"token\": "
-                        "\"NX\"}, "),
-              std::string::npos);
-    EXPECT_NE(command_reply(ProtocolVersion::Resp2, {"command", "docs", "mset"})
-                  .find("\"key_value\", \"type\", \"block\", \"flags\", [multiple], \"arguments\""),
-              std::string::npos);
-    EXPECT_EQ(command_reply(ProtocolVersion::Resp2, {"command", "count"}),
-              "(integer) " + std::to_string(top_level_count()));
-    EXPECT_EQ(
-        command_reply(ProtocolVersion::Resp2, {"command", "getkeys", "mset", "a", "1", "b", "2"}),
-        "[\"a\", \"b\"]");
-    EXPECT_EQ(command_reply(ProtocolVersion::Resp2, {"command", "getkeys", "nope", "a"}),
-              "(error) ERR Invalid command specified");
-    EXPECT_EQ(command_reply(ProtocolVersion::Resp2, {"command", "getkeys", "ping", "a"}),
-              "(error) ERR The command has no key arguments");
-    EXPECT_EQ(
-        command_reply(ProtocolVersion::Resp2, {"command", "list", "filterby", "pattern", "P?T*"}),
-        "[\"pttl\"]");
-    EXPECT_EQ(command_reply(ProtocolVersion::Resp2, {"command", "list", "filterby", "nope", "x"}),
-              "(error) ERR syntax error");
+    EXPECT_TRUE(
+        command_reply(ProtocolVersion::Resp3, {"command", "docs", "expire"})
+            .contains(R"({"name": "choice", "type": "oneof", "flags": set[optional], )"
+                      R"("arguments": [{"name": "nx", "type": "pure-token", "token": "NX"}, )"));
+    EXPECT_TRUE(command_reply(ProtocolVersion::Resp2, {"command", "docs", "mset"})
+                    .contains(R"("key_value", "type", "block", "flags", [multiple], "arguments")"));
+    const std::pair<Words, std::string> cases[] = {
+        {{"command", "count"}, "(integer) " + std::to_string(top_level_count())},
+        {{"command", "getkeys", "mset", "a", "1", "b", "2"}, R"(["a", "b"])"},
+        {{"command", "getkeys", "nope", "a"}, "(error) ERR Invalid command specified"},
+        {{"command", "getkeys", "ping", "a"}, "(error) ERR The command has no key arguments"},
+        {{"command", "list", "filterby", "pattern", "P?T*"}, R"(["pttl"])"},
+        {{"command", "list", "filterby", "nope", "x"}, "(error) ERR syntax error"}};
+    for (const auto& [words, wanted] : cases)
+        EXPECT_EQ(command_reply(ProtocolVersion::Resp2, words), wanted) << encode(words);
     for (const auto version : {ProtocolVersion::Resp2, ProtocolVersion::Resp3})
         for (const auto* sub : {"docs", "info", "list", "help", "count"})
             EXPECT_NE(command_reply(version, {"command", sub}), "refused");

@@ -31,8 +31,8 @@ std::string restored(std::string_view payload) {
 }
 
 // `body` with a footer that is right.
-std::string sealed(std::string body) {
-    body += std::string("\x0a\x00", 2);
+std::string sealed(std::string body, char version = 10) {
+    body += {version, '\0'};
     uint64_t crc = crc64(body);
     body.append(reinterpret_cast<const char*>(&crc), sizeof crc);
     return body;
@@ -91,57 +91,33 @@ TEST(RdbDump, DamageIsRefusedWhereverItIs) {
 }
 
 TEST(RdbDump, StringsOfLaterVersionsAreRestored) {
-    for (const char* version : {"\x06", "\x0b", "\x0c", "\x50"}) {
-        std::string dump = dump_string("as ever").str();
-        dump.resize(dump.size() - 10);
-        dump += version;
-        dump += '\0';
-        const uint64_t crc = crc64(dump);
-        dump.append(reinterpret_cast<const char*>(&crc), sizeof crc);
-        EXPECT_EQ(restored(dump), "as ever") << int{*version};
-    }
+    const std::string dump = dump_string("as ever").str(), body = dump.substr(0, dump.size() - 10);
+    for (const char version : {'\x06', '\x0b', '\x0c', '\x50'})
+        EXPECT_EQ(restored(sealed(body, version)), "as ever") << int{version};
 }
 
 TEST(RdbDump, WhatIsSealedAndMakesNoSenseIsRefused) {
     using std::string_literals::operator""s;
-    EXPECT_EQ(restored(sealed("\x00\x03"
-                              "ab"s)),
-              kBad)
-        << "shorter than it says";
-    EXPECT_EQ(restored(sealed("\x00\x01"
-                              "ab"s)),
-              kBad)
-        << "longer than it says";
-    EXPECT_EQ(restored(sealed("\x00\xc4"
-                              "a"s)),
-              kBad)
-        << "no such encoding";
-    EXPECT_EQ(restored(sealed("\x00\x82"s)), kBad) << "no such length";
-    EXPECT_EQ(restored(sealed(""s)), kBad);
-    EXPECT_EQ(restored(sealed("\x10\x0a\x0a\0\0\0\1\0\x81x\2\xff"s)), kBad)
-        << "a field without a value";
-    EXPECT_EQ(restored(sealed("\x14\x0a\x0a\0\0\0\1\0\x81x\2\xff"s)), "") << "the same as a set";
-    EXPECT_EQ(restored(sealed("\x14\x0a\x0a\0\0\0\2\0\x81x\2\xff"s)), kBad) << "a wrong count";
-    EXPECT_EQ(restored(sealed("\3\1\1m\xfd"s)), kBad) << "a score that is no number";
-    EXPECT_EQ(restored(sealed("\x00\x81\xff\xff\xff\xff\xff\xff\xff\xff"s)), kBad);
-    // {compressed length}{length}{bytes}: a reference before the beginning; too much, too little.
-    EXPECT_EQ(restored(sealed("\x00\xc3\x03\x04\x20\x00\x01"s)), kBad);
-    EXPECT_EQ(restored(sealed("\x00\xc3\x05\x04\x00"
-                              "a\xe0\x10\x00"s)),
-              kBad);
-    EXPECT_EQ(restored(sealed("\x00\xc3\x02\x04\x00"
-                              "a"s)),
-              kBad);
-    EXPECT_EQ(restored(sealed("\x00\xc3\x02\xbf\xff\x00"
-                              "a"s)),
-              kBad)
-        << "nothing is allocated for what cannot be";
-    EXPECT_EQ(restored(sealed("\x00\xc3\x05\x05\x00"
-                              "a\x40\x00\x00"s)),
-              kBad);
-    EXPECT_EQ(restored(sealed("\x00\xc3\x04\x05\x00"
-                              "a\x40\x00"s)),
-              "aaaaa");
+    const std::pair<std::string, const char*> cases[] = {
+        {"\0\3ab"s, "shorter than it says"},
+        {"\0\1ab"s, "longer than it says"},
+        {"\0\304a"s, "no such encoding"},
+        {"\x00\x82"s, "no such length"},
+        {""s, "empty"},
+        {"\x10\x0a\x0a\0\0\0\1\0\x81x\2\xff"s, "a field without a value"},
+        {"\x14\x0a\x0a\0\0\0\2\0\x81x\2\xff"s, "a wrong count"},
+        {"\3\1\1m\xfd"s, "a score that is no number"},
+        {"\x00\x81\xff\xff\xff\xff\xff\xff\xff\xff"s, "the largest length"},
+        // These have the form {compressed length}{length}{bytes}.
+        {"\0\xc3\3\4\x20\0\1"s, "a reference before the beginning"},
+        {"\0\xc3\5\4\0a\xe0\x10\0"s, "too much"},
+        {"\0\xc3\2\4\0a"s, "too little"},
+        {"\0\xc3\2\xbf\xff\0a"s, "nothing is allocated for what cannot be"},
+        {"\0\xc3\5\5\0a\x40\0\0"s, "a byte behind the end"}};
+    for (const auto& [body, why] : cases)
+        EXPECT_EQ(restored(sealed(body)), kBad) << why;
+    EXPECT_EQ(restored(sealed("\x14\x0a\x0a\0\0\0\1\0\x81x\2\xff"s)), "") << "a set needs no value";
+    EXPECT_EQ(restored(sealed("\0\xc3\4\5\0a\x40\0"s)), "aaaaa");
 }
 
 TEST(RdbDump, RandomBytesUnderARightSealDoNoHarm) {
