@@ -6,12 +6,8 @@ namespace {
 
 using Kind = Answer::Kind;
 
-const session::SessionId kOther{NodeId(8), Incarnation(1), ShardId(0)};
-
 kv::Command batch(std::vector<kv::Command> commands) {
-    kv::Command c;
-    c.op = kv::Op::Batch;
-    c.keyspace = kKeyspace;
+    kv::Command c = keyless(kv::Op::Batch);
     for (auto& command : commands)
         command.keyspace = {};
     c.batch = std::move(commands);
@@ -33,43 +29,35 @@ kv::Reply run_if(Bench& b, std::string_view key, int64_t version) {
 }
 
 TEST(ReplicaBatch, IsOneEntryAndItsRetryIsAnsweredWithoutBeingDoneAgain) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     const auto last = b.replica->status().raft.last;
     b.submit(1, 1, batch({incr("n"), set("m", "1"), incr("n"), get("n")}));
     const kv::Reply reply = b.await(1).reply;
     ASSERT_EQ(reply.items.size(), 4u);
     EXPECT_EQ(reply.items[3].text.view(), "2");
     EXPECT_EQ(b.replica->status().raft.last, last.next());
-    b.submit(2, 1, batch({incr("n")}), 2);
-    EXPECT_EQ(b.await(2).reply, reply);
+    EXPECT_EQ(b.ask(2, 1, batch({incr("n")}), 2).reply, reply);
     EXPECT_EQ(b.read("n").text.view(), "2");
 }
 
 TEST(ReplicaBatch, OfReadsAloneIsAReadAndSeesWhatIsNotCommittedYet) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     const auto last = b.replica->status().raft.last;
     b.peers_append = false;
     b.submit(1, 1, set("a", "1"));
     b.submit(2, 0, batch({get("a"), get("b")}));
-    b.run_for(milliseconds(100));
-    EXPECT_EQ(b.answered(2), 0u) << "what it saw is not committed";
+    EXPECT_FALSE(b.is_answered_after(2, milliseconds(100))) << "what it saw is not committed";
     b.peers_append = true;
     EXPECT_EQ(b.await(2).reply.items[0].text.view(), "1");
     EXPECT_EQ(b.replica->status().raft.last, last.next());
 }
 
 TEST(ReplicaBatch, ItsKeysAreReadFromDiskEachOnce) {
-    Bench b(1);
-    b.elect();
-    b.submit(1, 1, set("n", "5"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(1);
+    ASSERT_EQ(b.ask(1, 1, set("n", "5")).kind, Kind::Done);
     b.engine->request_flush();
     b.run_for(milliseconds(100));
-    engine::MemFaults faults;
-    faults.would_block = 1;
-    b.engine_image.set_faults(faults);
+    b.chill(1);
     b.engine->reads = 0;
     b.submit(2, 2, batch({incr("n"), incr("n"), get("m"), get("n")}));
     EXPECT_EQ(b.await(2).reply.items[3].text.view(), "7");
@@ -78,8 +66,7 @@ TEST(ReplicaBatch, ItsKeysAreReadFromDiskEachOnce) {
 
 // Both writes stand in one entry, and the version is read between them.
 TEST(ReplicaBatch, EachWriteOfATurnHasAVersionOfItsOwn) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.submit(1, 1, set("k", "1"), 1, kOther);
     b.submit(2, 0, on_key(kv::Op::Version, "k"));
     b.submit(3, 2, set("k", "2"), 1, kOther);
@@ -91,33 +78,24 @@ TEST(ReplicaBatch, EachWriteOfATurnHasAVersionOfItsOwn) {
 }
 
 TEST(ReplicaBatch, AnAbsentKeyThatCameAndWentHasChanged) {
-    Bench b(3);
-    b.elect();
-    b.submit(1, 0, on_key(kv::Op::Version, "k"));
-    const int64_t version = version_in(b.await(1));
+    Elected b(3);
+    const int64_t version = version_in(b.ask(1, 0, on_key(kv::Op::Version, "k")));
     EXPECT_EQ(run_if(b, "k", version).items.size(), 1u);
     b.submit(2, 1, set("k", "1"), 1, kOther);
-    b.submit(3, 2, on_key(kv::Op::Del, "k"), 1, kOther);
-    b.await(3);
+    b.ask(3, 2, on_key(kv::Op::Del, "k"), 1, kOther);
     EXPECT_EQ(run_if(b, "k", version), kv::Reply::nil());
     // Again, and all in one turn.
     b.submit(4, 3, set("k", "1"), 1, kOther);
     b.submit(5, 4, on_key(kv::Op::Del, "k"), 1, kOther);
     b.submit(6, 0, on_key(kv::Op::Version, "k"));
     b.submit(7, 5, set("k", "1"), 1, kOther);
-    b.submit(8, 6, on_key(kv::Op::Del, "k"), 1, kOther);
-    b.await(8);
+    b.ask(8, 6, on_key(kv::Op::Del, "k"), 1, kOther);
     EXPECT_EQ(run_if(b, "k", version_in(b.await(6))), kv::Reply::nil());
 }
 
 TEST(ReplicaBatch, AKeyThatWasPastItsDeadlineWhenItWasWatchedIsUnchanged) {
-    Bench b(3);
-    b.elect();
-    kv::Command brief = set("k", "old");
-    brief.flags = kv::flag::kExpire | kv::flag::kRelative;
-    brief.number = 1;
-    b.submit(1, 1, brief, 1, kOther);
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(3);
+    ASSERT_EQ(b.ask(1, 1, set_for("k", "old", 1), 1, kOther).kind, Kind::Done);
     b.run_for(milliseconds(2));
     b.submit(2, 0, on_key(kv::Op::Version, "k"));
     // In the same turn, behind the deletion that the watch logs.
@@ -128,13 +106,9 @@ TEST(ReplicaBatch, AKeyThatWasPastItsDeadlineWhenItWasWatchedIsUnchanged) {
 }
 
 TEST(ReplicaBatch, AnotherLeadershipKnowsNothingOfDeletionsBeforeIt) {
-    Bench b(3);
-    b.elect();
-    b.submit(1, 0, on_key(kv::Op::Version, "k"));
-    const int64_t version = version_in(b.await(1));
-    b.kill();
-    b.boot();
-    b.elect();
+    Elected b(3);
+    const int64_t version = version_in(b.ask(1, 0, on_key(kv::Op::Version, "k")));
+    b.restart();
     EXPECT_EQ(run_if(b, "k", version), kv::Reply::nil()) << "another try, and no more";
     b.submit(2, 0, on_key(kv::Op::Version, "k"));
     EXPECT_EQ(run_if(b, "k", version_in(b.await(2))).items.size(), 1u);

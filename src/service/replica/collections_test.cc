@@ -9,26 +9,12 @@ namespace {
 constexpr int64_t kHDel = 1, kHGet = 3, kHGetAll = 4, kHLen = 8, kHSet = 13, kHSetEx = 27;
 constexpr int64_t kSAdd = 90, kSortRo = 201;
 
-kv::Command call(int64_t number, std::string_view key, const std::vector<std::string>& arguments) {
-    kv::Command c = on_key(kv::Op::Call, key, number);
-    for (const auto& argument : arguments)
-        c.values.push_back(Bytes::copy(argument));
-    return c;
-}
-
 class Collections : public testing::Test {
 protected:
-    void SetUp() override { b.elect(); }
-
     kv::Reply write(kv::Command command) {
-        ++ticket;
-        b.submit(ticket, ++sequence, std::move(command));
-        return b.await(ticket).reply;
+        return b.ask(++ticket, ++sequence, std::move(command)).reply;
     }
-    kv::Reply read(kv::Command command) {
-        b.submit(++ticket, 0, std::move(command));
-        return b.await(ticket).reply;
-    }
+    kv::Reply read(kv::Command command) { return b.ask(++ticket, 0, std::move(command)).reply; }
     // Fields from `first` on, with their number as value.
     void fill(std::string_view key, int first, int count) {
         std::vector<std::string> arguments;
@@ -36,14 +22,9 @@ protected:
             arguments.insert(arguments.end(), {"f" + std::to_string(i), std::to_string(i)});
         ASSERT_EQ(write(call(kHSet, key, arguments)), kv::Reply::number(count));
     }
-    size_t elements() {
-        const Bytes prefix = kv::elements_of(kKeyspace);
-        const auto found =
-            sim::run(*b.shard, b.engine->scan(*b.shard, prefix, kv::after_prefix(prefix), {}));
-        return (*found)->size();
-    }
+    size_t elements() { return count_under(b, kv::elements_of(kKeyspace)); }
 
-    Bench b{3};
+    Elected b{3};
     uint64_t ticket = 0, sequence = 0;
 };
 
@@ -62,9 +43,7 @@ TEST_F(Collections, AreReadWhereverTheirElementsAre) {
 TEST_F(Collections, AreReadFromFilesInOrder) {
     fill("h", 0, 300);
     b.run_for(seconds(1));
-    engine::MemFaults cold;
-    cold.would_block = 1;
-    b.engine_image.set_faults(cold);
+    b.chill(1);
     b.submit(++ticket, ++sequence, call(kHSet, "h", {"new", "1"}));
     const uint64_t all = ++ticket;
     b.submit(all, 0, call(kHGetAll, "h", {}));
@@ -81,8 +60,7 @@ TEST_F(Collections, AReadOfManyElementsHoldsUpNobody) {
     b.run_for(seconds(1));
     const uint64_t all = ++ticket, other = ++ticket;
     b.submit(all, 0, call(kHGetAll, "h", {}));
-    b.submit(other, 0, get("nosuch"));
-    b.await(other);
+    b.ask(other, 0, get("nosuch"));
     EXPECT_EQ(b.answered(all), 0u);
     EXPECT_EQ(b.await(all).reply.items.size(), 40'000u);
 }
@@ -90,9 +68,7 @@ TEST_F(Collections, AReadOfManyElementsHoldsUpNobody) {
 TEST_F(Collections, ALostLeaderAnswersItsLongReads) {
     fill("h", 0, 300);
     b.run_for(seconds(1));
-    engine::MemFaults cold;
-    cold.would_block = 1;
-    b.engine_image.set_faults(cold);
+    b.chill(1);
     b.submit(++ticket, 0, call(kHGetAll, "h", {}));
     b.turn();
     b.depose();
@@ -114,10 +90,7 @@ TEST_F(Collections, GiveTheirSpaceBack) {
     ASSERT_EQ(write(brief), kv::Reply::number(1));
     b.run_for(seconds(2));
     EXPECT_EQ(elements(), 0u);
-    const Bytes garbage = kv::group_prefix(kv::Space::Garbage, kGroup);
-    const auto left =
-        sim::run(*b.shard, b.engine->scan(*b.shard, garbage, kv::after_prefix(garbage), {}));
-    EXPECT_TRUE((*left)->empty());
+    EXPECT_EQ(count_under(b, kv::group_prefix(kv::Space::Garbage, kGroup)), 0u);
 }
 
 TEST_F(Collections, FieldsExpireAlthoughNoClientReadsThem) {
@@ -128,9 +101,7 @@ TEST_F(Collections, FieldsExpireAlthoughNoClientReadsThem) {
     ASSERT_EQ(write(call(kHSetEx, "h", arguments)), kv::Reply::number(1));
     b.run_for(milliseconds(100));
     EXPECT_EQ(elements(), 3201u);
-    engine::MemFaults cold;
-    cold.would_block = 1;
-    b.engine_image.set_faults(cold);
+    b.chill(1);
     b.run_for(seconds(3));
     EXPECT_EQ(elements(), 201u);
 }
@@ -140,9 +111,7 @@ TEST_F(Collections, SortSeesProposedKeysFromAnotherThread) {
     write(set("name1", "old"));
     write(set("name2", "old"));
     b.run_for(seconds(1));
-    engine::MemFaults cold;
-    cold.would_block = 1;
-    b.engine_image.set_faults(cold);
+    b.chill(1);
     b.submit(++ticket, ++sequence, set("name2", "new"));
     const kv::Reply names = read(call(kSortRo, "ids", {"GET", "name*"}));
     ASSERT_EQ(names.items.size(), 2u);

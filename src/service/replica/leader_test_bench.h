@@ -13,10 +13,7 @@ inline kv::Command call(std::string_view name, std::string_view key, const Words
     int64_t number = 0;
     while (number < 256 && !(kv::find_call(number) && kv::find_call(number)->name == name))
         ++number;
-    kv::Command command = on_key(kv::Op::Call, key, number);
-    for (const auto& argument : arguments)
-        command.values.push_back(Bytes::copy(argument));
-    return command;
+    return call(number, key, arguments);
 }
 
 inline Words numbers(uint64_t from, uint64_t to, size_t times_each = 1) {
@@ -35,11 +32,6 @@ public:
         cache_bytes = cached;
         restart();
     }
-    void restart() {
-        kill();
-        boot();
-        elect();
-    }
     // Returns its ticket, which is also its number if it writes.
     uint64_t post(kv::Command command, uint64_t stream = 1) {
         ++tickets_;
@@ -50,17 +42,10 @@ public:
         const bool writes = command.is_write() || !command.request.client.empty();
         Incoming incoming = request(ticket, writes ? ticket : 0, std::move(command), epoch);
         incoming.stream = stream;
-        replica->submit(std::move(incoming));
-        shard->touch();
+        submit(std::move(incoming));
     }
     kv::Reply run(kv::Command command) { return await(post(std::move(command))).reply; }
     bool has(std::string_view key) { return run(on_key(kv::Op::Exists, key)).integer == 1; }
-    // The part of the engine's reads that would have to wait for a file.
-    void chill(double part) {
-        engine::MemFaults cold;
-        cold.would_block = part;
-        engine_image.set_faults(cold);
-    }
 
 private:
     uint64_t tickets_ = 0;

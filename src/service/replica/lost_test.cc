@@ -22,8 +22,7 @@ TEST(Lost, WhoWasMadeAndHearsNothingMoreAsksEveryNodeUntilItIsTold) {
 }
 
 TEST(Lost, WhoIsLedAsksNobody) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.run_for(seconds(5));
     EXPECT_TRUE(std::none_of(b.sent.begin(), b.sent.end(), is_question));
 }
@@ -46,16 +45,15 @@ TEST(Lost, WhoHasANumberThatIsSomebodyElsesIsToldThatItIsNobody) {
     EXPECT_EQ(b.replica->status().raft.term, Term(9));
 }
 
+port::Task<> erase(Bench& b, std::optional<Result<void>>& out, const port::Scope& scope) {
+    out = co_await erase_state(*b.engine, *b.shard, kGroup, kKeyspace, ReplicaId(1), scope);
+}
+
 TEST(Lost, AnEngineThatFailsToFlushIsNoticedByWhoeverDeletes) {
-    Bench b(1);
-    b.elect();
+    Elected b(1);
     b.engine_image.set_faults({.flush_fails = 1});
     std::optional<Result<void>> erased;
     port::Scope scope(*b.shard);
-    const auto erase = [](Bench& b, std::optional<Result<void>>& out,
-                          const port::Scope& scope) -> port::Task<> {
-        out = co_await erase_state(*b.engine, *b.shard, kGroup, kKeyspace, ReplicaId(1), scope);
-    };
     scope.spawn("erase", erase(b, erased, scope));
     ASSERT_TRUE(b.turns_until([&] { return erased.has_value(); }, 2000));
     ASSERT_FALSE(erased->has_value());
@@ -64,15 +62,10 @@ TEST(Lost, AnEngineThatFailsToFlushIsNoticedByWhoeverDeletes) {
 
 // A node that stops must not wait for space that may never come.
 TEST(Lost, ADeletionEndsWithItsScopeAlthoughTheEngineStaysFull) {
-    Bench b(1);
-    b.elect();
+    Elected b(1);
     b.fill_engine();
     std::optional<Result<void>> erased;
     port::Scope scope(*b.shard);
-    const auto erase = [](Bench& b, std::optional<Result<void>>& out,
-                          const port::Scope& scope) -> port::Task<> {
-        out = co_await erase_state(*b.engine, *b.shard, kGroup, kKeyspace, ReplicaId(1), scope);
-    };
     scope.spawn("erase", erase(b, erased, scope));
     b.run_for(seconds(3));
     EXPECT_FALSE(erased.has_value());
@@ -87,27 +80,14 @@ TEST(Lost, ADeletionEndsWithItsScopeAlthoughTheEngineStaysFull) {
 }
 
 TEST(Lost, AJournalWithoutWhatTheEngineHasIsRefusedInWords) {
-    Bench b(1);
-    b.elect();
-    b.submit(1, 1, set("k", "v"));
-    ASSERT_EQ(b.await(1).kind, Answer::Kind::Done);
-    ASSERT_TRUE(b.turns_until([&] {
-        return b.engine->durable() == b.engine->written() || (b.engine->request_flush(), false);
-    }));
+    Elected b(1);
+    ASSERT_EQ(b.ask(1, 1, set("k", "v")).kind, Answer::Kind::Done);
+    ASSERT_TRUE(b.flush_engine());
     raft::Config config;
     config.group = kGroup;
     config.self = ReplicaId(1);
-    Registry registry;
-    QuietSink sink;
-    const auto opened = sim::run(*b.shard, Replica::open({*b.shard, *b.engine, *b.journal, b,
-                                                          registry, Log(sink, "test"), *b.cache},
-                                                         kKeyspace, config, {}));
-    ASSERT_TRUE(opened && !*opened);
-    EXPECT_EQ(opened->error().code, Errc::Corrupt);
-    for (const char* words :
-         {"journal", "ends at entry 0", "has already applied", "Put back", "--replace"})
-        EXPECT_NE(opened->error().context.find(words), std::string::npos)
-            << opened->error().context;
+    expect_corrupt(b, config, {},
+                   {"journal", "ends at entry 0", "has already applied", "Put back", "--replace"});
 }
 
 }  // namespace

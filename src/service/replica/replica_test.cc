@@ -11,8 +11,7 @@ using Kind = Answer::Kind;
 // ------------------------------------------------------------------------------- a healthy leader
 
 TEST(Replica, ASingleVoterAnswersWritesOnlyWhenTheyAreOnItsDisk) {  // rule 45
-    Bench b(1);
-    b.elect();
+    Elected b(1);
     b.submit(1, 1, set("k", "v"));
     EXPECT_EQ(b.answered(1), 0u);
     EXPECT_EQ(b.await(1).kind, Kind::Done);
@@ -22,83 +21,64 @@ TEST(Replica, ASingleVoterAnswersWritesOnlyWhenTheyAreOnItsDisk) {  // rule 45
 }
 
 TEST(Replica, AWriteIsNotAnsweredBeforeAQuorumHasIt) {  // mutant replica_ack_before_commit
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.peers_append = false;
     b.submit(1, 1, set("k", "v"));
-    b.run_for(milliseconds(300));
-    EXPECT_EQ(b.answered(1), 0u);
+    EXPECT_FALSE(b.is_answered_after(1, milliseconds(300)));
 }
 
 TEST(Replica, AReadIsNotAnsweredBeforeAHeartbeatRoundBegunAfterIt) {  // rule 22
-    Bench b(3);
-    b.elect();
-    b.submit(1, 1, set("k", "v"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(3);
+    ASSERT_EQ(b.ask(1, 1, set("k", "v")).kind, Kind::Done);
     b.peers_heartbeat = false;
     b.turn();
     b.submit(2, 0, get("k"));
-    b.run_for(milliseconds(100));
-    EXPECT_EQ(b.answered(2), 0u);
+    EXPECT_FALSE(b.is_answered_after(2, milliseconds(100)));
     b.peers_heartbeat = true;
     EXPECT_EQ(b.await(2).reply.text.view(), "v");
 }
 
 TEST(Replica, AReadThatSawAnUncommittedWriteWaitsForIt) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.peers_append = false;
     b.submit(1, 1, set("k", "v"));
-    b.submit(2, 0, get("k"), 1, {NodeId(8), Incarnation(1), ShardId(0)});
-    b.run_for(milliseconds(300));
-    EXPECT_EQ(b.answered(2), 0u);
+    b.submit(2, 0, get("k"), 1, kOther);
+    EXPECT_FALSE(b.is_answered_after(2, milliseconds(300)));
 }
 
 // Program order of a connection: what it reads later must not become true earlier than what it
 // wrote before, and an uncommitted write may still be lost and made again.
 TEST(Replica, AReadIsNotAnsweredBeforeEarlierWritesOfItsSessionAreCommitted) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.peers_append = false;
     b.submit(1, 1, set("x", "1"));
     b.submit(2, 0, get("y"));
-    b.run_for(milliseconds(300));
-    EXPECT_EQ(b.answered(2), 0u) << "the write before it may still be lost";
+    EXPECT_FALSE(b.is_answered_after(2, milliseconds(300)))
+        << "the write before it may still be lost";
 }
 
 // Its client heard UNKNOWN and then reads: that has to be the end of it, under any later leader,
 // too.
 TEST(Replica, AWriteThatWasGivenUpTakesNoEffectBehindALaterRead) {  // replica_given_up_not_fenced
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     Incoming read = b.request(1, 0, get("k"), 1, kSession);
     read.low_water = 2;
     read.given_up = 1;  // it never came
-    b.replica->submit(std::move(read));
-    b.shard->touch();
-    b.await(1);
-    EXPECT_EQ(b.answer_to(1).kind, Answer::Kind::Done);
-    b.submit(2, 1, set("k", "late"));
-    b.await(2);
-    EXPECT_EQ(b.answer_to(2).kind, Answer::Kind::Refused);
-    b.kill();
-    b.boot();
-    b.elect();
-    b.submit(3, 1, set("k", "late"), 2);
-    b.await(3);
-    EXPECT_EQ(b.answer_to(3).kind, Answer::Kind::Refused);
+    b.submit(std::move(read));
+    EXPECT_EQ(b.await(1).kind, Answer::Kind::Done);
+    EXPECT_EQ(b.ask(2, 1, set("k", "late")).kind, Answer::Kind::Refused);
+    b.restart();
+    EXPECT_EQ(b.ask(3, 1, set("k", "late"), 2).kind, Answer::Kind::Refused);
 }
 
 TEST(Replica, WhatWasRefusedCostsReadsNoEntry) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     const auto last = b.replica->status().raft.last;
     const auto read = [&](uint64_t ticket, uint64_t given_up) {
         Incoming ask = b.request(ticket, 0, get("k"));
         ask.low_water = 9;
         ask.given_up = given_up;
-        b.replica->submit(std::move(ask));
-        b.shard->touch();
+        b.submit(std::move(ask));
         EXPECT_EQ(b.await(ticket).kind, Kind::Done);
     };
     read(1, 0);
@@ -112,19 +92,16 @@ TEST(Replica, WhatWasRefusedCostsReadsNoEntry) {
 // No correct gateway sends one, and a replica must not be stopped by one, least of all each of
 // them.
 TEST(Replica, AWriteBelowItsOwnLowWaterMarkIsRefused) {  // replica_below_low_water_logged
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.peers_append = false;
     for (const uint64_t number : {1, 2}) {  // two entries, of which the first is not applied yet
         Incoming write = b.request(number, number, set("k", "v"));
         write.low_water = 100;
-        b.replica->submit(std::move(write));
-        b.shard->touch();
+        b.submit(std::move(write));
         b.run_for(milliseconds(40));
     }
     b.peers_append = true;
-    b.submit(3, 100, set("k", "w"));
-    EXPECT_EQ(b.await(3).kind, Kind::Done);
+    EXPECT_EQ(b.ask(3, 100, set("k", "w")).kind, Kind::Done);
     EXPECT_FALSE(b.replica->status().stopped) << b.replica->status().stopped_why;
     EXPECT_EQ(b.answer_to(1).kind, Kind::Refused);
     EXPECT_EQ(b.answer_to(2).kind, Kind::Refused);
@@ -132,11 +109,9 @@ TEST(Replica, AWriteBelowItsOwnLowWaterMarkIsRefused) {  // replica_below_low_wa
 
 // Else the leader could fall in between, and the first be made again behind the second.
 TEST(Replica, AReadIsNotAnsweredBeforeAnEarlierReadOfItsSession) {  // mutant replica_reads_overtake
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.peers_append = false;
-    const session::SessionId writer{NodeId(8), Incarnation(1), ShardId(0)};
-    b.submit(1, 1, set("a", "new"), 1, writer);
+    b.submit(1, 1, set("a", "new"), 1, kOther);
     b.submit(2, 0, get("a"));
     b.submit(3, 0, get("b"));
     b.run_for(milliseconds(100));
@@ -150,13 +125,8 @@ TEST(Replica, AReadIsNotAnsweredBeforeAnEarlierReadOfItsSession) {  // mutant re
 
 // The first read makes an entry: it finds a deadline passed. Mutant replica_reads_overtake.
 TEST(Replica, AReadIsNotAnsweredBeforeAnEarlierReadOfItsSessionThatLogsAnExpiry) {
-    Bench b(3);
-    b.elect();
-    kv::Command brief = set("a", "old");
-    brief.flags = kv::flag::kExpire | kv::flag::kRelative;
-    brief.number = 1;
-    b.submit(1, 1, brief, 1, {NodeId(8), Incarnation(1), ShardId(0)});
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(3);
+    ASSERT_EQ(b.ask(1, 1, set_for("a", "old", 1), 1, kOther).kind, Kind::Done);
     b.run_for(milliseconds(2));
     b.peers_append = false;
     ASSERT_EQ(b.replica->status().proposed, 0u) << "or the sweep was first";
@@ -173,8 +143,7 @@ TEST(Replica, AReadIsNotAnsweredBeforeAnEarlierReadOfItsSessionThatLogsAnExpiry)
 }
 
 TEST(Replica, AHotKeyPipelinesWithinATurnAndOverUncommittedEntries) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.peers_append = false;
     for (uint64_t i = 1; i <= 10; ++i)
         b.submit(i, i, incr("n"));
@@ -192,19 +161,14 @@ TEST(Replica, AHotKeyPipelinesWithinATurnAndOverUncommittedEntries) {
 
 // What is applied goes to the engine a little later; mutant replica_reads_miss_applied.
 TEST(Replica, ALeaderSeesWhatItAppliedForAnEarlierOneBeforeTheEngineHasIt) {
-    Bench b(3);
-    b.elect();
-    b.submit(1, 1, set("k", "v"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
-    b.kill();
-    b.boot();
-    b.elect();
+    Elected b(3);
+    ASSERT_EQ(b.ask(1, 1, set("k", "v")).kind, Kind::Done);
+    b.restart();
     EXPECT_EQ(b.read("k").text.view(), "v");
 }
 
 TEST(Replica, EveryPendingCommandIsAnsweredByTheEndOfTheTerm) {  // rule 39
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.peers_append = b.peers_heartbeat = false;
     constexpr uint64_t kPending = 5000;
     for (uint64_t i = 1; i <= kPending; ++i)
@@ -223,18 +187,14 @@ TEST(Replica, EveryPendingCommandIsAnsweredByTheEndOfTheTerm) {  // rule 39
 // ------------------------------------------------------------------------------- exactly once
 
 TEST(Replica, ARequestSentAgainIsAnsweredFromTheTable) {  // rule 38, mutant session_dedupe_lost
-    Bench b(3);
-    b.elect();
-    b.submit(1, 1, incr("n"));
-    EXPECT_EQ(b.await(1).reply, kv::Reply::number(1));
-    b.submit(2, 1, incr("n"), 2);
-    EXPECT_EQ(b.await(2).reply, kv::Reply::number(1));
+    Elected b(3);
+    EXPECT_EQ(b.ask(1, 1, incr("n")).reply, kv::Reply::number(1));
+    EXPECT_EQ(b.ask(2, 1, incr("n"), 2).reply, kv::Reply::number(1));
     EXPECT_EQ(b.read("n").text.view(), "1");
 }
 
 TEST(Replica, ARequestSentAgainJoinsItsProposal) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.peers_append = false;
     b.submit(1, 1, incr("n"));
     b.turn();
@@ -247,8 +207,7 @@ TEST(Replica, ARequestSentAgainJoinsItsProposal) {
 }
 
 TEST(Replica, ARequestSentTwiceInOneTurnIsNeverRefusedOnceItIsEvaluated) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.submit(1, 1, incr("n"));
     b.submit(1, 1, incr("n"));     // duplicated on the way
     b.submit(1, 1, incr("n"), 2);  // sent again by its gateway
@@ -264,69 +223,48 @@ TEST(Replica, ARequestSentTwiceInOneTurnIsNeverRefusedOnceItIsEvaluated) {
 // The peers' disks are faster than this one: committed and answered, not yet applied here. Mutant
 // replica_answered_forgotten.
 TEST(Replica, ARequestSentAgainBetweenCommitAndApplyIsAnsweredLikeTheFirst) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.slow_disk(milliseconds(400));
-    b.submit(1, 1, incr("n"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    ASSERT_EQ(b.ask(1, 1, incr("n")).kind, Kind::Done);
     const auto raft = b.replica->status().raft;
     ASSERT_LT(raft.applied, raft.commit) << "or this shows nothing";
-    b.submit(2, 1, incr("n"), 2);
-    EXPECT_EQ(b.await(2).kind, Kind::Done) << "Refused says: never evaluated";
+    EXPECT_EQ(b.ask(2, 1, incr("n"), 2).kind, Kind::Done) << "Refused says: never evaluated";
     EXPECT_EQ(b.answer_to(2).reply, kv::Reply::number(1));
 }
 
 TEST(Replica, ANewLeaderKnowsWhatAnEarlierTermEvaluated) {
-    Bench b(3);
-    b.elect();
-    b.submit(1, 1, incr("n"));
-    EXPECT_EQ(b.await(1).reply, kv::Reply::number(1));
+    Elected b(3);
+    EXPECT_EQ(b.ask(1, 1, incr("n")).reply, kv::Reply::number(1));
     b.depose();
     b.peers_vote = true;
     b.elect();
-    b.submit(2, 1, incr("n"), 2);
-    EXPECT_EQ(b.await(2).reply, kv::Reply::number(1));
+    EXPECT_EQ(b.ask(2, 1, incr("n"), 2).reply, kv::Reply::number(1));
     EXPECT_EQ(b.read("n").text.view(), "1");
 }
 
 TEST(Replica, TheSessionTableSurvivesARestart) {
-    Bench b(1);
-    b.elect();
-    b.submit(1, 1, incr("n"));
-    EXPECT_EQ(b.await(1).reply, kv::Reply::number(1));
-    b.kill();
-    b.boot();
-    b.elect();
-    b.submit(2, 1, incr("n"), 2);
-    EXPECT_EQ(b.await(2).reply, kv::Reply::number(1));
+    Elected b(1);
+    EXPECT_EQ(b.ask(1, 1, incr("n")).reply, kv::Reply::number(1));
+    b.restart();
+    EXPECT_EQ(b.ask(2, 1, incr("n"), 2).reply, kv::Reply::number(1));
 }
 
 // sim/regressions/no_effect_not_logged.txt, mutant of the same name.
 TEST(Replica, AWriteThatChangedNothingStaysWithoutEffectAtTheNextLeader) {
-    Bench b(3);
-    b.elect();
-    const session::SessionId other{NodeId(8), Incarnation(1), ShardId(0)};
-    b.submit(1, 1, set("k", "there"), 1, other);
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(3);
+    ASSERT_EQ(b.ask(1, 1, set("k", "there"), 1, kOther).kind, Kind::Done);
     kv::Command unless_there = set("k", "late");
     unless_there.flags = kv::flag::kNx;
-    b.submit(2, 1, unless_there);
-    const kv::Reply nothing = b.await(2).reply;
-    b.submit(3, 2, on_key(kv::Op::Del, "k"), 1, other);
-    EXPECT_EQ(b.await(3).reply, kv::Reply::number(1));
-    b.kill();
-    b.boot();
-    b.elect();
-    b.submit(4, 1, unless_there, 2);  // a copy that was on its way meanwhile
-    EXPECT_EQ(b.await(4).reply, nothing);
+    const kv::Reply nothing = b.ask(2, 1, unless_there).reply;
+    EXPECT_EQ(b.ask(3, 2, on_key(kv::Op::Del, "k"), 1, kOther).reply, kv::Reply::number(1));
+    b.restart();
+    EXPECT_EQ(b.ask(4, 1, unless_there, 2).reply, nothing);  // a copy that was on its way meanwhile
     EXPECT_TRUE(b.read("k").text.view().empty());
 }
 
 TEST(Replica, ALostWriteLeavesNoTraceInTheOverlay) {  // mutant replica_overlay_survives_leadership
-    Bench b(3);
-    b.elect();
-    b.submit(1, 1, set("k", "old"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(3);
+    ASSERT_EQ(b.ask(1, 1, set("k", "old")).kind, Kind::Done);
     b.peers_append = false;
     b.submit(2, 2, set("k", "lost"));
     b.turn();
@@ -348,38 +286,27 @@ TEST(Replica, ALostWriteLeavesNoTraceInTheOverlay) {  // mutant replica_overlay_
 }
 
 TEST(Replica, AnOvertakenNumberIsRefusedForGood) {  // mutant replica_retry_overtaken
-    Bench b(3);
-    b.elect();
-    b.submit(1, 2, set("k", "second"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
-    b.submit(2, 1, set("k", "first"), 2);
-    EXPECT_EQ(b.await(2).kind, Kind::Refused);
+    Elected b(3);
+    ASSERT_EQ(b.ask(1, 2, set("k", "second")).kind, Kind::Done);
+    EXPECT_EQ(b.ask(2, 1, set("k", "first"), 2).kind, Kind::Refused);
     EXPECT_EQ(b.read("k").text.view(), "second");
 }
 
 TEST(Replica, ALateRequestOfAGatewaysEarlierStartIsNotEvaluatedAgain) {
-    Bench b(3);
-    b.elect();
-    b.submit(1, 1, incr("n"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(3);
+    ASSERT_EQ(b.ask(1, 1, incr("n")).kind, Kind::Done);
     const session::SessionId restarted{kSession.node, Incarnation(2), kSession.shard};
-    b.submit(2, 1, set("other", "x"), 1, restarted);
-    ASSERT_EQ(b.await(2).kind, Kind::Done);
+    ASSERT_EQ(b.ask(2, 1, set("other", "x"), 1, restarted).kind, Kind::Done);
     // Another leader in between: this one has no memory of the earlier start but the table.
-    b.kill();
-    b.boot();
-    b.elect();
-    b.submit(3, 1, incr("n"), 2);
-    EXPECT_EQ(b.await(3).kind, Kind::Refused);
+    b.restart();
+    EXPECT_EQ(b.ask(3, 1, incr("n"), 2).kind, Kind::Refused);
     EXPECT_EQ(b.read("n").text.view(), "1");
 }
 
 TEST(Replica, WhatFindsNoRoomInTheQueueIsRefusedAndNoneOfItsCopiesTakesEffect) {
     Bench b(3);
     b.queue_bytes_max = 10'000;
-    b.kill();
-    b.boot();
-    b.elect();
+    b.restart();
     constexpr uint64_t kCommands = 20;
     for ([[maybe_unused]] const int copy : {1, 2})  // duplicated on the way
         for (uint64_t i = 1; i <= kCommands; ++i) {
@@ -409,9 +336,7 @@ TEST(Replica, WhatFindsNoRoomInTheQueueIsRefusedAndNoneOfItsCopiesTakesEffect) {
 TEST(Replica, TheQueueHasABoundAlsoForWhatIsTurnedAway) {
     Bench b(3);
     b.queue_max = 5;
-    b.kill();
-    b.boot();
-    b.elect();
+    b.restart();
     for (uint64_t i = 1; i <= 30; ++i)
         b.submit(i, i, incr("n"));
     EXPECT_EQ(b.replica->status().queued, 10u);
@@ -427,40 +352,30 @@ TEST(Replica, TheQueueHasABoundAlsoForWhatIsTurnedAway) {
 
 TEST(Replica, BehindARefusalNothingOfTheSameEpochPasses) {
     Bench b(3);
-    b.submit(1, 1, incr("n"));  // not leading yet
-    EXPECT_EQ(b.await(1).kind, Kind::NotLeader);
+    EXPECT_EQ(b.ask(1, 1, incr("n")).kind, Kind::NotLeader);  // not leading yet
     b.elect();
-    b.submit(2, 2, incr("n"));
-    EXPECT_EQ(b.await(2).kind, Kind::NotLeader) << "or it would overtake the first";
-    b.submit(3, 1, incr("n"), 2);
-    EXPECT_EQ(b.await(3).reply, kv::Reply::number(1));
-    b.submit(4, 3, incr("n"), 1);
-    EXPECT_EQ(b.await(4).kind, Kind::NotLeader) << "of an epoch that is over";
+    EXPECT_EQ(b.ask(2, 2, incr("n")).kind, Kind::NotLeader) << "or it would overtake the first";
+    EXPECT_EQ(b.ask(3, 1, incr("n"), 2).reply, kv::Reply::number(1));
+    EXPECT_EQ(b.ask(4, 3, incr("n"), 1).kind, Kind::NotLeader) << "of an epoch that is over";
 }
 
 TEST(Replica, ExpiredWorkIsDroppedBeforeItRuns) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     auto late = b.request(1, 1, incr("n"));
     late.deadline = b.shard->now() - milliseconds(1);
-    b.replica->submit(std::move(late));
-    b.shard->touch();
+    b.submit(std::move(late));
     EXPECT_EQ(b.await(1).kind, Kind::Refused);
-    b.submit(2, 2, incr("n"));
-    EXPECT_EQ(b.await(2).reply, kv::Reply::number(1));
+    EXPECT_EQ(b.ask(2, 2, incr("n")).reply, kv::Reply::number(1));
 }
 
 TEST(Replica, AClientsOwnRequestTakesEffectOnceThroughAnyGateway) {  // ASTERIAS.REQUEST
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     auto named = incr("n");
     named.request = {Bytes::copy("client"), 7};
-    b.submit(1, 1, named);
-    EXPECT_EQ(b.await(1).reply, kv::Reply::number(1));
-    b.submit(2, 1, named, 1, {NodeId(8), Incarnation(1), ShardId(0)});
-    EXPECT_EQ(b.await(2).reply, kv::Reply::number(1));
+    EXPECT_EQ(b.ask(1, 1, named).reply, kv::Reply::number(1));
+    EXPECT_EQ(b.ask(2, 1, named, 1, kOther).reply, kv::Reply::number(1));
     named.request.sequence = 6;
-    b.submit(3, 2, named, 1, {NodeId(8), Incarnation(1), ShardId(0)});
+    b.submit(3, 2, named, 1, kOther);
     EXPECT_EQ(b.await(3).reply.kind, kv::Reply::Kind::Error) << "a later one took effect";
     EXPECT_EQ(b.read("n").text.view(), "1");
 }
@@ -470,96 +385,62 @@ TEST(Replica, WhatExpiresIsSweptAlsoByALeaderThatLostTheLeadershipBefore) {
     for (uint64_t life = 1; life <= 2; ++life) {
         b.peers_vote = true;
         b.elect();
-        auto brief = set("k", "v");
-        brief.flags = kv::flag::kExpire | kv::flag::kRelative;
-        brief.number = 50;
-        b.submit(life, life, brief, life);
-        ASSERT_EQ(b.await(life).kind, Kind::Done);
+        ASSERT_EQ(b.ask(life, life, set_for("k", "v", 50), life).kind, Kind::Done);
         b.run_for(seconds(2));
-        const auto key = kv::data_key(kKeyspace, 0, "k");
-        EXPECT_TRUE(std::holds_alternative<port::Absent>(b.engine->try_get(key.view()))) << life;
+        EXPECT_TRUE(b.engine_lacks("k")) << life;
         b.depose();
     }
 }
 
 TEST(Replica, ADeadlineThatIsWrittenBehindTheSweepIsFoundByTheNextPass) {
-    Bench b(1);
-    b.elect();
-    kv::Command fill = on_key(kv::Op::MSet, "k");
-    fill.keys.clear();
-    for (int i = 0; i < 1000; ++i) {
-        fill.keys.push_back(Bytes::copy("m" + std::to_string(i)));
-        fill.values.push_back(Bytes::literal("v"));
-    }
-    b.submit(1, 1, fill);
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(1);
+    ASSERT_EQ(b.ask(1, 1, set_many("m", 0, 1000)).kind, Kind::Done);
     b.run_for(seconds(2));  // until the sweep rests
-    const auto brief = [](std::string_view key, int64_t ms) {
-        kv::Command c = set(key, "v");
-        c.flags = kv::flag::kExpire | kv::flag::kRelative;
-        c.number = ms;
-        return c;
-    };
-    b.submit(2, 2, brief("z", 100'000));
-    ASSERT_EQ(b.await(2).kind, Kind::Done);
+    ASSERT_EQ(b.ask(2, 2, set_for("z", "v", 100'000)).kind, Kind::Done);
     b.run_for(milliseconds(150));
     b.submit(3, 3, on_key(kv::Op::Del, "z"));  // this pass finds no deadline
-    b.submit(4, 4, brief("a", 50));
-    ASSERT_EQ(b.await(4).kind, Kind::Done);
+    ASSERT_EQ(b.ask(4, 4, set_for("a", "v", 50)).kind, Kind::Done);
     b.run_for(seconds(3));
-    const auto key = kv::data_key(kKeyspace, 0, "a");
-    EXPECT_TRUE(std::holds_alternative<port::Absent>(b.engine->try_get(key.view())));
+    EXPECT_TRUE(b.engine_lacks("a"));
 }
 
 TEST(Replica, TheSweepReadsNoValuesAndNothingThatHasNoDeadline) {
     constexpr size_t kMiB = 1024 * 1024;
-    Bench b(1);
-    b.elect();
+    Elected b(1);
     uint64_t request = 0;
     for (int i = 10; i < 20; ++i) {
         ++request;
         b.submit(request, request, set("large" + std::to_string(i), std::string(4 * kMiB, 'x')));
         ASSERT_EQ(b.await(request).kind, Kind::Done);
     }
-    kv::Command brief = set("medium", std::string(kMiB / 2, 'x'));
-    brief.flags = kv::flag::kExpire | kv::flag::kRelative;
-    brief.number = 1;
     ++request;
-    b.submit(request, request, brief);
+    b.submit(request, request, set_for("medium", std::string(kMiB / 2, 'x'), 1));
     ASSERT_EQ(b.await(request).kind, Kind::Done);
     // A new leader looks from the earliest deadline on.
-    b.kill();
-    b.boot();
-    b.elect();
+    b.restart();
     b.run_for(seconds(1));
     EXPECT_LE(b.engine->scanned, 16 * 1024u);
-    const auto key = kv::data_key(kKeyspace, 0, "medium");
-    EXPECT_TRUE(std::holds_alternative<port::Absent>(b.engine->try_get(key.view())));
+    EXPECT_TRUE(b.engine_lacks("medium"));
 }
 
 TEST(Replica, ACommandOfAnotherKeyspaceIsRefused) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     auto foreign = set("k", "v");
     foreign.keyspace = KeyspaceId(5);
-    b.submit(1, 1, foreign);
-    EXPECT_EQ(b.await(1).kind, Kind::Refused);
+    EXPECT_EQ(b.ask(1, 1, foreign).kind, Kind::Refused);
 }
 
 // ------------------------------------------------------------------------------- faults below
 
 TEST(Replica, AnEngineThatStallsHoldsBackCommandsAndLosesNothing) {
-    Bench b(1);
-    b.elect();
+    Elected b(1);
     engine::MemFaults faults;
     faults.stall_begins = 1;
     b.engine_image.set_faults(faults);
-    b.submit(1, 1, incr("n"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done) << "it is on disk in the journal";
+    ASSERT_EQ(b.ask(1, 1, incr("n")).kind, Kind::Done) << "it is on disk in the journal";
     b.run_for(milliseconds(100));
     b.submit(2, 2, incr("n"));
-    b.run_for(milliseconds(60));
-    EXPECT_EQ(b.answered(2), 0u);
+    EXPECT_FALSE(b.is_answered_after(2, milliseconds(60)));
     EXPECT_EQ(b.replica->status().queued, 1u);
     b.engine_image.set_faults({});
     EXPECT_EQ(b.await(2).reply, kv::Reply::number(2));
@@ -586,19 +467,10 @@ TEST(Replica, OnlyABulkGroupSlowsDownForAnEngineThatIsBehind) {
     }
 }
 
-void stall(Bench& b) {
-    engine::MemFaults faults;
-    faults.stall_begins = 1;
-    faults.stall_writes_max = 1;  // it ends with the faults
-    b.engine_image.set_faults(faults);
-}
-
 TEST(Replica, ALeaderWhoseEngineStallsMakesRoomAndAnswersWhatWaits) {  // D10
-    Bench b(3);
-    b.elect();
-    stall(b);
-    b.submit(1, 1, incr("n"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(3);
+    b.fill_engine();
+    ASSERT_EQ(b.ask(1, 1, incr("n")).kind, Kind::Done);
     b.run_for(milliseconds(100));
     b.peers_vote = false;
     b.submit(2, 2, incr("n"));
@@ -610,34 +482,28 @@ TEST(Replica, ALeaderWhoseEngineStallsMakesRoomAndAnswersWhatWaits) {  // D10
 }
 
 TEST(Replica, ALeaderWhoseDiskHangsMakesRoom) {  // D8
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.peers_vote = false;
     b.slow_disk(seconds(60));
-    b.submit(1, 1, incr("n"));
-    EXPECT_EQ(b.await(1).kind, Kind::Done) << "a quorum of healthy disks has it";
+    EXPECT_EQ(b.ask(1, 1, incr("n")).kind, Kind::Done) << "a quorum of healthy disks has it";
     b.run_for(seconds(1));
     EXPECT_FALSE(b.leads());
 }
 
 TEST(Replica, WhatExpiresInTheQueueIsAnsweredAlsoWhileNothingIsEvaluated) {
-    Bench b(1);
-    b.elect();
-    stall(b);
-    b.submit(1, 1, incr("n"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(1);
+    b.fill_engine();
+    ASSERT_EQ(b.ask(1, 1, incr("n")).kind, Kind::Done);
     b.run_for(milliseconds(100));
-    const session::SessionId other{NodeId(8), Incarnation(1), ShardId(0)};
-    auto patient = b.request(10, 1, incr("m"), 1, other);
+    auto patient = b.request(10, 1, incr("m"), 1, kOther);
     patient.deadline += seconds(60);
     b.replica->submit(std::move(patient));
     b.submit(2, 1, incr("n"), 2);  // sent again; known, expired or not
     b.submit(3, 2, incr("n"), 2);
     b.submit(4, 0, get("n"), 2);
-    b.submit(5, 2, incr("m"), 1, other);
-    b.submit(6, 0, get("m"), 1, other);
-    b.run_for(milliseconds(4900));
-    EXPECT_EQ(b.answered(3), 0u);
+    b.submit(5, 2, incr("m"), 1, kOther);
+    b.submit(6, 0, get("m"), 1, kOther);
+    EXPECT_FALSE(b.is_answered_after(3, milliseconds(4900)));
     b.run_for(milliseconds(300));
     EXPECT_EQ(b.answer_to(2).kind, Kind::Done);
     EXPECT_EQ(b.answer_to(3).kind, Kind::Refused);
@@ -656,10 +522,8 @@ TEST(Replica, WhatExpiresInTheQueueIsAnsweredAlsoWhileNothingIsEvaluated) {
 // A new leader knows what earlier terms evaluated only when it has applied their entries. Mutant
 // replica_expired_unlooked.
 TEST(Replica, WhatExpiresBeforeTheTableIsCompleteIsNotSaidToBeRefused) {
-    Bench b(3);
-    b.elect();
-    b.submit(1, 1, incr("n"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(3);
+    ASSERT_EQ(b.ask(1, 1, incr("n")).kind, Kind::Done);
     b.kill();
     b.peers_append = false;
     b.boot();
@@ -679,14 +543,11 @@ TEST(Replica, WhatExpiresBeforeTheTableIsCompleteIsNotSaidToBeRefused) {
 // it before anybody reads there.
 TEST(Replica, ALeaderDeposedWhileItsEngineStallsReadsWhatWasAppliedOnceItLeadsAgain) {
     for (const bool overwritten : {false, true}) {
-        Bench b(3);
-        b.elect();
-        b.submit(1, 1, set("k", "old"));
-        ASSERT_EQ(b.await(1).kind, Kind::Done);
+        Elected b(3);
+        ASSERT_EQ(b.ask(1, 1, set("k", "old")).kind, Kind::Done);
         b.run_for(milliseconds(100));
-        stall(b);
-        b.submit(2, 2, set("k", "own"));
-        ASSERT_EQ(b.await(2).kind, Kind::Done);
+        b.fill_engine();
+        ASSERT_EQ(b.ask(2, 2, set("k", "own")).kind, Kind::Done);
         b.run_for(milliseconds(100));
         const auto before = b.replica->status();
         ASSERT_LT(before.in_engine, before.raft.applied) << "or this shows nothing";
@@ -711,16 +572,14 @@ TEST(Replica, ALeaderDeposedWhileItsEngineStallsReadsWhatWasAppliedOnceItLeadsAg
         b.peers_vote = true;
         ASSERT_TRUE(b.turns_until([&] { return b.leads(); }));
         b.submit(3, 0, get("k"), 1'000'000);
-        b.run_for(milliseconds(100));
-        EXPECT_EQ(b.answered(3), 0u) << "the engine has the old value";
+        EXPECT_FALSE(b.is_answered_after(3, milliseconds(100))) << "the engine has the old value";
         b.engine_image.set_faults({});
         EXPECT_EQ(b.await(3).reply.text.view(), overwritten ? "another's" : "own");
     }
 }
 
 TEST(Replica, ABacklogIsAppliedInSlices) {
-    Bench b(1);
-    b.elect();
+    Elected b(1);
     constexpr uint64_t kEntries = 8000;
     for (uint64_t i = 1; i <= kEntries; ++i) {
         b.submit(i, i, incr("n"));
@@ -728,8 +587,7 @@ TEST(Replica, ABacklogIsAppliedInSlices) {
     }
     ASSERT_EQ(b.await(kEntries).kind, Kind::Done);
     ASSERT_GE(b.replica->status().raft.applied.value, kEntries / 2);
-    b.kill();
-    b.boot();
+    b.reboot();
     uint64_t applied = b.replica->status().raft.applied.value, most = 0;
     const uint64_t backlog = b.replica->status().raft.last.value - applied;
     ASSERT_GE(backlog, 4000u) << "or this shows nothing";
@@ -745,9 +603,7 @@ TEST(Replica, ABacklogIsAppliedInSlices) {
 TEST(Replica, CommandsWaitForRoomInTheLogInsteadOfStoppingTheGroup) {
     Bench b(3);
     b.limit_uncommitted(1'000'000);
-    b.kill();
-    b.boot();
-    b.elect();
+    b.restart();
     b.peers_append = false;
     b.submit(1, 1, set("a", std::string(400'000, 'x')));
     b.turn();
@@ -760,8 +616,7 @@ TEST(Replica, CommandsWaitForRoomInTheLogInsteadOfStoppingTheGroup) {
     EXPECT_EQ(b.await(3).reply, kv::Reply::number(1));
     EXPECT_EQ(b.answer_to(2).kind, Kind::Done);
     // What alone exceeds the limit has the log to itself.
-    b.submit(4, 4, set("c", std::string(1'500'000, 'x')));
-    EXPECT_EQ(b.await(4).kind, Kind::Done);
+    EXPECT_EQ(b.ask(4, 4, set("c", std::string(1'500'000, 'x'))).kind, Kind::Done);
     EXPECT_EQ(b.read("c").text.size(), 1'500'000u);
 }
 
@@ -788,37 +643,30 @@ TEST(Replica, ACommandWaitsForAChangeThatTakesItsRoom) {  // mutant replica_chan
 }
 
 TEST(Replica, ACommandWhoseEffectsAloneFillAnEntryIsRefusedAndTheRefusalRemembered) {
-    Bench b(1);
-    b.elect();
+    Elected b(1);
     kv::Command wide = on_key(kv::Op::MSet, "a");
     wide.keys.assign(4, Bytes::literal("k"));
     wide.values.assign(4, Bytes::copy(std::string(kv::kEffectsBytesMax / 4, 'x')));
-    b.submit(1, 1, wide);
-    EXPECT_EQ(b.await(1).reply, kv::Reply::error(kv::kEffectsTooLong));
-    b.submit(2, 1, wide, 2);
-    EXPECT_EQ(b.await(2).reply, kv::Reply::error(kv::kEffectsTooLong));
+    EXPECT_EQ(b.ask(1, 1, wide).reply, kv::Reply::error(kv::kEffectsTooLong));
+    EXPECT_EQ(b.ask(2, 1, wide, 2).reply, kv::Reply::error(kv::kEffectsTooLong));
     EXPECT_EQ(b.read("k"), kv::Reply::nil());
     wide.request = {Bytes::literal("me"), 1};
-    b.submit(3, 2, wide, 2'000'000);
-    EXPECT_EQ(b.await(3).reply, kv::Reply::error(kv::kEffectsTooLong));
+    EXPECT_EQ(b.ask(3, 2, wide, 2'000'000).reply, kv::Reply::error(kv::kEffectsTooLong));
     wide.values.back() = {};
     b.submit(4, 3, wide, 2'000'000);
     EXPECT_EQ(b.await(4).reply, kv::Reply::error(kv::kEffectsTooLong)) << "the same request";
     wide.request = {};
-    b.submit(5, 4, wide, 2'000'000);
-    EXPECT_EQ(b.await(5).reply, kv::Reply::ok()) << "what fits is done";
+    EXPECT_EQ(b.ask(5, 4, wide, 2'000'000).reply, kv::Reply::ok()) << "what fits is done";
 }
 
 TEST(Replica, WhatNoCorrectPeerCanSayIsDroppedAndCounted) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     const auto raft = b.replica->status().raft;
     b.receive({ReplicaId(2), ReplicaId(1), raft.term,
                raft::AppendReply{true, raft.last.plus(1000), {}, {}}});
     b.receive({ReplicaId(3), ReplicaId(1), raft.term, raft::Heartbeat{raft.last, 1}});
     EXPECT_EQ(b.counted("asterias_group_refused_messages_total"), 2u);
-    b.submit(1, 1, incr("n"));
-    EXPECT_EQ(b.await(1).reply, kv::Reply::number(1));
+    EXPECT_EQ(b.ask(1, 1, incr("n")).reply, kv::Reply::number(1));
 }
 
 TEST(Replica, APoisonousEntryStopsTheGroupNotTheNode) {
@@ -835,8 +683,7 @@ TEST(Replica, APoisonousEntryStopsTheGroupNotTheNode) {
     b.run_for(milliseconds(40));
     EXPECT_TRUE(b.replica->status().stopped);
     EXPECT_TRUE(b.shard->fatal_text().empty());
-    b.submit(1, 1, incr("n"));
-    EXPECT_EQ(b.await(1).kind, Kind::NotLeader);
+    EXPECT_EQ(b.ask(1, 1, incr("n")).kind, Kind::NotLeader);
 }
 
 // The last record of a journal cannot be told from a torn tail: nothing after it says that it was
@@ -883,8 +730,7 @@ TEST(Replica, WhoLostWhatItAcknowledgedStopsInWordsAndANewLeaderHealsIt) {
     b.turn();
     EXPECT_TRUE(b.sent.empty()) << "it votes for nobody";
 
-    b.kill();
-    b.boot();
+    b.reboot();
     append(ReplicaId(3), 2, 2, last);
     b.receive({ReplicaId(3), ReplicaId(1), Term(2), raft::Heartbeat{LogIndex(2), 1}});
     status = b.replica->status();
@@ -893,15 +739,11 @@ TEST(Replica, WhoLostWhatItAcknowledgedStopsInWordsAndANewLeaderHealsIt) {
 }
 
 TEST(Replica, ADamagedKeyStopsTheGroupAndLeavesNobodyWaiting) {  // rule 39
-    Bench b(1);
-    b.elect();
-    b.submit(1, 1, set("k", "v"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(1);
+    ASSERT_EQ(b.ask(1, 1, set("k", "v")).kind, Kind::Done);
     b.engine->request_flush();
     b.run_for(milliseconds(200));
-    ASSERT_TRUE(b.turns_until([&] {
-        return b.engine->durable() == b.engine->written() || (b.engine->request_flush(), false);
-    }));
+    ASSERT_TRUE(b.flush_engine());
     ASSERT_TRUE(b.engine_image.damage(kv::data_key(kKeyspace, 0, "k").view()));
     b.submit(2, 2, set("a", "1"));
     b.submit(3, 0, get("b"));
@@ -914,8 +756,7 @@ TEST(Replica, ADamagedKeyStopsTheGroupAndLeavesNobodyWaiting) {  // rule 39
     EXPECT_FALSE(status.raft.leader);
     for (uint64_t ticket = 2; ticket <= 5; ++ticket)
         EXPECT_EQ(b.answered(ticket), 1u) << ticket;
-    b.kill();
-    b.boot();  // which reads nothing of that key
+    b.reboot();  // which reads nothing of that key
     EXPECT_FALSE(b.replica->status().stopped) << "its log may be needed for a majority";
     EXPECT_NE(b.replica->status().damage.find("cannot read a key"), std::string::npos)
         << "mutant replica_damage_forgotten";
@@ -932,17 +773,8 @@ TEST(Replica, AnEngineWithoutWhatTheJournalNoLongerHasIsRefusedInWords) {
     for (uint64_t index : {7, 8})
         recovered.entries.push_back(
             wire::make_entry(config.group, Term(1), LogIndex(index), wire::EntryKind::Noop, {}));
-    Registry registry;
-    QuietSink sink;
-    const auto opened = sim::run(*b.shard, Replica::open({*b.shard, *b.engine, *b.journal, b,
-                                                          registry, Log(sink, "test"), *b.cache},
-                                                         kKeyspace, config, std::move(recovered)));
-    ASSERT_TRUE(opened && !*opened);
-    EXPECT_EQ(opened->error().code, Errc::Corrupt);
-    for (const char* words :
-         {"entry 0 of group 3", "begins behind entry 7", "`engine`", "Put back"})
-        EXPECT_NE(opened->error().context.find(words), std::string::npos)
-            << opened->error().context;
+    expect_corrupt(b, config, std::move(recovered),
+                   {"entry 0 of group 3", "begins behind entry 7", "`engine`", "Put back"});
 }
 
 TEST(Replica, AnEntryWithAWrongChecksumIsDroppedAndCounted) {

@@ -27,30 +27,57 @@ namespace asterias::replica {
 inline constexpr GroupId kGroup{2};
 inline const KeyspaceId kKeyspace{1};
 inline const session::SessionId kSession{NodeId(9), Incarnation(1), ShardId(0)};
+inline const session::SessionId kOther{NodeId(8), Incarnation(1), ShardId(0)};
 
 struct QuietSink final : LogSink {
     void write(LogLevel, std::string_view, std::string) override {}
     bool enabled(LogLevel) const override { return false; }
 };
 
-inline kv::Command set(std::string_view key, std::string_view value) {
-    kv::Command c;
-    c.op = kv::Op::Set;
-    c.keyspace = kKeyspace;
-    c.keys = {Bytes::copy(key)};
-    c.values = {Bytes::copy(value)};
-    return c;
-}
-inline kv::Command on_key(kv::Op op, std::string_view key, int64_t number = 0) {
+inline kv::Command keyless(kv::Op op, const std::vector<std::string>& values = {},
+                           int64_t number = 0) {
     kv::Command c;
     c.op = op;
     c.keyspace = kKeyspace;
     c.number = number;
+    for (const auto& value : values)
+        c.values.push_back(Bytes::copy(value));
+    return c;
+}
+inline kv::Command on_key(kv::Op op, std::string_view key, int64_t number = 0) {
+    kv::Command c = keyless(op, {}, number);
     c.keys = {Bytes::copy(key)};
+    return c;
+}
+inline kv::Command set(std::string_view key, std::string_view value) {
+    kv::Command c = on_key(kv::Op::Set, key);
+    c.values = {Bytes::copy(value)};
     return c;
 }
 inline kv::Command incr(std::string_view key) { return on_key(kv::Op::IncrBy, key, 1); }
 inline kv::Command get(std::string_view key) { return on_key(kv::Op::Get, key); }
+// Sets a key that expires after `ms` milliseconds.
+inline kv::Command set_for(std::string_view key, std::string_view value, int64_t ms) {
+    kv::Command c = set(key, value);
+    c.flags = kv::flag::kExpire | kv::flag::kRelative;
+    c.number = ms;
+    return c;
+}
+inline kv::Command call(int64_t number, std::string_view key,
+                        const std::vector<std::string>& arguments) {
+    kv::Command c = keyless(kv::Op::Call, arguments, number);
+    c.keys = {Bytes::copy(key)};
+    return c;
+}
+// Sets `count` keys to "v". Each key is `prefix` and a number, from `first` on.
+inline kv::Command set_many(const std::string& prefix, size_t first, size_t count) {
+    kv::Command c = keyless(kv::Op::MSet);
+    for (size_t i = first; i < first + count; ++i) {
+        c.keys.push_back(Bytes::copy(prefix + std::to_string(i)));
+        c.values.push_back(Bytes::literal("v"));
+    }
+    return c;
+}
 
 // Passes everything on and watches the reads that may go to disk.
 class WatchedEngine final : public port::Engine {
@@ -61,7 +88,7 @@ public:
     Duration view_scan_takes{};
     size_t writes = 0, most_operations = 0;  // most: of one write
     size_t reads = 0, under_way = 0, most_under_way = 0;
-    size_t scanned = 0, most_scanned = 0;  // bytes: all, and by one scan
+    size_t scanned = 0;  // bytes
 
     Result<port::EngineSeq> write(const port::EngineBatch& batch) override {
         ++writes;
@@ -92,12 +119,9 @@ public:
     port::Task<Result<std::vector<port::KeyValue>>> scan(port::Shard& shard, Bytes from, Bytes to,
                                                          port::ScanLimit limit) override {
         auto found = co_await engine_->scan(shard, std::move(from), std::move(to), limit);
-        size_t bytes = 0;
         if (found)
             for (const auto& pair : *found)
-                bytes += pair.key.size() + pair.value.size();
-        scanned += bytes;
-        most_scanned = std::max(most_scanned, bytes);
+                scanned += pair.key.size() + pair.value.size();
         co_return found;
     }
     std::unique_ptr<port::EngineSnapshot> snapshot() override { return engine_->snapshot(); }
@@ -156,7 +180,6 @@ public:
     std::vector<Heard> answers;  // in order
     NodeId leader;
     bool removed = false;
-    bool bulk_open = true;
     std::vector<SnapshotMessage> snapshots;  // sent, in order
     std::vector<SnapshotReply> snapshot_replies;
     uint64_t log_retained_bytes_max = 64 * 1024 * 1024;  // from the next boot() on
@@ -169,8 +192,7 @@ public:
     std::optional<BulkWindow> bulk_window;
     void become_bulk() {
         bulk_window.emplace(1024 * 1024);
-        kill();
-        boot();
+        reboot();
     }
     kv::Level allowed = kv::kNewestLevel;
 
@@ -238,6 +260,15 @@ public:
         Prng prng(seed_);
         engine_image.crash(prng);
     }
+    void reboot() {
+        kill();
+        boot();
+    }
+    // Reboots, and waits until the replica leads.
+    void restart() {
+        reboot();
+        elect();
+    }
 
     // From now on less than the journal's reserve is left; or there is space again.
     void fill_disk() { faults_.capacity_bytes = image.used_bytes() + kReserve / 2; }
@@ -248,6 +279,12 @@ public:
         engine_image.set_faults(full);
     }
     void free_disk() { faults_.capacity_bytes = UINT64_MAX; }
+    // The part of the engine's reads that would have to wait for a file.
+    void chill(double part) {
+        engine::MemFaults cold;
+        cold.would_block = part;
+        engine_image.set_faults(cold);
+    }
 
     // From now on each sync takes so long.
     void slow_disk(Duration sync) { faults_.sync_latency = {sync, sync}; }
@@ -272,6 +309,12 @@ public:
         while (shard->now() < until)
             turn();
     }
+    // Runs until all that the engine has taken is durable.
+    bool flush_engine() {
+        return turns_until([&] {
+            return engine->durable() == engine->written() || (engine->request_flush(), false);
+        });
+    }
     bool leads() const { return replica->status().raft.role == raft::Role::Leader; }
     // Leader whose no-op is applied.
     bool ready() const {
@@ -294,10 +337,13 @@ public:
         return {{ShardId(0), 1, ticket, epoch}, session,           1, sequence,
                 shard->now() + seconds(5),      std::move(command)};
     }
+    void submit(Incoming incoming) {
+        replica->submit(std::move(incoming));
+        shard->touch();
+    }
     void submit(uint64_t ticket, uint64_t sequence, kv::Command command, uint64_t epoch = 1,
                 session::SessionId session = kSession) {
-        replica->submit(request(ticket, sequence, std::move(command), epoch, session));
-        shard->touch();
+        submit(request(ticket, sequence, std::move(command), epoch, session));
     }
     size_t answered(uint64_t ticket) const {
         size_t n = 0;
@@ -317,15 +363,27 @@ public:
         turns_until([&] { return answered(ticket) > 0; }, 2000);
         return answer_to(ticket);
     }
+    // Submits a command and waits for its answer.
+    const Answer& ask(uint64_t ticket, uint64_t sequence, kv::Command command, uint64_t epoch = 1,
+                      session::SessionId session = kSession) {
+        submit(ticket, sequence, std::move(command), epoch, session);
+        return await(ticket);
+    }
+    bool is_answered_after(uint64_t ticket, Duration duration) {
+        run_for(duration);
+        return answered(ticket) > 0;
+    }
+    bool engine_lacks(std::string_view key) const {
+        const Bytes stored = kv::data_key(kKeyspace, 0, key);
+        return std::holds_alternative<port::Absent>(engine->try_get(stored.view()));
+    }
     Registry& registry() { return *registry_; }
     uint64_t counted(std::string_view counter) const {
         return registry_->counter(counter, "", "group=\"" + to_string(kGroup) + "\"").value();
     }
     // As a client would read it now, through the replica.
     kv::Reply read(std::string_view key) {
-        const uint64_t ticket = 1'000'000 + next_read_++;
-        submit(ticket, 0, get(key), 1'000'000);
-        return await(ticket).reply;
+        return ask(1'000'000 + next_read_++, 0, get(key), 1'000'000).reply;
     }
 
 private:
@@ -339,7 +397,7 @@ private:
     }
     bool send_snapshot(NodeId, const SnapshotMessage& message) override {
         snapshots.push_back(message);
-        return bulk_open;
+        return true;
     }
     void send_snapshot_reply(NodeId, const SnapshotReply& reply) override {
         snapshot_replies.push_back(reply);
@@ -398,5 +456,58 @@ private:
     uint64_t next_read_ = 0;
     bool awake_ = false;
 };
+
+// A bench whose replica has won its first election.
+struct Elected : Bench {
+    explicit Elected(size_t voters) : Bench(voters) { elect(); }
+};
+
+inline std::vector<port::KeyValue> content(Bench& b, const port::Span& span) {
+    auto found = sim::run(*b.shard, b.engine->scan(*b.shard, span.from, span.to, {}));
+    EXPECT_TRUE(found && *found);
+    return std::move(**found);
+}
+
+inline size_t count_under(Bench& b, const Bytes& prefix) {
+    return content(b, {prefix, kv::after_prefix(prefix)}).size();
+}
+
+inline wire::Entry entry(uint64_t index, Bytes payload) {
+    return wire::make_entry(kGroup, Term(1), LogIndex(index), wire::EntryKind::Effects,
+                            std::move(payload));
+}
+
+// Replica 2, the leader of term 1, sends the entries and then a heartbeat.
+inline void append(Bench& b, uint64_t after, std::vector<wire::Entry> entries, uint64_t commit) {
+    b.receive({ReplicaId(2), ReplicaId(1), Term(1),
+               raft::AppendRequest{LogIndex(after), Term(after > 0), LogIndex(commit),
+                                   std::move(entries)}});
+    b.run_for(milliseconds(60));
+    b.receive({ReplicaId(2), ReplicaId(1), Term(1), raft::Heartbeat{LogIndex(commit), 1}});
+    b.run_for(milliseconds(60));
+}
+
+inline Bytes effect(std::string_view key, std::string_view value) {
+    session::Effects effects;
+    effects.commit_time = HybridTime(9);
+    kv::Record record;
+    record.value = Bytes::copy(value);
+    effects.writes.push_back({kv::data_key(kKeyspace, 0, key), kv::encode(record)});
+    return session::encode(effects);
+}
+
+// Opens a second replica on the bench's engine and journal, which must fail with these words.
+inline void expect_corrupt(Bench& b, const raft::Config& config, journal::RecoveredGroup recovered,
+                           std::initializer_list<const char*> words) {
+    Registry registry;
+    QuietSink sink;
+    const auto opened = sim::run(*b.shard, Replica::open({*b.shard, *b.engine, *b.journal, b,
+                                                          registry, Log(sink, "test"), *b.cache},
+                                                         kKeyspace, config, std::move(recovered)));
+    ASSERT_TRUE(opened && !*opened);
+    EXPECT_EQ(opened->error().code, Errc::Corrupt);
+    for (const char* word : words)
+        EXPECT_TRUE(opened->error().context.contains(word)) << opened->error().context;
+}
 
 }  // namespace asterias::replica

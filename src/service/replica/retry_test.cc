@@ -7,8 +7,7 @@ namespace {
 using Kind = Answer::Kind;
 
 TEST(Retry, ProposedWritesThatComeAgainAndAgainAreAnsweredOnce) {  // replica_found_from_behind
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.peers_append = false;
     constexpr uint64_t kWrites = 6;
     for (const uint64_t epoch : {1, 2, 3})
@@ -25,8 +24,7 @@ TEST(Retry, ProposedWritesThatComeAgainAndAgainAreAnsweredOnce) {  // replica_fo
 
 // What a window holds goes to the engine with each write there. Mutant replica_window_unbounded.
 TEST(Retry, TheRepliesKeptForSecondDeliveriesAreBounded) {
-    Bench b(1);
-    b.elect();
+    Elected b(1);
     const std::string large(4000, 'x');
     constexpr uint64_t kWrites = 3000;  // 12 MB of replies, where 8 MiB are kept
     for (uint64_t n = 1; n <= kWrites; ++n) {
@@ -43,11 +41,9 @@ TEST(Retry, TheRepliesKeptForSecondDeliveriesAreBounded) {
     b.submit(11'001, kWrites + 1, set("k", "y"), 2);
     kv::Command absent = set("k", "z");
     absent.flags = kv::flag::kNx;
-    b.submit(11'002, kWrites + 2, std::move(absent), 2);
-    ASSERT_EQ(b.await(11'002).reply, kv::Reply::nil());
+    ASSERT_EQ(b.ask(11'002, kWrites + 2, std::move(absent), 2).reply, kv::Reply::nil());
     b.submit(11'003, kWrites + 1, set("k", ""), 3);
-    b.submit(11'004, kWrites + 2, set("k", ""), 3);
-    EXPECT_EQ(b.await(11'004).reply, kv::Reply::nil());
+    EXPECT_EQ(b.ask(11'004, kWrites + 2, set("k", ""), 3).reply, kv::Reply::nil());
     EXPECT_EQ(b.answer_to(11'003).reply, kv::Reply::ok());
     // And they go there less often than small ones would.
     const size_t before = b.engine->writes;
@@ -61,8 +57,7 @@ TEST(Retry, TheRepliesKeptForSecondDeliveriesAreBounded) {
 
 // With large answers kept the engine hears of it later; a pass before that would be the last one.
 TEST(Retry, WhatExpiresIsSweptHoweverLateTheEngineHearsOfIt) {
-    Bench b(1);
-    b.elect();
+    Elected b(1);
     uint64_t n = 0;
     for (int round = 0; round < 5; ++round) {
         for (int i = 0; i < 300; ++i) {
@@ -71,15 +66,10 @@ TEST(Retry, WhatExpiresIsSweptHoweverLateTheEngineHearsOfIt) {
             ++n;
             b.submit(n, n, std::move(c));
         }
-        kv::Command soon = set("k", "v");
-        soon.flags = kv::flag::kExpire | kv::flag::kRelative;
-        soon.number = 300;
         ++n;
-        b.submit(n, n, std::move(soon));
-        ASSERT_EQ(b.await(n).kind, Kind::Done);
+        ASSERT_EQ(b.ask(n, n, set_for("k", "v", 300)).kind, Kind::Done);
         b.run_for(seconds(2));
-        const auto found = b.engine->try_get(kv::data_key(kKeyspace, 0, "k").view());
-        EXPECT_TRUE(std::holds_alternative<port::Absent>(found)) << round;
+        EXPECT_TRUE(b.engine_lacks("k")) << round;
     }
 }
 

@@ -6,27 +6,22 @@ namespace {
 
 using Kind = Answer::Kind;
 
-wire::Entry entry(uint64_t index, Bytes payload) {
-    return wire::make_entry(kGroup, Term(1), LogIndex(index), wire::EntryKind::Effects,
-                            std::move(payload));
+// The first entry of a log. It names three voters, of which this replica may be a witness.
+wire::Entry first_config(bool witness) {
+    raft::Membership membership;
+    membership.voters = {
+        {ReplicaId(1), NodeId(1), witness}, {ReplicaId(2), NodeId(2)}, {ReplicaId(3), NodeId(3)}};
+    membership.last_replica = ReplicaId(3);
+    return wire::make_entry(kGroup, Term(1), LogIndex(1), wire::EntryKind::Config,
+                            raft::encode(membership));
 }
 
-void append(Bench& b, uint64_t after, std::vector<wire::Entry> entries, uint64_t commit) {
-    b.receive({ReplicaId(2), ReplicaId(1), Term(1),
-               raft::AppendRequest{LogIndex(after), Term(after > 0), LogIndex(commit),
-                                   std::move(entries)}});
-    b.run_for(milliseconds(60));
-    b.receive({ReplicaId(2), ReplicaId(1), Term(1), raft::Heartbeat{LogIndex(commit), 1}});
-    b.run_for(milliseconds(60));
-}
-
-Bytes effect(std::string_view key, std::string_view value) {
-    session::Effects effects;
-    effects.commit_time = HybridTime(9);
-    kv::Record record;
-    record.value = Bytes::copy(value);
-    effects.writes.push_back({kv::data_key(kKeyspace, 0, key), kv::encode(record)});
-    return session::encode(effects);
+// Fills the disk and writes once more, because the journal checks its space after a write.
+void fill_disk_noticed(Bench& b, uint64_t ticket, uint64_t sequence) {
+    b.fill_disk();
+    b.run_for(seconds(2));
+    ASSERT_EQ(b.ask(ticket, sequence, set("other", "w")).kind, Kind::Done);
+    b.run_for(milliseconds(100));
 }
 
 TEST(Trouble, AnEntryThatCannotBeAppliedIsTriedTwiceAndThenNoMore) {
@@ -36,8 +31,7 @@ TEST(Trouble, AnEntryThatCannotBeAppliedIsTriedTwiceAndThenNoMore) {
     EXPECT_NE(b.replica->status().stopped_why.find("entry 1"), std::string::npos);
     EXPECT_NE(b.replica->status().stopped_why.find("once more"), std::string::npos);
     for (int start = 2; start <= 4; ++start) {
-        b.kill();
-        b.boot();
+        b.reboot();
         ASSERT_FALSE(b.replica->status().stopped) << "it knows of no commit yet";
         append(b, 1, {}, 1);
         ASSERT_TRUE(b.replica->status().stopped);
@@ -47,8 +41,7 @@ TEST(Trouble, AnEntryThatCannotBeAppliedIsTriedTwiceAndThenNoMore) {
         EXPECT_TRUE(b.shard->fatal_text().empty());
     }
     b.image.erase("node/poison-2");
-    b.kill();
-    b.boot();
+    b.reboot();
     append(b, 1, {}, 1);
     EXPECT_NE(b.replica->status().stopped_why.find("once more"), std::string::npos);
 }
@@ -65,8 +58,7 @@ TEST(Trouble, DamagedStateStopsThisGroupInWordsAndNotTheNode) {
     ASSERT_TRUE(b.replica);
     EXPECT_TRUE(b.replica->status().stopped);
     EXPECT_NE(b.replica->status().stopped_why.find("damaged"), std::string::npos);
-    b.submit(1, 1, set("k", "v"));
-    EXPECT_EQ(b.await(1).kind, Kind::NotLeader);
+    EXPECT_EQ(b.ask(1, 1, set("k", "v")).kind, Kind::NotLeader);
     b.receive({ReplicaId(2), ReplicaId(1), Term(1), raft::Heartbeat{LogIndex(1), 1}});
     b.replica->on_peer_down(NodeId(2));
     EXPECT_TRUE(std::holds_alternative<raft::NotLeader>(b.replica->transfer({})));
@@ -77,46 +69,34 @@ TEST(Trouble, DamagedStateStopsThisGroupInWordsAndNotTheNode) {
 }
 
 TEST(Trouble, WhileTheJournalsDiskIsFullWhatGrowsIsRefusedAndTheRestGoesOn) {
-    Bench b(3);
-    b.elect();
-    b.submit(1, 1, set("k", "v"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
-    b.fill_disk();
-    b.run_for(seconds(2));
-    b.submit(10, 2, set("other", "w"));  // behind a write the journal looks
-    ASSERT_EQ(b.await(10).kind, Kind::Done);
-    b.run_for(milliseconds(100));
-    b.submit(2, 3, set("k", "w"));
-    EXPECT_EQ(b.await(2).kind, Kind::Full);
+    Elected b(3);
+    ASSERT_EQ(b.ask(1, 1, set("k", "v")).kind, Kind::Done);
+    fill_disk_noticed(b, 10, 2);
+    EXPECT_EQ(b.ask(2, 3, set("k", "w")).kind, Kind::Full);
     EXPECT_EQ(b.read("k").text.view(), "v");
     b.peers_stalled = true;
     b.run_for(seconds(2));  // nobody could do better
-    b.submit(3, 4, on_key(kv::Op::Del, "k"), 1'000'000);
-    EXPECT_EQ(b.await(3).kind, Kind::Done);
+    EXPECT_EQ(b.ask(3, 4, on_key(kv::Op::Del, "k"), 1'000'000).kind, Kind::Done);
     EXPECT_EQ(b.read("k"), kv::Reply::nil());
     b.free_disk();
     b.peers_stalled = false;
     b.run_for(seconds(3));
-    b.submit(4, 5, set("k", "x"), 1'000'000);
-    EXPECT_EQ(b.await(4).kind, Kind::Done);
+    EXPECT_EQ(b.ask(4, 5, set("k", "x"), 1'000'000).kind, Kind::Done);
     EXPECT_EQ(b.read("k").text.view(), "x");
 }
 
 TEST(Trouble, AWriteWaitsOutAShortStallOfTheFollowersAndIsRefusedInALongOne) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     b.peers_stalled = true;
     b.submit(1, 1, set("k", "v"));
     b.run_for(milliseconds(300));
     b.submit(2, 2, set("k", "w"));
-    b.run_for(milliseconds(300));
-    EXPECT_EQ(b.answered(2), 0u);
+    EXPECT_FALSE(b.is_answered_after(2, milliseconds(300)));
     b.peers_stalled = false;
     EXPECT_EQ(b.await(2).kind, Kind::Done);
     b.peers_stalled = true;
     b.run_for(milliseconds(300));
-    b.submit(3, 3, set("k", "x"));
-    EXPECT_EQ(b.await(3).kind, Kind::Full);
+    EXPECT_EQ(b.ask(3, 3, set("k", "x")).kind, Kind::Full);
 }
 
 // A new deadline brings the value with it: the journal may have no room for that, and a node
@@ -126,13 +106,8 @@ TEST(Trouble, WhileADiskIsFullALargeValueGetsNoNewDeadlineAndASmallOneDoes) {
     b.allowed = kv::Level::Strings;  // large values lie in the record of their key
     b.elect();
     b.submit(1, 1, set("large", std::string(100'000, 'x')));
-    b.submit(2, 2, set("small", "x"));
-    ASSERT_EQ(b.await(2).kind, Kind::Done);
-    b.fill_disk();
-    b.run_for(seconds(2));
-    b.submit(3, 3, set("other", "w"));  // behind a write the journal looks
-    ASSERT_EQ(b.await(3).kind, Kind::Done);
-    b.run_for(milliseconds(100));
+    ASSERT_EQ(b.ask(2, 2, set("small", "x")).kind, Kind::Done);
+    fill_disk_noticed(b, 3, 3);
     b.peers_stalled = true;  // nobody could do better
     const auto expire = [](std::string_view key) {
         kv::Command c = on_key(kv::Op::ExpireAt, key);
@@ -140,26 +115,20 @@ TEST(Trouble, WhileADiskIsFullALargeValueGetsNoNewDeadlineAndASmallOneDoes) {
         return c;
     };
     b.submit(4, 4, expire("large"));
-    b.submit(5, 5, expire("small"));
-    EXPECT_EQ(b.await(5).reply, kv::Reply::number(1));
+    EXPECT_EQ(b.ask(5, 5, expire("small")).reply, kv::Reply::number(1));
     EXPECT_EQ(b.answer_to(4).kind, Kind::Full);
     EXPECT_EQ(b.read("large").text.size(), 100'000u);
 }
 
 // It hangs on nothing that could come: what is deleted needs the disk that is full.
 TEST(Trouble, AReadThatTheLogHasNoRoomForIsRefusedAndDoesNotWait) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     const std::string name(60'000, 'k');
     constexpr uint64_t kKeys = 280;  // more than the spare segments of the journal hold
     for (uint64_t n = 1; n <= kKeys; ++n)
         b.submit(n, n, set(name + std::to_string(n), "v"));
     ASSERT_EQ(b.await(kKeys).kind, Kind::Done);
-    b.fill_disk();
-    b.run_for(seconds(2));
-    b.submit(300, 300, set("other", "w"));
-    ASSERT_EQ(b.await(300).kind, Kind::Done);
-    b.run_for(milliseconds(100));
+    fill_disk_noticed(b, 300, 300);
     b.peers_stalled = true;
     b.fill_engine();  // so that the journal has to keep everything
     uint64_t n = 1;
@@ -169,17 +138,14 @@ TEST(Trouble, AReadThatTheLogHasNoRoomForIsRefusedAndDoesNotWait) {
         ++n;
     }
     ASSERT_LE(n, kKeys) << "there was room for all of that";
-    for (bool room = true; room; ++n) {  // what is left, in smaller pieces
-        b.submit(1000 + n, 1000 + n, on_key(kv::Op::Del, "absent"));
-        room = b.await(1000 + n).kind != Kind::Full;
-    }
+    for (bool room = true; room; ++n)  // what is left, in smaller pieces
+        room = b.ask(1000 + n, 1000 + n, on_key(kv::Op::Del, "absent")).kind != Kind::Full;
     uint64_t mark = 5000;  // each that is taken puts one into the log
     for (bool room = true; room && mark < 5100; ++mark) {
         Incoming read = b.request(mark, 0, get("other"));
         read.low_water = mark + 1;
         read.given_up = mark;
-        b.replica->submit(std::move(read));
-        b.shard->touch();
+        b.submit(std::move(read));
         room = b.await(mark).kind == Kind::Done;
     }
     EXPECT_EQ(b.answer_to(mark - 1).kind, Kind::Full);
@@ -191,8 +157,7 @@ TEST(Trouble, AReadThatTheLogHasNoRoomForIsRefusedAndDoesNotWait) {
 TEST(Trouble, AFollowerTakesNoMoreThanItMayHoldWhileItsEngineIsFull) {
     Bench b(3);
     b.unwritten_bytes_max = 1'000'000;
-    b.kill();
-    b.boot();
+    b.reboot();
     b.fill_engine();
     const auto push = [&](uint64_t index) {
         append(b, index - 1, {entry(index, effect("k", std::string(100'000, 'x')))}, index - 1);
@@ -257,26 +222,20 @@ TEST(Trouble, AFollowerTakesNoMoreThanFitsAndGoesOnByItself) {  // replica_full_
 TEST(Trouble, WhereEveryEngineIsFullANewLeaderReadsAndDeletesAndRefusesTheRest) {
     Bench b(3);
     b.stall_patience = seconds(1);
-    b.kill();
-    b.boot();
-    b.elect();
-    b.submit(1, 1, set("k", "v"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    b.restart();
+    ASSERT_EQ(b.ask(1, 1, set("k", "v")).kind, Kind::Done);
     b.run_for(milliseconds(100));
     b.fill_engine();
     b.peers_stalled = true;
-    b.submit(2, 2, set("k", "w"));
-    ASSERT_EQ(b.await(2).kind, Kind::Done);
+    ASSERT_EQ(b.ask(2, 2, set("k", "w")).kind, Kind::Done);
     b.depose();
     b.peers_vote = true;
     ASSERT_TRUE(b.turns_until([&] { return b.leads(); }));
     b.run_for(seconds(2));
     ASSERT_TRUE(b.leads());
-    b.submit(3, 3, set("k", "x"), 1'000'000);
-    EXPECT_EQ(b.await(3).kind, Kind::Full);
+    EXPECT_EQ(b.ask(3, 3, set("k", "x"), 1'000'000).kind, Kind::Full);
     EXPECT_EQ(b.read("k").text.view(), "w");
-    b.submit(4, 4, on_key(kv::Op::Del, "k"), 1'000'000);
-    EXPECT_EQ(b.await(4).kind, Kind::Done);
+    EXPECT_EQ(b.ask(4, 4, on_key(kv::Op::Del, "k"), 1'000'000).kind, Kind::Done);
     EXPECT_EQ(b.read("k"), kv::Reply::nil());
     b.engine_image.set_faults({});
     b.run_for(milliseconds(200));
@@ -284,8 +243,7 @@ TEST(Trouble, WhereEveryEngineIsFullANewLeaderReadsAndDeletesAndRefusesTheRest) 
     EXPECT_EQ(b.await(5).kind, Kind::Full) << "a quorum of the others has no space";
     b.peers_stalled = false;
     b.run_for(milliseconds(200));
-    b.submit(6, 6, set("k", "z"), 1'000'000);
-    EXPECT_EQ(b.await(6).kind, Kind::Done);
+    EXPECT_EQ(b.ask(6, 6, set("k", "z"), 1'000'000).kind, Kind::Done);
     EXPECT_EQ(b.read("k").text.view(), "z");
 }
 
@@ -294,12 +252,9 @@ TEST(Trouble, WhereEveryEngineIsFullANewLeaderReadsAndDeletesAndRefusesTheRest) 
 TEST(Trouble, ReadsOfALeaderThatIsAloneGoOnWhileItsEngineIsFull) {
     Bench b(1);
     b.stall_patience = seconds(1);
-    b.kill();
-    b.boot();
-    b.elect();
+    b.restart();
     b.fill_engine();
-    b.submit(1, 1, set("k", "v"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    ASSERT_EQ(b.ask(1, 1, set("k", "v")).kind, Kind::Done);
     b.run_for(seconds(2));
     b.submit(2, 0, get("k"));
     b.submit(3, 2, set("k", "w"));
@@ -307,8 +262,7 @@ TEST(Trouble, ReadsOfALeaderThatIsAloneGoOnWhileItsEngineIsFull) {
     EXPECT_EQ(b.await(3).kind, Kind::Full);
     b.engine_image.set_faults({});
     b.run_for(milliseconds(100));
-    b.submit(4, 3, set("k", "x"));
-    EXPECT_EQ(b.await(4).kind, Kind::Done);
+    EXPECT_EQ(b.ask(4, 3, set("k", "x")).kind, Kind::Done);
     EXPECT_EQ(b.read("k").text.view(), "x");
 }
 
@@ -316,8 +270,7 @@ TEST(Trouble, ReadsOfALeaderThatIsAloneGoOnWhileItsEngineIsFull) {
 TEST(Trouble, NoMoreIsAppliedThanMayWaitForAnEngineThatIsFull) {
     Bench b(3);
     b.unwritten_bytes_max = 2'000'000;
-    b.kill();
-    b.boot();
+    b.reboot();
     b.fill_engine();
     for (uint64_t i = 1; i <= 8; ++i)
         append(b, i - 1, {entry(i, effect("k" + std::to_string(i), std::string(500'000, 'x')))}, i);
@@ -332,19 +285,10 @@ TEST(Trouble, NoMoreIsAppliedThanMayWaitForAnEngineThatIsFull) {
 
 TEST(Trouble, AWitnessHoldsTheLogAndNoState) {
     Bench b(3);
-    raft::Membership membership;
-    membership.voters = {
-        {ReplicaId(1), NodeId(1), true}, {ReplicaId(2), NodeId(2)}, {ReplicaId(3), NodeId(3)}};
-    membership.last_replica = ReplicaId(3);
-    append(b, 0,
-           {wire::make_entry(kGroup, Term(1), LogIndex(1), wire::EntryKind::Config,
-                             raft::encode(membership)),
-            entry(2, effect("k", "v"))},
-           2);
+    append(b, 0, {first_config(true), entry(2, effect("k", "v"))}, 2);
     EXPECT_EQ(b.replica->status().raft.applied, LogIndex(2));
     EXPECT_EQ(*b.engine->snapshot()->get(kv::data_key(kKeyspace, 0, "k").view()), std::nullopt);
-    b.kill();
-    b.boot();
+    b.reboot();
     EXPECT_TRUE(b.replica->status().raft.membership.find(ReplicaId(1))->witness);
 }
 
@@ -374,14 +318,7 @@ TEST(Trouble, AReplicaAppliesNothingBeforeItIsNamed) {
 // It cannot evaluate; who would wait for it would wait until its own deadline.
 TEST(Trouble, AWitnessThatLeadsSaysAtOnceThatItIsNoLeader) {
     Bench b(3);
-    raft::Membership membership;
-    membership.voters = {
-        {ReplicaId(1), NodeId(1), true}, {ReplicaId(2), NodeId(2)}, {ReplicaId(3), NodeId(3)}};
-    membership.last_replica = ReplicaId(3);
-    append(b, 0,
-           {wire::make_entry(kGroup, Term(1), LogIndex(1), wire::EntryKind::Config,
-                             raft::encode(membership))},
-           1);
+    append(b, 0, {first_config(true)}, 1);
     ASSERT_TRUE(b.turns_until([&] { return b.leads(); }));
     b.submit(1, 1, set("k", "v"));
     b.submit(2, 0, get("k"), 2);
@@ -398,17 +335,8 @@ TEST(Trouble, AWitnessKeepsMuchMoreOfTheLogThanOthersAndNotAllOfIt) {
         Bench b(3);
         b.log_retained_bytes_max = 20'000;
         b.compact_entries = 10;
-        b.kill();
-        b.boot();
-        raft::Membership membership;
-        membership.voters = {{ReplicaId(1), NodeId(1), witness},
-                             {ReplicaId(2), NodeId(2)},
-                             {ReplicaId(3), NodeId(3)}};
-        membership.last_replica = ReplicaId(3);
-        append(b, 0,
-               {wire::make_entry(kGroup, Term(1), LogIndex(1), wire::EntryKind::Config,
-                                 raft::encode(membership))},
-               1);
+        b.reboot();
+        append(b, 0, {first_config(witness)}, 1);
         uint64_t last = 1;
         const auto grow = [&](uint64_t entries) {
             for (uint64_t to = last + entries; last < to; last += 20) {
@@ -428,8 +356,7 @@ TEST(Trouble, AWitnessKeepsMuchMoreOfTheLogThanOthersAndNotAllOfIt) {
         EXPECT_EQ(some > 200'000, witness) << some;
         EXPECT_EQ(much > 100'000, witness) << much;
         EXPECT_LT(much, 16 * 20'000u + 30'000) << witness;
-        b.kill();
-        b.boot();
+        b.reboot();
         b.run_for(seconds(1));
         EXPECT_EQ(b.replica->status().tail_dropped, witness) << "also after a restart";
     }
@@ -444,13 +371,11 @@ TEST(Trouble, ARemovedReplicaSaysSoAndIsSilent) {
     EXPECT_TRUE(b.removed);
     EXPECT_TRUE(b.replica->status().removed);
     EXPECT_TRUE(b.sent.empty());
-    b.submit(1, 1, set("k", "w"));
-    EXPECT_EQ(b.await(1).kind, Kind::NotLeader);
+    EXPECT_EQ(b.ask(1, 1, set("k", "w")).kind, Kind::NotLeader);
 }
 
 TEST(Trouble, ALeaderThatIsRemovedGivesItsLeadAway) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     ASSERT_TRUE(
         std::holds_alternative<raft::Accepted>(b.replica->change(raft::RemoveReplica{NodeId(1)})));
     ASSERT_TRUE(b.turns_until([&] { return b.removed; }));

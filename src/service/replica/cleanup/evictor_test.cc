@@ -80,9 +80,7 @@ kv::Command draw_command(Prng& prng) {
             brief.flags = kv::flag::kRelative;
             return brief;
     }
-    kv::Command batch;
-    batch.op = prng.chance(0.1) ? kv::Op::Flush : kv::Op::Batch;
-    batch.keyspace = kKeyspace;
+    kv::Command batch = keyless(prng.chance(0.1) ? kv::Op::Flush : kv::Op::Batch);
     for (int i = 0; i < 5 && batch.op == kv::Op::Batch; ++i)
         if (kv::Command one = draw_command(prng); one.op != kv::Op::Batch)
             batch.batch.push_back(std::move(one));
@@ -174,8 +172,7 @@ TEST(Evictor, KeepsManySmallKeysThatAreReadOften) {
     constexpr uint64_t kHot = 4000, kNewEach = 1500;
     Leader leader(1, {512 * 1024, true});
     const auto many = [](kv::Op op, uint64_t from, uint64_t count) {
-        kv::Command command = on_key(op, "");
-        command.keys.clear();
+        kv::Command command = keyless(op);
         for (const std::string& number : numbers(from, from + count))
             command.keys.push_back(Bytes::copy(number));
         if (op == kv::Op::MSet) command.values = command.keys;
@@ -281,8 +278,7 @@ TEST(Evictor, SparesAKeyThatIsWrittenWhileItIsLookedAt) {
 
 TEST(Level, AnUpgradedClusterStoresOnlyStringsUntilTheNewFormatsAreReleased) {
     constexpr int64_t kHSet = 13;
-    kv::Command hash = on_key(kv::Op::Call, "hash", kHSet);
-    hash.values = {Bytes::literal("field"), Bytes::literal("value")};
+    kv::Command hash = call(kHSet, "hash", {"field", "value"});
     Leader leader(1);
     leader.allowed = kv::Level::Strings;
     EXPECT_EQ(leader.run(hash), kv::Reply::error(kv::kNotReleased));

@@ -7,44 +7,24 @@
 namespace asterias::replica::expire_test {
 namespace {
 
-kv::Command set_for(std::string_view key, int64_t ms) {
-    kv::Command c = set(key, "v");
-    c.flags = kv::flag::kExpire | kv::flag::kRelative;
-    c.number = ms;
-    return c;
-}
-
-std::vector<port::KeyValue> content(Bench& b, const port::Span& span) {
-    auto found = sim::run(*b.shard, b.engine->scan(*b.shard, span.from, span.to, {}));
-    EXPECT_TRUE(found && *found);
-    return std::move(**found);
-}
-
-size_t count_under(Bench& b, const Bytes& prefix) {
-    return content(b, {prefix, kv::after_prefix(prefix)}).size();
-}
-
 // So large that the order of its members has counts.
 kv::Command large_sorted_set(std::string_view key) {
     constexpr int64_t kZAdd = 133;
-    kv::Command c = on_key(kv::Op::Call, key, kZAdd);
+    std::vector<std::string> words;
     for (int i = 0; i < 600; ++i)
-        for (const std::string& word : {std::to_string(i), "member" + std::to_string(i)})
-            c.values.push_back(Bytes::copy(word));
-    return c;
+        words.insert(words.end(), {std::to_string(i), "member" + std::to_string(i)});
+    return call(kZAdd, key, words);
 }
 
 TEST(Spaces, EachGoesAlongWithSnapshotsFlushesAndTheEndOfAGroup) {
-    Bench a(1);
-    a.elect();
+    Elected a(1);
     kv::Command named = set("named", "v");
     named.request = {Bytes::literal("client"), 1};
     a.submit(1, 1, named);
-    a.submit(2, 2, set_for("brief", 100'000));
+    a.submit(2, 2, set_for("brief", "v", 100'000));
     ASSERT_EQ(a.await(1).kind, Answer::Kind::Done);
     ASSERT_EQ(a.await(2).kind, Answer::Kind::Done);
-    a.submit(5, 3, large_sorted_set("scores"));
-    ASSERT_EQ(a.await(5).reply, kv::Reply::number(600));
+    ASSERT_EQ(a.ask(5, 3, large_sorted_set("scores")).reply, kv::Reply::number(600));
     a.run_for(milliseconds(300));
     for (const Bytes& prefix : kv::content_prefixes(kGroup, kKeyspace))
         if (prefix[0] != static_cast<uint8_t>(kv::Space::Garbage) &&
@@ -68,21 +48,12 @@ TEST(Spaces, EachGoesAlongWithSnapshotsFlushesAndTheEndOfAGroup) {
         std::ranges::move(content(b, span), std::back_inserter(there));
     EXPECT_EQ(there, made.pairs);
 
-    kv::Command flush;
-    flush.op = kv::Op::Flush;
-    flush.keyspace = kKeyspace;
-    flush.number = 1;
-    a.submit(3, 4, flush);
-    ASSERT_EQ(a.await(3).kind, Answer::Kind::Done);
+    ASSERT_EQ(a.ask(3, 4, keyless(kv::Op::Flush, {}, 1)).kind, Answer::Kind::Done);
     a.run_for(milliseconds(100));
     for (const Bytes& prefix : kv::flushed_prefixes(kKeyspace, {}))
         EXPECT_EQ(count_under(a, prefix), 0u) << "space " << prefix.view()[0];
     EXPECT_EQ(count_under(a, kv::group_prefix(kv::Space::Deadlines, kGroup)), 0u);
-    kv::Command count;
-    count.op = kv::Op::Count;
-    count.keyspace = kKeyspace;
-    a.submit(4, 0, count);
-    EXPECT_EQ(a.await(4).reply, kv::Reply::number(0));
+    EXPECT_EQ(a.ask(4, 0, keyless(kv::Op::Count)).reply, kv::Reply::number(0));
 
     port::Scope scope(*b.shard);
     const auto erased = sim::run(
@@ -94,16 +65,14 @@ TEST(Spaces, EachGoesAlongWithSnapshotsFlushesAndTheEndOfAGroup) {
 
 TEST(Expiry, ThousandsOfKeysThatExpireTogetherHoldUpNoCommandAndAreGoneSoon) {
     constexpr uint64_t kKeys = 5000;
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     for (uint64_t n = 1; n <= kKeys; ++n)
-        b.submit(n, n, set_for("k" + std::to_string(n), 2000));
+        b.submit(n, n, set_for("k" + std::to_string(n), "v", 2000));
     ASSERT_EQ(b.await(kKeys).kind, Answer::Kind::Done);
     const Bytes data = kv::data_prefix(kKeyspace);
     const uint64_t entries = b.counted("asterias_group_entries_total");
     ASSERT_TRUE(b.turns_until([&] { return b.counted("asterias_group_entries_total") > entries; }));
-    b.submit(10'000, kKeys + 1, set("other", "v"));
-    EXPECT_EQ(b.await(10'000).kind, Answer::Kind::Done);
+    EXPECT_EQ(b.ask(10'000, kKeys + 1, set("other", "v")).kind, Answer::Kind::Done);
     EXPECT_GT(count_under(b, data), 1u) << "it waited for all deletions";
     b.run_for(seconds(1));
     EXPECT_EQ(count_under(b, data), 1u);
@@ -111,12 +80,11 @@ TEST(Expiry, ThousandsOfKeysThatExpireTogetherHoldUpNoCommandAndAreGoneSoon) {
 }
 
 TEST(Expiry, AKeyThatIsProlongedKeepsOneEntryAndLivesOn) {
-    Bench b(1);
-    b.elect();
+    Elected b(1);
     uint64_t n = 0;
     for (int i = 0; i < 20; ++i) {
         ++n;
-        b.submit(n, n, set_for("session", 1000));  // a blind write
+        b.submit(n, n, set_for("session", "v", 1000));  // a blind write
         b.run_for(milliseconds(100));
         kv::Command expire = on_key(kv::Op::ExpireAt, "session", 1000);
         expire.flags = kv::flag::kRelative;
@@ -135,11 +103,9 @@ TEST(Expiry, AKeyThatIsProlongedKeepsOneEntryAndLivesOn) {
 
 // As an older version left it: records without indexes.
 TEST(Indexes, AWalkOverOldDataFindsDeadlinesAndCountsTheKeys) {
-    Bench b(1);
-    b.elect();
-    b.submit(1, 1, set_for("brief", 500));
-    b.submit(2, 2, set("stays", "v"));
-    ASSERT_EQ(b.await(2).kind, Answer::Kind::Done);
+    Elected b(1);
+    b.submit(1, 1, set_for("brief", "v", 500));
+    ASSERT_EQ(b.ask(2, 2, set("stays", "v")).kind, Answer::Kind::Done);
     b.run_for(milliseconds(100));
     port::EngineBatch old;
     for (const auto space : {kv::Space::KeySample, kv::Space::Deadlines}) {
@@ -149,9 +115,7 @@ TEST(Indexes, AWalkOverOldDataFindsDeadlinesAndCountsTheKeys) {
     ASSERT_TRUE(b.engine->write(old));
     b.engine->request_flush();
     b.run_for(milliseconds(200));
-    b.kill();
-    b.boot();
-    b.elect();
+    b.restart();
     b.run_for(seconds(2));
     EXPECT_EQ(count_under(b, kv::data_prefix(kKeyspace)), 1u);
     EXPECT_GT(count_under(b, kv::key_sample_prefix(kGroup)), 0u);

@@ -9,8 +9,6 @@ constexpr uint64_t kKeyed = execute::kFingerprint | 7;
 constexpr uint64_t kEpoch = 1'000'000;  // that of Bench::read()
 
 struct Results : testing::Test {
-    Results() { b.elect(); }
-
     void send(const std::string& client, std::string_view value, uint64_t sequence = kKeyed) {
         kv::Command command = set("k", value);
         command.request = {Bytes::copy(client), sequence};
@@ -27,13 +25,9 @@ struct Results : testing::Test {
         b.shard->step_wall(seconds(3600) * hours);
         b.run_for(seconds(2));
     }
-    size_t stored() {
-        const Bytes all = kv::request_key(kKeyspace, "");
-        auto found = sim::run(*b.shard, b.engine->scan(*b.shard, all, kv::after_prefix(all), {}));
-        return found.value().value().size();
-    }
+    size_t stored() { return count_under(b, kv::request_key(kKeyspace, "")); }
 
-    Bench b{3};
+    Elected b{3};
     uint64_t sent = 0;
 };
 

@@ -91,16 +91,12 @@ TEST_F(LongCommands, TakeEffectOnceWheneverTheyAreSentAgain) {
     for (const auto& [origin, answer] : b.answers)
         if (origin.ticket == first) EXPECT_EQ(answer.reply, kv::Reply::number(kElements + 9000));
     EXPECT_EQ(b.answer_to(first).kind, Answer::Kind::Done);
-    b.submit(1000, 0, call("llen", "q"), epoch);
-    EXPECT_EQ(b.await(1000).reply, kv::Reply::number(kElements + 9000));
+    EXPECT_EQ(b.ask(1000, 0, call("llen", "q"), epoch).reply, kv::Reply::number(kElements + 9000));
 }
 
 TEST_F(LongCommands, AreEvaluatedAgainIfAFlushOvertookThem) {
-    kv::Command flush;
-    flush.op = kv::Op::Flush;
-    flush.keyspace = kKeyspace;
     const uint64_t first = b.post(removal(1), 1);
-    b.post(flush, 2);
+    b.post(keyless(kv::Op::Flush), 2);
     EXPECT_EQ(b.await(first).reply, kv::Reply::number(0));
     EXPECT_FALSE(b.has("q"));
 }
@@ -122,9 +118,7 @@ TEST_F(LongCommands, LogAnExpiryInTheDatabaseOfItsKey) {
     brief.flags = kv::flag::kExpire;
     brief.number = b.shard->clock().wall().millis() + 100;
     b.run(brief);
-    kv::Command batch;
-    batch.op = kv::Op::Batch;
-    batch.keyspace = kKeyspace;
+    kv::Command batch = keyless(kv::Op::Batch);
     batch.batch = {get("brief"), call("lrange", "q", {"0", "-1"})};
     batch.batch[0].database = 3;
     b.fill_engine();  // or the expiry scanner would find the key first

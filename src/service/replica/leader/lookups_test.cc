@@ -7,41 +7,32 @@ namespace {
 using Kind = Answer::Kind;
 
 TEST(ReplicaLookup, AReadMissesTheCacheAndKeepsItsPlaceInTheQueue) {
-    Bench b(1);
-    b.elect();
-    b.submit(1, 1, set("n", "5"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(1);
+    ASSERT_EQ(b.ask(1, 1, set("n", "5")).kind, Kind::Done);
     b.engine->request_flush();
     b.run_for(milliseconds(100));
-    engine::MemFaults faults;
-    faults.would_block = 1;
-    b.engine_image.set_faults(faults);
+    b.chill(1);
     b.submit(2, 0, get("n"));
     b.submit(3, 2, incr("n"));
-    b.submit(4, 0, get("n"));
-    EXPECT_EQ(b.await(4).reply.text.view(), "6");
+    EXPECT_EQ(b.ask(4, 0, get("n")).reply.text.view(), "6");
     EXPECT_EQ(b.answer_to(2).reply.text.view(), "5");
     EXPECT_EQ(b.answer_to(3).reply, kv::Reply::number(6));
 }
 
 // `count` keys k0, k1, ... with the values 0, 1, ...; half of the looks into memory will miss.
 kv::Command fill_half_cold(Bench& b, size_t count) {
-    kv::Command all = on_key(kv::Op::MSet, "k");
-    all.keys.clear();
+    kv::Command all = keyless(kv::Op::MSet);
     for (size_t i = 0; i < count; ++i) {
         all.keys.push_back(Bytes::copy("k" + std::to_string(i)));
         all.values.push_back(Bytes::copy(std::to_string(i)));
     }
-    b.submit(1, 1, all);
-    EXPECT_EQ(b.await(1).kind, Kind::Done);
+    EXPECT_EQ(b.ask(1, 1, all).kind, Kind::Done);
     EXPECT_TRUE(b.turns_until([&] {
         return b.replica->status().overlay == 0 && b.engine->durable() == b.engine->written()
                    ? true
                    : (b.engine->request_flush(), false);
     }));
-    engine::MemFaults faults;
-    faults.would_block = 0.5;
-    b.engine_image.set_faults(faults);
+    b.chill(0.5);
     b.engine->looks = b.engine->reads = 0;
     all.op = kv::Op::MGet;
     all.values.clear();
@@ -51,8 +42,7 @@ kv::Command fill_half_cold(Bench& b, size_t count) {
 TEST(ReplicaLookup, TheKeysOfOneCommandAreLookedUpOnceHoweverManyComeFromDisk) {
     constexpr size_t kCount = 2000;
     for (const auto op : {kv::Op::MGet, kv::Op::Exists}) {
-        Bench b(1);
-        b.elect();
+        Elected b(1);
         kv::Command all = fill_half_cold(b, kCount);
         all.op = op;
         all.keys.push_back(Bytes::literal("absent"));
@@ -78,8 +68,7 @@ TEST(ReplicaLookup, TheKeysOfOneCommandAreLookedUpOnceHoweverManyComeFromDisk) {
 
 // What was looked up for it is no other command's.
 TEST(ReplicaLookup, ACommandLostWhileItsKeysAreLookedUpLeavesNothingBehind) {
-    Bench b(3);
-    b.elect();
+    Elected b(3);
     const kv::Command all = fill_half_cold(b, 200);
     b.submit(2, 0, all);
     ASSERT_TRUE(b.turns_until([&] { return b.engine->reads > 50; }));
@@ -99,11 +88,8 @@ TEST(ReplicaLookup, ACommandLostWhileItsKeysAreLookedUpLeavesNothingBehind) {
 TEST(ReplicaLookup, ACommandThatExpiresBehindItsLookupsLeavesNothingBehind) {
     Bench b(3);
     b.limit_uncommitted(1'000'000);
-    b.kill();
-    b.boot();
-    b.elect();
-    b.submit(1, 1, set("c", "5"));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    b.restart();
+    ASSERT_EQ(b.ask(1, 1, set("c", "5")).kind, Kind::Done);
     b.peers_append = false;
     b.submit(2, 2, set("a", std::string(400'000, 'x')));
     b.turn();
@@ -126,62 +112,48 @@ void fill_with_large_values(Bench& b, kv::Command& all) {
     for (uint64_t i = 1; i <= 40; ++i) {
         const std::string key = "large" + std::to_string(i);
         all.keys.push_back(Bytes::copy(key));
-        b.submit(i, i, set(key, std::string(1024 * 1024, 'x')));
-        ASSERT_EQ(b.await(i).kind, Kind::Done);
+        ASSERT_EQ(b.ask(i, i, set(key, std::string(1024 * 1024, 'x'))).kind, Kind::Done);
     }
-    ASSERT_TRUE(b.turns_until([&] {
-        return b.engine->durable() == b.engine->written() || (b.engine->request_flush(), false);
-    }));
-    engine::MemFaults cold;
-    cold.would_block = 1;
-    b.engine_image.set_faults(cold);
+    ASSERT_TRUE(b.flush_engine());
+    b.chill(1);
     b.engine->reads = b.engine->most_under_way = 0;
 }
 
 TEST(ReplicaLookup, AnMGetBeyondTheLimitOnRepliesIsGivenUpWhileItsValuesAreRead) {
     Bench b(1);
-    kv::Command all = on_key(kv::Op::MGet, "k");
-    all.keys.clear();
+    kv::Command all = keyless(kv::Op::MGet);
     fill_with_large_values(b, all);
     const size_t count = all.keys.size();
     for (size_t i = 0; i < 400; ++i)
         all.keys.push_back(all.keys[i % count]);
-    b.submit(101, 0, all);
-    EXPECT_EQ(b.await(101).reply, kv::Reply::error(kv::kReplyTooLong));
+    EXPECT_EQ(b.ask(101, 0, all).reply, kv::Reply::error(kv::kReplyTooLong));
     EXPECT_NE(kv::kReplyTooLong.find("reply-bytes-max"), std::string_view::npos);
     EXPECT_LE(b.engine->reads, 32u + 16u) << "it need not read the rest to know";
     EXPECT_LE(b.engine->most_under_way, 16u);
     // The same under a client's own number: refused, and the refusal is remembered.
     all.request = {Bytes::literal("me"), 1};
-    b.submit(102, 41, all);
-    EXPECT_EQ(b.await(102).reply, kv::Reply::error(kv::kReplyTooLong));
+    EXPECT_EQ(b.ask(102, 41, all).reply, kv::Reply::error(kv::kReplyTooLong));
     all.keys.resize(1);
-    b.submit(103, 42, all);
-    EXPECT_EQ(b.await(103).reply, kv::Reply::error(kv::kReplyTooLong));
+    EXPECT_EQ(b.ask(103, 42, all).reply, kv::Reply::error(kv::kReplyTooLong));
     // What fits is read, from disk or not.
     all.request = {};
     all.keys.resize(1);
     all.keys.resize(20, Bytes::literal("large2"));
     all.keys.push_back(Bytes::literal("absent"));
-    b.submit(104, 0, all);
-    EXPECT_EQ(b.await(104).reply.items.size(), 21u);
+    EXPECT_EQ(b.ask(104, 0, all).reply.items.size(), 21u);
 }
 
 TEST(ReplicaLookup, CountingAndDeletingKeysHoldsNoneOfTheirValues) {
     Bench b(1);
-    kv::Command all = on_key(kv::Op::Exists, "k");
-    all.keys.clear();
+    kv::Command all = keyless(kv::Op::Exists);
     fill_with_large_values(b, all);
-    b.submit(101, 0, all);
-    EXPECT_EQ(b.await(101).reply, kv::Reply::number(40)) << "no limit on replies applies";
+    EXPECT_EQ(b.ask(101, 0, all).reply, kv::Reply::number(40)) << "no limit on replies applies";
     all.op = kv::Op::Del;
-    b.submit(102, 41, all);
-    EXPECT_EQ(b.await(102).reply, kv::Reply::number(40));
+    EXPECT_EQ(b.ask(102, 41, all).reply, kv::Reply::number(40));
     b.submit(103, 42, set("k", std::string(1024 * 1024, 'x')));
     all.op = kv::Op::Exists;
     all.keys.assign(40, Bytes::literal("k"));
-    b.submit(104, 0, all);
-    EXPECT_EQ(b.await(104).reply, kv::Reply::number(40)) << "nor to what is not applied yet";
+    EXPECT_EQ(b.ask(104, 0, all).reply, kv::Reply::number(40)) << "nor to what is not applied yet";
 }
 
 // A turn takes two rounds here.  mutant replica_round_works_on
@@ -200,8 +172,7 @@ TEST(ReplicaLookup, ATurnDoesABoundedAmountOfWorkAndTheOrderStays) {
         b.allowed = kv::Level::Strings;  // large values lie in the record of their key
         b.elect();
         b.submit(1, 1, set("large", large));
-        b.submit(2, 2, set("table", table));
-        ASSERT_EQ(b.await(2).kind, Kind::Done);
+        ASSERT_EQ(b.ask(2, 2, set("table", table)).kind, Kind::Done);
         ASSERT_TRUE(b.turns_until([&] { return b.replica->status().overlay == 0; }));
         const size_t count = 40;
         b.answers.clear();
@@ -221,16 +192,9 @@ TEST(ReplicaLookup, ATurnDoesABoundedAmountOfWorkAndTheOrderStays) {
 }
 
 TEST(ReplicaLookup, OneCommandOverManyKeysTakesSeveralTurnsAndLooksEachUpOnce) {
-    Bench b(1);
-    b.elect();
-    kv::Command all = on_key(kv::Op::MSet, "k");
-    all.keys.clear();
-    for (size_t i = 0; i < 50'000; ++i) {
-        all.keys.push_back(Bytes::copy("k" + std::to_string(i)));
-        all.values.push_back(Bytes::literal("v"));
-    }
-    b.submit(1, 1, all);
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    Elected b(1);
+    kv::Command all = set_many("k", 0, 50'000);
+    ASSERT_EQ(b.ask(1, 1, all).kind, Kind::Done);
     ASSERT_TRUE(b.turns_until([&] { return b.replica->status().overlay == 0; }));
     b.engine->looks = 0;
     all.op = kv::Op::Exists;
@@ -250,27 +214,20 @@ TEST(ReplicaLookup, APartOfAValueIsRightWhereverItComesFrom) {
         c.number2 = last;
         return c;
     };
-    Bench b(1);
-    b.elect();
+    Elected b(1);
     for (int place = 0; place < 3; ++place) {  // the overlay, the engine's memory, its disk
         const uint64_t t = static_cast<uint64_t>(place) * 10;
         if (place == 0) b.submit(1, 1, set("a", "0123456789"));
         if (place == 1)
             ASSERT_TRUE(b.turns_until([&] { return b.replica->status().overlay == 0; }));
         if (place == 2) {
-            ASSERT_TRUE(b.turns_until([&] {
-                return b.engine->durable() == b.engine->written() ||
-                       (b.engine->request_flush(), false);
-            }));
-            engine::MemFaults cold;
-            cold.would_block = 1;
-            b.engine_image.set_faults(cold);
+            ASSERT_TRUE(b.flush_engine());
+            b.chill(1);
         }
         b.submit(t + 2, 0, on_key(kv::Op::StrLen, "a"));
         b.submit(t + 3, 0, range(2, 4));
         b.submit(t + 4, 0, range(-3, -1));
-        b.submit(t + 5, 0, range(5, 2));
-        EXPECT_EQ(b.await(t + 5).reply.text.view(), "") << place;
+        EXPECT_EQ(b.ask(t + 5, 0, range(5, 2)).reply.text.view(), "") << place;
         EXPECT_EQ(b.answer_to(t + 2).reply, kv::Reply::number(10)) << place;
         EXPECT_EQ(b.answer_to(t + 3).reply.text.view(), "234") << place;
         EXPECT_EQ(b.answer_to(t + 4).reply.text.view(), "789") << place;
@@ -283,8 +240,7 @@ TEST(ReplicaLookup, NoMoreIsEvaluatedThanMayWaitToBeAnswered) {
     b.allowed = kv::Level::Strings;  // large values lie in the record of their key
     b.elect();
     const size_t value = 5 * 1024 * 1024;  // four exceed replica-held-replies-max
-    b.submit(1, 1, set("big", std::string(value, 'x')));
-    ASSERT_EQ(b.await(1).kind, Kind::Done);
+    ASSERT_EQ(b.ask(1, 1, set("big", std::string(value, 'x'))).kind, Kind::Done);
     b.peers_heartbeat = false;
     for (uint64_t ticket = 2; ticket < 12; ++ticket)
         b.submit(ticket, 0, get("big"));
@@ -300,9 +256,7 @@ TEST(ReplicaLookup, NoMoreIsEvaluatedThanMayWaitToBeAnswered) {
 TEST(ReplicaLookup, RepliesOfManyEmptyItemsAreCountedToo) {
     Bench b(3);
     b.held_replies_max = 100'000;
-    b.kill();
-    b.boot();
-    b.elect();
+    b.restart();
     b.peers_heartbeat = false;
     kv::Command all = on_key(kv::Op::MGet, "absent");
     all.keys.resize(2000, all.keys[0]);
@@ -317,21 +271,17 @@ TEST(ReplicaLookup, RepliesOfManyEmptyItemsAreCountedToo) {
 }
 
 TEST(ReplicaLookup, AGatewayThatDoesNotTakeItsAnswersHoldsUpTheOthersForAMomentOnly) {
-    Bench b(3);
-    b.elect();
-    const session::SessionId other{NodeId(8), Incarnation(1), ShardId(0)};
+    Elected b(3);
     const auto ask = [&](uint64_t ticket, uint64_t link, uint64_t sequence, kv::Command command) {
         auto request =
-            b.request(ticket, sequence, std::move(command), 1, link == 1 ? kSession : other);
+            b.request(ticket, sequence, std::move(command), 1, link == 1 ? kSession : kOther);
         request.origin.link = link;
-        b.replica->submit(std::move(request));
-        b.shard->touch();
+        b.submit(std::move(request));
     };
     b.full_links = {1};
     ask(1, 1, 1, incr("n"));
     ask(2, 2, 1, incr("n"));
-    b.run_for(milliseconds(60));
-    EXPECT_EQ(b.answered(2), 0u) << "there may be room soon";
+    EXPECT_FALSE(b.is_answered_after(2, milliseconds(60))) << "there may be room soon";
     b.run_for(milliseconds(100));
     EXPECT_EQ(b.answer_to(1).kind, Kind::Busy);
     EXPECT_EQ(b.answer_to(2).reply, kv::Reply::number(1));

@@ -9,22 +9,8 @@ using Kind = SnapshotReply::Kind;
 
 // A follower of an old state: entries 1 and 2, the second of which wrote `old`.
 void make_old(Bench& b) {
-    session::Effects effects;
-    effects.commit_time = HybridTime(9);
-    kv::Record record;
-    record.value = Bytes::copy("older");
-    effects.writes.push_back({kv::data_key(kKeyspace, 0, "old"), kv::encode(record)});
-    b.receive({ReplicaId(2), ReplicaId(1), Term(1),
-               raft::AppendRequest{
-                   {},
-                   {},
-                   LogIndex(2),
-                   {wire::make_entry(kGroup, Term(1), LogIndex(1), wire::EntryKind::Noop, {}),
-                    wire::make_entry(kGroup, Term(1), LogIndex(2), wire::EntryKind::Effects,
-                                     session::encode(effects))}}});
-    b.run_for(milliseconds(60));
-    b.receive({ReplicaId(2), ReplicaId(1), Term(1), raft::Heartbeat{LogIndex(2), 1}});
-    b.run_for(milliseconds(60));
+    const auto noop = wire::make_entry(kGroup, Term(1), LogIndex(1), wire::EntryKind::Noop, {});
+    append(b, 0, {noop, entry(2, effect("old", "older"))}, 2);
     ASSERT_EQ(b.replica->status().raft.applied, LogIndex(2));
 }
 
@@ -39,16 +25,12 @@ TEST(Install, ASnapshotBecomesTheStateAndOutlivesAKill) {
     EXPECT_EQ(b.counted("asterias_group_snapshots_installed_total"), 1u);
     EXPECT_EQ(b.replica->status().durable_applied, LogIndex(100));
     EXPECT_TRUE(b.replica->status().snapshots.empty());
-    b.kill();
-    b.boot();
+    b.reboot();
     ASSERT_TRUE(b.replica);
     EXPECT_EQ(b.replica->status().raft.applied, LogIndex(100));
     expect_content(b, 9);
-    b.submit(1, 6, set("more", "x"), 2'000'001);
-    EXPECT_EQ(b.await(1).kind, Answer::Kind::Done);
-    b.kill();
-    b.boot();
-    b.elect();
+    EXPECT_EQ(b.ask(1, 6, set("more", "x"), 2'000'001).kind, Answer::Kind::Done);
+    b.restart();
     EXPECT_EQ(b.read("more").text.view(), "x");
 }
 
@@ -193,8 +175,7 @@ TEST(Install, TheLogBehindAMatchingPlaceStays) {  // rule 27
     hear_all(b, made);
     ASSERT_TRUE(b.turns_until([&] { return installed(b, made); }));
     EXPECT_EQ(b.replica->status().raft.last, LogIndex(8));
-    b.kill();
-    b.boot();
+    b.reboot();
     EXPECT_EQ(b.replica->status().raft.last, LogIndex(8));
     EXPECT_EQ(b.replica->status().raft.applied, LogIndex(5));
     expect_content(b, 5);

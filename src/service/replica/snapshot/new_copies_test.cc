@@ -15,9 +15,7 @@ struct Leading : Bench {
         log_retained_bytes_max = retained;
         compact_entries = 10;
         away = {peer};
-        kill();
-        boot();
-        elect();
+        restart();
     }
     const NodeId peer;
     LogIndex match;

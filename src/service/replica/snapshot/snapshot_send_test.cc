@@ -21,9 +21,7 @@ struct Leading : Bench {
         log_retained_bytes_max = retained;
         compact_entries = 10;
         away = {NodeId(3)};
-        kill();
-        boot();
-        elect();
+        restart();
     }
     // Node 3 is back, without a log.
     void come_back() {
@@ -54,12 +52,10 @@ TEST(Retention, WhatTheEngineHoldsOnlyInMemoryStaysInTheLog) {
         Leading b(5'000);
         const std::string value(1000, 'v');
         for (uint64_t i = 1; i <= 60; ++i) {
-            b.submit(i, i, set("k", value + std::to_string(i)));
-            ASSERT_EQ(b.await(i).kind, Answer::Kind::Done);
+            ASSERT_EQ(b.ask(i, i, set("k", value + std::to_string(i))).kind, Answer::Kind::Done);
             if (i % 7 == 0) b.run_for(milliseconds(25));
         }
-        b.kill();
-        b.boot();
+        b.reboot();
         ASSERT_TRUE(b.replica);
         b.elect();
         EXPECT_EQ(b.read("k").text.view(), value + "60");
@@ -69,9 +65,7 @@ TEST(Retention, WhatTheEngineHoldsOnlyInMemoryStaysInTheLog) {
 TEST(Retention, AFewLargeEntriesAreALongLog) {
     Leading b(50'000);
     b.compact_entries = 1000;
-    b.kill();
-    b.boot();
-    b.elect();
+    b.restart();
     write(b, 200);
     b.run_for(seconds(2));
     EXPECT_LE(b.replica->status().log_bytes, 60'000u);
@@ -129,19 +123,15 @@ TEST(SnapshotSend, APeerThatWaitsForItsTurnCostsNothing) {
     ASSERT_TRUE(slots.take());
     Leading b;
     b.sending = &slots;
-    b.kill();
-    b.boot();
-    b.elect();
+    b.restart();
     write(b, 200);
     b.come_back();
     b.run_for(seconds(1));
     ASSERT_FALSE(b.sends());
     const size_t before = b.engine->writes;
     const Instant from = b.shard->now();
-    for (uint64_t i = 1000; i < 1100; ++i) {
-        b.submit(i, i, set("k", "v"));
-        ASSERT_EQ(b.await(i).kind, Answer::Kind::Done);
-    }
+    for (uint64_t i = 1000; i < 1100; ++i)
+        ASSERT_EQ(b.ask(i, i, set("k", "v")).kind, Answer::Kind::Done);
     const auto ticks = static_cast<size_t>((b.shard->now() - from) / milliseconds(20));
     EXPECT_LE(b.engine->writes - before, ticks + 2);
     slots.give_back();
