@@ -7,19 +7,10 @@
 namespace asterias::node::checks_test {
 namespace {
 
-using Told = std::shared_ptr<std::optional<std::vector<Check>>>;
-
-port::Task<> note(port::Task<std::vector<Check>> what, Told heard) {
-    *heard = co_await std::move(what);
-}
-
 std::vector<Check> ask(Cluster& c, size_t i,
                        port::Task<std::vector<Check>> (*what)(ClusterAccess&)) {
-    const auto heard = std::make_shared<std::optional<std::vector<Check>>>();
-    Process* p = c.processes[i];
-    p->scope.spawn("check", note(what(p->node->cluster().access()), heard));
-    EXPECT_TRUE(c.world.run_until([&] { return heard->has_value(); }, seconds(1)))
-        << "a probe has a second";
+    const auto heard = c.launch(i, what(c.processes[i]->node->cluster().access()));
+    EXPECT_TRUE(c.arrives(heard, seconds(1))) << "a probe has a second";
     return heard->value_or(std::vector<Check>{});
 }
 
@@ -35,9 +26,7 @@ std::string not_ready(Cluster& c, size_t i) { return failing(ask(c, i, check_rea
 
 struct Running : Cluster {
     explicit Running(uint32_t nodes, size_t shards = 1) : Cluster(nodes, 1, shards) {
-        for (size_t i = 0; i < nodes; ++i)
-            boot(i);
-        EXPECT_TRUE(started());
+        EXPECT_TRUE(start_all());
         world.run_for(seconds(2));
     }
 };
@@ -70,7 +59,7 @@ TEST(Checks, WithoutAMajorityANodeLivesAndIsNotReadyAndSaysWhoIsMissing) {
     EXPECT_FALSE(says(why, "system")) << "clients do not want it: " << why;
     EXPECT_EQ(failing(ask(c, 0, check_live)), "");
     c.boot(1);
-    EXPECT_TRUE(c.world.run_until([&] { return c.up(1); }, seconds(20)));
+    EXPECT_TRUE(c.comes_up(1, seconds(20)));
     c.world.run_for(seconds(5));
     EXPECT_EQ(not_ready(c, 0), "");
 }

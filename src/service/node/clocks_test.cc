@@ -50,9 +50,7 @@ size_t leader_of(Cluster& c, GroupId group) {
 TEST(Clocks, AKeyExpiresOnTimeAlthoughTheClockOfItsLeaderWasSetWrong) {
     constexpr GroupId kDefault{2};
     Cluster c(3);
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
+    ASSERT_TRUE(c.start_all());
     c.world.run_for(seconds(3));
     const size_t wrong = leader_of(c, kDefault);
     ASSERT_LT(wrong, 3u);

@@ -5,11 +5,6 @@
 
 namespace asterias::node {
 
-template <typename T>
-port::Task<> keep_result(port::Task<T> task, std::shared_ptr<std::optional<T>> out) {
-    out->emplace(co_await std::move(task));
-}
-
 // Machine i is node i + 1.
 class Growing : public Cluster {
 public:
@@ -19,17 +14,8 @@ public:
         segment_bytes = 128 * 1024;
     }
     void found() {
-        for (size_t i = 0; i < size; ++i)
-            boot(i);
-        EXPECT_TRUE(started());
+        EXPECT_TRUE(start_all());
         EXPECT_EQ(count(0), 1);
-    }
-    // Empty if it is up, or else the reason.
-    std::string start(size_t i) {
-        boot(i);
-        if (!world.run_until([&] { return processes[i]->started.has_value(); }, seconds(30)))
-            return "it waits";
-        return up(i) ? "" : processes[i]->started->error().context;
     }
     void lose_disk(size_t i) {
         crash(i);
@@ -38,9 +24,8 @@ public:
     }
     template <typename T>
     T await(size_t i, port::Task<T> task) {
-        const auto out = std::make_shared<std::optional<T>>();
-        processes[i]->scope.spawn("await", keep_result(std::move(task), out));
-        EXPECT_TRUE(world.run_until([&] { return out->has_value(); }, seconds(60)));
+        const auto out = launch(i, std::move(task));
+        EXPECT_TRUE(arrives(out, seconds(60)));
         return out->value();
     }
     std::string ask(size_t i, NodeChange what) {

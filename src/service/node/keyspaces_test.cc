@@ -11,7 +11,6 @@ namespace asterias::node::keyspaces_test {
 namespace {
 
 using What = KeyspaceChange::What;
-using Heard = std::shared_ptr<std::optional<Result<std::string>>>;
 
 kv::Command set(const std::string& key, std::string_view value, int64_t expiry_ms = 0) {
     kv::Command c = command(kv::Op::Set, {key}, {Bytes::copy(value)});
@@ -27,26 +26,14 @@ struct Running : Cluster {
         : Cluster(nodes, seed, shards) {
         log_retained_bytes_max = 20'000;
         compact_entries = 10;
-        for (size_t i = 0; i < nodes; ++i)
-            boot(i);
-        EXPECT_TRUE(started());
+        EXPECT_TRUE(start_all());
     }
-    template <typename T>
-    static port::Task<> note(port::Task<Result<T>> what,
-                             std::shared_ptr<std::optional<Result<T>>> heard) {
-        *heard = co_await std::move(what);
-    }
-    Heard begin(KeyspaceChange order, size_t at = 0) {
-        auto heard = std::make_shared<std::optional<Result<std::string>>>();
-        Process* p = processes[at];
-        p->scope.spawn(
-            "order", note(as_text(p->node->cluster().keyspaces().apply(std::move(order))), heard));
-        return heard;
+    Pending<Result<std::string>> begin(KeyspaceChange order, size_t at = 0) {
+        return launch(at,
+                      as_text(processes[at]->node->cluster().keyspaces().apply(std::move(order))));
     }
     Result<std::string> ask(KeyspaceChange order, size_t at = 0) {
-        const auto heard = begin(std::move(order), at);
-        world.run_until([&] { return heard->has_value(); }, seconds(30));
-        return heard->value_or(fail(Errc::Timeout, "no answer"));
+        return answer_to(begin(std::move(order), at));
     }
     Result<std::string> create(const std::string& name, uint32_t copies = 3, bool move = false) {
         KeyspaceChange order{What::Create, name, copies, {}, move, false};
@@ -56,11 +43,7 @@ struct Running : Cluster {
         return ask({What::Drop, name, 0, {}, false, force});
     }
     Result<std::string> describe(const std::string& name) {
-        auto heard = std::make_shared<std::optional<Result<std::string>>>();
-        Process* p = processes[0];
-        p->scope.spawn("list", note(as_text(p->node->cluster().keyspaces().list(name)), heard));
-        world.run_until([&] { return heard->has_value(); }, seconds(30));
-        return heard->value_or(fail(Errc::Timeout, "no answer"));
+        return answer_to(launch(0, as_text(processes[0]->node->cluster().keyspaces().list(name))));
     }
     std::string list() { return describe("").value_or("no list"); }
     const catalogue::Catalogue& catalogue(size_t i) {
@@ -86,27 +69,18 @@ struct Running : Cluster {
                     n += g.group == group && !g.stopped;
         return n;
     }
-    NodeId id(size_t i) { return processes[i]->node->identity().node; }
-    // As node i says; nullptr: it holds none.
-    const replica::Status* replica(size_t i, GroupId group) {
-        seen = processes[i]->node->member(ShardId(0)).status();
-        for (const auto& g : seen.groups)
-            if (g.group == group) return &g;
-        return nullptr;
-    }
     // A node that follows in the group.
     size_t follower_of(GroupId group) {
         for (size_t i = 0; i < size; ++i)
-            if (const auto* g = replica(i, group); g && g->raft.role == raft::Role::Follower)
+            if (const auto g = copy_on(i, group); g && g->raft.role == raft::Role::Follower)
                 return i;
         ADD_FAILURE() << "nobody follows";
         return 0;
     }
-    ShardStatus seen;
     size_t leader_of_system() {
         for (size_t i = 0; i < size; ++i)
-            for (const auto& g : processes[i]->node->member(ShardId(0)).status().groups)
-                if (g.group == kSystemGroup && g.raft.role == raft::Role::Leader) return i;
+            if (const auto g = copy_on(i, kSystemGroup); g && g->raft.role == raft::Role::Leader)
+                return i;
         return 0;
     }
 };
@@ -217,16 +191,15 @@ TEST(Keyspaces, ANewKeyspaceGetsOnlyTheResultsThatMayConcernIt) {
     c.execute(0, command(kv::Op::Del, {"cart:n"}));
     ASSERT_TRUE(c.create("cart"));
     ASSERT_TRUE(c.settled("cart", true));
-    auto told = std::make_shared<std::optional<Result<Slice>>>();
-    Process* p = c.processes[c.follower_of(kCart)];
+    const size_t at = c.follower_of(kCart);
     const SliceOf all{kCart, {}, "", SliceOf::Part::Results, {}};
     for (const auto& [name, count] : {std::pair{"", 2u}, {"other", 1u}, {"cart", 2u}}) {
         SliceOf what = all;
         what.name = name;
         c.world.run_for(seconds(1));
-        p->scope.spawn("slice", c.note(read_local_slice(p->node->member(ShardId(0)), what), told));
-        ASSERT_TRUE(c.world.run_until([&] { return told->has_value(); }, seconds(5)));
-        EXPECT_EQ(std::exchange(*told, {})->value().pairs.size(), count) << name;
+        const auto told = c.launch(at, read_local_slice(c.shard(at), what));
+        ASSERT_TRUE(c.arrives(told, seconds(5)));
+        EXPECT_EQ((*told)->value().pairs.size(), count) << name;
     }
 }
 
@@ -253,10 +226,8 @@ TEST(Keyspaces, AFoundingKeyspaceGoesLikeAnyOther) {
     ASSERT_TRUE(c.settled("q", false));
     EXPECT_EQ(c.execute(0, get("q:1")), kv::Reply::nil());
     c.world.run_for(seconds(5));
-    for (size_t i = 0; i < 4; ++i) {
-        c.crash(i);
-        c.boot(i);
-    }
+    for (size_t i = 0; i < 4; ++i)
+        c.reboot(i);
     ASSERT_TRUE(c.started());
     EXPECT_EQ(c.execute(0, get("q:1")), kv::Reply::nil());
     EXPECT_EQ(c.execute(0, set("q:1", "y")), kv::Reply::ok());
@@ -291,8 +262,7 @@ TEST(Keyspaces, AnOrderOutlivesCrashesAtAnyMoment) {
         for (int round = 0; round < 3; ++round) {
             c.world.run_for(milliseconds(40 + static_cast<int64_t>(seed) * 30));
             const size_t leader = c.leader_of_system();
-            c.crash(leader);
-            c.boot(leader);
+            c.reboot(leader);
             ASSERT_TRUE(c.started());
         }
         // The order may have died with its node before it was taken.
@@ -315,9 +285,8 @@ TEST(Keyspaces, ANodeThatCrashesAgainAndAgainBeforeABirthIsFinishedStillStarts) 
         c.world.run_until([&] { return c.catalogue(2).find("cart") != nullptr; }, seconds(10));
         c.world.run_for(milliseconds(when));
         for (int crashes = 0; crashes < 3; ++crashes) {
-            c.crash(2);
-            c.boot(2);
-            ASSERT_TRUE(c.world.run_until([&] { return c.up(2); }, seconds(20)));
+            c.reboot(2);
+            ASSERT_TRUE(c.comes_up(2, seconds(20)));
         }
         ASSERT_TRUE(c.settled("cart", true));
         EXPECT_EQ(c.replicas_of(kCart), 3u);
@@ -338,18 +307,15 @@ TEST(Keyspaces, AReplicaThatIsRemovedMeanwhileTellsAllOfItsKeysOrNone) {
     c.boot(slow);
     ASSERT_TRUE(c.world.run_until(
         [&] {
-            const auto* g = c.up(slow) ? c.replica(slow, kQ) : nullptr;
+            const auto g = c.copy_on(slow, kQ);
             return g && g->raft.leader && g->in_engine == g->raft.commit;
         },
         seconds(100)));
-    auto told = std::make_shared<std::optional<Result<Slice>>>();
-    Process* p = c.processes[slow];
-    p->scope.spawn(
-        "slice",
-        c.note(read_local_slice(p->node->member(ShardId(0)), {kQ, LogIndex(1), "", {}, {}}), told));
+    const auto told =
+        c.launch(slow, read_local_slice(c.shard(slow), {kQ, LogIndex(1), "", {}, {}}));
     change(c, (slow + 1) % 4, {ReplicaChange::What::Remove, "q", c.id(slow), {}, false, true});
-    ASSERT_TRUE(c.world.run_until([&] { return told->has_value(); }, seconds(20)));
-    EXPECT_FALSE(c.replica(slow, kQ)) << "it went before it told";
+    ASSERT_TRUE(c.arrives(told, seconds(20)));
+    EXPECT_FALSE(c.copy_on(slow, kQ)) << "it went before it told";
     EXPECT_TRUE(!**told || (**told)->pairs.size() == 10) << (**told)->pairs.size();
 }
 
@@ -382,15 +348,15 @@ TEST(Keyspaces, ACopyThatCannotBeOpenedGoesWithItsKeyspace) {
     ASSERT_TRUE(c.create("cart"));
     const size_t at = c.follower_of(kCart);
     change(c, 0, {ReplicaChange::What::Remove, "cart", c.id(at), {}, false, true});
-    ASSERT_TRUE(c.world.run_until([&] { return !c.replica(at, kCart); }, seconds(20)));
+    ASSERT_TRUE(c.world.run_until([&] { return !c.copy_on(at, kCart); }, seconds(20)));
     c.world.run_for(seconds(2));
     c.crash(at, sim::CrashKind::Kill);
     ASSERT_TRUE(c.machines[at]->engine.damage(replica::removed_key(kCart).view()));
     c.boot(at);
     ASSERT_TRUE(c.started());
-    ASSERT_TRUE(c.replica(at, kCart) && c.replica(at, kCart)->stopped);
+    ASSERT_TRUE(c.copy_on(at, kCart) && c.copy_on(at, kCart)->stopped);
     ASSERT_TRUE(c.drop("cart", true));
-    EXPECT_TRUE(c.world.run_until([&] { return !c.replica(at, kCart); }, seconds(20)));
+    EXPECT_TRUE(c.world.run_until([&] { return !c.copy_on(at, kCart); }, seconds(20)));
 }
 
 TEST(Keyspaces, ALostJournalOfAGroupThatWasBornLaterIsRecognised) {
@@ -400,8 +366,7 @@ TEST(Keyspaces, ALostJournalOfAGroupThatWasBornLaterIsRecognised) {
     c.world.run_for(seconds(2));
     size_t holder = 4;
     for (size_t i = 0; i < 4; ++i)
-        for (const auto& g : c.processes[i]->node->member(ShardId(0)).status().groups)
-            if (g.group == kCart) holder = i;
+        if (c.copy_on(i, kCart)) holder = i;
     ASSERT_LT(holder, 4u);
     const auto& held = c.processes[holder]->node->identity().held;
     EXPECT_TRUE(held.contains(kCart));

@@ -114,7 +114,7 @@ TEST(Node, ANodesNumberFollowsFromItsAddressAndNotFromWhenItCame) {
         }
         ASSERT_TRUE(c.started());
         for (size_t i = 0; i < 4; ++i)
-            EXPECT_EQ(c.processes[i]->node->identity().node, NodeId(i + 1));
+            EXPECT_EQ(c.id(i), NodeId(i + 1));
     }
 }
 
@@ -207,7 +207,7 @@ TEST(Node, NoKeyspaceIsNamedLikeTheSystemGroup) {
 TEST(Node, AnEmptyDirectoryIsNotAdopted) {
     Cluster c(1);
     c.boot(1, false);
-    ASSERT_TRUE(c.world.run_until([&] { return c.processes[1]->started.has_value(); }, seconds(5)));
+    ASSERT_TRUE(c.start_ends(1, seconds(5)));
     EXPECT_EQ(c.processes[1]->started->error().code, Errc::NotFound);
 }
 
@@ -217,8 +217,7 @@ TEST(Node, ADirectoryThatLostItsIdentityIsNobodysBirthplace) {
         const size_t i = founder ? 0 : 1;
         c.machines[i]->image.put("data/engine", "x");
         c.boot(i);
-        ASSERT_TRUE(
-            c.world.run_until([&] { return c.processes[i]->started.has_value(); }, seconds(5)));
+        ASSERT_TRUE(c.start_ends(i, seconds(5)));
         ASSERT_FALSE(c.up(i));
         EXPECT_EQ(c.processes[i]->started->error().code, Errc::Corrupt);
         EXPECT_NE(c.processes[i]->started->error().context.find("engine"), std::string::npos);
@@ -230,8 +229,7 @@ TEST(Node, BirthSurvivesACrashOfAnybodyAnywhere) {
     for (uint64_t seed = 1; seed <= 60; ++seed) {
         SCOPED_TRACE(seed);
         Cluster c(3, seed);
-        for (size_t i = 0; i < 3; ++i)
-            c.boot(i);
+        c.boot_all();
         Prng prng(seed);
         const size_t victim = prng.below(3);
         c.world.arm_crash(c.machines[victim]->index, 1 + prng.below(150),
@@ -245,7 +243,7 @@ TEST(Node, BirthSurvivesACrashOfAnybodyAnywhere) {
         std::set<NodeId> ids;
         for (size_t i = 0; i < 3; ++i) {
             EXPECT_EQ(c.founding(i), c.founding(0));
-            ids.insert(c.processes[i]->node->identity().node);
+            ids.insert(c.id(i));
         }
         EXPECT_EQ(ids.size(), 3u);
         EXPECT_EQ(c.execute(2, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(1));
@@ -254,15 +252,12 @@ TEST(Node, BirthSurvivesACrashOfAnybodyAnywhere) {
 
 TEST(Node, ANodeThatStartsAgainIsTheSameOneOfAHigherIncarnation) {
     Cluster c(3);
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
+    ASSERT_TRUE(c.start_all());
     const Identity before = c.processes[1]->node->identity();
     EXPECT_EQ(c.execute(1, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(1));
-    c.crash(1);
-    c.boot(1);
+    c.reboot(1);
     ASSERT_TRUE(c.started());
-    EXPECT_EQ(c.processes[1]->node->identity().node, before.node);
+    EXPECT_EQ(c.id(1), before.node);
     const Identity& after = c.processes[1]->node->identity();
     EXPECT_EQ(count_of(after.incarnation), count_of(before.incarnation) + 1);
     EXPECT_EQ(after.earlier, std::vector{before.incarnation});
@@ -272,14 +267,11 @@ TEST(Node, ANodeThatStartsAgainIsTheSameOneOfAHigherIncarnation) {
 TEST(Node, OnlyANodeThatWasFoundedAloneMayMoveWithoutJoin) {
     for (const uint32_t nodes : {1u, 2u}) {
         Cluster c(nodes);
-        for (size_t i = 0; i < nodes; ++i)
-            c.boot(i);
-        ASSERT_TRUE(c.started());
+        ASSERT_TRUE(c.start_all());
         c.crash(0, sim::CrashKind::Kill);
         c.peer_port = 9;
         c.boot(0);
-        ASSERT_TRUE(
-            c.world.run_until([&] { return c.processes[0]->started.has_value(); }, seconds(20)));
+        ASSERT_TRUE(c.start_ends(0, seconds(20)));
         const auto& moved = *c.processes[0]->started;
         ASSERT_EQ(moved.has_value(), nodes == 1) << (moved ? "" : moved.error().describe());
         if (moved)
@@ -291,16 +283,11 @@ TEST(Node, OnlyANodeThatWasFoundedAloneMayMoveWithoutJoin) {
 
 TEST(Node, AcknowledgedWritesSurviveTheLossOfPowerOfAllNodes) {
     Cluster c(3, 5, 2);
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
+    ASSERT_TRUE(c.start_all());
     for (int64_t n = 1; n <= 20; ++n)
         ASSERT_EQ(c.execute(n % 3, command(kv::Op::IncrBy, {"n"}), n % 2), kv::Reply::number(n));
-    for (size_t i = 0; i < 3; ++i)
-        c.crash(i);
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
+    c.crash_all();
+    ASSERT_TRUE(c.start_all());
     EXPECT_EQ(c.execute(1, command(kv::Op::Get, {"n"})).text.view(), "20");
 }
 
@@ -308,9 +295,7 @@ TEST(Node, AcknowledgedWritesSurviveTheLossOfPowerOfAllNodes) {
 TEST(Node, TheLastNodeStandingSaysThatNothingWasDone) {
     for (const auto how : {sim::CrashKind::Kill, sim::CrashKind::PowerCut}) {
         Cluster c(3);
-        for (size_t i = 0; i < 3; ++i)
-            c.boot(i);
-        ASSERT_TRUE(c.started());
+        ASSERT_TRUE(c.start_all());
         ASSERT_EQ(c.execute(2, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(1));
         // A connection left half-open would be a doubt: what is sent on it may arrive.
         c.crash(0, how, sim::Farewell::Reset);
@@ -340,9 +325,7 @@ struct Backup {
 
 // Three nodes; the second was started again after the backup that is returned.
 Backup with_old_copy(Cluster& c) {
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    EXPECT_TRUE(c.started());
+    EXPECT_TRUE(c.start_all());
     c.crash(1);
     Backup backup(*c.machines[1]);
     c.boot(1);
@@ -359,9 +342,8 @@ TEST(Node, ADirectoryThatIsRolledBackTakesNoPartAndStaysOut) {
     ASSERT_TRUE(ends(c, 1));
     EXPECT_NE(c.processes[1]->ended.find("is an old copy"), std::string::npos);
     EXPECT_NE(c.processes[1]->ended.find("must not take part again"), std::string::npos);
-    c.crash(1);
-    c.boot(1);
-    ASSERT_TRUE(c.world.run_until([&] { return c.processes[1]->started.has_value(); }, seconds(5)));
+    c.reboot(1);
+    ASSERT_TRUE(c.start_ends(1, seconds(5)));
     ASSERT_FALSE(c.up(1)) << "it has heard it before";
     EXPECT_EQ(c.processes[1]->started->error().code, Errc::Conflict);
     EXPECT_EQ(c.execute(2, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(2));
@@ -375,7 +357,7 @@ TEST(Node, NeitherRestartedPeersNorManyStartsLetAnOldCopyIn) {
     backup.restore(*c.machines[1]);
     for (int starts = 0; starts < 3; ++starts) {  // nobody hears of these
         c.boot(1);
-        ASSERT_TRUE(c.world.run_until([&] { return c.up(1); }, seconds(20)));
+        ASSERT_TRUE(c.comes_up(1, seconds(20)));
         c.crash(1);
     }
     for (size_t i : {0, 2, 1})
@@ -394,8 +376,7 @@ TEST(Node, StartsThatFailLetNoOldCopyIn) {
     c.refuse_engine = &fails;
     for (size_t starts = 0; starts < kEarlierStarts + 5; ++starts) {
         c.boot(1);
-        ASSERT_TRUE(
-            c.world.run_until([&] { return c.processes[1]->started.has_value(); }, seconds(20)));
+        ASSERT_TRUE(c.start_ends(1, seconds(20)));
         ASSERT_FALSE(c.up(1));
         c.crash(1);
     }
@@ -429,9 +410,7 @@ TEST(Node, AnEngineOfAnotherNodeIsRefusedByName) {
     int met = 0;
     for (uint64_t seed = 1; seed <= 20 && met < 3; ++seed) {
         Cluster c(3, seed);
-        for (size_t i = 0; i < 3; ++i)
-            c.boot(i);
-        ASSERT_TRUE(c.started());
+        ASSERT_TRUE(c.start_all());
         c.world.run_for(seconds(2));
         for (size_t i : {1, 2})
             c.crash(i);
@@ -439,8 +418,7 @@ TEST(Node, AnEngineOfAnotherNodeIsRefusedByName) {
         if (c.machines[1]->engine.keys() == 0) continue;  // nothing was durable yet: it is no one's
         ++met;
         c.boot(1);
-        ASSERT_TRUE(
-            c.world.run_until([&] { return c.processes[1]->started.has_value(); }, seconds(20)));
+        ASSERT_TRUE(c.start_ends(1, seconds(20)));
         const auto& started = *c.processes[1]->started;
         ASSERT_FALSE(started);
         EXPECT_EQ(started.error().code, Errc::Conflict);
@@ -460,18 +438,14 @@ TEST(Node, AnEngineOfAnotherNodeIsRefusedByName) {
 
 TEST(Node, AnOrderThatLooksForALeaderGivesUpWhenItsNodeIsToldToEnd) {
     Cluster c(3);
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
+    ASSERT_TRUE(c.start_all());
     c.crash(1);
     c.crash(2);
     c.world.run_for(seconds(5));
-    const auto answer = std::make_shared<std::optional<Result<std::string>>>();
-    Process* p = c.processes[0];
-    p->scope.spawn("order", give(p->node.get(),
-                                 {ReplicaChange::What::List, "default", {}, {}, false}, answer));
+    const auto answer = begin_order(c, 0, {ReplicaChange::What::List, "default", {}, {}, false});
     c.world.run_for(seconds(1));
     ASSERT_FALSE(*answer) << "it looks for one";
+    Process* p = c.processes[0];
     p->shards[0]->post([p] { p->node->give_up_orders(); });
     c.world.run_for(milliseconds(500));
     ASSERT_TRUE(*answer);
@@ -484,34 +458,27 @@ TEST(Node, AnOrderWhoseLeaderDiesIsNotToldAsRefusedIfItWasDone) {
     for (const auto farewell : {sim::Farewell::Reset, sim::Farewell::Drawn})
         for (int us = 0; us <= 12000; us += 1500) {
             Cluster c(5);
-            for (size_t i = 0; i < 5; ++i)
-                c.boot(i);
-            ASSERT_TRUE(c.started());
+            ASSERT_TRUE(c.start_all());
             c.world.run_for(seconds(2));
             const std::string list =
                 order(c, 0, {ReplicaChange::What::List, "system", {}, {}, false});
             const NodeId lead(std::stoull(list.substr(list.find("\"leader\":") + 9)));
             size_t leader = 0, at = 5, gone = 5;
             for (size_t i = 0; i < 5; ++i) {
-                if (c.processes[i]->node->identity().node == lead)
+                if (c.id(i) == lead)
                     leader = i;
                 else if (at == 5)
                     at = i;
                 else
                     gone = i;
             }
-            const NodeId goes = c.processes[gone]->node->identity().node;
-            const auto answer = std::make_shared<std::optional<Result<std::string>>>();
-            Process* p = c.processes[at];
-            p->scope.spawn(
-                "order",
-                give(p->node.get(),
-                     ReplicaChange{ReplicaChange::What::Remove, "system", goes, {}, false, true},
-                     answer));
+            const NodeId goes = c.id(gone);
+            const auto answer =
+                begin_order(c, at, {ReplicaChange::What::Remove, "system", goes, {}, false, true});
             c.world.run_for(microseconds(us));
             if (*answer) break;
             c.crash(leader, sim::CrashKind::Kill, farewell);
-            ASSERT_TRUE(c.world.run_until([&] { return answer->has_value(); }, seconds(40)));
+            ASSERT_TRUE(c.arrives(answer, seconds(40)));
             const std::string now =
                 order(c, at, {ReplicaChange::What::List, "system", {}, {}, false});
             if (now.find("{\"node\":" + to_string(goes) + ",") != std::string::npos) continue;
@@ -528,9 +495,7 @@ TEST(Node, AnOrderWhoseLeaderDiesIsNotToldAsRefusedIfItWasDone) {
 // Anybody may ask: what is worked on at a time is bounded.
 TEST(Node, ThousandsOfCallsAtATimeAreRefused) {
     Cluster c(3);
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
+    ASSERT_TRUE(c.start_all());
     c.crash(1);
     c.crash(2);
     c.world.run_for(seconds(5));
@@ -581,9 +546,7 @@ TEST(KnownStarts, ALaterStartIsBelievedIfItKnowsOfTheOneSeen) {
 // order.
 TEST(Node, WhatFillsSeveralFramesKeepsItsOrder) {
     Cluster c(3);
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
+    ASSERT_TRUE(c.start_all());
     constexpr int kCommands = 20;
     constexpr size_t kBytes = 100'000;
     static_assert(kCommands * kBytes > rpc::kBodyBytesGoal);
@@ -633,19 +596,17 @@ struct Slow : sim::Collector {
 TEST(Node, NoCommandIsAcceptedWhoseAnswerMayFindNoRoom) {
     Cluster c(3);
     c.rpc.unsent_bytes_max = 2'000'000;
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
+    ASSERT_TRUE(c.start_all());
     constexpr GroupId kGroup{2};
     ASSERT_EQ(c.execute(0, command(kv::Op::Set, {"k"}, {Bytes::copy(std::string(100'000, 'x'))})),
               kv::Reply::ok());
     const NodeId leader = c.processes[0]->node->member(ShardId(0)).router().leader_of(kGroup);
     size_t leads = 0, gone = 0;
     for (size_t i = 0; i < 3; ++i)
-        (c.processes[i]->node->identity().node == leader ? leads : gone) = i;
+        (c.id(i) == leader ? leads : gone) = i;
     const rpc::Header header{
         rpc::FrameType::Hello, c.founding(0).cluster, c.founding(0).cluster_incarnation, 0, 0, 0};
-    const NodeId absent = c.processes[gone]->node->identity().node;
+    const NodeId absent = c.id(gone);
     const Incarnation last_start = c.processes[gone]->node->identity().incarnation;
     c.crash(gone);
 
@@ -707,10 +668,8 @@ struct Pretender : rpc::Receiver {
 
 TEST(Node, OnlyWhomTheFoundingRecordNamesIsTalkedTo) {
     Cluster c(3);
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
-    const NodeId absent = c.processes[2]->node->identity().node;
+    ASSERT_TRUE(c.start_all());
+    const NodeId absent = c.id(2);
     const Incarnation last_start = c.processes[2]->node->identity().incarnation;
     c.crash(2);
     const Founding founding = c.founding(0);

@@ -76,6 +76,15 @@ struct Process {
     port::Scope scope;  // dies first
 };
 
+// The result of a task, which is empty until the task has ended.
+template <typename T>
+using Pending = std::shared_ptr<std::optional<T>>;
+
+template <typename T>
+port::Task<> keep_result(port::Task<T> task, Pending<T> out) {
+    out->emplace(co_await std::move(task));
+}
+
 class Cluster {
 public:
     explicit Cluster(uint32_t nodes, uint64_t seed = 1, size_t shards = 1, uint32_t spare = 1)
@@ -156,6 +165,18 @@ public:
         world.crash(machines[i]->index, kind, farewell);
         processes[i] = nullptr;
     }
+    void reboot(size_t i, sim::CrashKind kind = sim::CrashKind::PowerCut) {
+        crash(i, kind);
+        boot(i);
+    }
+    void boot_all() {
+        for (size_t i = 0; i < size; ++i)
+            boot(i);
+    }
+    void crash_all() {
+        for (size_t i = 0; i < size; ++i)
+            crash(i);
+    }
     bool up(size_t i) const {
         return world.up(machines[i]->index) && processes[i] && processes[i]->started &&
                processes[i]->started->has_value();
@@ -168,7 +189,49 @@ public:
     bool started() {
         return world.run_until([&] { return all_up(); }, seconds(20));
     }
+    bool start_all() {
+        boot_all();
+        return started();
+    }
+    bool comes_up(size_t i, Duration limit) {
+        return world.run_until([&] { return up(i); }, limit);
+    }
+    // Waits until the start of the node has succeeded or failed.
+    bool start_ends(size_t i, Duration limit) {
+        return world.run_until([&] { return processes[i]->started.has_value(); }, limit);
+    }
+    // Empty if it is up, or else the reason.
+    std::string start(size_t i) {
+        boot(i);
+        if (!start_ends(i, seconds(30))) return "it waits";
+        return up(i) ? "" : processes[i]->started->error().context;
+    }
     const Founding& founding(size_t i) const { return processes[i]->node->identity().founding; }
+    NodeShard& shard(size_t i, size_t s = 0) const {
+        return processes[i]->node->member(ShardId(s));
+    }
+    NodeId id(size_t i) const { return processes[i]->node->identity().node; }
+    std::optional<replica::Status> copy_on(size_t i, GroupId group) const {
+        for (size_t s = 0; up(i) && s < processes[i]->shards.size(); ++s)
+            for (const auto& status : shard(i, s).status().groups)
+                if (status.group == group) return status;
+        return std::nullopt;
+    }
+
+    template <typename T>
+    Pending<T> launch(size_t i, port::Task<T> task) {
+        auto out = std::make_shared<std::optional<T>>();
+        processes[i]->scope.spawn("test", keep_result(std::move(task), out));
+        return out;
+    }
+    template <typename T>
+    bool arrives(const Pending<T>& result, Duration limit = seconds(30)) {
+        return world.run_until([&] { return result->has_value(); }, limit);
+    }
+    Result<std::string> answer_to(const Pending<Result<std::string>>& asked) {
+        arrives(asked);
+        return asked->value_or(fail(Errc::Timeout, "no answer"));
+    }
 
     kv::Reply execute(size_t i, kv::Command command, size_t shard = 0) {
         auto reply = std::make_shared<std::optional<kv::Reply>>();
@@ -216,19 +279,23 @@ port::Task<Result<std::string>> as_text(port::Task<Result<T>> asked) {
 }
 
 // The answer may come when nobody waits any more.
-inline port::Task<> give(Node* node, ReplicaChange order,
-                         std::shared_ptr<std::optional<Result<std::string>>> answer) {
+inline port::Task<> give(Node* node, ReplicaChange order, Pending<Result<std::string>> answer) {
     ReplicaChanger& replicas = node->cluster().replicas();
     auto asked = order.what == ReplicaChange::What::List ? as_text(replicas.members(order.keyspace))
                                                          : as_text(replicas.apply(order));
     *answer = co_await std::move(asked);
 }
 
-inline std::string order(Cluster& c, size_t i, const ReplicaChange& o) {
-    const auto answer = std::make_shared<std::optional<Result<std::string>>>();
+inline Pending<Result<std::string>> begin_order(Cluster& c, size_t i, const ReplicaChange& o) {
+    auto answer = std::make_shared<std::optional<Result<std::string>>>();
     Process* p = c.processes[i];
     p->scope.spawn("order", give(p->node.get(), o, answer));
-    EXPECT_TRUE(c.world.run_until([&] { return answer->has_value(); }, seconds(30)));
+    return answer;
+}
+
+inline std::string order(Cluster& c, size_t i, const ReplicaChange& o) {
+    const auto answer = begin_order(c, i, o);
+    EXPECT_TRUE(c.arrives(answer));
     if (!*answer) return "";
     return **answer ? ***answer : (*answer)->error().context;
 }

@@ -10,11 +10,9 @@ namespace {
 
 TEST(Place, AnEmptyDirectoryTakesALostPlaceOnceNobodyCountsOnItAndHoldsNothingByItself) {
     Cluster c(3);
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
+    ASSERT_TRUE(c.start_all());
     EXPECT_EQ(c.execute(1, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(1));
-    const NodeId lost = c.processes[1]->node->identity().node;
+    const NodeId lost = c.id(1);
     const auto lose_directory = [&] {
         c.crash(1);
         c.directory += "-new";
@@ -23,8 +21,7 @@ TEST(Place, AnEmptyDirectoryTakesALostPlaceOnceNobodyCountsOnItAndHoldsNothingBy
     lose_directory();
     c.replace = lost;
     c.boot(1);
-    ASSERT_TRUE(
-        c.world.run_until([&] { return c.processes[1]->started.has_value(); }, seconds(30)));
+    ASSERT_TRUE(c.start_ends(1, seconds(30)));
     ASSERT_FALSE(c.up(1));
     EXPECT_NE(c.processes[1]->started->error().context.find("still holds a replica of system"),
               std::string::npos);
@@ -43,9 +40,8 @@ TEST(Place, AnEmptyDirectoryTakesALostPlaceOnceNobodyCountsOnItAndHoldsNothingBy
         change(c, 2, {ReplicaChange::What::Add, keyspace, lost, {}, false});
     c.crash(0);
     EXPECT_EQ(c.execute(1, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(3)) << "it counts";
-    c.crash(1);
-    c.boot(1);  // the same words again: it has its place
-    ASSERT_TRUE(c.world.run_until([&] { return c.up(1); }, seconds(20)));
+    c.reboot(1);  // the same words again: it has its place
+    ASSERT_TRUE(c.comes_up(1, seconds(20)));
     EXPECT_EQ(c.execute(1, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(4));
 }
 
@@ -53,10 +49,8 @@ TEST(Place, AnEmptyDirectoryTakesALostPlaceOnceNobodyCountsOnItAndHoldsNothingBy
 // in and given a copy, the other one would later begin blank under a number that has voted.
 TEST(Place, APlaceThatWasGivenAwayIsNotTakenBackByTheLostDirectory) {
     Cluster c(3);
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
-    const NodeId lost = c.processes[1]->node->identity().node;
+    ASSERT_TRUE(c.start_all());
+    const NodeId lost = c.id(1);
     const auto boot_on = [&](const char* directory) {
         c.crash(1);
         c.machines[1]->engine = engine::MemImage();
@@ -71,25 +65,22 @@ TEST(Place, APlaceThatWasGivenAwayIsNotTakenBackByTheLostDirectory) {
     bool fails = true;
     c.refuse_engine = &fails;
     boot_on("data-new");
-    ASSERT_TRUE(
-        c.world.run_until([&] { return c.processes[1]->started.has_value(); }, seconds(30)));
-    ASSERT_EQ(c.processes[1]->node->identity().node, lost);
+    ASSERT_TRUE(c.start_ends(1, seconds(30)));
+    ASSERT_EQ(c.id(1), lost);
     ASSERT_FALSE(c.up(1)) << "it has its place, and has not said a word";
     fails = false;
     boot_on("data");
     EXPECT_TRUE(ends(c, 1)) << "the place is another's now";
     boot_on("data-new");
-    ASSERT_TRUE(c.world.run_until([&] { return c.up(1); }, seconds(30)));
+    ASSERT_TRUE(c.comes_up(1, seconds(30)));
     c.world.run_for(seconds(3));
     EXPECT_EQ(c.processes[1]->ended, "");
 }
 
 TEST(Place, TwoWhoAskForOnePlaceAtATimeAreAnsweredAndNotGivenOneLife) {
     Cluster c(3);
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
-    const NodeId lost = c.processes[1]->node->identity().node;
+    ASSERT_TRUE(c.start_all());
+    const NodeId lost = c.id(1);
     c.crash(1);
     for (const char* keyspace : {"system", "default", "q"})
         change(c, 2, {ReplicaChange::What::Remove, keyspace, lost, {}, false});
@@ -144,11 +135,9 @@ TEST(Place, TwoWhoAskForOnePlaceAtATimeAreAnsweredAndNotGivenOneLife) {
 // Five nodes; the place of `lost` was given away, and its new directory has not said a word.
 struct GivenAway : Cluster {
     GivenAway() : Cluster(5) {
-        for (size_t i = 0; i < 5; ++i)
-            boot(i);
-        EXPECT_TRUE(started());
+        EXPECT_TRUE(start_all());
         world.run_for(seconds(2));
-        lost = processes[at]->node->identity().node;
+        lost = id(at);
         crash(at);
         old = std::exchange(machines[at]->engine, {});
         world.run_for(seconds(10));
@@ -164,9 +153,8 @@ struct GivenAway : Cluster {
         refuse_engine = &fails;
         directory = "data-new";
         boot(at);
-        EXPECT_TRUE(
-            world.run_until([&] { return processes[at]->started.has_value(); }, seconds(60)));
-        EXPECT_EQ(processes[at]->node->identity().node, lost);
+        EXPECT_TRUE(start_ends(at, seconds(60)));
+        EXPECT_EQ(id(at), lost);
         EXPECT_FALSE(up(at));
         crash(at);
         refuse_engine = nullptr;
@@ -195,20 +183,20 @@ TEST(Place, ANumberThatWasGivenToTheLostDirectoryIsNotHeldByTheNewOne) {
     size_t untold = 0;  // of the system group only: the others go on without it
     for (size_t i = 1; i < 5; ++i) {
         if (i == c.at) continue;
-        const NodeId node = c.processes[i]->node->identity().node;
+        const NodeId node = c.id(i);
         bool other = false;
         for (GroupId group : {GroupId(2), GroupId(3)})
             other |= std::ranges::binary_search(members_of(c.founding(0), group), node);
         if (!other) untold = i;
     }
     ASSERT_NE(untold, 0u);
-    const NodeId leader = c.processes[untold]->node->identity().node;
+    const NodeId leader = c.id(untold);
     c.crash(untold);
     c.give_away();
     c.replace = {};
     c.directory = "data";
     c.boot(untold);
-    ASSERT_TRUE(c.world.run_until([&] { return c.up(untold); }, seconds(20)));
+    ASSERT_TRUE(c.comes_up(untold, seconds(20)));
     c.world.run_for(seconds(3));
     for (int tries = 0; tries < 20; ++tries) {
         const std::string list =
@@ -223,7 +211,7 @@ TEST(Place, ANumberThatWasGivenToTheLostDirectoryIsNotHeldByTheNewOne) {
     c.machines[c.at]->engine = {};
     c.directory = "data-new";
     c.boot(c.at);
-    ASSERT_TRUE(c.world.run_until([&] { return c.up(c.at); }, seconds(30)));
+    ASSERT_TRUE(c.comes_up(c.at, seconds(30)));
     c.world.run_for(seconds(5));
     const auto groups = [&] { return c.processes[c.at]->node->member(ShardId(0)).status().groups; };
     EXPECT_TRUE(groups().empty());

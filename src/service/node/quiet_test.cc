@@ -9,9 +9,7 @@ constexpr GroupId kDefault{2};
 struct Resting : Cluster {
     explicit Resting(size_t shards = 1) : Cluster(3, 1, shards) {}
     void begin() {
-        for (size_t i = 0; i < 3; ++i)
-            boot(i);
-        ASSERT_TRUE(started());
+        ASSERT_TRUE(start_all());
         world.run_for(seconds(5));
     }
     replica::Replica& copy(size_t i) const {

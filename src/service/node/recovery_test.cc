@@ -13,10 +13,7 @@ public:
         const auto reply = await(i, ordering(i, std::move(what)));
         return reply ? *reply : reply.error().context;
     }
-    void begin_recovery(size_t i, RecoveryOrder what) {
-        const auto unread = std::make_shared<std::optional<Result<std::string>>>();
-        processes[i]->scope.spawn("recover", keep_result(ordering(i, std::move(what)), unread));
-    }
+    void begin_recovery(size_t i, RecoveryOrder what) { launch(i, ordering(i, std::move(what))); }
     ::testing::AssertionResult recovers(size_t i, const RecoveryOrder& what) {
         std::string reply;
         for (int looks = 0; looks < 20; ++looks, world.run_for(milliseconds(300))) {
@@ -99,8 +96,7 @@ TEST(Recovery, SurvivesAPowerCutAtAnyMoment) {
         ASSERT_TRUE(
             c.world.run_until([&] { return c.catalogue(2)->generation > before; }, seconds(20)));
         c.world.run_for(microseconds(seed * seed * seed * 4));
-        c.crash(2);
-        c.boot(2);
+        c.reboot(2);
         c.world.run_for(milliseconds(seed * 2));
         c.restart(2);
         ASSERT_TRUE(c.recovers(2, without({1, 2})));
@@ -228,7 +224,7 @@ bool lists_new_addresses(Stricken& c) {
     const auto listed = [&c] {
         for (size_t i = 0; i < c.size; ++i)
             for (size_t k = 0; k < c.size; ++k) {
-                const NodeId node = c.processes[k]->node->identity().node;
+                const NodeId node = c.id(k);
                 if (address_of(c.catalogue(i)->find(node)->peer) !=
                     c.processes[k]->options.peer_address)
                     return false;
@@ -243,8 +239,7 @@ TEST(Locator, NodesFindEachOtherAfterAllAddressesHaveChanged) {
         SCOPED_TRACE(seed);
         Stricken c(5, seed);
         c.found();
-        for (size_t i = 0; i < 5; ++i)
-            c.crash(i);
+        c.crash_all();
         c.peer_port = 9;
         c.join_at = {"n0", 9};
         for (size_t i = 0; i < 5; ++i)
@@ -257,8 +252,7 @@ TEST(Locator, NodesFindEachOtherAfterAllAddressesHaveChanged) {
 TEST(Locator, NodesThatHaveSwappedTheirAddressesNeedNoJoin) {
     Stricken c(3);
     c.found();
-    for (size_t i = 0; i < 3; ++i)
-        c.crash(i);
+    c.crash_all();
     for (size_t i = 0; i < 2; ++i) {
         sim::DiskImage aside;
         aside.assign(c.machines[i]->image);
@@ -287,8 +281,7 @@ TEST(Locator, SurvivorsAtNewAddressesAreRecovered) {
     Stricken c(5);
     c.found();
     c.world.run_for(seconds(1));
-    for (size_t i = 0; i < 5; ++i)
-        c.crash(i);
+    c.crash_all();
     c.peer_port = 9;
     c.join_at = {"n4", 9};
     ASSERT_EQ(c.start(4), "");

@@ -9,9 +9,7 @@ constexpr GroupId kDefault{2};
 
 struct Bridge : Cluster {
     explicit Bridge(uint64_t seed = 1, size_t shards = 1) : Cluster(3, seed, shards) {
-        for (size_t i = 0; i < 3; ++i)
-            boot(i);
-        EXPECT_TRUE(started());
+        EXPECT_TRUE(start_all());
         EXPECT_EQ(execute(0, command(kv::Op::IncrBy, {"warm"})), kv::Reply::number(1));
         for (size_t i = 0; i < 3; ++i)
             if (shard(i).router().leader_of(kDefault) == id(i)) leader = i;
@@ -22,8 +20,6 @@ struct Bridge : Cluster {
     std::vector<kv::Reply> replies;
     int sent = 0;
 
-    NodeShard& shard(size_t i, size_t s = 0) { return processes[i]->node->member(ShardId(s)); }
-    NodeId id(size_t i) { return processes[i]->node->identity().node; }
     void part() { world.cut(machines[gateway]->index, machines[leader]->index); }
     void join() { world.heal(machines[gateway]->index, machines[leader]->index); }
     // One increment every other millisecond, not waiting for any.

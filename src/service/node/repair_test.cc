@@ -10,25 +10,16 @@ using Report = admin::VerifiedKeyspace;
 
 void start(Cluster& c) {
     c.repair.mode = "on";
-    for (size_t i = 0; i < c.size; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
+    ASSERT_TRUE(c.start_all());
     ASSERT_EQ(c.execute(0, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(1));
     c.world.run_for(seconds(1));
 }
 
 ClusterServices& services(Cluster& c, size_t i) { return c.processes[i]->node->cluster(); }
 
-std::optional<replica::Status> copy_on(Cluster& c, size_t i, GroupId group = kGroup) {
-    if (!c.up(i)) return std::nullopt;
-    for (const auto& status : c.processes[i]->node->member(ShardId(0)).status().groups)
-        if (status.group == group) return status;
-    return std::nullopt;
-}
-
 size_t leader(Cluster& c) {
     for (size_t i = 0; i < c.size; ++i)
-        if (const auto copy = copy_on(c, i); copy && copy->raft.role == raft::Role::Leader)
+        if (const auto copy = c.copy_on(i, kGroup); copy && copy->raft.role == raft::Role::Leader)
             return i;
     ADD_FAILURE() << "no leader";
     return 0;
@@ -52,7 +43,7 @@ port::Task<> verify_there(Node* node, std::shared_ptr<std::optional<Report>> out
 Report verify(Cluster& c, size_t i) {
     const auto out = std::make_shared<std::optional<Report>>();
     c.processes[i]->scope.spawn("verify", verify_there(c.processes[i]->node.get(), out));
-    EXPECT_TRUE(c.world.run_until([&] { return out->has_value(); }, seconds(60)));
+    EXPECT_TRUE(c.arrives(out, seconds(60)));
     return out->value_or(Report{});
 }
 
@@ -60,7 +51,7 @@ Report verify(Cluster& c, size_t i) {
 bool gets_new_copy(Cluster& c, size_t i, ReplicaId before) {
     return c.world.run_until(
         [&] {
-            const auto copy = copy_on(c, i);
+            const auto copy = c.copy_on(i, kGroup);
             return copy && copy->self != before && copy->raft.membership.votes(copy->self) &&
                    std::ranges::all_of(ledger_of(*services(c, i).access().catalogue()).repairs,
                                        &Repair::done);
@@ -73,14 +64,12 @@ TEST(Repair, ALeaderThatDiffersIsReplacedAlsoIfEveryNodeCrashesMeanwhile) {
         Cluster c(3, 1 + pause_ms);
         start(c);
         const size_t odd = leader(c);
-        const ReplicaId before = copy_on(c, odd)->self;
+        const ReplicaId before = c.copy_on(odd, kGroup)->self;
         spoil(c, odd);
         ASSERT_EQ(verify(c, odd).state, Report::kMending);
         c.world.run_for(milliseconds(pause_ms));
-        for (size_t i = 0; i < 3; ++i)
-            c.crash(i);
-        for (size_t i = 0; i < 3; ++i)
-            c.boot(i);
+        c.crash_all();
+        c.boot_all();
         ASSERT_TRUE(gets_new_copy(c, odd, before)) << pause_ms;
         EXPECT_EQ(verify(c, 0).sound.size(), 3u);
         EXPECT_EQ(c.execute(odd, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(2));
@@ -102,7 +91,7 @@ TEST(Repair, ACopyThatCannotApplyAnEntryIsReplaced) {
     Cluster c(3);
     start(c);
     const size_t victim = (leader(c) + 1) % 3, gateway = leader(c);
-    const auto before = copy_on(c, victim);
+    const auto before = c.copy_on(victim, kGroup);
     // Plant the session's next sequence number in the victim, so that the next write fails a CHECK.
     const Identity& own = c.processes[gateway]->node->identity();
     const session::SessionId id{own.node, own.incarnation, ShardId(0)};
@@ -114,12 +103,11 @@ TEST(Repair, ACopyThatCannotApplyAnEntryIsReplaced) {
     const port::EngineSeq written = engine.write(batch).value();
     engine.request_flush();
     ASSERT_TRUE(c.world.run_until([&] { return engine.durable() >= written; }, seconds(5)));
-    c.crash(victim);
-    c.boot(victim);
+    c.reboot(victim);
     ASSERT_TRUE(c.started());
     EXPECT_EQ(c.execute(gateway, command(kv::Op::IncrBy, {"n"})), kv::Reply::number(2));
-    ASSERT_TRUE(c.world.run_until([&] { return copy_on(c, victim)->stopped; }, seconds(5)));
-    EXPECT_TRUE(copy_on(c, victim)->stopped_why.contains("cannot be applied"));
+    ASSERT_TRUE(c.world.run_until([&] { return c.copy_on(victim, kGroup)->stopped; }, seconds(5)));
+    EXPECT_TRUE(c.copy_on(victim, kGroup)->stopped_why.contains("cannot be applied"));
     ASSERT_TRUE(gets_new_copy(c, victim, before->self));
     EXPECT_EQ(verify(c, 0).state, Report::kEqual);
 }
@@ -168,7 +156,7 @@ TEST(Renewal, ADamagedDirectoryComesBackInANewLifeWhereverThePowerFails) {
     for (int cut = 0; !renewed; ++cut) {
         Cluster c(3, 1 + cut);
         start(c);
-        const ReplicaId before = copy_on(c, 2)->self;
+        const ReplicaId before = c.copy_on(2, kGroup)->self;
         c.crash(2);
         boot_damaged(c, 2);
         const auto life = [&] { return life_of(c.processes[2]->node->identity().incarnation); };
@@ -193,15 +181,13 @@ TEST(Renewal, ADirectoryIsKeptIfTheOtherCopiesDisagree) {
     spoil(c, 1);
     c.crash(2);
     boot_damaged(c, 2);
-    ASSERT_TRUE(
-        c.world.run_until([&] { return c.processes[2]->started.has_value(); }, seconds(60)));
+    ASSERT_TRUE(c.start_ends(2, seconds(60)));
     EXPECT_EQ(c.processes[2]->started->error().context,
               "the journal is damaged\nThe directory was not repaired, because keyspace default "
               "needs it: no majority of the replicas agrees on the content.");
-    c.crash(2);
-    c.boot(2);
+    c.reboot(2);
     ASSERT_TRUE(c.started());
-    EXPECT_EQ(copy_on(c, 2)->self, ReplicaId(3));
+    EXPECT_EQ(c.copy_on(2, kGroup)->self, ReplicaId(3));
 }
 
 }  // namespace

@@ -14,9 +14,7 @@ struct Moving : Cluster {
     explicit Moving(uint64_t seed = 1, size_t shards = 1) : Cluster(4, seed, shards) {
         log_retained_bytes_max = 20'000;
         compact_entries = 10;
-        for (size_t i = 0; i < 4; ++i)
-            boot(i);
-        EXPECT_TRUE(started());
+        EXPECT_TRUE(start_all());
         const auto members = members_of(founding(0), kDefault);
         for (uint64_t n = 1; n <= 4; ++n)
             if (!std::ranges::binary_search(members, NodeId(n))) outsider = NodeId(n);
@@ -25,22 +23,24 @@ struct Moving : Cluster {
 
     size_t place_of(NodeId node) const {
         for (size_t i = 0; i < processes.size(); ++i)
-            if (up(i) && processes[i]->node->identity().node == node) return i;
+            if (up(i) && id(i) == node) return i;
         return processes.size();
     }
     std::optional<replica::Status> replica(NodeId node) const {
         const size_t place = place_of(node);
-        if (place == processes.size()) return {};
-        for (size_t s = 0; s < processes[place]->shards.size(); ++s)
-            for (auto& g : processes[place]->node->member(ShardId(s)).status().groups)
-                if (g.group == kDefault) return g;
-        return {};
+        return place == processes.size() ? std::nullopt : copy_on(place, kDefault);
     }
     NodeId leader() const {
         for (uint64_t n = 1; n <= 4; ++n)
             if (const auto r = replica(NodeId(n)); r && r->raft.role == raft::Role::Leader)
                 return NodeId(n);
         return {};
+    }
+    NodeId follower() const {
+        NodeId last_found;
+        for (NodeId node : members_of(founding(0), kDefault))
+            if (node != leader()) last_found = node;
+        return last_found;
     }
     void write(uint64_t count) {
         const size_t at = place_of(leader() ? leader() : NodeId(1));
@@ -50,28 +50,29 @@ struct Moving : Cluster {
                       kv::Reply::ok());
     }
 
-    using Heard = std::shared_ptr<std::optional<Result<void>>>;
-    static port::Task<> note(port::Task<Result<void>> what, Heard heard) {
-        *heard = co_await std::move(what);
-    }
-    Heard begin(raft::Change change, NodeId at, ShardId shard = ShardId(0), bool force = true) {
-        auto heard = std::make_shared<std::optional<Result<void>>>();
-        Process* p = processes[place_of(at)];
-        p->scope.spawn(
-            "change", note(change_members(p->node->member(shard), kDefault, change, force), heard));
-        return heard;
+    Pending<Result<void>> begin(raft::Change change, NodeId at, ShardId shard = ShardId(0),
+                                bool force = true) {
+        const size_t i = place_of(at);
+        return launch(i,
+                      change_members(processes[i]->node->member(shard), kDefault, change, force));
     }
     // Asks whoever leads until it is done.
     bool done(raft::Change change, ShardId shard = ShardId(0)) {
         for (int tries = 0; tries < 30; ++tries) {
             if (!world.run_until([&] { return leader() != NodeId(); }, seconds(20))) return false;
             const auto heard = begin(change, leader(), shard);
-            world.run_until([&] { return heard->has_value(); }, seconds(70));
+            arrives(heard, seconds(70));
             if (*heard && **heard) return true;
             last = *heard ? (*heard)->error().context : "nothing";
             world.run_for(milliseconds(300));
         }
         return false;
+    }
+    // Waits for the answer, which must be an error.
+    Error refusal_of(const Pending<Result<void>>& heard) {
+        if (arrives(heard) && !**heard) return (*heard)->error();
+        ADD_FAILURE() << "the change was not refused";
+        return {};
     }
     bool until(const std::function<bool()>& what) { return world.run_until(what, seconds(30)); }
     std::string last;
@@ -88,9 +89,7 @@ TEST(Replicas, OneComesToANodeThatHadNoneBySnapshotAndAnotherGoesForGood) {
     }));
     EXPECT_GE(c.replica(c.outsider)->raft.snapshots_installed, 1u);
 
-    NodeId goes;
-    for (NodeId node : members_of(c.founding(0), kDefault))
-        if (node != c.leader()) goes = node;
+    const NodeId goes = c.follower();
     ASSERT_TRUE(c.done(raft::RemoveReplica{goes})) << c.last;
     ASSERT_TRUE(c.until([&] { return !c.replica(goes); })) << "it hears of it, and is deleted";
     EXPECT_EQ(c.execute(c.place_of(goes), command(kv::Op::StrLen, {"k7"})),
@@ -98,8 +97,7 @@ TEST(Replicas, OneComesToANodeThatHadNoneBySnapshotAndAnotherGoesForGood) {
 
     const size_t place = c.place_of(goes);
     for (const auto how : {sim::CrashKind::Kill, sim::CrashKind::PowerCut}) {
-        c.crash(place, how);
-        c.boot(place);
+        c.reboot(place, how);
         ASSERT_TRUE(c.until([&] { return c.up(place); }));
         EXPECT_FALSE(c.replica(goes)) << "mutant replica_old_life_revived";
         c.world.run_for(seconds(5));
@@ -127,32 +125,23 @@ TEST(Replicas, WhoDoesNotLeadSaysWhoDoes) {
     Moving c;
     ASSERT_TRUE(c.until([&] { return c.leader() != NodeId(); }));
     c.write(1);
-    NodeId follower;
-    for (NodeId node : members_of(c.founding(0), kDefault))
-        if (node != c.leader()) follower = node;
-    const auto heard = c.begin(raft::AddReplica{c.outsider}, follower);
-    ASSERT_TRUE(c.until([&] { return heard->has_value(); }));
-    ASSERT_FALSE(**heard);
-    EXPECT_EQ((*heard)->error().code, Errc::Conflict);
-    EXPECT_NE((*heard)->error().context.find("node " + to_string(c.leader()) + " leads"),
-              std::string::npos);
-    const auto refused = c.begin(raft::AddReplica{c.leader()}, c.leader());
-    ASSERT_TRUE(c.until([&] { return refused->has_value(); }));
-    EXPECT_EQ((*refused)->error().code, Errc::InvalidArgument);
+    const NodeId follower = c.follower();
+    const Error heard = c.refusal_of(c.begin(raft::AddReplica{c.outsider}, follower));
+    EXPECT_EQ(heard.code, Errc::Conflict);
+    EXPECT_NE(heard.context.find("node " + to_string(c.leader()) + " leads"), std::string::npos);
+    const Error refused = c.refusal_of(c.begin(raft::AddReplica{c.leader()}, c.leader()));
+    EXPECT_EQ(refused.code, Errc::InvalidArgument);
 }
 
 // Mutant node_order_unforced.
 TEST(Replicas, ALiveCopyBelowTheWantedNumberGoesOnlyByForce) {
     Moving c;
     c.write(1);
-    NodeId goes;
-    for (NodeId node : members_of(c.founding(0), kDefault))
-        if (node != c.leader()) goes = node;
-    const auto refused = c.begin(raft::RemoveReplica{goes}, c.leader(), ShardId(0), false);
-    ASSERT_TRUE(c.until([&] { return refused->has_value(); }));
-    ASSERT_FALSE(**refused);
-    EXPECT_EQ((*refused)->error().code, Errc::InvalidArgument);
-    EXPECT_NE((*refused)->error().context.find("2 of 3 replicas"), std::string::npos);
+    const NodeId goes = c.follower();
+    const Error refused =
+        c.refusal_of(c.begin(raft::RemoveReplica{goes}, c.leader(), ShardId(0), false));
+    EXPECT_EQ(refused.code, Errc::InvalidArgument);
+    EXPECT_NE(refused.context.find("2 of 3 replicas"), std::string::npos);
     EXPECT_TRUE(c.done(raft::RemoveReplica{goes})) << c.last;
 }
 
@@ -162,17 +151,14 @@ TEST(Replicas, ADeadNewcomerIsTakenBackAndBarsOthersOnlyUntilThen) {
     c.crash(c.place_of(c.outsider));
     c.world.run_for(seconds(10));  // its peers have noticed
     const NodeId leader = c.leader();
-    const auto refused = c.begin(raft::AddReplica{c.outsider}, leader, ShardId(0), false);
-    ASSERT_TRUE(c.until([&] { return refused->has_value(); }));
-    ASSERT_FALSE(**refused);
-    EXPECT_NE((*refused)->error().context.find("is not connected"), std::string::npos);
+    const Error refused =
+        c.refusal_of(c.begin(raft::AddReplica{c.outsider}, leader, ShardId(0), false));
+    EXPECT_NE(refused.context.find("is not connected"), std::string::npos);
     c.begin(raft::AddReplica{c.outsider}, leader);
     ASSERT_TRUE(c.until([&] { return c.replica(leader)->raft.membership.on(c.outsider); }));
     c.world.run_for(seconds(1));
-    const auto second = c.begin(raft::RemoveReplica{leader}, leader);
-    ASSERT_TRUE(c.until([&] { return second->has_value(); }));
-    ASSERT_FALSE(**second);
-    EXPECT_EQ((*second)->error().code, Errc::Limit) << (*second)->error().context;
+    const Error second = c.refusal_of(c.begin(raft::RemoveReplica{leader}, leader));
+    EXPECT_EQ(second.code, Errc::Limit) << second.context;
     EXPECT_TRUE(c.done(raft::RemoveReplica{c.outsider})) << c.last;
     EXPECT_FALSE(c.replica(c.leader())->raft.membership.on(c.outsider));
 }
@@ -181,14 +167,10 @@ TEST(Replicas, TheLeadGoesWhereItIsSent) {
     Moving c;
     ASSERT_TRUE(c.until([&] { return c.leader() != NodeId(); }));
     c.write(3);
-    NodeId to;
-    for (NodeId node : members_of(c.founding(0), kDefault))
-        if (node != c.leader()) to = node;
-    auto heard = std::make_shared<std::optional<Result<void>>>();
-    Process* p = c.processes[c.place_of(c.leader())];
-    p->scope.spawn("transfer",
-                   Moving::note(transfer_lead(p->node->member(ShardId(0)), kDefault, to), heard));
-    ASSERT_TRUE(c.until([&] { return heard->has_value(); }));
+    const NodeId to = c.follower();
+    const size_t at = c.place_of(c.leader());
+    const auto heard = c.launch(at, transfer_lead(c.shard(at), kDefault, to));
+    ASSERT_TRUE(c.arrives(heard));
     EXPECT_TRUE(heard->value().has_value());
     EXPECT_TRUE(c.until([&] { return c.leader() == to; }));
 }
@@ -199,9 +181,7 @@ TEST(Replicas, AStoppedOneIsRemovedAndAddedAgainOnTheSameNode) {
     Moving c;
     c.write(60);
     c.world.run_for(seconds(3));  // behind the engine's flush
-    NodeId goes;
-    for (NodeId node : members_of(c.founding(0), kDefault))
-        if (node != c.leader()) goes = node;
+    const NodeId goes = c.follower();
     const size_t place = c.place_of(goes);
     c.crash(place, sim::CrashKind::Kill);
     ASSERT_TRUE(c.machines[place]->engine.damage(replica::applied_key(kDefault).view()));
@@ -219,9 +199,7 @@ TEST(Replicas, AStoppedOneIsRemovedAndAddedAgainOnTheSameNode) {
 TEST(Replicas, AGroupThatCouldNotBeOpenedIsBornAgainUnderAHigherNumber) {
     Moving c;
     c.write(60);
-    NodeId goes;
-    for (NodeId node : members_of(c.founding(0), kDefault))
-        if (node != c.leader()) goes = node;
+    const NodeId goes = c.follower();
     const size_t place = c.place_of(goes);
     ASSERT_TRUE(c.done(raft::RemoveReplica{goes})) << c.last;
     ASSERT_TRUE(c.until([&] { return !c.replica(goes); }));
@@ -245,8 +223,7 @@ TEST(Replicas, AnEmptiedJournalIsNoticedAlsoIfItHeldAReplicaThatCameLater) {
     const ReplicaId number = c.replica(c.outsider)->self;
     EXPECT_EQ(c.processes[place]->node->identity().held,
               (std::map<GroupId, ReplicaId>{{kDefault, number}}));
-    c.crash(place);
-    c.boot(place);
+    c.reboot(place);
     ASSERT_TRUE(c.until([&] { return c.up(place); }));
     EXPECT_EQ(c.replica(c.outsider)->self, number);
 

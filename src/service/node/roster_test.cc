@@ -41,10 +41,8 @@ TEST(Roster, GrowthSurvivesAPowerCutAtAnyMoment) {
         c.boot(1);
         c.boot(2);
         c.world.run_for(milliseconds(seed * seed));
-        for (size_t i = 0; i < 3; ++i) {
-            c.crash(i);
-            c.boot(i);
-        }
+        for (size_t i = 0; i < 3; ++i)
+            c.reboot(i);
         ASSERT_TRUE(c.world.run_until([&] { return c.up(0) && c.up(1) && c.up(2); }, seconds(30)));
         ASSERT_TRUE(c.settles(0));
         EXPECT_EQ(c.holders(1), "123");

@@ -8,36 +8,21 @@
 namespace asterias::node::upgrade_test {
 namespace {
 
-using Heard = std::shared_ptr<std::optional<Result<std::string>>>;
-
-port::Task<> note(port::Task<Result<std::string>> what, Heard heard) {
-    *heard = co_await std::move(what);
-}
-
 struct Upgraded : Cluster {
     explicit Upgraded(kv::Level level = kv::Level::Strings) : Cluster(3) {
         founded_at = level;
-        for (size_t i = 0; i < 3; ++i)
-            boot(i);
-        EXPECT_TRUE(started());
+        EXPECT_TRUE(start_all());
     }
     Result<std::string> upgrade(bool finalize) {
-        const auto heard = std::make_shared<std::optional<Result<std::string>>>();
         ClusterServices& services = processes[1]->node->cluster();
-        processes[1]->scope.spawn(
-            "upgrade",
-            note(as_text(node::upgrade(services.access(), finalize, services.log())), heard));
-        world.run_until([&] { return heard->has_value(); }, seconds(30));
-        return heard->value_or(fail(Errc::Timeout, "no answer"));
+        return answer_to(
+            launch(1, as_text(node::upgrade(services.access(), finalize, services.log()))));
     }
     // Empty if the node is up, or else the reason.
     std::string start(size_t i, kv::Level level) {
         if (processes[i]) crash(i);
         knows = level;
-        boot(i);
-        if (!world.run_until([&] { return processes[i]->started.has_value(); }, seconds(30)))
-            return "it waits";
-        return up(i) ? "" : processes[i]->started->error().context;
+        return Cluster::start(i);
     }
     kv::Reply add_to_set(const std::string& key) {
         constexpr int64_t kSAdd = 90;
@@ -71,11 +56,8 @@ TEST(Upgrade, WhatIsNewIsStoredOnceEveryNodeKnowsItAndTheOperatorAgrees) {
     c.world.run_for(seconds(1));
     EXPECT_EQ(c.add_to_set("s"), kv::Reply::number(1));
 
-    for (size_t i = 0; i < 3; ++i)
-        c.crash(i);
-    for (size_t i = 0; i < 3; ++i)
-        c.boot(i);
-    ASSERT_TRUE(c.started());
+    c.crash_all();
+    ASSERT_TRUE(c.start_all());
     EXPECT_EQ(c.add_to_set("t"), kv::Reply::number(1));
 }
 
@@ -120,7 +102,7 @@ TEST(Upgrade, ANodeOfAnEarlierVersionGetsNoPlaceInANewCluster) {
     c.boot(0);
     c.knows = kEarlierLevel;
     c.boot(1);
-    ASSERT_TRUE(c.world.run_until([&] { return c.processes[1]->started.has_value(); }, seconds(9)));
+    ASSERT_TRUE(c.start_ends(1, seconds(9)));
     ASSERT_FALSE(c.up(1));
     EXPECT_TRUE(c.processes[1]->started->error().context.contains("runs an earlier version"));
     EXPECT_EQ(c.founding(0).members.size(), 1u);
