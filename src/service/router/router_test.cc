@@ -34,6 +34,14 @@ struct Forwarding {
     }
 };
 
+kv::Command on_key(kv::Op op, std::string_view key, std::string_view value = "v") {
+    kv::Command c;
+    c.op = op;
+    c.keys = {Bytes::copy(key)};
+    if (op == kv::Op::Set) c.values = {Bytes::copy(value)};
+    return c;
+}
+
 class Bench : public Outlet, public port::TurnHook {
 public:
     explicit Bench(Options options = {}) : shard(1) {
@@ -71,18 +79,17 @@ public:
         if (std::exchange(awake_, false)) router->run();
     }
 
-    void command(int name, kv::Op op, std::string key, uint64_t stream = 1,
-                 Duration remaining = seconds(5)) {
-        kv::Command c;
-        c.op = op;
-        c.keys = {Bytes::copy(key)};
-        if (op == kv::Op::Set) c.values = {Bytes::copy("v")};
+    void submit(int name, kv::Command c, Duration remaining, uint64_t stream = 1) {
         router->execute({std::move(c), {}, remaining, execute::StreamId(stream)},
                         [this, name](execute::Outcome outcome) {
                             EXPECT_FALSE(outcomes.contains(name)) << "completed twice";
                             replies.emplace_back(name, outcome.reply.text.str());
                             outcomes[name] = std::move(outcome);
                         });
+    }
+    void command(int name, kv::Op op, std::string key, uint64_t stream = 1,
+                 Duration remaining = seconds(5)) {
+        submit(name, on_key(op, key), remaining, stream);
         shard.touch();
     }
     void write(int name, uint64_t stream = 1) { command(name, kv::Op::Set, "k", stream); }
@@ -134,16 +141,10 @@ TEST(Router, AReadThatTakesTooLongIsNoMissingLeader) {
 
 TEST(Router, WhatIsTooLargeForAFrameIsRefusedAndIsNoPartOfTheSession) {
     Bench b;
-    kv::Command c;
-    c.op = kv::Op::Set;
-    c.keys = {Bytes::copy("k")};
-    c.values = {Bytes::copy(std::string(kCommandBytesMax, 'x'))};
-    std::string heard;
-    b.router->execute({std::move(c), {}, seconds(5), execute::StreamId(1)},
-                      [&heard](execute::Outcome outcome) { heard = outcome.reply.text.str(); });
+    b.submit(0, on_key(kv::Op::Set, "k", std::string(kCommandBytesMax, 'x')), seconds(5));
     b.command(1, kv::Op::Set, "a");
     b.turn();
-    EXPECT_EQ(heard, execute::kTooLarge);
+    EXPECT_EQ(b.text(0), execute::kTooLarge);
     ASSERT_EQ(b.sent.size(), 1u);
     EXPECT_EQ(b.sent[0].sequences(), std::vector<uint64_t>{1});
 }
@@ -599,13 +600,15 @@ void tell(Bench& b, uint64_t generation, std::optional<GroupId> cart) {
     b.router->set_catalogue(std::move(c), members);
     b.turn();
 }
-void moved(Bench& b, const Forwarding& f, size_t i) {
-    b.router->on_answer(
-        f.head.group, f.to,
-        {f.commands[i].ticket,
-         f.head.epoch,
-         {Kind::Done, {}, Term(1), LogIndex(1), kv::Reply::error(execute::kMoved)}});
+void replied(Bench& b, const Forwarding& f, size_t i, kv::Reply reply) {
+    b.router->on_answer(f.head.group, f.to,
+                        {f.commands[i].ticket,
+                         f.head.epoch,
+                         {Kind::Done, {}, Term(1), LogIndex(1), std::move(reply)}});
     b.turn();
+}
+void moved(Bench& b, const Forwarding& f, size_t i) {
+    replied(b, f, i, kv::Reply::error(execute::kMoved));
 }
 
 TEST(Router, R5WhatAGroupRefusedGoesToTheGroupOfTheNextCatalogueInItsOrder) {
@@ -697,11 +700,8 @@ TEST(Router, R5AGroupThatIsGoneCannotBeReached) {
     Bench b;
     tell(b, 2, kCart);
     tell(b, 3, std::nullopt);
-    kv::Command c;
-    c.op = kv::Op::Exists;
-    c.keys = {Bytes::literal("-")};
     std::string text;
-    b.router->execute_in(kCart, {std::move(c), {}, seconds(1), {}},
+    b.router->execute_in(kCart, {on_key(kv::Op::Exists, "-"), {}, seconds(1), {}},
                          [&](execute::Outcome o) { text = o.reply.text.str(); });
     b.turn();
     EXPECT_EQ(text, execute::kClusterDown);
@@ -726,13 +726,6 @@ void count(Bench& b, execute::Outcome& outcome, KeyspaceId keyspace = {}, uint64
                       [&](execute::Outcome o) { outcome = std::move(o); });
     b.turn();
 }
-void told(Bench& b, const Forwarding& f, int64_t number) {
-    b.router->on_answer(f.head.group, f.to,
-                        {f.commands[0].ticket,
-                         f.head.epoch,
-                         {Kind::Done, {}, Term(1), LogIndex(1), kv::Reply::number(number)}});
-    b.turn();
-}
 
 // mutant router_spans_do_not_wait
 TEST(Router, R6ACommandOnAllKeysWaitsWhileKeysMoveAndHearsWhichKeyspacesThereAre) {
@@ -747,7 +740,7 @@ TEST(Router, R6ACommandOnAllKeysWaitsWhileKeysMoveAndHearsWhichKeyspacesThereAre
     tell(b, 3, kCart);
     ASSERT_EQ(b.sent.size(), 2u);
     EXPECT_EQ(b.sent[1].commands[0].command.generation, 3u);
-    told(b, b.sent[1], 5);
+    replied(b, b.sent[1], 0, kv::Reply::number(5));
     EXPECT_EQ(outcome.reply, kv::Reply::number(5));
     ASSERT_TRUE(outcome.listing);
     EXPECT_EQ(outcome.listing->generation, 3u);
@@ -768,7 +761,7 @@ TEST(Router, R6ACommandOnAllKeysThatMetAFenceGoesAgainByANewerCatalogue) {
     b.run_for(milliseconds(40));
     ASSERT_EQ(b.sent.size(), 2u);
     EXPECT_EQ(b.sent[1].head.group, kGroup) << "where it was refused";
-    told(b, b.sent[1], 5);
+    replied(b, b.sent[1], 0, kv::Reply::number(5));
     EXPECT_EQ(outcome.reply, kv::Reply::number(5));
 }
 
@@ -824,15 +817,11 @@ TEST(Router, InFlightCommandsAreBounded) {
 
 TEST(Router, TheKeysOfOneCommandAreInOneKeyspace) {
     Bench b;
-    kv::Command c;
-    c.op = kv::Op::MGet;
-    c.keys = {Bytes::literal("q:a"), Bytes::literal("b")};
-    std::string text;
-    b.router->execute({std::move(c), {}, seconds(1), execute::StreamId(1)},
-                      [&](execute::Outcome o) { text = o.reply.text.str(); });
-    EXPECT_EQ(text, "") << "never inside execute()";
+    b.submit(1, {.op = kv::Op::MGet, .keys = {Bytes::literal("q:a"), Bytes::literal("b")}},
+             seconds(1));
+    EXPECT_FALSE(b.done(1)) << "never inside execute()";
     b.turn();
-    EXPECT_EQ(text, std::string(execute::kCrossKeyspace) + ": 'q:a' is in q, 'b' in default");
+    EXPECT_EQ(b.text(1), std::string(execute::kCrossKeyspace) + ": 'q:a' is in q, 'b' in default");
 }
 
 TEST(Router, ACommandWithoutKeysGoesToTheKeyspaceThatItNames) {
@@ -850,11 +839,9 @@ TEST(Router, ACommandWithoutKeysGoesToTheKeyspaceThatItNames) {
     batch.op = kv::Op::Batch;
     flush.keyspace = {};
     batch.batch.push_back(std::move(flush));
-    std::string text;
-    b.router->execute({std::move(batch), {}, seconds(1), execute::StreamId(1)},
-                      [&](execute::Outcome o) { text = o.reply.text.str(); });
+    b.submit(1, std::move(batch), seconds(1));
     b.turn();
-    EXPECT_TRUE(text.starts_with("CROSSKEYSPACE nothing was done"));
+    EXPECT_TRUE(b.text(1).starts_with("CROSSKEYSPACE nothing was done"));
 }
 
 TEST(Router, ACompletionMayExecuteTheNextCommand) {
@@ -862,11 +849,7 @@ TEST(Router, ACompletionMayExecuteTheNextCommand) {
     int more = 50;
     std::function<void(execute::Outcome)> again = [&](execute::Outcome) {
         if (--more == 0) return;
-        kv::Command c;
-        c.op = kv::Op::Set;
-        c.keys = {Bytes::literal("k")};
-        c.values = {Bytes::literal("v")};
-        b.router->execute({std::move(c), {}, milliseconds(30), execute::StreamId(1)},
+        b.router->execute({on_key(kv::Op::Set, "k"), {}, milliseconds(30), execute::StreamId(1)},
                           [&](execute::Outcome o) { again(std::move(o)); });
     };
     for (int i = 0; i < 4; ++i)
