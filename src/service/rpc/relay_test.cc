@@ -99,12 +99,8 @@ TEST(Relay, ACutBetweenTwoIsPassedThroughAThirdBothWays) {
     EXPECT_EQ(b.from[0].node, kA) << "to whom it listens, not who passes it on";
     EXPECT_EQ(b.from[0].incarnation, Incarnation(3));
     EXPECT_TRUE(r.at(kC).heard.empty()) << "it does not look into what it passes on";
-    r.hosts[1]->shard().post([&b] {
-        FrameBuilder f;
-        f.body().raw("answer");
-        EXPECT_TRUE(b.endpoint->reply(b.from[0].link, FrameType::Raft,
-                                      f.finish(b.endpoint->header(FrameType::Raft))));
-    });
+    r.hosts[1]->shard().post(
+        [&b] { EXPECT_TRUE(b.reply(b.from[0].link, FrameType::Raft, "answer")); });
     r.world.run_for(milliseconds(100));
     ASSERT_EQ(r.at(kA).heard.size(), 1u);
     EXPECT_EQ(r.at(kA).from[0].node, kB);

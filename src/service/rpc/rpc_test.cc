@@ -111,6 +111,28 @@ struct Two {
         dial();
         ASSERT_TRUE(world.run_until([&] { return a->outgoing_ups == 2; }, seconds(2)));
     }
+    // Gives `a` the turn in which it flushes its output, and lets the time pass.
+    void deliver(Duration time) {
+        host_a->shard().post([] {});
+        world.run_for(time);
+    }
+    void tell(std::string_view body, Duration time) {
+        a->send(NodeId(2), Lane::Normal, body);
+        deliver(time);
+    }
+    // Makes `a` dial another port of b, at which each connection gets a new Handler.
+    template <typename Handler>
+    auto& dial_impostor() {
+        auto& all = host_b->own<std::vector<std::unique_ptr<Handler>>>();
+        auto listening =
+            host_b->shard().net().listen({"b", 8}, [&all](std::unique_ptr<port::Connection> c) {
+                all.push_back(std::make_unique<Handler>());
+                all.back()->take(std::move(c));
+            });
+        host_b->own<std::unique_ptr<port::Listener>>(std::move(*listening));
+        a->endpoint->add_peer(NodeId(2), {"b", 8});
+        return all;
+    }
     // Raw bytes to b, as a stranger would send them.
     sim::Collector& say(Bytes bytes) {
         auto& collector = host_a->own<sim::Collector>();
@@ -158,8 +180,7 @@ TEST(Endpoint, FramesOfALaneArriveInOrderWithTheSendersIdentity) {
     t.connect();
     for (int i = 0; i < 50; ++i)
         EXPECT_TRUE(t.a->send(NodeId(2), Lane::Normal, std::to_string(i)));
-    t.host_a->shard().post([] {});
-    t.world.run_for(milliseconds(100));
+    t.deliver(milliseconds(100));
     ASSERT_EQ(t.b->heard.size(), 50u);
     for (int i = 0; i < 50; ++i)
         EXPECT_EQ(t.b->heard[i].second, std::to_string(i));
@@ -172,13 +193,9 @@ TEST(Endpoint, AnAnswerGoesBackOnTheConnectionOfItsQuestion) {
     Two t;
     t.connect();
     t.a->send(NodeId(2), Lane::Heartbeat, "ping");
-    t.host_a->shard().post([] {});
-    t.world.run_for(milliseconds(50));
+    t.deliver(milliseconds(50));
     ASSERT_EQ(t.b->from.size(), 1u);
-    FrameBuilder f;
-    f.body().raw("pong");
-    EXPECT_TRUE(t.b->endpoint->reply(t.b->from[0].link, FrameType::ForwardReply,
-                                     f.finish(t.b->endpoint->header(FrameType::ForwardReply))));
+    EXPECT_TRUE(t.b->reply(t.b->from[0].link, FrameType::ForwardReply, "pong"));
     t.host_b->shard().post([] {});
     t.world.run_for(milliseconds(50));
     ASSERT_EQ(t.a->heard.size(), 1u);
@@ -211,8 +228,7 @@ TEST(Endpoint, AConnectionComesBackAfterItsPeerRestarted) {
     t.boot_b(member(2));
     ASSERT_TRUE(t.world.run_until([&] { return t.a->outgoing_ups == 4; }, seconds(3)));
     EXPECT_TRUE(t.a->send(NodeId(2), Lane::Normal, "kept"));
-    t.host_a->shard().post([] {});
-    t.world.run_for(milliseconds(50));
+    t.deliver(milliseconds(50));
     ASSERT_EQ(t.b->heard.size(), 1u);
     EXPECT_EQ(t.b->heard[0].second, "kept");
 }
@@ -293,9 +309,7 @@ TEST(Endpoint, TwoNodesAgreeOnTheNewestProtocolThatBothSpeakWhicheverDials) {
             EXPECT_EQ(t.a->endpoint->protocol(NodeId(2), Lane::Normal), agreed);
             EXPECT_EQ(t.b->ups, agreed ? 2 : 0);
             if (!agreed) continue;
-            t.a->send(NodeId(2), Lane::Normal, "x");
-            t.host_a->shard().post([] {});
-            t.world.run_for(milliseconds(200));
+            t.tell("x", milliseconds(200));
             ASSERT_EQ(t.b->from.size(), 1u);
             EXPECT_EQ(t.b->from[0].protocol, agreed);
         }
@@ -341,14 +355,7 @@ TEST(Endpoint, APeerThatAnswersForAnotherLaneIsRefused) {
             return Collector::on_data(available);
         }
     };
-    auto& liars = t.host_b->own<std::vector<std::unique_ptr<Liar>>>();
-    auto listening =
-        t.host_b->shard().net().listen({"b", 8}, [&liars](std::unique_ptr<port::Connection> c) {
-            liars.push_back(std::make_unique<Liar>());
-            liars.back()->take(std::move(c));
-        });
-    t.host_b->own<std::unique_ptr<port::Listener>>(std::move(*listening));
-    t.a->endpoint->add_peer(NodeId(2), {"b", 8});
+    auto& liars = t.dial_impostor<Liar>();
     t.world.run_for(seconds(1));
     EXPECT_EQ(t.a->outgoing_ups, 0);
     EXPECT_GT(liars.size(), 1u);
@@ -356,14 +363,7 @@ TEST(Endpoint, APeerThatAnswersForAnotherLaneIsRefused) {
 
 TEST(Endpoint, AListenerThatNeverSaysHelloIsLeftAndAskedAgain) {
     Two t;
-    auto& mute = t.host_b->own<std::vector<std::unique_ptr<sim::Collector>>>();
-    auto listening =
-        t.host_b->shard().net().listen({"b", 8}, [&mute](std::unique_ptr<port::Connection> c) {
-            mute.push_back(std::make_unique<sim::Collector>());
-            mute.back()->take(std::move(c));
-        });
-    t.host_b->own<std::unique_ptr<port::Listener>>(std::move(*listening));
-    t.a->endpoint->add_peer(NodeId(2), {"b", 8});
+    auto& mute = t.dial_impostor<sim::Collector>();
     t.world.run_for(seconds(5));
     EXPECT_GE(mute.size(), 4u) << "two lanes, each at least twice";
 }
@@ -412,8 +412,7 @@ TEST(Endpoint, FramesAreRefusedWhileTheOutputIsFull) {
     bool refused = false;
     for (int i = 0; i < 3000 && !refused; ++i) {
         refused = !t.a->send(NodeId(2), Lane::Normal, std::string(1000, 'x'));
-        t.host_a->shard().post([] {});
-        t.world.run_for(microseconds(50));
+        t.deliver(microseconds(50));
     }
     EXPECT_TRUE(refused);
 }
@@ -424,24 +423,16 @@ TEST(Endpoint, AnAnswerThatFindsNoRoomEndsItsConnection) {
     options.unsent_bytes_max = 100'000;
     Two t(1, member(1), member(2), options);
     t.connect();
-    t.a->send(NodeId(2), Lane::Normal, "ask");
-    t.host_a->shard().post([] {});
-    t.world.run_for(milliseconds(50));
+    t.tell("ask", milliseconds(50));
     ASSERT_EQ(t.b->from.size(), 1u);
     const LinkId link = t.b->from[0].link;
     sim::LinkProfile narrow;
     narrow.bytes_per_second = 1000;
     t.world.set_link(t.nb, t.na, narrow);
-    const auto answer = [&] {
-        FrameBuilder f;
-        f.body().raw(std::string(10'000, 'x'));
-        return t.b->endpoint->reply(link, FrameType::ForwardReply,
-                                    f.finish(t.b->endpoint->header(FrameType::ForwardReply)));
-    };
     int taken = 0;
     bool accepting_at_half = true;
     EXPECT_TRUE(t.b->endpoint->has_room(link));
-    while (taken < 1000 && answer()) {
+    while (taken < 1000 && t.b->reply(link, FrameType::ForwardReply, std::string(10'000, 'x'))) {
         ++taken;
         accepting_at_half = t.b->endpoint->has_room(link);
     }
@@ -501,11 +492,8 @@ Options impatient() {
 }
 // a sends on the normal lane every 50 ms.
 void talk(Two& t, Duration duration, size_t bytes = 10) {
-    for (Instant end = t.world.now() + duration; t.world.now() < end;) {
-        t.a->send(NodeId(2), Lane::Normal, std::string(bytes, 'x'));
-        t.host_a->shard().post([] {});
-        t.world.run_for(milliseconds(50));
-    }
+    for (Instant end = t.world.now() + duration; t.world.now() < end;)
+        t.tell(std::string(bytes, 'x'), milliseconds(50));
 }
 
 // N6: a dead peer is noticed by us, not by TCP.
@@ -580,9 +568,7 @@ TEST(Liveness, ALongFrameOnASlowLinkIsNotSilence) {
     slow.window_bytes = 16 * 1024;  // the simulator delivers as much as that at once
     t.world.set_link(t.na, t.nb, slow);
     t.connect();
-    t.a->send(NodeId(2), Lane::Normal, std::string(1024 * 1024, 'x'));
-    t.host_a->shard().post([] {});
-    t.world.run_for(seconds(10));
+    t.tell(std::string(1024 * 1024, 'x'), seconds(10));
     EXPECT_EQ(t.a->outgoing_downs, 0);
     EXPECT_EQ(t.b->heard.size(), 1u);
 }
@@ -618,9 +604,7 @@ TEST(Endpoint, InterceptorsDropDuplicateAndDelayFrames) {
         auto& judge = t.host_b->own<Judge>(Verdict{kind, milliseconds(300)});
         t.b->endpoint->add_interceptor(judge);
         t.connect();
-        t.a->send(NodeId(2), Lane::Normal, "x");
-        t.host_a->shard().post([] {});
-        t.world.run_for(milliseconds(200));
+        t.tell("x", milliseconds(200));
         EXPECT_EQ(judge.seen, 1);
         EXPECT_EQ(t.b->heard.size(), kind == Verdict::Kind::Delay ? 0u : copies);
         t.world.run_for(milliseconds(300));
@@ -635,9 +619,7 @@ TEST(Endpoint, NothingReachesAnEndpointAfterItsEnd) {
         auto& judge = t.host_b->own<Judge>(Verdict{Verdict::Kind::Delay, milliseconds(50)});
         t.b->endpoint->add_interceptor(judge);
         t.connect();
-        t.a->send(NodeId(2), Lane::Normal, "x");
-        t.host_a->shard().post([] {});
-        t.world.run_for(milliseconds(5));
+        t.tell("x", milliseconds(5));
         // b's endpoint goes in the very turn in which its connections do.
         t.host_b->shard().timers().after(milliseconds(1), [&t] {
             t.host_b->scope().spawn("close", [](Station* s) -> port::Task<> {

@@ -53,6 +53,11 @@ struct Station : Receiver {
         return endpoint->send(to, lane, FrameType::Raft,
                               b.finish(endpoint->header(FrameType::Raft)));
     }
+    bool reply(LinkId link, FrameType type, std::string_view body) {
+        FrameBuilder b;
+        b.body().raw(body);
+        return endpoint->reply(link, type, b.finish(endpoint->header(type)));
+    }
     uint64_t bad_frames() {
         return registry
             .counter("asterias_rpc_bad_frames_total",
