@@ -86,9 +86,22 @@ struct Pair {
                 }
             }
     }
+    // The first node sends what it has, and none of it arrives.
+    void lose_output() {
+        hub(0).flush();
+        station[0]->sent.clear();
+    }
+    // Lets `time` pass, in which the first node ticks once, after `delay`.
+    void tick_within(Duration delay, Duration time) {
+        host[0]->shard().timers().after(delay, [this] { hub(0).tick(); });
+        world.run_for(time);
+    }
+    static uint64_t id_of(Ear& ear) { return reinterpret_cast<uintptr_t>(&ear) % 1000 + 1; }
+    void unlisten(int i, Ear& ear, Kind kind, const std::string& name) {
+        hub(i).unsubscribe(id_of(ear), kind, name);
+    }
     Messages::Taken listen(int i, Ear& ear, Kind kind, std::vector<std::string> names) {
-        return hub(i).subscribe(reinterpret_cast<uintptr_t>(&ear) % 1000 + 1, ear, kind, names,
-                                [this] { ++known; });
+        return hub(i).subscribe(id_of(ear), ear, kind, names, [this] { ++known; });
     }
     static constexpr uint64_t kWaits = 1'000'000;
     uint64_t say(int i, std::string_view channel, std::string_view text,
@@ -120,6 +133,16 @@ struct Pair {
     Registry* registries[2];
     int known = 0;
     std::vector<uint64_t> reached;  // by messages that waited
+};
+
+// Both nodes are connected, and know that the first one listens to the channel "a".
+struct Subscribed : Pair {
+    Subscribed() {
+        up();
+        listen(0, ear, Kind::Channel, {"a"});
+        carry();
+    }
+    Ear ear;
 };
 
 using Strings = std::vector<std::string>;
@@ -156,22 +179,15 @@ TEST(PubsubHub, ASilentNodeDelaysAConfirmationForASecondAtMost) {
     p.up();
     Ear ear;
     EXPECT_EQ(p.listen(0, ear, Kind::Channel, {"a"}), Messages::Taken::Later);
-    p.hub(0).flush();
-    p.station[0]->sent.clear();
-    p.host[0]->shard().timers().after(milliseconds(900), [&p] { p.hub(0).tick(); });
-    p.world.run_for(milliseconds(950));
+    p.lose_output();
+    p.tick_within(milliseconds(900), milliseconds(950));
     EXPECT_EQ(p.known, 0);
-    p.host[0]->shard().timers().after(milliseconds(100), [&p] { p.hub(0).tick(); });
-    p.world.run_for(milliseconds(150));
+    p.tick_within(milliseconds(100), milliseconds(150));
     EXPECT_EQ(p.known, 1);
 }
 
 TEST(PubsubHub, WhatComesAgainOrBehindALaterOneIsNotHeard) {
-    Pair p;
-    p.up();
-    Ear ear;
-    p.listen(0, ear, Kind::Channel, {"a"});
-    p.carry();
+    Subscribed p;
     for (const char* text : {"1", "2", "3"}) {
         p.say(1, "a", text);
         p.hub(1).flush();
@@ -179,21 +195,16 @@ TEST(PubsubHub, WhatComesAgainOrBehindALaterOneIsNotHeard) {
     const auto sent = std::exchange(p.station[1]->sent, {});
     for (const size_t i : {0, 0, 2, 1, 2})
         EXPECT_TRUE(p.hub(0).receive(p.peer(1), sent[i].body));
-    EXPECT_EQ(ear.heard, (Strings{"a:1", "a:3"}));
+    EXPECT_EQ(p.ear.heard, (Strings{"a:1", "a:3"}));
     EXPECT_EQ(p.counted(0, "asterias_pubsub_stale_total"), 3u);
 }
 
 TEST(PubsubHub, AMissedChangeIsMadeUpByTheWholeState) {
-    Pair p;
-    p.up();
-    Ear ear;
-    p.listen(0, ear, Kind::Channel, {"a"});
-    p.carry();
-    p.listen(0, ear, Kind::Channel, {"lost"});
-    p.hub(0).flush();
-    p.station[0]->sent.clear();
+    Subscribed p;
+    p.listen(0, p.ear, Kind::Channel, {"lost"});
+    p.lose_output();
     EXPECT_EQ(p.say(1, "lost", "x"), 0u);
-    p.hub(0).unsubscribe(reinterpret_cast<uintptr_t>(&ear) % 1000 + 1, Kind::Channel, "a");
+    p.unlisten(0, p.ear, Kind::Channel, "a");
     p.carry();
     EXPECT_EQ(p.say(1, "lost", "y"), 1u);
     EXPECT_EQ(p.say(1, "a", "z"), 0u);
@@ -202,11 +213,7 @@ TEST(PubsubHub, AMissedChangeIsMadeUpByTheWholeState) {
 }
 
 TEST(PubsubHub, ANodeThatIsGoneWantsNothingAndOneWithoutRoomIsCounted) {
-    Pair p;
-    p.up();
-    Ear ear;
-    p.listen(0, ear, Kind::Channel, {"a"});
-    p.carry();
+    Subscribed p;
     p.station[1]->room = false;
     EXPECT_EQ(p.say(1, "a", "x"), 1u);
     p.hub(1).flush();
@@ -223,11 +230,7 @@ TEST(PubsubHub, ANodeThatIsGoneWantsNothingAndOneWithoutRoomIsCounted) {
 }
 
 TEST(PubsubHub, ANewStartOfANodeBeginsAnew) {
-    Pair p;
-    p.up();
-    Ear ear;
-    p.listen(0, ear, Kind::Channel, {"a"});
-    p.carry();
+    Subscribed p;
     wire::Writer change, message;
     rpc::Peer born = p.peer(1);
     for (int i = 0; i < 5; ++i)
@@ -237,11 +240,11 @@ TEST(PubsubHub, ANewStartOfANodeBeginsAnew) {
     begin_delivery(message);
     write_message(message, 1, {Kind::Channel, Bytes::copy("a"), Bytes::copy("new")});
     EXPECT_TRUE(p.hub(0).receive(born, message.take()));
-    EXPECT_EQ(ear.heard.back(), "a:new");
+    EXPECT_EQ(p.ear.heard.back(), "a:new");
     begin_delivery(message);
     write_message(message, 9, {Kind::Channel, Bytes::copy("a"), Bytes::copy("ghost")});
     EXPECT_TRUE(p.hub(0).receive(p.peer(1), message.take()));
-    EXPECT_EQ(ear.heard.back(), "a:new") << "of a start before this one";
+    EXPECT_EQ(p.ear.heard.back(), "a:new") << "of a start before this one";
 }
 
 TEST(PubsubHub, NamesAreBoundedAndNothingIsDoneBeyond) {
@@ -250,8 +253,7 @@ TEST(PubsubHub, NamesAreBoundedAndNothingIsDoneBeyond) {
     EXPECT_EQ(p.listen(0, ear, Kind::Channel, {std::string(900, 'x')}), Messages::Taken::Known);
     EXPECT_EQ(p.listen(0, ear, Kind::Channel, {"a", "b"}), Messages::Taken::Full);
     EXPECT_EQ(p.names(0, Kind::Channel).size(), 1u);
-    p.hub(0).unsubscribe(reinterpret_cast<uintptr_t>(&ear) % 1000 + 1, Kind::Channel,
-                         std::string(900, 'x'));
+    p.unlisten(0, ear, Kind::Channel, std::string(900, 'x'));
     EXPECT_EQ(p.listen(0, ear, Kind::Channel, {"a", "b"}), Messages::Taken::Known);
 }
 
@@ -285,17 +287,13 @@ TEST(PubsubHub, APatternIsChargedForWhatItIsReadTo) {
         same += "[a]";
     for (int i = 0; i < 10; ++i) {
         EXPECT_EQ(p.listen(0, ear, Kind::Pattern, {same}), Messages::Taken::Known);
-        p.hub(0).unsubscribe(reinterpret_cast<uintptr_t>(&ear) % 1000 + 1, Kind::Pattern, same);
+        p.unlisten(0, ear, Kind::Pattern, same);
     }
 }
 
 TEST(PubsubHub, WhatIsKnownAlreadyIsConfirmedAtOnce) {
-    Pair p;
-    p.up();
-    Ear ear;
-    p.listen(0, ear, Kind::Channel, {"a"});
-    p.carry();
-    EXPECT_EQ(p.listen(0, ear, Kind::Channel, {"a"}), Messages::Taken::Known);
+    Subscribed p;
+    EXPECT_EQ(p.listen(0, p.ear, Kind::Channel, {"a"}), Messages::Taken::Known);
 }
 
 TEST(PubsubHub, NamesThatComeAndGoInATurnDoNotMakeOneLongChange) {
@@ -305,8 +303,7 @@ TEST(PubsubHub, NamesThatComeAndGoInATurnDoNotMakeOneLongChange) {
     const std::string name(300'000, 'x');
     for (int i = 0; i < 20; ++i) {
         p.listen(0, ear, Kind::Channel, {name + std::to_string(i)});
-        p.hub(0).unsubscribe(reinterpret_cast<uintptr_t>(&ear) % 1000 + 1, Kind::Channel,
-                             name + std::to_string(i));
+        p.unlisten(0, ear, Kind::Channel, name + std::to_string(i));
     }
     p.listen(0, ear, Kind::Channel, {"last"});
     p.hub(0).flush();
@@ -327,13 +324,11 @@ TEST(PubsubHub, AnInterestThatFoundNoRoomIsToldLater) {
     p.carry();
     EXPECT_EQ(p.say(1, "a", "x"), 0u);
     p.station[0]->room = true;
-    p.host[0]->shard().timers().after(milliseconds(300), [&p] { p.hub(0).tick(); });
-    p.world.run_for(milliseconds(350));
+    p.tick_within(milliseconds(300), milliseconds(350));
     p.carry();
     EXPECT_EQ(p.known, 1);
     EXPECT_EQ(p.say(1, "a", "y"), 1u);
-    p.host[0]->shard().timers().after(seconds(60), [&p] { p.hub(0).tick(); });
-    p.world.run_for(seconds(61));
+    p.tick_within(seconds(60), seconds(61));
     EXPECT_TRUE(p.station[0]->sent.empty()) << "it is known";
 }
 
@@ -342,13 +337,10 @@ TEST(PubsubHub, AnInterestWhoseAnswerIsLostIsToldAgain) {
     p.up();
     Ear ear;
     p.listen(0, ear, Kind::Channel, {"a"});
-    p.hub(0).flush();
-    p.station[0]->sent.clear();
-    p.host[0]->shard().timers().after(seconds(1), [&p] { p.hub(0).tick(); });
-    p.world.run_for(seconds(2));
+    p.lose_output();
+    p.tick_within(seconds(1), seconds(2));
     EXPECT_TRUE(p.station[0]->sent.empty()) << "it may still come";
-    p.host[0]->shard().timers().after(seconds(4), [&p] { p.hub(0).tick(); });
-    p.world.run_for(seconds(5));
+    p.tick_within(seconds(4), seconds(5));
     p.carry();
     EXPECT_EQ(p.say(1, "a", "x"), 1u);
 }
@@ -358,8 +350,7 @@ TEST(PubsubHub, OneWholeStateMakesUpForAllThatWasMissed) {
     p.up();
     Ear ear;
     p.listen(0, ear, Kind::Channel, {"lost"});
-    p.hub(0).flush();
-    p.station[0]->sent.clear();
+    p.lose_output();
     for (const char* name : {"a", "b", "c"}) {
         p.listen(0, ear, Kind::Channel, {name});
         p.hub(0).flush();
