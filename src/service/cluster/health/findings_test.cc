@@ -8,6 +8,11 @@
 namespace asterias::node::findings_test {
 namespace {
 
+// A failure shows the whole text.
+testing::AssertionResult says(const std::string& text, std::string_view what) {
+    return testing::AssertionResult(text.contains(what)) << text;
+}
+
 struct Bench {
     Bench() {
         identity.node = NodeId(1);
@@ -49,10 +54,6 @@ struct Bench {
     port::Space space{uint64_t{100} << 30, uint64_t{50} << 30};
 };
 
-bool says(const std::string& text, std::string_view what) {
-    return text.find(what) != std::string::npos;
-}
-
 TEST(Findings, AHealthyNodeHasNone) { EXPECT_EQ(Bench().found(), ""); }
 
 TEST(Findings, AWrongClockIsNamed) {
@@ -62,11 +63,9 @@ TEST(Findings, AWrongClockIsNamed) {
     b.clocks.ahead = seconds(-3600);
     EXPECT_TRUE(says(b.found(),
                      "the clock of this node is 3600 s behind the other nodes: where possible, "
-                     "other nodes lead its keyspaces"))
-        << b.found();
+                     "other nodes lead its keyspaces"));
     b.clocks = {milliseconds(1500), false, {}};
-    EXPECT_TRUE(says(b.found(), "is 1.5 s ahead of the other nodes, and it is unknown which"))
-        << b.found();
+    EXPECT_TRUE(says(b.found(), "is 1.5 s ahead of the other nodes, and it is unknown which"));
 }
 
 TEST(Findings, ACertificateIsNamedFromTwoWeeksBeforeItExpires) {
@@ -78,12 +77,11 @@ TEST(Findings, ACertificateIsNamedFromTwoWeeksBeforeItExpires) {
     b.now.micros += 1;
     EXPECT_TRUE(says(b.found(),
                      "\"severity\":\"warning\",\"what\":\"the certificate of the Redis port, "
-                     "/etc/node.crt, expires on 2023-11-14 22:13:20 UTC"))
-        << b.found();
+                     "/etc/node.crt, expires on 2023-11-14 22:13:20 UTC"));
     EXPECT_TRUE(says(b.found(), "Replace both files, tls-cert and tls-key, then reload"));
     b.now = b.certificate.expires;
-    EXPECT_TRUE(says(b.found(), "\"severity\":\"critical\"")) << b.found();
-    EXPECT_TRUE(says(b.found(), "expired on 2023-11-14 22:13:20 UTC")) << b.found();
+    EXPECT_TRUE(says(b.found(), "\"severity\":\"critical\""));
+    EXPECT_TRUE(says(b.found(), "expired on 2023-11-14 22:13:20 UTC"));
     b.certificate = {};
     EXPECT_EQ(b.found(), "") << "without TLS there is none";
 }
@@ -93,9 +91,8 @@ TEST(Findings, ACacheIsNamedOnlyWhenItIsFullAndMissesMuch) {
     b.cache = {.bytes = 63 << 20, .bytes_max = 64 << 20, .hit_rate = 0.95};
     EXPECT_EQ(b.found(), "");
     b.cache.hit_rate = 0.25;
-    EXPECT_TRUE(says(b.found(), "the cache of 64MiB is full, and 75 % of the latest reads"))
-        << b.found();
-    EXPECT_TRUE(says(b.found(), "--cache")) << b.found();
+    EXPECT_TRUE(says(b.found(), "the cache of 64MiB is full, and 75 % of the latest reads"));
+    EXPECT_TRUE(says(b.found(), "--cache"));
     b.cache.bytes = 32 << 20;
     EXPECT_EQ(b.found(), "") << "more memory would not be used";
 }
@@ -117,9 +114,9 @@ TEST(Findings, AKeyspaceOnItsWayIsToldWithTheWayOutByWhoLeadsTheSystemGroup) {
     EXPECT_EQ(told(), "") << "it does not lead";
     b.shards[0].groups.push_back(b.group());
     b.shards[0].groups.back().group = kSystemGroup;
-    EXPECT_TRUE(says(told(), "\"keyspace\":\"cart\",\"severity\":\"note\"")) << told();
-    EXPECT_TRUE(says(told(), "every command on all keys")) << told();
-    EXPECT_TRUE(says(told(), "To cancel the creation, run asterias keyspace drop cart")) << told();
+    EXPECT_TRUE(says(told(), "\"keyspace\":\"cart\",\"severity\":\"note\""));
+    EXPECT_TRUE(says(told(), "every command on all keys"));
+    EXPECT_TRUE(says(told(), "To cancel the creation, run asterias keyspace drop cart"));
 }
 
 TEST(Findings, ALeaderTellsHowManyCopiesAreLeft) {
@@ -127,8 +124,7 @@ TEST(Findings, ALeaderTellsHowManyCopiesAreLeft) {
     b.lose(NodeId(3));
     EXPECT_TRUE(says(b.found(),
                      "2 of 3 replicas are up (missing: node 3); the keyspace still serves, but "
-                     "stops if one more fails"))
-        << b.found();
+                     "stops if one more fails"));
     EXPECT_TRUE(says(b.found(), "\"keyspace\":\"default\""));
 }
 
@@ -137,27 +133,24 @@ TEST(Findings, FewerCopiesThanAtTheFoundingAreToldAlsoWhenAllOfThemAreUp) {
     auto& raft = b.group().raft;
     raft.membership.voters.pop_back();
     raft.peers.pop_back();
-    EXPECT_TRUE(says(b.found(), "\"severity\":\"warning\",\"what\":\"2 of 3 replicas: both"))
-        << b.found();
+    EXPECT_TRUE(says(b.found(), "\"severity\":\"warning\",\"what\":\"2 of 3 replicas: both"));
     EXPECT_TRUE(says(b.found(), "asterias replica add --keyspace default --node 3"));
     raft.membership.voters.pop_back();
     raft.peers.pop_back();
-    EXPECT_TRUE(says(b.found(), "\"severity\":\"critical\",\"what\":\"1 of 3 replicas: if it"))
-        << b.found();
+    EXPECT_TRUE(says(b.found(), "\"severity\":\"critical\",\"what\":\"1 of 3 replicas: if it"));
 }
 
 TEST(Findings, WithoutALeaderItSaysWhoIsMissingForOne) {
     Bench b;
     b.group().raft.leader = {};
     b.group().raft.role = raft::Role::Follower;
-    EXPECT_TRUE(says(b.found(), "enough nodes with a replica are connected")) << b.found();
+    EXPECT_TRUE(says(b.found(), "enough nodes with a replica are connected"));
     b.lose(NodeId(2));
     EXPECT_TRUE(says(b.found(), "enough nodes with a replica are connected"))
         << "two of three can choose";
     b.lose(NodeId(3));
     EXPECT_TRUE(says(
-        b.found(), "2 of 3 replicas are needed, and this node is not connected to node 2, node 3"))
-        << b.found();
+        b.found(), "2 of 3 replicas are needed, and this node is not connected to node 2, node 3"));
 }
 
 TEST(Findings, ACopyThatDoesNotHearItsLeaderSaysThroughWhomItIsReached) {
@@ -169,27 +162,25 @@ TEST(Findings, ACopyThatDoesNotHearItsLeaderSaysThroughWhomItIsReached) {
     b.shards[0].contacts[NodeId(2)].through = NodeId(3);
     EXPECT_TRUE(says(b.found(),
                      "receives nothing from its leader, node 2; clients of this node are served "
-                     "through node 3"))
-        << b.found();
+                     "through node 3"));
 }
 
 TEST(Findings, AWitnessThatDroppedWhatACopyLacksSaysOneCopy) {
     Bench b;
     b.group().raft.role = raft::Role::Follower;
     b.group().tail_dropped = true;
-    EXPECT_TRUE(says(b.found(), "on one replica only, and would be lost with it: this witness"))
-        << b.found();
+    EXPECT_TRUE(says(b.found(), "on one replica only, and would be lost with it: this witness"));
 }
 
 TEST(Findings, AWitnessThatLeadsSaysThatNothingIsServedAndWhomToStart) {
     Bench b;
     b.group().self = ReplicaId(1);
     b.group().raft.membership.voters[0].witness = true;
-    EXPECT_TRUE(says(b.found(), "a witness leads, so nothing is served")) << b.found();
+    EXPECT_TRUE(says(b.found(), "a witness leads, so nothing is served"));
     b.lose(NodeId(3));
     b.group().raft.peers[0].needs_snapshot = true;
-    EXPECT_TRUE(says(b.found(), "entries that are missing on node 2")) << b.found();
-    EXPECT_TRUE(says(b.found(), "Start node 3.")) << b.found();
+    EXPECT_TRUE(says(b.found(), "entries that are missing on node 2"));
+    EXPECT_TRUE(says(b.found(), "Start node 3."));
 }
 
 TEST(Findings, AChangeUnderWayIsToldAndALearnerThatIsNotHeardIsNoLostCopy) {
@@ -199,7 +190,7 @@ TEST(Findings, AChangeUnderWayIsToldAndALearnerThatIsNotHeardIsNoLostCopy) {
     raft.membership.promote = ReplicaId(4);
     raft.peers.push_back({{ReplicaId(4), NodeId(4)}, {}, {}, false});
     b.group().snapshots.push_back({false, NodeId(4), LogIndex(9), uint64_t{5} << 20});
-    EXPECT_TRUE(says(b.found(), "the members of this keyspace are being changed")) << b.found();
+    EXPECT_TRUE(says(b.found(), "the members of this keyspace are being changed"));
     EXPECT_TRUE(says(b.found(), "snapshot is being sent to node 4, 5 MiB"));
     EXPECT_FALSE(says(b.found(), "missing"));
 }
@@ -218,18 +209,16 @@ TEST(Findings, AStoppedCopySaysWhyAndNothingElseOfItsGroup) {
     b.group().damage = "a block";
     EXPECT_TRUE(says(b.found(), "this replica is damaged: a block"));
     b.group().stopped = true;
-    EXPECT_TRUE(says(b.found(), "restart this node so that its replica takes part again"))
-        << b.found();
+    EXPECT_TRUE(says(b.found(), "restart this node so that its replica takes part again"));
     auto& voters = b.group().raft.membership.voters;
     voters.clear();  // it came later, and what it had applied cannot be read
-    EXPECT_TRUE(says(b.found(), "critical")) << b.found();
-    EXPECT_TRUE(says(b.found(), "it is unknown whether there are others")) << b.found();
-    EXPECT_TRUE(says(b.found(), "--salvage")) << b.found();
+    EXPECT_TRUE(says(b.found(), "critical"));
+    EXPECT_TRUE(says(b.found(), "it is unknown whether there are others"));
+    EXPECT_TRUE(says(b.found(), "--salvage"));
     voters = {{ReplicaId(1), b.identity.node}};
-    EXPECT_TRUE(says(b.found(), "nothing is served, because the only replica is stopped"))
-        << b.found();
+    EXPECT_TRUE(says(b.found(), "nothing is served, because the only replica is stopped"));
     b.group().stopped = false;
-    EXPECT_TRUE(says(b.found(), "the only replica is damaged: a block")) << b.found();
+    EXPECT_TRUE(says(b.found(), "the only replica is damaged: a block"));
     EXPECT_FALSE(says(b.found(), "empty directory")) << "that would be the end of it";
 }
 
@@ -266,8 +255,7 @@ TEST(Findings, ASilentNodeIsNamedWithItsAddressAndSinceWhen) {
         return to_json(finding_of_silent(member, error, contact, refused, now)).text();
     };
     EXPECT_TRUE(says(json({false, true, then}, ""),
-                     "at n3:7: no answer; not connected since 2023-11-14 22:13:20 UTC, 5 min ago"))
-        << json({false, true, then}, "");
+                     "at n3:7: no answer; not connected since 2023-11-14 22:13:20 UTC, 5 min ago"));
     EXPECT_TRUE(says(json({true, true, then}, ""), "its event loop is busy"));
     EXPECT_TRUE(
         says(json({false, false, then}, ""), "not seen since the node that you asked started"));
