@@ -1,36 +1,24 @@
 """Services for the tests of the proxy, and a client of its port."""
 import contextlib
-import dataclasses
 import http.client
 import http.server
 import json
 import socket
 import ssl
-import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from _cluster import HOST, Node
+from _http import Answer
 from _locks import surely
 from _tap import poll
+from _web import QuietHandler, WebServer
 
 
-@dataclasses.dataclass
-class Seen:
-    method: str
-    target: str
-    headers: Any
-    body: bytes
-    port: int  # of the connection that has brought it
-
-
-class Handler(http.server.BaseHTTPRequestHandler):
+class Handler(QuietHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
     server: "Backend"
-
-    def log_message(self, *_: Any) -> None:
-        pass
 
     def read_body(self) -> bytes:
         if "Transfer-Encoding" not in self.headers:
@@ -57,8 +45,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def serve(self) -> None:
         body = self.read_body()
-        seen = Seen(self.command, self.path, self.headers, body, self.client_address[1])
-        self.server.seen.append(seen)
+        self.record(body)
         if self.server.act:
             self.server.act(self)
         else:
@@ -67,27 +54,18 @@ class Handler(http.server.BaseHTTPRequestHandler):
     do_GET = do_HEAD = do_POST = do_PUT = do_DELETE = serve
 
 
-class Backend(http.server.ThreadingHTTPServer):
+class Backend(WebServer):
     """Answers with the body of the request or else with its ID, unless `act` is set."""
 
-    request_queue_size = 128
-
     def __init__(self, name: str, tls: ssl.SSLContext | None = None) -> None:
-        super().__init__((HOST, 0), Handler)
-        if tls:
-            self.socket = tls.wrap_socket(self.socket, server_side=True)
+        super().__init__(Handler, tls=tls)
         self.id = name
-        self.seen: list[Seen] = []
         self.act: Callable[[Handler], object] | None = None
         self.clients: list[socket.socket] = []
-        threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
 
     def process_request(self, request: Any, client_address: Any) -> None:
         self.clients.append(request)
         super().process_request(request, client_address)
-
-    def handle_error(self, *_: Any) -> None:
-        pass
 
     def kill(self) -> None:
         self.shutdown()
@@ -97,12 +75,7 @@ class Backend(http.server.ThreadingHTTPServer):
                 client.shutdown(socket.SHUT_RDWR)
 
 
-@dataclasses.dataclass
-class Response:
-    status: int
-    headers: Any
-    body: bytes
-
+class Response(Answer):
     @property
     def cause(self) -> str | None:
         return str(self.headers["Asterias-Error"]) if "Asterias-Error" in self.headers else None
@@ -166,8 +139,7 @@ class Site:
         with contextlib.closing(client):
             named = {name.replace("_", "-"): value for name, value in headers.items()}
             client.request(method, target, body, {"host": self.name, **named})
-            response = client.getresponse()
-            return Response(response.status, response.headers, response.read())
+            return Response(client.getresponse())
 
     @contextlib.contextmanager
     def connect(self) -> Iterator[socket.socket]:

@@ -2,22 +2,22 @@
 import json
 import subprocess
 
+from _background import Child
 from _cluster import ASTERIAS, run
 from _released import ask_all, value_of
 from _resp import Error
-from _tap import equal, expect
 
 
 def done(*words, code=0, **keywords):
     """The JSON of a command that ends with this exit code."""
     ended = run(*words, "--json", **keywords)
-    equal(ended.returncode, code, f"exit code of {words[:2]} ({ended.stderr})")
+    assert ended.returncode == code, f"exit code of {words[:2]} ({ended.stderr})"
     return json.loads(ended.stdout)
 
 
 def refused(code, text, *words, **keywords):
     error = done(*words, code=code, **keywords)["error"]
-    expect(text in error, f"{words[:2]}: no '{text}' in: {error}")
+    assert text in error, f"{words[:2]}: no '{text}' in: {error}"
 
 
 def resp(cluster):
@@ -28,21 +28,17 @@ def http(cluster):
     return "--node-address", "%s:%d" % cluster.running()[0].http
 
 
-class Running(subprocess.Popen):
+class Running(Child):
     """A command in the background, which ends with the block."""
 
     def __init__(self, *words, env=None):
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
         super().__init__([ASTERIAS, *map(str, words), "--json"], env=env, **pipes)
 
-    def __exit__(self, *error):
-        self.kill()
-        super().__exit__(*error)
-
     def finish(self, code=0):
         """Its JSON, and its standard error."""
         out, errors = self.communicate(timeout=120)
-        equal(self.returncode, code, f"exit code ({errors})")
+        assert self.returncode == code, f"exit code ({errors})"
         return json.loads(out), errors
 
 
@@ -53,7 +49,7 @@ def ask(cluster, *commands):
 
 def write(cluster, *commands):
     errors = [reply for reply in ask(cluster, *commands) if isinstance(reply, Error)]
-    expect(not errors, f"refused: {errors[:1]}")
+    assert not errors, f"refused: {errors[:1]}"
 
 
 def content_of(cluster, prefix=""):
@@ -72,5 +68,5 @@ def content_of(cluster, prefix=""):
 
 
 def same(found, wanted):
-    expect(wanted, "there is nothing to compare")
-    equal([key for key in found | wanted if found.get(key) != wanted.get(key)], [], "keys differ")
+    assert wanted, "there is nothing to compare"
+    assert [key for key in found | wanted if found.get(key) != wanted.get(key)] == [], "keys differ"

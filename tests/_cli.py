@@ -4,6 +4,7 @@ import json
 import subprocess
 
 from _cluster import ASTERIAS, HOST, free_ports, run
+from _tap import poll
 
 DONE, FAILED, USAGE, UNREACHABLE, CHECK_FAILED, REFUSED = range(6)
 
@@ -35,6 +36,16 @@ def told(node, *words, code=DONE, **keywords):
     done = finished(node, *words, "--json", **keywords)
     assert done.returncode == code, done
     return json.loads(done.stdout)
+
+
+def await_why(node, code, *parts):
+    """Waits until `asterias why` ends with this exit code and prints all the parts."""
+
+    def is_reported():
+        done = finished(node, "why")
+        return done.returncode == code and all(part in done.stdout.decode() for part in parts)
+
+    poll(is_reported, 20, f"exit code {code} of why, with {parts}")
 
 
 def assert_contains(text, *parts):

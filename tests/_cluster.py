@@ -68,16 +68,13 @@ def free_ports(count):
     raise RuntimeError("no free ports")
 
 
-def run(*arguments, timeout=60, program=ASTERIAS, **keywords):
-    """One call of the program to its end: its CompletedProcess with text."""
-    return subprocess.run(
-        [program, *map(str, arguments)],
-        capture_output=True,
-        text=True,
-        timeout=timeout,
-        check=False,
-        **keywords,
-    )
+def run(*arguments, timeout=60, program=ASTERIAS, code=None, **keywords):
+    """One call of the program to its end: its CompletedProcess with text. With `code`, that must be
+    its exit code."""
+    line = [program, *map(str, arguments)]
+    done = subprocess.run(line, capture_output=True, text=True, timeout=timeout, **keywords)
+    assert code is None or done.returncode == code, done
+    return done
 
 
 def preloadable(name, directory):
@@ -110,6 +107,14 @@ class Node:
 
     def __str__(self):
         return f"node {self.index + 1}"
+
+    def __enter__(self):
+        """A node outside a Cluster runs within a `with` block."""
+        self.start()
+        return self
+
+    def __exit__(self, *_):
+        self.kill()
 
     def open_doors(self, *doors):
         """Gives these DOORS a free port from the next start on, unless they have one."""
@@ -208,6 +213,11 @@ class Node:
     def resp_client(self, timeout=10.0):
         return Resp(self.resp, timeout)
 
+    def call(self, *words):
+        """One command over a new connection. An error reply is raised."""
+        with self.resp_client(120) as client:
+            return client.call(*words)
+
 
 def fetch(address, path, timeout=5.0):
     with urllib.request.urlopen(f"http://{address[0]}:{address[1]}{path}", timeout=timeout) as page:
@@ -288,11 +298,26 @@ class Cluster:
         else:
             print(f"  data and logs: {self.directory}", flush=True)
 
-    def add_node(self, *options, doors=()):
-        """Starts one more node, which joins through the last one that runs."""
+    def revive(self, *nodes):
+        """Starts these nodes, and waits until all running ones serve."""
+        for node in nodes:
+            node.start()
+        self.wait_ready(120)
+
+    def restart(self, *nodes):
+        kill_together(nodes)
+        self.revive(*nodes)
+
+    def new_node(self, *options):
+        """A node that is not started yet, and will join through the last one that runs."""
         index = len(self.nodes)
         node = Node(index, f"{self.directory}/n{index + 1}", free_ports(3), list(options))
         node.join = self.running()[-1]
+        return node
+
+    def add_node(self, *options, doors=()):
+        """Starts one more node, and returns it once it serves."""
+        node = self.new_node(*options)
         node.open_doors(*doors)
         self.nodes.append(node)
         node.start()
@@ -350,11 +375,14 @@ class Cluster:
                 key = f"{name}:ready" if name != "default" else "ready"
                 poll(lambda: self.answers(node, key), seconds, f"{node} serving {name}")
 
+    def connect(self, node):
+        return node.resp_client(2.0)
+
     def answers(self, node, key="ready"):
         if not node.alive():
             raise Failure(f"{node} ended by itself: {last_lines(node.log())}")
         try:
-            with node.resp_client(2.0) as client:
+            with self.connect(node) as client:
                 client.call("GET", key)
             return True
         except (OSError, Error):

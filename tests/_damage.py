@@ -90,9 +90,6 @@ class Record:
         self.type = RECORD_TYPES[data[offset + 10]]
         self.fragment = data[offset + 9]
         self.group = struct.unpack_from("<Q", data, offset + 40)[0]
-        self.synced = struct.unpack_from("<QI", data, offset + 32)[0], struct.unpack_from(
-            "<I", data, offset + 28
-        )[0]
         self.end = offset + (RECORD_BYTES + self.body + 7) // 8 * 8
 
 

@@ -16,7 +16,7 @@ from _cli import asterias
 from _cluster import fetch_json
 from _kafka import read_all, servers
 from _locks import surely
-from _tap import equal, expect, poll
+from _tap import Failure, poll
 
 PATIENCE = 120
 PAUSE = 0.02  # between two writes, so that a small machine can serve all ports
@@ -65,7 +65,7 @@ class Devices:
         def write(number):
             sent = client.publish(f"load/{number}", "x", qos=1, retain=True)
             sent.wait_for_publish(10)
-            expect(sent.is_published(), "no acknowledgement")
+            assert sent.is_published(), "no acknowledgement"
 
         with self.connected(node) as client:
             yield write
@@ -75,7 +75,7 @@ class Devices:
         with self.connected(node) as client:
             client.on_message = lambda _, __, message: found.add(int(message.topic[5:]))
             client.subscribe("load/#", 1)
-            with contextlib.suppress(AssertionError):
+            with contextlib.suppress(Failure):
                 poll(lambda: found.issuperset(self.acknowledged), PATIENCE, "retained messages")
         return list(found)
 
@@ -100,8 +100,8 @@ class Topics:
         with self.writer(node):  # it ends the last transaction
             records = read_all({"bootstrap.servers": servers(node)}, "load", 2)
         first, second = ([int(r.value()) for r in records if r.partition() == p] for p in (0, 1))
-        equal(first, second, "the two partitions")
-        equal(first, sorted(set(first)), "each transaction once, and in order")
+        assert first == second, "the two partitions"
+        assert first == sorted(set(first)), "each transaction once, and in order"
         return first
 
 
@@ -145,8 +145,8 @@ class Services:
     def writer(self, node):
         def read(_):
             query = dns.message.make_query("web.service.asterias.", "SRV")
-            expect(dns.query.udp(query, node.host, 5, node.dns[1]).answer, "no record")
-            expect(fetch_json(node.proxy, "/status", 5), "no page")
+            assert dns.query.udp(query, node.host, 5, node.dns[1]).answer, "no record"
+            assert fetch_json(node.proxy, "/status", 5), "no page"
 
         yield read
 
@@ -201,5 +201,5 @@ class DoorLoad:
             thread.join(PATIENCE)
         for door in self.doors:
             lost = set(door.acknowledged) - set(door.stored(self.nodes[0]))
-            equal(sorted(lost), [], f"lost by {type(door).__name__}")
+            assert sorted(lost) == [], f"lost by {type(door).__name__}"
         return {type(door).__name__: len(door.acknowledged) for door in self.doors}

@@ -13,9 +13,9 @@ import threading
 from collections.abc import Iterator
 from typing import IO, Any
 
+from _background import Child
 from _cluster import HOST, free_ports
 from _tap import poll
-from _tls import certificate
 
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"  # its handlers may hang when a test starts a process
 
@@ -93,6 +93,11 @@ class Routes:
         link.request("POST", "/v3/watch", "".join(map(json.dumps, requests)), self.headers)
         return Stream(link)
 
+    def create_watch(self, request: Message) -> "Stream":
+        stream = self.watch({"create_request": request})
+        assert stream.next()["created"]
+        return stream
+
 
 class Stream:
     """The responses of /v3/watch."""
@@ -158,14 +163,6 @@ class Running:
         self.process.wait()
 
 
-def certificates(folder: pathlib.Path, *clients: str) -> None:
-    """Writes NAME.crt and NAME.key of ca, of server, and of each client."""
-    certificate(folder / "ca", "Authority", valid_for="DNS:authority")
-    certificate(folder / "server", "server", folder / "ca")
-    for name in clients:
-        certificate(folder / name, name, folder / "ca", valid_for=f"DNS:{name}")
-
-
 @contextlib.contextmanager
 def real_etcd(pki: pathlib.Path | None = None) -> Iterator[Address]:
     """With a folder of certificates(), it takes only TLS."""
@@ -177,11 +174,7 @@ def real_etcd(pki: pathlib.Path | None = None) -> Iterator[Address]:
         command += ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]
         if pki:
             command += [f"--cert-file={pki}/server.crt", f"--key-file={pki}/server.key"]
-        process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        try:
+        with Child(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
             tls = ssl.create_default_context(cafile=pki / "ca.crt") if pki else None
             serving((HOST, port), tls)
             yield HOST, port
-        finally:
-            process.kill()
-            process.wait()

@@ -12,8 +12,7 @@ def page(node, **query):
 
 def keep_history(cluster, *options, keyspace="default"):
     node = cluster.nodes[0]
-    done = run("keyspace", "set", keyspace, *options, "--node", "%s:%d" % node.http)
-    assert done.returncode == 0, done.stderr
+    run("keyspace", "set", keyspace, *options, "--node", "%s:%d" % node.http, code=0)
     poll(lambda: page(node, keyspace=keyspace)["history"], 20, "the history is on")
 
 

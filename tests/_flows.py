@@ -1,7 +1,4 @@
 """What the tests of flows share."""
-import dataclasses
-import email.message
-import http.server
 import json
 import threading
 from typing import Any
@@ -9,58 +6,43 @@ from typing import Any
 from _cluster import Node
 from _locks import surely
 from _tap import poll
+from _web import QuietHandler, WebServer
 
 Json = dict[str, Any]
 
 
-@dataclasses.dataclass
-class Seen:
-    method: str
-    path: str
-    headers: email.message.Message
-    body: bytes
-
-
-class Service(http.server.ThreadingHTTPServer):
+class Service(WebServer):
     """Echoes each body. `statuses` has, by path, those of the next answers; the last one stays.
 
     A request for a path in `held` is answered only when `release` is set.
     """
 
-    request_queue_size = 512
-
     def __init__(self) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.seen: list[Seen] = []
+        super().__init__(Handler)
         self.statuses: dict[str, list[int]] = {}
         self.held: set[str] = set()
         self.release = threading.Event()
-        threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
 
     def register(self, node: Node, name: str) -> None:
         assert surely(node, "SERVICE.REGISTER", name, name, *self.server_address) in (0, 1)
 
     def paths(self) -> list[str]:
-        return [one.path for one in self.seen]
+        return [one.target for one in self.seen]
 
     def keys(self, path: str) -> list[str]:
-        return [one.headers["Idempotency-Key"] for one in self.seen if one.path == path]
-
-    def handle_error(self, *_: object) -> None:
-        """A node may die at any time."""
+        return [one.headers["Idempotency-Key"] for one in self.seen if one.target == path]
 
     def __exit__(self, *_: object) -> None:
         self.release.set()
-        self.shutdown()
-        self.server_close()
+        super().__exit__()
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
+class Handler(QuietHandler):
     server: Service
 
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        self.server.seen.append(Seen(self.command, self.path, self.headers, body))
+        self.record(body)
         if self.path in self.server.held:
             self.server.release.wait()
         statuses = self.server.statuses.get(self.path, [200])
@@ -71,9 +53,6 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     do_GET = do_PUT = do_POST
-
-    def log_message(self, *_: object) -> None:
-        pass
 
 
 def definition(*steps: Json, **members: str) -> str:

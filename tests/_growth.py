@@ -4,13 +4,13 @@ import json
 import shutil
 
 from _cluster import Cluster, run
-from _tap import equal, poll
+from _tap import poll
 
 
 def command(node, *words, code=0):
     """Asks this node. What the command printed."""
     done = run(*words, "--node-address", "{}:{}".format(*node.http), timeout=600)
-    equal(done.returncode, code, f"exit code of {words} ({done.stderr[-300:]})")
+    assert done.returncode == code, f"exit code of {words} ({done.stderr[-300:]})"
     return done.stdout if code == 0 else done.stderr
 
 
@@ -37,23 +37,23 @@ class Growing(Cluster):
         command(self.nodes[0], "config", "set", "balance-after", "1s")
         self.add_node()
         self.add_node("--shards", "2")
-        equal(self.settle(), dict.fromkeys(["system", "default", "orders"], [1, 2, 3]))
+        assert self.settle() == dict.fromkeys(["system", "default", "orders"], [1, 2, 3])
 
     def to_five(self):
         """Two more nodes get their share of the copies."""
         self.add_node()
         self.add_node()
         held = self.settle()
-        equal(held["system"], [1, 2, 3, 4, 5])
-        equal(set(held["default"] + held["orders"]), {1, 2, 3, 4, 5})
+        assert held["system"] == [1, 2, 3, 4, 5]
+        assert set(held["default"] + held["orders"]) == {1, 2, 3, 4, 5}
 
     def drain_one(self):
         """The founder is drained and removed, and its process ends."""
         first = self.nodes[0]
         command(first, "node", "drain", 1)
-        equal(listed(first)["nodes"][0]["copies"], 0, "copies on the drained node")
+        assert listed(first)["nodes"][0]["copies"] == 0, "copies on the drained node"
         command(first, "node", "remove", 1)
-        equal(first.process.wait(20), 0, "exit code of the removed node")
+        assert first.process.wait(20) == 0, "exit code of the removed node"
         first.process = None
 
     def kill_one(self):
@@ -62,9 +62,9 @@ class Growing(Cluster):
         command(last, "config", "set", "replace-after", "3s")
         self.nodes[1].kill()
         poll(lambda: listed(last)["nodes"][0].get("bytes_left") == 0, 300, "its replacement")
-        equal(self.settle(), dict.fromkeys(["system", "default", "orders"], [3, 4, 5]))
+        assert self.settle() == dict.fromkeys(["system", "default", "orders"], [3, 4, 5])
         command(last, "node", "remove", 2)
-        equal([each["node"] for each in listed(last)["nodes"]], [3, 4, 5])
+        assert [each["node"] for each in listed(last)["nodes"]] == [3, 4, 5]
 
     def lose_disk(self):
         """A node that lost its disk is refused with --join, and takes its place with --replace."""
@@ -73,11 +73,10 @@ class Growing(Cluster):
         shutil.rmtree(node.data)
         node.join = self.nodes[4]
         node.start()
-        equal((node.process.wait(30), "--replace 4" in node.log()), (5, True))
+        assert (node.process.wait(30), "--replace 4" in node.log()) == (5, True)
         node.options = ["--replace", "4"]
-        node.start()
-        self.wait_ready()
-        equal(self.settle(), dict.fromkeys(["system", "default", "orders"], [3, 4, 5]))
+        self.revive(node)
+        assert self.settle() == dict.fromkeys(["system", "default", "orders"], [3, 4, 5])
 
     def steps(self):
         return [self.to_three, self.to_five, self.drain_one, self.kill_one, self.lose_disk]

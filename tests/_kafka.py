@@ -5,12 +5,11 @@ import io
 import itertools
 import socket
 import struct
-import subprocess
 import time
 import uuid
 
 import confluent_kafka
-from _cluster import Cluster
+from _cluster import Cluster, run
 from _tap import poll
 from kafka.protocol import admin, fetch, metadata, offset, produce
 from kafka.record.default_records import DefaultRecordBatchBuilder
@@ -44,6 +43,12 @@ def with_records(original, codec, records):
 def records_in(data):
     batches = iter(MemoryRecords(data).next_batch, None)
     return [record for one in batches for record in one]
+
+
+def text(value):
+    if value is None:
+        return struct.pack(">h", -1)
+    return struct.pack(">h", len(value)) + value.encode()
 
 
 def framed(key, version, body=b"", correlation=0):
@@ -159,10 +164,7 @@ def serving_topics(nodes, **arguments):
 
 
 def kcat(nodes, *words, stdin=""):
-    command = ["kcat", "-b", servers(*nodes), *map(str, words)]
-    done = subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=PATIENCE)
-    assert done.returncode == 0, done.stderr
-    return done.stdout
+    return run("-b", servers(*nodes), *words, program="kcat", input=stdin, code=0).stdout
 
 
 def read_all(settings, topic, partitions=1):

@@ -3,13 +3,12 @@ form of sim/check, the final reads, and check-history, which judges it."""
 import collections
 import itertools
 import random
-import subprocess
 import threading
 import time
 
-from _cluster import BUILD
+from _cluster import BUILD, run
 from _resp import Error, Resp, encode
-from _tap import Failure, expect, poll
+from _tap import Failure, poll
 
 CLIENTS = 9
 KEYS = (("s", 8), ("c", 4), ("p", 8))  # registers, counters, pairs
@@ -159,8 +158,8 @@ class Load:
 
     def end(self):
         """After the threads: none of them hangs, and none was told what it could not understand."""
-        expect(not any(thread.is_alive() for thread in self.threads), "a client hangs")
-        expect(not self.surprises, f"errors: {self.surprises[:3]}")
+        assert not any(thread.is_alive() for thread in self.threads), "a client hangs"
+        assert not self.surprises, f"errors: {self.surprises[:3]}"
 
     def note_answer(self):
         now = time.monotonic()
@@ -299,9 +298,7 @@ def readable(client, key):
 
 def check_history(history, path):
     history.write(path)
-    return subprocess.run(
-        [f"{BUILD}/check-history", path], capture_output=True, text=True, timeout=300, check=False
-    )
+    return run(path, program=f"{BUILD}/check-history", timeout=300)
 
 
 def judge(history, path, seed):
@@ -321,4 +318,4 @@ def judge_can_fail(history, path, prefix):
         broken.lines = list(history.lines)
         now = time.monotonic_ns()
         broken.add(1, "0.1", now, now + 1, text.format(f"{prefix}.{kind}0"), answer)
-        expect(check_history(broken, path).returncode == 1, f"{text} -> {answer} passed")
+        assert check_history(broken, path).returncode == 1, f"{text} -> {answer} passed"

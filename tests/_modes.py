@@ -32,14 +32,11 @@ def await_keyspace(node: Node, name: str) -> None:
 
 def start_again(node: Node) -> None:
     def listens() -> bool:
-        try:
-            with node.resp_client() as client:
-                return attempt(client, "PING") == "PONG"
-        except OSError:
-            return False
+        with node.resp_client() as client:
+            return attempt(client, "PING") == "PONG"
 
     node.start()
-    poll(listens, PATIENCE, f"{node} listening")
+    poll(listens, PATIENCE, f"{node} listening", ignoring=OSError)
 
 
 def keyspace_output(node: Node, *words: object) -> tuple[int, str]:

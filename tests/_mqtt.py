@@ -1,6 +1,7 @@
 """A client of MQTT that shows each packet, and paho's client with a list of what it receives."""
 import collections
 import contextlib
+import functools
 import socket
 import struct
 import uuid
@@ -166,11 +167,8 @@ class Client(Wire):
 def eventually(address, *words, **more):
     """A client of a node that may have no leader yet."""
 
-    def attempt():
-        with contextlib.suppress(OSError, AssertionError):
-            return Client(address, *words, **more)
-
-    return poll(attempt, 2 * PATIENCE, "a connection")
+    connect = functools.partial(Client, address, *words, **more)
+    return poll(connect, 2 * PATIENCE, "a connection", ignoring=(OSError, AssertionError))
 
 
 @contextlib.contextmanager

@@ -1,7 +1,5 @@
 """What the tests of names and DNS share."""
-import contextlib
-import http.server
-import threading
+import functools
 
 import dns.exception
 import dns.message
@@ -9,6 +7,7 @@ import dns.query
 import dns.rcode
 from _locks import fields, surely
 from _tap import poll
+from _web import QuietHandler, WebServer
 
 
 def register(node, name, identity, address, port, *options):
@@ -28,11 +27,8 @@ def ask(node, name, kind="A", tcp=False, **options):
     query = dns.message.make_query(name, kind, **options)
     send = dns.query.tcp if tcp else dns.query.udp
 
-    def attempt():
-        with contextlib.suppress(dns.exception.Timeout, ConnectionError):
-            return send(query, node.dns[0], port=node.dns[1], timeout=2)
-
-    return poll(attempt, 60, f"a response for {name}")
+    attempt = functools.partial(send, query, node.dns[0], port=node.dns[1], timeout=2)
+    return poll(attempt, 60, f"a response for {name}", (dns.exception.Timeout, ConnectionError))
 
 
 def records(node, name, kind="A", **options):
@@ -47,24 +43,16 @@ def await_records(node, name, expected, kind="A"):
     poll(lambda: records(node, name, kind) == expected, 60, f"{name} is {expected} at {node}")
 
 
-class Backend(http.server.ThreadingHTTPServer):
+class Backend(WebServer):
     """A web server on loopback. It answers with `status`, or not at all while that is None."""
 
     def __init__(self, host, status=200, location=""):
-        super().__init__((host, 0), BackendHandler)
+        super().__init__(BackendHandler, host)
         self.status, self.location, self.paths = status, location, []
         self.host, self.port = self.server_address
-        threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
-
-    def handle_error(self, *_):
-        """A check may hang up at any time."""
-
-    def __exit__(self, *_):
-        self.shutdown()
-        self.server_close()
 
 
-class BackendHandler(http.server.BaseHTTPRequestHandler):
+class BackendHandler(QuietHandler):
     def do_GET(self):
         self.server.paths.append(self.path)
         status = self.server.status
@@ -76,6 +64,3 @@ class BackendHandler(http.server.BaseHTTPRequestHandler):
         self.send_header("Location", self.server.location)
         self.end_headers()
         self.wfile.write(self.server.host.encode())
-
-    def log_message(self, *_):
-        pass

@@ -7,6 +7,7 @@ import struct
 import threading
 
 from _cluster import preloadable
+from _damage import varint
 from _frames import crc32c
 from _tap import Failure
 
@@ -43,7 +44,7 @@ class Frame:
         place = HEADER_BYTES
         for name in ("group", "from", "to", "term"):
             self.at[name] = place
-            value, place = self._varint(place)
+            value, place = varint(self.data, place)
             if name == "group":
                 self.group = value
         self.at["id"], self.at["kind"] = place, place + 8
@@ -53,27 +54,18 @@ class Frame:
             self.at["head"] = place
         else:
             self.at["number"] = place
-            self.number, place = self._varint(place)
+            self.number, place = varint(self.data, place)
             self.at["crc of the content"], self.at["last"] = place, place + 4
             self.last = self.data[place + 4]
             place += 5
             if self.last:
                 self.at["pairs of all"] = place
-                _, place = self._varint(place)
+                _, place = varint(self.data, place)
                 self.at["crc of all"] = place
                 place += 4
             self.at["length of the content"] = place
-            _, self.content = self._varint(place)
+            _, self.content = varint(self.data, place)
             self.at["content"] = (self.content + len(self.data)) // 2
-
-    def _varint(self, place):
-        value = shift = 0
-        while True:
-            byte = self.data[place]
-            value |= (byte & 127) << shift
-            place, shift = place + 1, shift + 7
-            if byte < 128:
-                return value, place
 
     def flip(self, place, bit=1):
         self.data[place] ^= bit

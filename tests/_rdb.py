@@ -109,8 +109,7 @@ def relay(to, word, count, action=lambda: None, lose=True):
 
 def transfer(verb, file, nodes, *options, code=0):
     named = ",".join(f"{host}:{port}" for host, port in nodes)
-    done = run(verb, file, "--node", named, "--json", *options)
-    assert done.returncode == code, done
+    done = run(verb, file, "--node", named, "--json", *options, code=code)
     return json.loads(done.stdout) | {"stderr": done.stderr}
 
 

@@ -4,6 +4,7 @@ import socket
 import subprocess
 import tempfile
 
+from _background import Child
 from _cluster import HOST, free_ports
 from _tap import poll
 
@@ -15,12 +16,9 @@ def redis_server(*options, program="redis-server"):
     with tempfile.TemporaryDirectory() as directory:
         words = ["--bind", HOST, "--port", port, "--save", "", "--dir", directory, *options]
         command = [program, *map(str, words)]
-        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as server:
-            try:
-                poll(lambda: listens(port), 30, "redis-server")
-                yield HOST, port
-            finally:
-                server.kill()
+        with Child(command, stdout=subprocess.DEVNULL):
+            poll(lambda: listens(port), 30, "redis-server")
+            yield HOST, port
 
 
 def listens(port):

@@ -86,10 +86,8 @@ def write(archive):
                 told(node, "config", "set", "replace-after", "1h")
                 assert node.terminate() == 0
                 node.options = ["--shards", "2", "--zone", "a"]
-                node.start()
-                cluster.wait_ready()
-        with node.resp_client() as client:
-            assert client.call(*REQUEST) == 1
+                cluster.revive(node)
+        assert node.call(*REQUEST) == 1
         assert differences(node, listed) == []
         node.kill()
         pack(archive, cluster.directory, "deadlines", listed)

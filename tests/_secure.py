@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Any
 
 import _proxy
-from _cluster import Cluster, Node, free_ports, last_lines, run
+from _cluster import Cluster, Node, free_ports, run
 from _relay import Address, Server
 from _resp import Error, Resp
 from _tap import Failure, poll
@@ -92,15 +92,8 @@ class SecureCluster(Cluster):
             node.options = [*node.options, "--join-token", token]
         self.login = self.operator.login()
 
-    def answers(self, node: Node, key: str = "ready") -> bool:
-        if not node.alive():
-            raise Failure(f"{node} ended by itself: {last_lines(node.log())}")
-        try:
-            with self.login.connect(node) as client:
-                client.call("GET", key)
-            return True
-        except (OSError, Error):
-            return False
+    def connect(self, node: Node) -> Resp:
+        return self.login.connect(node)
 
     def token(self, *options: str) -> str:
         return self.operator.does("secure", "token", *options).strip()

@@ -7,16 +7,18 @@ import threading
 import time
 
 import psycopg2
-from _cluster import Node, free_ports, run
+from _cluster import run
 from _tap import poll
 
 PATIENCE = 240
+DOORS = ("etcd", "sql", "sql_read")
+OPTIONS = ("--jobs", "--jobs-nice", "0", "--jobs-memory", "4GiB")
 
 
 def equip(node):
     """Before its start."""
-    node.open_doors("etcd", "sql", "sql_read")
-    node.options = [*node.options, "--jobs", "--jobs-nice", "0", "--jobs-memory", "4GiB"]
+    node.open_doors(*DOORS)
+    node.options = [*node.options, *OPTIONS]
 
 
 def ask(url, text, **more):
@@ -107,14 +109,7 @@ class Site:
         return node
 
     def add_node(self):
-        index = len(self.nodes)
-        node = Node(index, f"{self.cluster.directory}/n{index + 1}", free_ports(3), [])
-        node.join = self.cluster.running()[-1]
-        equip(node)
-        self.nodes.append(node)
-        node.start()
-        poll(lambda: self.cluster.answers(node), PATIENCE, f"{node} serving")
-        return node
+        return self.cluster.add_node(*OPTIONS, doors=DOORS)
 
 
 class Ledger:

@@ -10,8 +10,10 @@ import subprocess
 import threading
 import urllib.parse
 
+from _background import Child
 from _cluster import HOST, free_ports, port_is_free
-from _tap import expect, poll
+from _tap import poll
+from _web import QuietHandler, WebServer
 
 READS = ("GET", "HEAD", "PROPFIND")
 CODES = {403: "AccessDenied", 404: "NoSuchBucket", 500: "InternalError"}
@@ -36,12 +38,9 @@ def environment(**remote):
 @contextlib.contextmanager
 def serving(command, port):
     with open("server.log", "ab") as log:
-        with subprocess.Popen(command, env=environment(), stdout=log, stderr=log) as server:
-            try:
-                poll(lambda: not port_is_free(port), 120, command[0])
-                yield
-            finally:
-                server.kill()
+        with Child(command, env=environment(), stdout=log, stderr=log):
+            poll(lambda: not port_is_free(port), 120, command[0])
+            yield
 
 
 class WebDav:
@@ -101,7 +100,7 @@ class S3:
     def rclone(self, *words, check=True):
         options = {"env": self.environment(self.port), "capture_output": True, "timeout": 120}
         ended = subprocess.run(["rclone", *words], check=False, **options)
-        expect(not check or ended.returncode == 0, f"rclone {words}: {ended.stderr}")
+        assert not check or ended.returncode == 0, f"rclone {words}: {ended.stderr}"
         return ended.returncode
 
     def upload(self, directory, name):
@@ -116,12 +115,9 @@ def is_listing(request):
     return request.startswith("LIST ")
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
+class Handler(QuietHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
-
-    def log_message(self, *_):
-        pass
 
     def describe(self):
         """The method and the file. A listing has the method LIST, and a move names both files."""
@@ -172,20 +168,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
     do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = do_PROPFIND = do_MKCOL = do_MOVE = serve
 
 
-class Proxy(http.server.ThreadingHTTPServer):
+class Proxy(WebServer):
     """`fault(request)` returns a fault, or None. `changes` has the writes that were passed on."""
 
-    request_queue_size = 128
-
     def __init__(self, behind, fault):
-        super().__init__((HOST, 0), Handler)
+        super().__init__(Handler)
         self.behind, self.fault = behind, fault
         self.lock, self.changes = threading.Lock(), []
-        threading.Thread(target=self.serve_forever, args=[0.01], daemon=True).start()
-
-    def __exit__(self, *error):
-        self.shutdown()
-        super().__exit__(*error)
-
-    def handle_error(self, *_):
-        """rclone closes connections at any time."""

@@ -21,13 +21,16 @@ def shorten(value):
     return text if len(text) <= 300 else f"{text[:280]}... ({len(text)} characters)"
 
 
-def poll(condition, seconds, what):
-    """Calls condition() until it answers something true, and returns that."""
+def poll(condition, seconds, what, ignoring=()):
+    """Calls condition() until it answers something true, and returns that. An exception of the
+    types `ignoring` counts as false."""
     deadline = time.monotonic() + seconds
     while True:
-        found = condition()
-        if found:
-            return found
+        try:
+            if found := condition():
+                return found
+        except ignoring:
+            pass
         if time.monotonic() > deadline:
             raise Failure(f"{what}: not within {seconds} s")
         time.sleep(0.02)

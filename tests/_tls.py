@@ -1,16 +1,12 @@
 """Certificates, and a node and a client that use TLS."""
 import ssl
-import subprocess
 
-from _cluster import HOST, Cluster
+from _cluster import HOST, Cluster, run
 from _resp import Resp
 
 
 def openssl(*words):
-    line = ["openssl", *map(str, words)]
-    done = subprocess.run(line, input="", capture_output=True, text=True, timeout=60)
-    assert done.returncode == 0, done
-    return done.stdout
+    return run(*words, program="openssl", input="", code=0).stdout
 
 
 def certificate(name, subject, signer=None, days=90, valid_for=f"IP:{HOST}"):
@@ -23,6 +19,26 @@ def certificate(name, subject, signer=None, days=90, valid_for=f"IP:{HOST}"):
         *["-addext", "basicConstraints=critical,CA:FALSE" if signer else "keyUsage=keyCertSign"],
         *(["-CA", f"{signer}.crt", "-CAkey", f"{signer}.key"] if signer else []),
     )
+
+
+def certificates(folder, *clients):
+    """Writes NAME.crt and NAME.key of ca, of server, and of each client."""
+    certificate(folder / "ca", "Authority", valid_for="DNS:authority")
+    certificate(folder / "server", "server", folder / "ca")
+    for name in clients:
+        certificate(folder / name, name, folder / "ca", valid_for=f"DNS:{name}")
+
+
+def start_with_client_certificates(node, folder):
+    node.options += ["--tls-cert", f"{folder}/server.crt", "--tls-key", f"{folder}/server.key"]
+    node.options += ["--tls-client-ca", f"{folder}/ca.crt"]
+    node.start()
+
+
+def client_context(folder, name):
+    context = ssl.create_default_context(cafile=folder / "ca.crt")
+    context.load_cert_chain(folder / f"{name}.crt", folder / f"{name}.key")
+    return context
 
 
 class TlsResp(Resp):
@@ -50,7 +66,6 @@ class Sealed(Cluster):
 
     def cli(self, *words):
         """Returns what redis-cli prints."""
-        line = ["redis-cli", "-p", str(self.node.resp[1]), "--tls"]
-        line += ["--cacert", f"{self.files}/ca.crt", *words]
-        done = subprocess.run(line, capture_output=True, text=True, timeout=30)
+        tls = ["--tls", "--cacert", f"{self.files}/ca.crt"]
+        done = run("-p", self.node.resp[1], *tls, *words, program="redis-cli")
         return (done.stdout + done.stderr).strip()

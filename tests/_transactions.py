@@ -1,20 +1,20 @@
 """List appends and bank transfers over 16 partitions, while those are split and merged, a node
 joins, and nodes are killed or stopped. check-history judges what the clients saw, and a backup."""
 import collections
-import concurrent.futures
 import contextlib
+import functools
 import itertools
 import json
 import random
-import threading
 import time
 
+from _background import beside
 from _backup import ask, done, resp, write
 from _cluster import Cluster, run
 from _load import NEVER_HAPPENED, History, check_history, judge
 from _moves import has_partitions, order_and_kill
 from _resp import Error, Resp, pipeline
-from _tap import Failure, equal, poll
+from _tap import Failure, poll
 
 OPTIONS = ["--balance-after", "1s"]
 PARTITIONS = 16
@@ -95,19 +95,12 @@ class Clients:
         self.answered = [0] * CLIENTS
         self.lists = set()
         self.surprises = []
-        self.halt = threading.Event()
 
     @contextlib.contextmanager
     def running(self):
-        with concurrent.futures.ThreadPoolExecutor(CLIENTS) as pool:
-            works = [pool.submit(self.work, number) for number in range(CLIENTS)]
-            try:
-                yield
-            finally:
-                self.halt.set()
-            for work in works:
-                work.result()
-        equal(self.surprises[:3], [], "errors that say nothing of the fate")
+        with beside(*(functools.partial(self.work, number) for number in range(CLIENTS))):
+            yield
+        assert self.surprises[:3] == [], "errors that say nothing of the fate"
 
     def draw(self, number, prng):
         if number % 3 == 0 and prng.random() < 0.3:
@@ -137,12 +130,12 @@ class Clients:
         self.history.add(number, "0.0", begun, time.monotonic_ns(), text, outcome)
         return outcome not in ("failed", "unknown")
 
-    def work(self, number):
+    def work(self, number, halt):
         prng = random.Random(f"{self.seed}/{number}")
-        while not self.halt.wait(PACE):
+        while not halt.wait(PACE):
             node = prng.choice(self.cluster.nodes)
             with contextlib.suppress(OSError), Resp(node.resp, 3) as link:
-                while not self.halt.wait(PACE) and prng.random() > 0.02:
+                while not halt.wait(PACE) and prng.random() > 0.02:
                     if not self.perform(number, link, self.draw(number, prng)):
                         break
                     self.answered[number] += 1
@@ -259,7 +252,7 @@ class Trial:
                 words = ("restore", self.directory, "--id", name, "--timeout", PATIENCE)
                 done(*words, *resp(new), timeout=PATIENCE)
                 with new.nodes[0].resp_client(PATIENCE) as link:
-                    equal(link.call("MGET", *BALLAST), [*BALLAST.values()], "restored ballast")
+                    assert link.call("MGET", *BALLAST) == [*BALLAST.values()], "restored ballast"
                     for text, do in self.clients.reads_of_all():
                         self.clients.history.add(CLIENTS, "0.0", begun, ended, text, do(link))
                 write(new, ("FLUSHALL",))
@@ -279,4 +272,4 @@ class Trial:
         now = time.monotonic_ns()
         emptied = [f"txn {' '.join(clients.lists)}", " ".join(len(clients.lists) * ["nil"])]
         history.add(CLIENTS, "0.0", now, now + 1, *emptied)
-        equal(check_history(history, path).returncode, 1, "the exit code for lists that are lost")
+        assert check_history(history, path).returncode == 1, "the exit code for lists that are lost"

@@ -6,6 +6,7 @@ import pathlib
 
 from _cluster import run
 from _http import Http, basic
+from _tls import certificates, start_with_client_certificates
 
 ROOT_PASSWORD = "root's own secret"
 
@@ -41,6 +42,18 @@ def logged_in(node, name):
     client = node.resp_client()
     assert client.call("AUTH", name, password_of(name)) == "OK"
     return client
+
+
+def admit_by_certificate(cluster, folder, keys):
+    """Closes a cluster of one, and restarts it with TLS. The folder gets the certificates of the
+    user shop, who has these keys, and of a stranger."""
+    (node,) = cluster.nodes
+    certificates(folder, "shop", "stranger")
+    close(cluster)
+    with logged_in(node, "root") as root:
+        root.call("ACL", "SETUSER", "shop", "on", "+@all", keys, "subject=/CN=shop")
+    assert node.terminate(60) == 0
+    start_with_client_certificates(node, folder)
 
 
 def http_as(node, name):

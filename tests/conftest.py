@@ -85,6 +85,12 @@ def cluster(request, start_cluster):
     return start_cluster(**marked_arguments(request))
 
 
+@pytest.fixture
+def node(cluster):
+    """The first node of `cluster`."""
+    return cluster.nodes[0]
+
+
 @pytest.fixture(scope="module")
 def shared_cluster(request, start_shared):
     """One cluster for all tests of a file, with the arguments of the file's marker `cluster`."""

@@ -1,19 +1,7 @@
 // The page of the files. It comes late, because the first bucket adds a keyspace.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
-import {
-  NARROW,
-  WIDE,
-  audit,
-  card,
-  claim,
-  confirm,
-  page,
-  places,
-  press,
-  redis,
-  see,
-} from "./harness.js";
+import { auditWidths, card, claim, confirm, page, places, press, redis, see } from "./harness.js";
 
 await claim("buckets are created and browsed; files are downloaded and deleted", async () => {
   await page.goto(`${places.dev}#files`);
@@ -23,10 +11,7 @@ await claim("buckets are created and browsed; files are downloaded and deleted",
   await press("Open site");
   await press("Open site/<i>/");
   await see("site/<i>/<b>x", card("Files in site/<i>/"));
-  for (const size of [NARROW, WIDE]) {
-    await page.setViewportSize(size);
-    await audit();
-  }
+  await auditWidths();
   const [download] = await Promise.all([
     page.waitForEvent("download"),
     press("Download site/<i>/<b>x"),

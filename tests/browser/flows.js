@@ -1,17 +1,5 @@
 // The page of the flows. It comes late, because the first run adds a keyspace.
-import {
-  NARROW,
-  WIDE,
-  audit,
-  card,
-  claim,
-  confirm,
-  page,
-  places,
-  press,
-  redis,
-  see,
-} from "./harness.js";
+import { auditWidths, card, claim, confirm, page, places, press, redis, see } from "./harness.js";
 
 const expectText = (key) => ({ transaction: [["ASTERIAS.EXPECT", key, "yes"]] });
 const STEPS = [
@@ -34,10 +22,7 @@ await claim("a run is drawn as it goes on, and a stuck compensation can be retri
   await redis("FLOW.SIGNAL", "<i>order", "7", "approved");
   await see("compensation stuck", box("take"));
   await see("An operator is needed for 1 run");
-  for (const size of [NARROW, WIDE]) {
-    await page.setViewportSize(size);
-    await audit();
-  }
+  await auditWidths();
   await redis("SET", "mended", "yes");
   await press("Retry");
   await confirm("Retry");

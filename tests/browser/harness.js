@@ -102,6 +102,13 @@ export async function audit() {
   assert.ok(await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), "too wide");
 }
 
+export async function auditWidths() {
+  for (const size of [NARROW, WIDE]) {
+    await page.setViewportSize(size);
+    await audit();
+  }
+}
+
 // Lets the charts fill, if pictures are made.
 export const linger = (ms) => flags.screenshots && page.waitForTimeout(ms);
 

@@ -1,9 +1,7 @@
 // The page of the queues. It comes late, because the first message adds a keyspace.
 import assert from "node:assert/strict";
 import {
-  NARROW,
-  WIDE,
-  audit,
+  auditWidths,
   card,
   claim,
   confirm,
@@ -39,10 +37,7 @@ await claim("queues show their figures, bindings and messages; dead letters go b
   await press("Show jobs:dead");
   for (const text of ["<b>x</b>", "\\xff\\x00", "rejected in jobs (1)"])
     await see(text, card("Messages in jobs:dead"));
-  for (const size of [NARROW, WIDE]) {
-    await page.setViewportSize(size);
-    await audit();
-  }
+  await auditWidths();
   await press("Retry jobs:dead");
   await confirm("Retry");
   await see("No message is waiting", card("Messages in jobs:dead"));

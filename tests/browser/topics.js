@@ -1,9 +1,7 @@
 // The page of the topics. It comes late, because the first topic adds keyspaces.
 import assert from "node:assert/strict";
 import {
-  NARROW,
-  WIDE,
-  audit,
+  auditWidths,
   card,
   claim,
   confirm,
@@ -30,10 +28,7 @@ await claim("topics show their partitions, lag and records; offsets can be reset
   await cell("Partitions of orders", "End", /^2$/);
   await cell("Groups of orders", "Lag", /^1$/);
   for (const text of ["<b>x</b>", "\\xff\\x00", "<i>"]) await see(text, card("Records of orders"));
-  for (const size of [NARROW, WIDE]) {
-    await page.setViewportSize(size);
-    await audit();
-  }
+  await auditWidths();
   await fill({ From: "1", Partition: "0" }, card("Records of orders"));
   await press("Read");
   await cell("Records of orders", "Offset", /^1$/);

@@ -102,8 +102,7 @@ def test_without_a_node_every_command_ends_with_3(call):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_without_a_login_every_command_ends_with_5(cluster, call):
-    node = cluster.nodes[0]
+def test_without_a_login_every_command_ends_with_5(node, call):
     with node.resp_client() as client:
         client.call("ACL", "SETUSER", "default", "resetpass", ">correct horse battery")
     results = {name: call(name, node.resp) for name in asking() if name not in LOCAL_FIRST}

@@ -12,9 +12,7 @@ def named(*addresses):
 
 
 def done(*words):
-    result = run(*words)
-    assert result.returncode == DONE, (words, result.stderr)
-    return result.stdout
+    return run(*words, code=DONE).stdout
 
 
 @pytest.mark.cluster(nodes=1)
@@ -28,8 +26,7 @@ def test_commands_of_the_http_port_take_the_redis_port(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_commands_of_the_redis_port_take_the_http_port(cluster, tmp_path):
-    node = cluster.nodes[0]
+def test_commands_of_the_redis_port_take_the_http_port(node, tmp_path):
     http = ["--node", named(node.http)]
     done("kv", "put", "k", "v", *http)
     assert done("kv", "get", "k", *http) == "v\n"

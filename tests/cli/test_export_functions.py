@@ -9,11 +9,8 @@ LIBRARY = "#!lua name=shop\nredis.register_function('answer', function() return 
 def test_an_export_has_the_functions_for_redis_and_for_another_cluster(start_cluster, tmp_path):
     old, new = start_cluster(nodes=1), start_cluster(nodes=1)
     file = tmp_path / "all.rdb"
-    with old.nodes[0].resp_client() as client:
-        client.call("FUNCTION", "LOAD", LIBRARY)
+    old.nodes[0].call("FUNCTION", "LOAD", LIBRARY)
     for command, cluster in (("export", old), ("import", new)):
-        done = run(command, file, "--node", cluster.endpoints())
-        assert done.returncode == 0, done.stderr
+        run(command, file, "--node", cluster.endpoints(), code=0)
     subprocess.run(["redis-check-rdb", file], capture_output=True, check=True)
-    with new.nodes[0].resp_client() as client:
-        assert client.call("FCALL", "answer", 0) == 42
+    assert new.nodes[0].call("FCALL", "answer", 0) == 42

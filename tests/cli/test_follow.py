@@ -5,17 +5,17 @@ import os
 import random
 import signal
 import subprocess
-import threading
 
 import _redis8
 import pytest
+from _background import beside
 from _cluster import ASTERIAS, HOST, free_ports, run
 from _rdb import LARGE, SAMPLE, fill, relay
 from _redis_server import redis_server
 from _resp import Error, Resp, send
 from _tap import poll
 
-ONE_NODE = pytest.mark.cluster(nodes=1)
+pytestmark = pytest.mark.cluster(nodes=1)
 ONE_NODE_TWO_KEYSPACES = pytest.mark.cluster(nodes=1, keyspaces=["cart"])
 DATABASES = (0, 1, 15)
 LIBRARY = "#!lua name={0}\nredis.register_function('{0}', function() return '{0}' end)"
@@ -170,26 +170,14 @@ def drawn_writes(prng):
     )
 
 
-class Writer(threading.Thread):
-    """Writes to Redis for as long as the context lasts."""
-
+class Writer:
     def __init__(self, address, seed):
-        super().__init__()
         self.address, self.prng = address, random.Random(seed)
-        self.ended = threading.Event()
         self.rounds = 0
 
-    def __enter__(self):
-        self.start()
-        return self
-
-    def __exit__(self, *_):
-        self.ended.set()
-        self.join()
-
-    def run(self):
+    def run(self, stop):
         with Resp(self.address) as client:
-            while not self.ended.wait(0.003):  # the pace of the writes
+            while not stop.wait(0.003):  # the pace of the writes
                 for words in drawn_writes(self.prng):
                     with contextlib.suppress(Error):
                         client.call(*words)
@@ -215,7 +203,8 @@ def test_a_redis_under_writes_is_moved_while_importer_and_leaders_are_killed(
     cluster, redis, follow, seed
 ):
     fill(redis, LARGE[:5] + SAMPLE)
-    with Writer(redis, seed) as writer:
+    writer = Writer(redis, seed)
+    with beside(writer.run):
         writer.go_on()
         importer = follow(redis).following()
         for keyspace in ("cart", "default"):
@@ -223,8 +212,7 @@ def test_a_redis_under_writes_is_moved_while_importer_and_leaders_are_killed(
             leader = cluster.leader(keyspace)
             leader.kill()
             writer.go_on()
-            leader.start()
-            cluster.wait_ready()
+            cluster.revive(leader)
             importer.kill()
             writer.go_on()
             importer = follow(redis).await_text("resuming at")
@@ -238,7 +226,6 @@ def test_a_redis_under_writes_is_moved_while_importer_and_leaders_are_killed(
     assert_equal_content(cluster, redis)
 
 
-@ONE_NODE
 def test_a_transaction_whose_reply_is_lost_takes_effect_once(cluster, redis, follow):
     with relay(cluster.nodes[0].resp, b"INCR", 1) as door:
         importer = follow(redis, before=[door]).following()
@@ -248,7 +235,6 @@ def test_a_transaction_whose_reply_is_lost_takes_effect_once(cluster, redis, fol
     assert call(cluster.nodes[0].resp, "GET", "n") == b"1"
 
 
-@ONE_NODE
 @pytest.mark.parametrize("loss, code", [(("CLIENT", "KILL", "TYPE", "replica"), 0), (None, 4)])
 def test_a_stop_connects_once_more_if_redis_has_dropped_it(cluster, redis, follow, loss, code):
     importer = follow(redis).following()
@@ -273,7 +259,6 @@ def test_without_the_backlog_it_copies_anew_and_deleted_keys_go(cluster, start_r
     assert_equal_content(cluster, redis)
 
 
-@ONE_NODE
 def test_a_key_that_redis_has_renewed_outlives_its_old_deadline(cluster, redis, follow):
     node = cluster.nodes[0].resp
     importer = follow(redis).following()
@@ -287,7 +272,6 @@ def test_a_key_that_redis_has_renewed_outlives_its_old_deadline(cluster, redis, 
     assert_equal_content(cluster, redis)
 
 
-@ONE_NODE
 def test_values_that_leave_a_key_which_has_expired_only_here_are_right(cluster, redis, follow):
     importer = follow(redis).following()
     writes = [("RPUSH", "q", "j1", "j2"), ("SADD", "s", 1, 2), ("SET", "weight1", 9)]
@@ -302,7 +286,6 @@ def test_values_that_leave_a_key_which_has_expired_only_here_are_right(cluster, 
     assert_equal_content(cluster, redis)
 
 
-@ONE_NODE
 def test_streams_are_trimmed_with_a_limit_and_show_no_wrong_lag(cluster, redis, follow):
     adds = [("XADD", "s", number, "a", "b") for number in range(1, 500)]
     read = ("XREADGROUP", "GROUP", "g", "c", "COUNT", 5, "STREAMS", "read", ">")
@@ -361,7 +344,6 @@ def test_flushes_keep_the_position(start_cluster, redis, tmp_path, keyspaces):
         assert_equal_content(cluster, redis)
 
 
-@ONE_NODE
 def test_what_is_too_large_for_one_command_does_not_stop_it(cluster, redis, follow):
     importer = follow(redis).following()
     call(redis, "PUBLISH", "news", 17 * 2**20 * b"x")
@@ -372,7 +354,6 @@ def test_what_is_too_large_for_one_command_does_not_stop_it(cluster, redis, foll
     assert_equal_content(cluster, redis)
 
 
-@ONE_NODE
 @pytest.mark.parametrize("refused", [("SWAPDB", 0, 1), ("SETBIT", "bits", 2**27, 1)])
 def test_a_refused_command_stops_every_run_by_name(cluster, redis, follow, refused):
     importer = follow(redis).following()
@@ -382,7 +363,6 @@ def test_a_refused_command_stops_every_run_by_name(cluster, redis, follow, refus
     assert call(cluster.nodes[0].resp, "MGET", "before", "after") == [b"1", None]
 
 
-@ONE_NODE
 def test_functions_are_copied_and_followed(cluster, redis, follow):
     node = cluster.nodes[0].resp
     send(redis, [("FUNCTION", "LOAD", LIBRARY.format(name)) for name in ("old", "gone")])
@@ -393,7 +373,6 @@ def test_functions_are_copied_and_followed(cluster, redis, follow):
     assert replies[:2] == [b"old", b"new"] and isinstance(replies[2], Error)
 
 
-@ONE_NODE
 @pytest.mark.parametrize("options", [[], ["--rename-command", "PSYNC", ""]], ids=["psync", "scan"])
 def test_a_library_with_other_code_is_kept_unless_it_is_replaced(cluster, start_redis, options):
     node, redis = cluster.nodes[0].resp, start_redis(*options)
@@ -404,7 +383,6 @@ def test_a_library_with_other_code_is_kept_unless_it_is_replaced(cluster, start_
         assert (done.returncode, call(node, "FCALL", "lib", 0)) == (code, answer), done
 
 
-@ONE_NODE
 def test_other_keys_are_deleted_only_with_replace(cluster, start_redis, follow):
     node, first, second = cluster.nodes[0].resp, start_redis(), start_redis()
     call(node, "SET", "ours", 1)
@@ -418,7 +396,6 @@ def test_other_keys_are_deleted_only_with_replace(cluster, start_redis, follow):
     assert "taken over" in earlier.result(5)["error"]
 
 
-@ONE_NODE
 def test_a_replica_of_redis_is_followed_in_the_database_that_its_stream_has_selected(
     cluster, start_redis, follow
 ):
@@ -434,18 +411,15 @@ def test_a_replica_of_redis_is_followed_in_the_database_that_its_stream_has_sele
     assert_equal_content(cluster, primary)
 
 
-@ONE_NODE
 @pytest.mark.parametrize("follows", [[], ["--follow"]], ids=["once", "follow"])
 def test_scan_stands_in_for_a_refused_psync(cluster, start_redis, follows):
     redis = start_redis("--rename-command", "PSYNC", "")
     fill(redis, [*SAMPLE, ("XADD", "stream", "*", "a", "b")])
-    done = run("import", url_of(redis), "--node", cluster.endpoints(), *follows)
-    assert done.returncode == 0, done.stderr
+    done = run("import", url_of(redis), "--node", cluster.endpoints(), *follows, code=0)
     assert "Writes made meanwhile may be missing" in done.stderr
     assert_equal_content(cluster, redis)
 
 
-@ONE_NODE
 def test_a_redis_with_tls_and_users_is_copied_once(cluster, start_redis, pki):
     port = free_ports(1)[0]
     options = ["--tls-port", port, "--tls-ca-cert-file", pki / "ca.crt"]
@@ -462,7 +436,6 @@ def test_a_redis_with_tls_and_users_is_copied_once(cluster, start_redis, pki):
     assert_equal_content(cluster, redis)
 
 
-@ONE_NODE
 def test_a_wrong_source_is_named_at_once(cluster, follow):
     assert "redis://" in follow("dump.rdb").result(2)["error"]
     assert "cluster itself" in follow(cluster.nodes[0].resp).result(2)["error"]

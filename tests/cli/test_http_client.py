@@ -57,8 +57,7 @@ def test_a_proxy_chooses_its_certificate_by_sni(cluster, pki, port, words):
     default.sni_callback = choose
     with Relay(getattr(cluster.nodes[0], port), tls=default) as proxy:
         words = [*words, "--tls-ca", pki / "ca.crt", "--node"]
-        by_name = run(*words, f"localhost:{proxy.address[1]}")
-        assert by_name.returncode == DONE, by_name.stderr
+        run(*words, f"localhost:{proxy.address[1]}", code=DONE)
         by_address = run(*words, f"127.0.0.1:{proxy.address[1]}")
         assert "refused: IP address mismatch" in by_address.stderr
     assert names == {"localhost", None}
@@ -104,8 +103,7 @@ def test_tls_is_checked_as_on_the_redis_port(locked, pki, monkeypatch):
         assert result.returncode == DONE, result.stderr
 
 
-def test_only_a_request_needs_libcurl(cluster, tmp_path):
-    node = cluster.nodes[0]
+def test_only_a_request_needs_libcurl(node, tmp_path):
     assert "libcurl" not in pathlib.Path(f"/proc/{node.process.pid}/maps").read_text("utf-8")
     (tmp_path / "libcurl.so.4").touch()
     result = status(node.http, LD_LIBRARY_PATH=str(tmp_path))

@@ -76,8 +76,7 @@ def test_a_round_trip_keeps_the_content_while_leaders_are_killed(three, one, lar
         with relay(leader.resp, word, 2, leader.kill) as relayed:
             transfer(verb, file, [relayed, *(node.resp for node in three.nodes)])
         assert list(file.parent.glob(file.name + "*")) == [file]
-        leader.start()
-        three.wait_ready()
+        three.revive(leader)
     assert content(three.nodes[0].resp) == large.content
     with redis(out) as address:
         assert content(address) == large.content

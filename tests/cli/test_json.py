@@ -118,8 +118,7 @@ def test_every_call_prints_json_with_its_exit_code(cluster, workdir):
             is_local = {"--data", "--profile"} & set(words) and path != ("profile", "save")
             if "--node-address" in flags and not is_local:
                 words[len(path) : len(path)] = ["--node-address", address]
-            done = run(*words, "--json", input="secret\n")
-            assert done.returncode == code, done
+            done = run(*words, "--json", input="secret\n", code=code)
             documents = [done.stdout]
             if path[-1] in ("watch", "demo"):
                 documents = done.stdout.splitlines()

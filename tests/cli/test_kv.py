@@ -133,8 +133,7 @@ def test_watch_reports_keys_and_changes_and_survives_its_node(shared_cluster, no
             assert next_event() == ("del", key, None)
         assert watch.wait(20) == DONE
     settle("put", "seen:3", "v", *everywhere)
-    node.start()
-    shared_cluster.wait_ready()
+    shared_cluster.revive(node)
     text = asterias(node, "kv", "watch", "seen:3", "--seconds", 0.1, "--interval", 50)
     assert text == "is seen:3\tv\n"
 
@@ -197,8 +196,7 @@ def test_bench_continues_without_a_killed_node_and_ends_with_4(shared_cluster, e
     settle("put", "k", "v", *everywhere)
     bench.send_signal(signal.SIGINT)
     found = json.loads(bench.communicate(timeout=60)[0])
-    shared_cluster.nodes[1].start()
-    shared_cluster.wait_ready()
+    shared_cluster.revive(shared_cluster.nodes[1])
     assert bench.returncode == CHECK_FAILED
     assert found["reconnects"] > 0 and found["operations"] > 0 and found["first_failure"]
 

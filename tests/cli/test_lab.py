@@ -114,6 +114,5 @@ def test_no_experiment_breaks_a_promise_with_any_seed():
     experiments += [f"{name} --faults all" for name in ("compare", "merge", "clocks")]
     for seed in range(1, 1001):
         for words in experiments:
-            done = run("lab", *words.split(), "--seed", seed)
-            assert done.returncode == DONE, f"asterias lab {words} --seed {seed}\n{done.stdout}"
+            run("lab", *words.split(), "--seed", seed, code=DONE)
     print(f"figure: 1000 seeds of {len(experiments)} experiments, no promise broken")

@@ -7,6 +7,7 @@ import signal
 import subprocess
 
 import pytest
+from _background import Child
 from _cluster import ASTERIAS, ROOT, run
 from _tap import poll
 
@@ -22,9 +23,7 @@ def folder(tmp_path, monkeypatch):
 
 
 def job(*arguments, **keywords):
-    told = run("mapreduce", *arguments, timeout=300, **keywords)
-    assert told.returncode == 0, told.stderr
-    return told.stdout
+    return run("mapreduce", *arguments, timeout=300, code=0, **keywords).stdout
 
 
 def is_running(pid):
@@ -81,8 +80,7 @@ def test_a_failure_is_reported_and_leaves_no_output(folder, role):
     (folder / "bad").write_text("poison\n")
     fails = "if grep poison; then seq 100 >&2; printf 'last \\033[2J' >&2; exit 7; fi"
     options = ["--output", "out", "--quiet"]
-    told = run("mapreduce", "--input", "good", "bad", f"--{role}", fails, *options)
-    assert told.returncode == 1
+    told = run("mapreduce", "--input", "good", "bad", f"--{role}", fails, *options, code=1)
     assert f"the {role} ended with the exit code 7 on " in told.stderr
     assert role != "mapper" or "on bad\n" in told.stderr
     assert "  100\n  last \\x1b[2J\n" in told.stderr and "  50\n" not in told.stderr
@@ -93,14 +91,11 @@ def test_a_signal_ends_all_programs_and_leaves_no_output(folder):
     (folder / "in").write_text("a\n")
     reducer = "sleep 600 & echo $! > pid.new; mv pid.new pid; wait"
     words = ["mapreduce", "--input", "in", "--reducers", "1", "--reducer", reducer]
-    with subprocess.Popen([ASTERIAS, *words, "--output", "out"], stderr=subprocess.PIPE) as runner:
-        try:
-            poll((folder / "pid").exists, 60, "the reducer")
-            assert not (folder / "out").exists()
-            runner.send_signal(signal.SIGTERM)
-            assert b"stopped by a signal" in runner.communicate(timeout=60)[1]
-        finally:
-            runner.kill()
+    with Child([ASTERIAS, *words, "--output", "out"], stderr=subprocess.PIPE) as runner:
+        poll((folder / "pid").exists, 60, "the reducer")
+        assert not (folder / "out").exists()
+        runner.send_signal(signal.SIGTERM)
+        assert b"stopped by a signal" in runner.communicate(timeout=60)[1]
     assert runner.returncode == 1
     poll(lambda: not is_running(int((folder / "pid").read_text())), 60, "the end of its child")
     assert sorted(os.listdir()) == ["in", "pid"]

@@ -6,6 +6,7 @@ import socket
 import subprocess
 
 import pytest
+from _background import Child
 from _cli import DONE, FAILED, REFUSED, USAGE
 from _cli import Background, assert_contains, assert_ended, port_flags, unused_address
 from _cluster import ASTERIAS, HOST, fetch, free_ports, run
@@ -80,37 +81,30 @@ def test_dev_names_all_taken_ports_at_once(data):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_a_directory_admits_one_process_and_a_single_node_may_change_its_ports(cluster):
-    (node,) = cluster.nodes
+def test_a_directory_admits_one_process_and_a_single_node_may_change_its_ports(cluster, node):
     assert_ended(start("serve", node.data), FAILED, "held by another process (pid", node.data)
     node.terminate()
     node.resp, node.http, node.peer = ((HOST, port) for port in free_ports(3))
-    node.start()
-    cluster.wait_ready()
+    cluster.revive(node)
 
 
 @pytest.mark.cluster(nodes=1, shards=2, options=["--log-level", "info"])
-def test_sigterm_and_sigint_stop_a_node_in_order_and_keep_its_writes(cluster):
-    (node,) = cluster.nodes
+def test_sigterm_and_sigint_stop_a_node_in_order_and_keep_its_writes(cluster, node):
     for count, number in enumerate((signal.SIGTERM, signal.SIGINT, signal.SIGTERM), 1):
         with node.resp_client() as client:
             assert client.call("INCR", "starts") == count
             node.process.send_signal(number)
             assert node.process.wait(20) == DONE
         assert node.log().count("serve: stopped") == count  # the last line of an orderly stop
-        node.start()
-        cluster.wait_ready()
+        cluster.revive(node)
 
 
 def test_sigterm_under_load_stops_each_node_in_order(cluster):
     for node in cluster.nodes:
         line = f"redis-benchmark -p {node.resp[1]} -t set -n 10000000 -P 16 -q".split()
-        with subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as load:
-            try:
-                poll(lambda: node.metric("asterias_resp_commands_total") > 2000, 30, "the load")
-                assert node.terminate(20) == DONE
-            finally:
-                load.kill()
+        with Child(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
+            poll(lambda: node.metric("asterias_resp_commands_total") > 2000, 30, "the load")
+            assert node.terminate(20) == DONE
         node.start()
         poll(lambda: cluster.answers(node), 30, f"{node} serving again")
     cluster.expect_serving()

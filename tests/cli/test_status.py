@@ -124,8 +124,7 @@ def test_top_and_status_name_a_killed_node_and_top_shows_the_gap(cluster):
         poll(lambda: silent_nodes() == [], 60, "a picture of the whole cluster")
         killed.kill()
         poll(has_one_gap, 60, "a picture with the killed node")
-    once = run("top", *at(node), "--once", "--interval", 200)
-    assert once.returncode == CHECK_FAILED
+    once = run("top", *at(node), "--once", "--interval", 200, code=CHECK_FAILED)
     assert_contains(once.stdout, "2 of 3 nodes answer", "it does not answer")
     poll(lambda: "(away)" in asterias(node, "status"), 30, "the killed node in status")
     status = asterias(node, "status")

@@ -12,14 +12,11 @@ def listed(node):
 
 
 def restart_and_expect_all(cluster):
-    for node in cluster.nodes:
-        node.start()
-    cluster.wait_ready()
+    cluster.revive(*cluster.nodes)
     wanted = sorted("%s:%d" % node.peer for node in cluster.nodes)
     for node in cluster.nodes:
         poll(lambda: listed(node) == wanted, 30, f"{node} lists the new addresses")
-        with node.resp_client() as client:
-            assert client.call("GET", "k") == b"v"
+        assert node.call("GET", "k") == b"v"
 
 
 def set_host(node, host):
@@ -29,8 +26,7 @@ def set_host(node, host):
 
 def test_all_addresses_change_and_then_the_nodes_swap_them(cluster):
     first, second, third = cluster.nodes
-    with first.resp_client() as client:
-        client.call("SET", "k", "v")
+    first.call("SET", "k", "v")
     kill_together(cluster.nodes)
     for node, port in zip(cluster.nodes, free_ports(3)):
         node.peer = (node.host, port)
@@ -66,16 +62,14 @@ def test_a_name_is_resolved_anew_and_a_silent_name_server_stalls_nothing(tmp_pat
         os.mkfifo(names[2])
         third.kill()
         # A new keyspace is written to the disk of each node.
-        made = run("keyspace", "create", "cart", "--copies", 1, "--node", "%s:%d" % first.http)
-        assert made.returncode == 0, made.stderr
+        run("keyspace", "create", "cart", "--copies", 1, "--node", "%s:%d" % first.http, code=0)
 
         set_host(third, "127.0.0.3")
         hanging = os.open(names[2], os.O_RDWR)
         names[2].unlink()
         names[2].write_text(third.host)
         os.close(hanging)
-        third.start()
-        cluster.wait_ready()
+        cluster.revive(third)
         second.kill()
         cluster.expect_serving(30)
 

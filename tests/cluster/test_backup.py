@@ -1,5 +1,4 @@
 """`asterias backup` and `asterias restore`, while nodes serve, change and are killed."""
-import concurrent.futures
 import contextlib
 import itertools
 import json
@@ -8,20 +7,21 @@ import pathlib
 import random
 import signal
 import statistics
-import threading
 import time
-import urllib.request
 
 import pytest
+from _background import beside, counts_until
 from _backup import Running, ask, content_of, done, http, refused, resp, same, write
 from _backup_sample import SECRET, fill, restored
 from _cli import CHECK_FAILED, FAILED, REFUSED, USAGE
 from _clock import WallClock
 from _cluster import Cluster, fetch_json, run
+from _http import Http
 from _released_keys import DEADLINE, REQUEST, YEAR, collections, expired
 from _store import WebDav
 from _tap import poll
 from _tls import Sealed
+from _users import configure_users
 
 pytestmark = [pytest.mark.together, pytest.mark.long, pytest.mark.usefixtures("scratch_directory")]
 
@@ -153,21 +153,16 @@ def test_a_backup_writes_only_changes_and_prune_keeps_what_other_backups_need(so
 
 
 def test_a_keyspace_is_saved_at_one_moment_after_all_acknowledged_writes(source):
-    keys, acknowledged, stop = ("a", "key250-", "z"), [], threading.Event()
+    keys, acknowledged = ("a", "key250-", "z"), []
 
-    def count():
-        for i in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
+    def count(stop):
+        for i in counts_until(stop):
             write(source, ("MSET", *[word for key in keys for word in (key, i)]))
             acknowledged.append(i)
 
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        writer = pool.submit(count)
-        try:
-            before = poll(lambda: acknowledged, 30, "a write")[-1]
-            done("backup", "moment", *resp(source))
-        finally:
-            stop.set()
-        writer.result()
+    with beside(count):
+        before = poll(lambda: acknowledged, 30, "a write")[-1]
+        done("backup", "moment", *resp(source))
     found = restored("moment")
     (value,) = {int(found[0, key.encode()][0]) for key in keys}
     assert before <= value < acknowledged[-1]
@@ -258,8 +253,7 @@ def test_keys_that_move_to_a_new_keyspace_meanwhile_are_saved_once(source, prefi
         backup.send_signal(signal.SIGCONT)
         made, errors = backup.finish()
     if leader_dies:
-        leader.start()
-        source.wait_ready()
+        source.revive(leader)
         assert "is read again" in errors
     wanted = content_of(source)
     assert made["keys"] == len(wanted)
@@ -270,9 +264,8 @@ def test_a_keyspace_is_restored_under_another_name_while_command_and_leader_die(
     words = ("all", "--keyspace", "cart", "--as", "old")
     size = ask(source, ("DBSIZE",))
     # As if the command had been killed while it created a keyspace.
-    create = "http://%s:%d/v1/keyspace?op=create&name=born&restore=a" % source.nodes[0].http
-    order = urllib.request.Request(create, b"", {"Asterias-Command": "test"})
-    urllib.request.urlopen(order, timeout=30).close()
+    create = "/v1/keyspace?op=create&name=born&restore=a"
+    Http(source.nodes[0]).ask("POST", create, asterias_command="test").ok()
     poll(lambda: loading(source, "born:1"), 30, "LOADING from the beginning")
     source.keyspace("drop", "born")
     with restore_midway(source, "old", *words):
@@ -284,8 +277,7 @@ def test_a_keyspace_is_restored_under_another_name_while_command_and_leader_die(
         leader = source.leader("old")
         leader.kill()
         restore.finish()
-    leader.start()
-    source.wait_ready()
+    source.revive(leader)
     same(content_of(source, "old:"), content_of(source, "cart:"))
 
 
@@ -321,18 +313,9 @@ def test_a_backup_leaves_out_a_keyspace_that_is_dropped_meanwhile(source):
 
 
 def test_both_commands_need_a_user_if_there_are_users_and_work_over_tls(source, start_cluster):
-    sealed = Sealed("--config", "users.toml")
-    hashed = run("user", "hash", "--name", "ann", input="a long password\n").stdout
-    pathlib.Path("users.toml").write_text("[users]\n" + hashed)
+    sealed = Sealed()
     pathlib.Path("password").write_text("a long password\r\n")
-    plain = sealed.node.resp_client
-
-    def as_ann(timeout):
-        client = plain(timeout)
-        client.call("AUTH", "ann", "a long password")
-        return client
-
-    sealed.node.resp_client = as_ann
+    configure_users(sealed.node, {"ann": "a long password"})
     port = (*resp(start_cluster(sealed)), "--tls-ca", f"{sealed.files}/ca.crt")
     user = ("--user", "ann", "--password-file", "password")
     refused(REFUSED, "password", "backup", "locked", *port, start_new_session=True)

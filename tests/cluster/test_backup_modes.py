@@ -59,8 +59,7 @@ def test_modes_and_keys_come_back_in_another_cluster_and_name(start_cluster, tmp
     same(content_of(source, "monday:"), carts)
 
     assert done("export", tmp_path / "dump.rdb", *resp(new))["exported"] == len(wanted)
-    imported = run("import", tmp_path / "dump.rdb", "--replace", *resp(new))
-    assert imported.returncode == INCOMPLETE
+    imported = run("import", tmp_path / "dump.rdb", "--replace", *resp(new), code=INCOMPLETE)
     assert "cart:hash" in imported.stdout and "has the mode ap" in imported.stdout
 
 
@@ -72,8 +71,7 @@ def test_a_backup_needs_one_owner_of_every_key(start_cluster, tmp_path):
     cluster.nodes[2].kill()
     poll(lambda: cluster.answers(cluster.nodes[0]), 30, "a leader")
 
-    ended = run("backup", tmp_path / "b", "--timeout", 3, "--json", *resp(cluster))
-    assert ended.returncode == INCOMPLETE, ended.stderr
+    ended = run("backup", tmp_path / "b", "--timeout", 3, "--json", *resp(cluster), code=INCOMPLETE)
     made = json.loads(ended.stdout)
     assert (made["keys"], made["left_out"]) == (100, ["single"])
     assert "keyspace cart is read without node" in ended.stderr

@@ -1,12 +1,12 @@
 """Backups of keyspaces that have partitions, while transactions run over them."""
-import concurrent.futures
+import functools
 import random
-import threading
-import urllib.request
 
 import pytest
+from _background import beside
 from _backup import ask, content_of, done, http, refused, resp, same, write
 from _cli import REFUSED
+from _http import Http
 from _resp import Error
 from _tap import poll
 
@@ -58,7 +58,6 @@ def test_a_backup_is_of_one_moment_and_holds_no_half_transfer(start_cluster, tmp
     source.divide(3)
     write(source, ("MSET", *(word for key in ACCOUNTS for word in (key, 100))))
     counters = ["bank:n", "a", "b", "c"]
-    stop = threading.Event()
 
     def transfer(client, chance):
         payer, payee = chance.sample(ACCOUNTS, 2)
@@ -71,7 +70,7 @@ def test_a_backup_is_of_one_moment_and_holds_no_half_transfer(start_cluster, tmp
         for key in counters:
             client.call("INCR", key)
 
-    def repeat(work, number):
+    def repeat(work, number, stop):
         chance = random.Random(seed + number)
         with source.nodes[0].resp_client(120) as client:
             while not stop.is_set():
@@ -80,17 +79,12 @@ def test_a_backup_is_of_one_moment_and_holds_no_half_transfer(start_cluster, tmp
     def back_up():
         return done("backup", tmp_path / "b", *resp(source), *SLOW)["id"]
 
-    with concurrent.futures.ThreadPoolExecutor(5) as pool:
-        works = [pool.submit(repeat, w, i) for i, w in enumerate([count, *3 * [transfer]])]
-        try:
-            poll(lambda: ask(source, ("GET", "c"))[0], 120, "a round of the counters")
-            backups = [back_up() for _ in range(2)]
-            works.append(pool.submit(source.divide, 2))
+    works = [functools.partial(repeat, work, i) for i, work in enumerate([count, *3 * [transfer]])]
+    with beside(*works):
+        poll(lambda: ask(source, ("GET", "c"))[0], 120, "a round of the counters")
+        backups = [back_up() for _ in range(2)]
+        with beside(lambda _: source.divide(2)):
             backups += [back_up() for _ in range(2)]
-        finally:
-            stop.set()
-        for work in works:
-            work.result()
 
     new = start_cluster(nodes=1, keyspaces=["bank"], options=PATIENT)
     new.divide(2)
@@ -115,8 +109,7 @@ def test_writers_go_on_when_a_backup_dies_with_its_hold(start_cluster, is_frozen
 def test_revisions_rise_over_a_restore_into_a_new_cluster(start_cluster, tmp_path):
     def revision(cluster):
         write(cluster, ("SET", "k", "v"))
-        with urllib.request.urlopen("http://%s:%d/v1/kv/k" % cluster.nodes[0].http) as answer:
-            return int(answer.headers["Asterias-Revision"])
+        return int(Http(cluster.nodes[0]).ask("GET", "/v1/kv/k").ok().headers["Asterias-Revision"])
 
     old = start_cluster(nodes=1)
     done("backup", tmp_path / "b", *resp(old))

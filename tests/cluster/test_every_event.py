@@ -98,12 +98,6 @@ def expect_items(sample: Sample, *items: str) -> None:
     assert patiently(sample.read) == set(items)
 
 
-def start(cluster: Cluster) -> None:
-    for node in cluster.nodes:
-        node.start()
-    cluster.wait_ready(PATIENCE)
-
-
 def expect_all_well(node: Node) -> None:
     def is_well() -> None:
         if (done := finished(node, "why")).returncode:
@@ -219,8 +213,7 @@ def drop_all(node: Node) -> None:
     for name in keyspaces_of(node):
         if re.fullmatch(r"@\w+|merged", name) and name != "@consumers":
             asterias(node, "keyspace", "drop", name, "--force")
-    with node.resp_client(PATIENCE) as client:
-        client.call("FLUSHALL")
+    node.call("FLUSHALL")
 
 
 @pytest.mark.parametrize("target", ["new", "older", "same"])
@@ -231,7 +224,7 @@ def test_a_restore_aborts_open_work_and_no_number_goes_back(
     (node,) = cluster.nodes
     if target == "older":
         cluster.found()
-        start(cluster)
+        cluster.revive(node)
         next_token(node, "begins its era")
         node.terminate(PATIENCE)
         os.rename(node.data, f"{node.data}.older")
@@ -251,7 +244,7 @@ def test_a_restore_aborts_open_work_and_no_number_goes_back(
             if target == "same":
                 drop_all(node)
             asterias(node, "restore", tmp_path / "backups")
-        start(cluster)
+        cluster.revive(node)
         apps.each(lambda sample: (sample.reopen(), sample.expect_aborted()))
         expect_going_on(apps, numbers, "before")
 

@@ -4,11 +4,12 @@ import re
 
 import pytest
 from _cli import asterias
-from _cluster import ROOT, run
+from _cluster import ROOT
 from _flows import definition, ended, start
 from _locks import fields, surely
 from _mqtt import eventually
 from _programs import JOBS, job, needs_sandbox, nodes_in, until
+from _replicas import lead_from_snapshot
 from _resp import send
 from _tap import poll
 
@@ -45,27 +46,6 @@ def content(node, prefix="app:"):
     return send(node.resp, [at(prefix + name, read) for name, (_, read) in SAMPLES.items()])
 
 
-def change_replica(cluster, node, *order, keyspace="default"):
-    door = "{}:{}".format(*cluster.nodes[0].http)
-    words = ["--keyspace", keyspace, "--node", node.status()["node"], "--node-address", door]
-    poll(lambda: run("replica", *order, *words).returncode == 0, 60, f"replica {order[0]}")
-
-
-def lead_from_snapshot(cluster, heir, keyspace, filler):
-    """The filler, which is commands or a function, runs until the log is cut."""
-    leader, installed = cluster.leader(keyspace), "asterias_group_snapshots_installed_total"
-    before = heir.metric(installed)
-
-    def gets_a_snapshot():
-        change_replica(cluster, heir, "remove", "--force", keyspace=keyspace)
-        filler() if callable(filler) else send(leader.resp, filler)
-        change_replica(cluster, heir, "add", keyspace=keyspace)
-        return heir.metric(installed) > before
-
-    poll(gets_a_snapshot, 120, "a snapshot")
-    change_replica(cluster, heir, "transfer", keyspace=keyspace)
-
-
 def test_every_registered_type_has_a_sample():
     rows = (ROOT / "src/facet/types/types.def").read_text()
     names = set(re.findall(r"^DATA_TYPE\(\d+, \w+, (\w+),", rows, re.M))
@@ -75,7 +55,7 @@ def test_every_registered_type_has_a_sample():
 
 @pytest.mark.cluster(options=["--balance", "off", "--log-retained-bytes-max", "1MiB"])
 def test_copies_moves_snapshots_backups_and_files_keep_every_type(cluster, start_cluster, tmp_path):
-    leader, heir = cluster.leader(), cluster.followers()[0]
+    leader = cluster.leader()
     with leader.resp_client() as client:
         for name, (commands, _) in SAMPLES.items():
             for command in commands:
@@ -88,8 +68,8 @@ def test_copies_moves_snapshots_backups_and_files_keep_every_type(cluster, start
             client.call("RESTORE", f"made:{name}", 0, payload, "REPLACE")
         assert content(leader) == content(leader, "made:") == wanted
 
-    lead_from_snapshot(cluster, heir, "default", 4 * [("SET", "filler", 2**20 * "x")])
-    assert cluster.leader() is heir and content(heir) == wanted
+    heir = lead_from_snapshot(cluster, "default", 4 * [("SET", "filler", 2**20 * "x")])
+    assert content(heir) == wanted
 
     asterias(cluster.nodes[0], "keyspace", "create", "app", "--move")
     assert content(leader) == wanted
@@ -101,8 +81,7 @@ def test_copies_moves_snapshots_backups_and_files_keep_every_type(cluster, start
 
 
 @pytest.mark.cluster(options=["--balance", "off", "--log-retained-bytes-max", "1MiB"])
-def test_a_copy_from_a_snapshot_goes_on_with_runs_and_messages(cluster):
-    node = cluster.nodes[0]
+def test_a_copy_from_a_snapshot_goes_on_with_runs_and_messages(cluster, node):
     steps = [{"signal": "go"}, {"sleep": "1ms"}, {"queue": "q", "body": "second"}]
     start(node, "f", *steps)
     surely(node, "QUEUE.PUT", "q", "first")
@@ -111,9 +90,7 @@ def test_a_copy_from_a_snapshot_goes_on_with_runs_and_messages(cluster):
         "@flows": ("FLOW.START", "filler", definition({"sleep": "1h"}), "INPUT", large),
         "@queues": ("QUEUE.PUT", "filler", large),
     }.items():
-        heir = cluster.followers(keyspace)[0]
-        lead_from_snapshot(cluster, heir, keyspace, 4 * [filler])
-        assert cluster.leader(keyspace) is heir
+        lead_from_snapshot(cluster, keyspace, 4 * [filler])
     surely(node, "FLOW.SIGNAL", "f", "r", "go")
     assert ended(node, "f")["state"] == "completed"
     taken = surely(node, "QUEUE.PEEK", "q", "COUNT", 9)
@@ -129,9 +106,7 @@ def test_a_copy_from_a_snapshot_has_the_files_and_their_chunks(cluster):
         "@files": 200 * [("FILE.PUT", "b/filler", 16_000 * "x")],
         "@files.1": 2 * [("FILE.PUT", "b/filler", len(large) * "x")],
     }.items():
-        heir = cluster.followers(keyspace)[0]
-        lead_from_snapshot(cluster, heir, keyspace, filler)
-        assert cluster.leader(keyspace) is heir
+        lead_from_snapshot(cluster, keyspace, filler)
     assert surely(node, "FILE.GET", "b/kept") == large
 
 
@@ -142,9 +117,9 @@ def test_mqtt_sessions_outlast_snapshots_and_backups_but_no_drop(cluster, start_
     client.subscribe("set")
     client.publish("set", "waits")
     client.publish("state", "kept", retain=True)
-    heir, large = cluster.followers("@mqtt")[0], 2**22 * "x"
-    lead_from_snapshot(cluster, heir, "@mqtt", lambda: client.publish("filler", large, retain=True))
-    assert cluster.leader("@mqtt") is heir and surely(node, "FLUSHALL") == "OK"
+    large = ("filler", 2**22 * "x")
+    heir = lead_from_snapshot(cluster, "@mqtt", lambda: client.publish(*large, retain=True))
+    assert surely(node, "FLUSHALL") == "OK"
     target = start_cluster(nodes=1, mqtt=True)
     asterias(cluster.nodes[0], "backup", tmp_path / "backup")
     asterias(target.nodes[0], "restore", tmp_path / "backup")
@@ -160,15 +135,12 @@ def test_mqtt_sessions_outlast_snapshots_and_backups_but_no_drop(cluster, start_
 @pytest.mark.cluster(
     options=["--balance", "off", "--log-retained-bytes-max", "1MiB", *JOBS, "--jobs-lease", "60s"]
 )
-def test_a_copy_from_a_snapshot_keeps_programs_running(cluster):
-    node = cluster.nodes[0]
+def test_a_copy_from_a_snapshot_keeps_programs_running(cluster, node):
     job(node, "run", "-d", "--name", "once", "--", "sh", "-c", "echo up; exec sleep 300")
     poll(lambda: job(node, "logs", "once").stdout, 60, "the start")
     large = json.dumps({"command": ["true"], "inputs": {"a": 10**6 * "x"}})
     filler = 4 * [("JOB.CRON", "filler", "@yearly", large), ("JOB.KILL", "filler")]
-    heir = cluster.followers("@jobs")[0]
-    lead_from_snapshot(cluster, heir, "@jobs", filler)
-    assert cluster.leader("@jobs") is heir
+    lead_from_snapshot(cluster, "@jobs", filler)
     until(node, "once", lambda now: nodes_in(now, "running"))
     assert json.loads(job(node, "kill", "once", "--json").stdout)["exit_code"] == 143
     assert job(node, "logs", "once").stdout == "up\n"

@@ -1,14 +1,11 @@
 """Files stay whole through backups, quotas and the loss of a leader, and the chunks of
 deleted files go."""
-import contextlib
 import hashlib
-import itertools
 import json
 import os
-import threading
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from _background import beside, counts_until
 from _cli import asterias
 from _locks import code_of, fields, surely
 from _tap import poll
@@ -41,24 +38,6 @@ def figures(node):
     return fields(surely(node, "FILE.STATS"))
 
 
-@contextlib.contextmanager
-def beside(work):
-    """Calls work(0), work(1) and so on in a thread, while the block runs."""
-    ends = threading.Event()
-
-    def repeat():
-        for number in itertools.takewhile(lambda _: not ends.is_set(), itertools.count()):
-            work(number)
-
-    with ThreadPoolExecutor() as pool:
-        repeating = pool.submit(repeat)
-        try:
-            yield
-        finally:
-            ends.set()
-        repeating.result()
-
-
 @pytest.mark.cluster(nodes=1)
 def test_a_backup_under_changes_restores_whole_files(cluster, start_cluster, tmp_path):
     node, large = cluster.nodes[0], signed(8 * MIB - 16)
@@ -68,9 +47,10 @@ def test_a_backup_under_changes_restores_whole_files(cluster, start_cluster, tmp
     upload = surely(node, "FILE.BEGIN", "b/parts")
     tag = surely(node, "FILE.PART", "b/parts", upload, 1, part := signed(50_000))
 
-    def change(number):
-        put(node, f"b/{number % 5}", signed(MIB + 1 if number % 16 == 0 else 20_000))
-        surely(node, "FILE.DELETE", f"b/{(number + 2) % 5}")
+    def change(stop):
+        for number in counts_until(stop):
+            put(node, f"b/{number % 5}", signed(MIB + 1 if number % 16 == 0 else 20_000))
+            surely(node, "FILE.DELETE", f"b/{(number + 2) % 5}")
 
     with beside(change):
         poll(lambda: b"b/3" in paths(node), PATIENCE, "the first changes")
@@ -114,8 +94,7 @@ def test_a_full_quota_refuses_uploads_until_deleted_chunks_are_gone(cluster):
     assert surely(node, "FILE.GET", "b/second") == content
 
 
-def test_each_arrival_is_queued_once_while_a_leader_dies_and_a_queue_is_full(cluster):
-    node = cluster.nodes[0]
+def test_each_arrival_is_queued_once_while_a_leader_dies_and_a_queue_is_full(cluster, node):
     surely(node, "FILE.CREATE", "b")
     surely(node, "QUEUE.CREATE", "full", "MAXLEN", 1)
     for queue in ("full", "roomy"):
@@ -142,8 +121,7 @@ def test_each_arrival_is_queued_once_while_a_leader_dies_and_a_queue_is_full(clu
 
 
 @pytest.mark.cluster(nodes=1)
-def test_drafts_of_jobs_and_markers_of_folders_are_no_arrivals(cluster):
-    node = cluster.nodes[0]
+def test_drafts_of_jobs_and_markers_of_folders_are_no_arrivals(node):
     surely(node, "FILE.CREATE", "b")
     surely(node, "FILE.NOTIFY", "b/", "QUEUE", "new")
     for key in ("_temporary-7/part", "o/_temporary/0/part", "o/.spark-staging-1/part", "folder/"):

@@ -2,22 +2,22 @@
 exit codes, and no key lost on the way, also when nodes are killed meanwhile."""
 import json
 import random
-import threading
 import time
 
+from _background import beside, counts_until
 from _cli import DONE, REFUSED, USAGE
 from _cluster import HOST, run
 from _resp import Error, Resp
 from _tap import poll
 
 
-def keyspace(node, *words):
-    return run("keyspace", *words, "--node-address", f"{HOST}:{node.http[1]}", timeout=120)
+def keyspace(node, *words, code=None):
+    door = f"{HOST}:{node.http[1]}"
+    return run("keyspace", *words, "--node-address", door, timeout=120, code=code)
 
 
 def listed(node):
-    told = keyspace(node, "list", "--json")
-    assert told.returncode == DONE, told.stderr
+    told = keyspace(node, "list", "--json", code=DONE)
     return {k["name"]: k for k in json.loads(told.stdout)["keyspaces"]}
 
 
@@ -27,17 +27,16 @@ def changed(node, op, name, number):
     assert done.returncode == DONE, done.stderr
 
 
-class Scanner(threading.Thread):
+class Scanner:
     """Asks for all keys, over and over, each time at any node: with SCAN by small steps, and with
     DBSIZE. Nobody makes or deletes keys meanwhile."""
 
     def __init__(self, nodes, keys, seed):
-        super().__init__(daemon=True)
         self.nodes, self.keys, self.random = nodes, keys, random.Random(seed)
-        self.stop, self.scans, self.counts, self.wrong = False, 0, 0, []
+        self.scans, self.wrong = 0, []
 
     def ask(self, *words):
-        while not self.stop:
+        while not self.stop.is_set():
             try:
                 return self.random.choice(self.clients).call(*words)
             except Error as error:
@@ -47,7 +46,7 @@ class Scanner(threading.Thread):
 
     def scan(self):
         met, cursor = set(), b"0"
-        while not self.stop:
+        while not self.stop.is_set():
             reply = self.ask("SCAN", cursor, "COUNT", self.random.choice((7, 50)))
             if reply is None:
                 return
@@ -55,38 +54,33 @@ class Scanner(threading.Thread):
             met.update(reply[1])
             if cursor == b"0":
                 break
-        if not self.stop:
+        if not self.stop.is_set():
             self.scans += 1
             if not self.keys <= met:
                 self.wrong.append(f"SCAN missed {sorted(self.keys - met)[:3]}")
 
-    def run(self):
-        self.clients = [Resp(node.resp) for node in self.nodes]
+    def run(self, stop):
+        self.stop, self.clients = stop, [Resp(node.resp) for node in self.nodes]
         try:
-            while not self.stop:
+            while not self.stop.is_set():
                 self.scan()
                 count = self.ask("DBSIZE")
-                self.counts += count is not None
                 if count not in (None, len(self.keys)):
                     self.wrong.append(f"DBSIZE told {count} of {len(self.keys)}")
         except Exception as error:
             self.wrong.append(f"{type(error).__name__}: {error}")
 
 
-class Writer(threading.Thread):
+class Writer:
     """Counts up keys of one prefix, and remembers what was acknowledged."""
 
     def __init__(self, node):
-        super().__init__(daemon=True)
-        self.node, self.stop, self.acknowledged, self.tries = node, False, {}, 0
-        self.slowest = 0.0
+        self.node, self.acknowledged = node, {}
 
-    def run(self):
+    def run(self, stop):
         client = None
-        while not self.stop:
-            key = f"cart:{self.tries % 50}"
-            self.tries += 1
-            began = time.monotonic()
+        for number in counts_until(stop):
+            key = f"cart:{number % 50}"
             try:
                 client = client or Resp(self.node.resp)
                 answer = client.call("INCR", key)
@@ -95,7 +89,6 @@ class Writer(threading.Thread):
             except Exception:  # a node that is killed, a deadline that passed
                 client = None
                 time.sleep(0.05)  # between two tries
-            self.slowest = max(self.slowest, time.monotonic() - began)
 
 
 def go_on(writers):
@@ -112,14 +105,12 @@ def test_a_keyspace_is_created_described_and_dropped(cluster):
     first, second, third = cluster.nodes
     made = keyspace(first, "create", "orders", "--copies", "2")
     assert (made.returncode, made.stdout) == (DONE, "done\n"), made.stderr
-    told = keyspace(second, "describe", "orders")
-    assert told.returncode == DONE, told.stderr
+    told = keyspace(second, "describe", "orders", code=DONE)
     assert "orders: serving, 2 replicas wanted" in told.stdout, told.stdout
     assert "disks of 2 of 2 replicas" in told.stdout, told.stdout
     client = Resp(third.resp)
     assert client.call("SET", "orders:1", "x") == "OK"
-    refused = keyspace(first, "drop", "orders")
-    assert refused.returncode == REFUSED, refused.stderr
+    refused = keyspace(first, "drop", "orders", code=REFUSED)
     assert "holds 1 key" in refused.stderr and "--force" in refused.stderr, refused.stderr
     client.call("DEL", "orders:1")
     dropped = keyspace(third, "drop", "orders")
@@ -131,23 +122,20 @@ def test_impossible_requests_are_refused_with_the_way_out(cluster):
     first, _, third = cluster.nodes
     client = Resp(third.resp)
     client.call("SET", "cart:0", "0")
-    refused = keyspace(first, "create", "cart")
-    assert refused.returncode == REFUSED, refused.stderr
+    refused = keyspace(first, "create", "cart", code=REFUSED)
     assert "default holds 1 key" in refused.stderr, refused.stderr
     assert "--move" in refused.stderr, refused.stderr
     assert client.call("GET", "cart:0") == b"0"
     assert keyspace(first, "create", "a:b").returncode == USAGE
     assert keyspace(first, "drop", "nothing").returncode == USAGE
-    both = keyspace(first, "create", "one", "--copies", "1", "--on", "1,2")
-    assert both.returncode == USAGE, both.stderr
+    keyspace(first, "create", "one", "--copies", "1", "--on", "1,2", code=USAGE)
     assert keyspace(first, "create", "many", "--copies", "5").returncode == USAGE
 
 
 def test_text_json_and_exit_codes_agree(cluster):
     first, second, third = cluster.nodes
     client = Resp(third.resp)
-    made = keyspace(second, "create", "orders", "--copies", "1", "--on", "3", "--json")
-    assert made.returncode == DONE, made.stderr
+    made = keyspace(second, "create", "orders", "--copies", "1", "--on", "3", "--json", code=DONE)
     assert json.loads(made.stdout)["outcome"] == "done"
     described = json.loads(keyspace(first, "describe", "orders", "--json").stdout)
     (shown,) = described["keyspaces"]
@@ -161,8 +149,7 @@ def test_text_json_and_exit_codes_agree(cluster):
     changed(first, "remove", "orders", 1)
     words = keyspace(second, "describe", "orders").stdout
     assert "While one of its nodes is down, the keyspace serves nothing" in words, words
-    again = keyspace(first, "create", "orders", "--json")
-    assert again.returncode == REFUSED, again.stderr
+    again = keyspace(first, "create", "orders", "--json", code=REFUSED)
     told = json.loads(again.stdout)
     assert told["exit_code"] == REFUSED
     assert "there is a keyspace orders already" in told["error"], told["error"]
@@ -181,24 +168,18 @@ def test_no_key_is_missed_or_counted_twice_while_keys_move(cluster):
     for key in keys:
         client.call("SET", key, "v")
     scanners = [Scanner(cluster.nodes, keys, seed) for seed in range(3)]
+    with beside(*(scanner.run for scanner in scanners)):
+        for i, node in enumerate(cluster.nodes):
+            keyspace(node, "create", f"m{i}", "--move", code=DONE)
+            before = [scanner.scans for scanner in scanners]
+            poll(
+                lambda at=before: all(s.scans > n or s.wrong for s, n in zip(scanners, at)),
+                30,
+                "scans go on",
+            )
     for scanner in scanners:
-        scanner.start()
-    for i, node in enumerate(cluster.nodes):
-        made = keyspace(node, "create", f"m{i}", "--move")
-        assert made.returncode == DONE, made.stderr
-        before = [scanner.scans for scanner in scanners]
-        poll(
-            lambda at=before: all(s.scans > n or s.wrong for s, n in zip(scanners, at)),
-            30,
-            "scans go on",
-        )
-    for scanner in scanners:
-        scanner.stop = True
-    for scanner in scanners:
-        scanner.join(20)
         assert scanner.wrong == []
-    order = keyspace(first, "create", "stay", "--move", "--no-wait")
-    assert order.returncode == DONE, order.stderr
+    keyspace(first, "create", "stay", "--move", "--no-wait", code=DONE)
     poll(lambda: client.call("FLUSHALL") == "OK", 20, "FLUSHALL")
     assert client.call("DBSIZE") == 0, "keys after FLUSHALL in the midst of a move"
     poll(lambda: listed(third).get("stay", {}).get("settled"), 30, "stay serves")
@@ -208,22 +189,16 @@ def test_no_key_is_missed_or_counted_twice_while_keys_move(cluster):
 def test_keys_move_while_clients_write_and_nodes_are_killed(cluster):
     first, second, third = cluster.nodes
     writers = [Writer(node) for node in cluster.nodes]
-    for writer in writers:
-        writer.start()
-    go_on(writers)
-    for node in (first, second):
-        order = keyspace(third, "create", "cart", "--move", "--no-wait")
-        assert order.returncode in (DONE, REFUSED), order.stderr
-        node.kill()
-        go_on(writers)  # in the midst of the move, with two of three
-        node.start()
-        cluster.wait_ready(60)
-    poll(lambda: listed(third).get("cart", {}).get("settled"), 60, "cart serves")
-    go_on(writers)
-    for writer in writers:
-        writer.stop = True
-    for writer in writers:
-        writer.join(20)
+    with beside(*(writer.run for writer in writers)):
+        go_on(writers)
+        for node in (first, second):
+            order = keyspace(third, "create", "cart", "--move", "--no-wait")
+            assert order.returncode in (DONE, REFUSED), order.stderr
+            node.kill()
+            go_on(writers)  # in the midst of the move, with two of three
+            cluster.revive(node)
+        poll(lambda: listed(third).get("cart", {}).get("settled"), 60, "cart serves")
+        go_on(writers)
     client = Resp(third.resp)
     for writer in writers:
         assert len(writer.acknowledged) > 0, "nothing was acknowledged"

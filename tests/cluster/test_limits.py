@@ -55,8 +55,7 @@ def test_each_refusal_is_counted_once_and_every_node_reports_it(cluster):
 
 
 @pytest.mark.cluster(nodes=1, shards=2, options=["--maxclients", "10"])
-def test_a_capacity_is_reported_while_eighty_percent_of_it_are_used(cluster):
-    node = cluster.nodes[0]
+def test_a_capacity_is_reported_while_eighty_percent_of_it_are_used(node):
     with contextlib.ExitStack() as clients:
         for _ in range(8):
             assert clients.enter_context(node.resp_client()).call("PING") == "PONG"

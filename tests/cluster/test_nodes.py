@@ -38,13 +38,11 @@ def the_number_of_replicas_changes_and_why_explains_their_placement(cluster):
 def restart(cluster, node, *options):
     node.kill()
     node.options = list(options)
-    node.start()
-    cluster.wait_ready()
+    cluster.revive(node)
 
 
 def setting(node, name):
-    with node.resp_client() as client:
-        return int(client.call("CONFIG", "GET", name)[1])
+    return int(node.call("CONFIG", "GET", name)[1])
 
 
 def a_setting_reaches_old_and_new_nodes_unless_a_flag_overrides_it(cluster):

@@ -1,10 +1,8 @@
 """Partitions share a size limit, follow size and load, and show which keys stand out."""
-import json
-import urllib.request
-
 import pytest
 from _cluster import run
-from _resp import Error, send
+from _http import Http
+from _resp import Error, attempt, send
 from _tap import poll
 
 LIMIT = 400_000
@@ -38,14 +36,10 @@ def limit(cluster, *options):
 def fill(node, prefix, count):
     """Returns how many of the writes were refused."""
     with node.resp_client(120) as client:
-        refused = 0
-        for i in range(count):
-            try:
-                client.call("SET", f"{prefix}{i}", VALUE)
-            except Error as error:
-                assert str(error).startswith("OOM"), error
-                refused += 1
-        return refused
+        replies = [attempt(client, "SET", f"{prefix}{i}", VALUE) for i in range(count)]
+    refused = [reply for reply in replies if isinstance(reply, Error)]
+    assert all(error.code == "OOM" for error in refused), refused
+    return len(refused)
 
 
 def test_one_partition_borrows_the_whole_limit_and_gives_it_back(cluster):
@@ -98,8 +92,7 @@ def test_auto_splits_by_size(cluster):
 
 
 @pytest.mark.cluster(nodes=1, options=[*PATIENT, "--split-load", "10"])
-def test_a_hot_key_is_named_only_to_users(cluster):
-    node = cluster.nodes[0]
+def test_a_hot_key_is_named_only_to_users(cluster, node):
     cluster.divide(2)
 
     def is_blamed():
@@ -109,21 +102,14 @@ def test_a_hot_key_is_named_only_to_users(cluster):
     poll(is_blamed, 60, "why names the cause")
     text = command(cluster, "keyspace", "describe", "default").stdout
     assert "Hot: key hot\\x1b, 100 %" in text and "8192-16383" in text
-    with urllib.request.urlopen("http://{}:{}/v1/keyspace?usage=1".format(*node.http)) as page:
-        hottest = json.load(page)["keyspaces"][0]["usage"]["hottest"]
+    hottest = Http(node).ask("GET", "/v1/keyspace?usage=1").ok()["keyspaces"][0]["usage"]["hottest"]
     assert hottest and all("name" not in key for key in hottest)
 
 
 @pytest.mark.cluster(nodes=1, options=PATIENT)
-def test_a_dry_run_tells_what_would_move_and_revisions_rise_over_the_move(cluster):
-    node = cluster.nodes[0]
-
+def test_a_dry_run_tells_what_would_move_and_revisions_rise_over_the_move(cluster, node):
     def revision(key):
-        request = urllib.request.Request(
-            "http://{}:{}/v1/command".format(*node.http), json.dumps(["SET", key, VALUE]).encode()
-        )
-        with urllib.request.urlopen(request) as page:
-            return json.load(page)["revision"]
+        return Http(node).command("SET", key, VALUE).ok()["revision"]
 
     last = max(revision(f"cart:{i}") for i in range(100))
 

@@ -1,11 +1,10 @@
 """The partitions of a keyspace change while clients use it."""
-import concurrent.futures
 import contextlib
 import json
 import random
-import threading
 
 import pytest
+from _background import beside
 from _cluster import run
 from _resp import Error, encode, send
 from _tap import poll
@@ -70,19 +69,6 @@ class Writer:
                     return self.check(client)
 
 
-@contextlib.contextmanager
-def running(tasks):
-    stop = threading.Event()
-    with concurrent.futures.ThreadPoolExecutor(len(tasks)) as pool:
-        futures = [pool.submit(task, stop) for task in tasks]
-        try:
-            yield
-        finally:
-            stop.set()
-        for future in futures:
-            future.result()
-
-
 def test_clients_notice_no_split_and_no_merge(cluster, seed):
     keys = fill(cluster.nodes[0])
     writers = [Writer(node, f"w{node.index}", seed + node.index) for node in cluster.nodes]
@@ -93,22 +79,20 @@ def test_clients_notice_no_split_and_no_merge(cluster, seed):
                 assert sorted(client.call("KEYS", "k*")) == sorted(keys)
                 assert scanned(client) >= keys
 
-    with running([count, *(writer.run for writer in writers)]):
+    with beside(count, *(writer.run for writer in writers)):
         for wanted in (4, 11, 3, 1):
             cluster.divide(wanted)
             assert partitions(cluster) == wanted
-    with cluster.nodes[2].resp_client(120) as client:
-        assert client.call("DBSIZE") == KEYS + 6 * len(writers)
-        assert client.call("MGET", *(f"k{i}" for i in range(KEYS))) == [
-            b"%d" % i for i in range(KEYS)
-        ]
+    assert cluster.nodes[2].call("DBSIZE") == KEYS + 6 * len(writers)
+    values = cluster.nodes[2].call("MGET", *(f"k{i}" for i in range(KEYS)))
+    assert values == [b"%d" % i for i in range(KEYS)]
 
 
 def test_a_new_keyspace_takes_its_keys_from_all_partitions_of_default(cluster, seed):
     keys = fill(cluster.nodes[0], "cart:") | fill(cluster.nodes[0])
     cluster.divide(3)
     writer = Writer(cluster.nodes[1], "cart:w", seed)
-    with running([writer.run]):
+    with beside(writer.run):
         cluster.keyspace("create", "cart", "--move", "--partitions", 2)
     with cluster.nodes[2].resp_client(120) as client:
         assert client.call("DBSIZE") == len(keys) + 6
@@ -128,11 +112,9 @@ def test_a_split_goes_on_after_its_node_is_killed(cluster):
     cluster.keyspace("set", "default", "--partitions", 4, "--no-wait")
     mover.kill()
     cluster.divide(4)
-    mover.start()
-    cluster.wait_ready()
-    with mover.resp_client(120) as client:
-        assert set(client.call("KEYS", "k*")) == keys
-        assert client.call("DBSIZE") == KEYS + 1000
+    cluster.revive(mover)
+    assert set(mover.call("KEYS", "k*")) == keys
+    assert mover.call("DBSIZE") == KEYS + 1000
 
 
 def test_a_command_on_all_keys_begins_again_if_its_first_group_has_retired(cluster):
@@ -160,8 +142,7 @@ def test_a_command_on_all_keys_begins_again_if_its_first_group_has_retired(clust
 
 
 @pytest.mark.cluster(nodes=1, options=PATIENT)
-def test_a_scan_outlives_its_partition_and_a_request_its_group(cluster):
-    node = cluster.nodes[0]
+def test_a_scan_outlives_its_partition_and_a_request_its_group(cluster, node):
     keys = fill(node)
     request = ("ASTERIAS.REQUEST", "me", 1, "INCR", "once")
     assert send(node.resp, [request]) == [1]
@@ -191,8 +172,7 @@ def test_a_wrong_number_is_told_with_the_right_ones(cluster, text):
 def test_an_order_for_the_replicas_of_a_keyspace_reaches_all_partitions(cluster):
     cluster.divide(3)
     address = ["--node-address", "{}:{}".format(*cluster.nodes[0].http)]
-    done = run("replica", "remove", "--keyspace", "default", "--node", 3, "--force", *address)
-    assert done.returncode == 0, done.stderr
+    run("replica", "remove", "--keyspace", "default", "--node", 3, "--force", *address, code=0)
     groups = json.loads(run("replica", "list", "--json", *address).stdout)["groups"]
     assert [g["copies"] for g in groups if g["keyspace"] != "system"] == 4 * [2]
 
@@ -209,8 +189,7 @@ def test_new_partitions_stay_where_an_operator_has_moved_the_keyspace(cluster):
 
 
 @pytest.mark.cluster(nodes=1, options=PATIENT)
-def test_an_import_builds_a_large_value_in_the_partition_of_its_key(cluster, tmp_path):
-    node = cluster.nodes[0]
+def test_an_import_builds_a_large_value_in_the_partition_of_its_key(cluster, node, tmp_path):
     address = ["--node", "{}:{}".format(*node.resp)]
     keys = ["list", "x{y", "a:{b}", "{a:b}"]
     send(node.resp, [("RPUSH", key, *(10_000 * "x" for _ in range(300))) for key in keys])

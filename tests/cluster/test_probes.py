@@ -6,7 +6,7 @@ import os
 import pathlib
 
 import pytest
-from _cli import CHECK_FAILED, DONE, USAGE, assert_contains, asterias, finished, told
+from _cli import CHECK_FAILED, DONE, USAGE, assert_contains, asterias, await_why, told
 from _http import Http
 from _tap import poll
 
@@ -61,9 +61,7 @@ def thread_stopped(pid, name):
 
 
 @pytest.mark.cluster(nodes=1, shards=2)
-def test_the_probes_name_a_hung_event_loop_and_do_not_wait_for_it(cluster):
-    (node,) = cluster.nodes
-
+def test_the_probes_name_a_hung_event_loop_and_do_not_wait_for_it(node):
     def any_answer(path):
         """A connection that reaches the hung shard gets no answer, so this opens many."""
         tries = [pool.submit(probe, node, path, 4) for _ in range(24)]
@@ -85,19 +83,15 @@ def test_the_probes_name_a_hung_event_loop_and_do_not_wait_for_it(cluster):
 def test_why_says_which_node_is_missing_since_when_and_what_to_do(cluster):
     first, node, third = cluster.nodes
 
-    def why_says(code, *parts):
-        done = finished(node, "why")
-        return done.returncode == code and all(part in done.stdout.decode() for part in parts)
-
-    poll(lambda: why_says(DONE, "All is well: 3 nodes"), 20, "a healthy cluster")
+    await_why(node, DONE, "All is well: 3 nodes")
     third.kill()
     weak = ["orders: 2 of 3 replicas are up", "stops if one more fails", "not connected since 2"]
     weak += [f":{third.peer[1]}: connect", "next: Start the node", "exit code 5"]
-    poll(lambda: why_says(CHECK_FAILED, *weak), 20, "the report of one loss")
+    await_why(node, CHECK_FAILED, *weak)
     assert f":{third.peer[1]} is not connected" in asterias(node, "status")
     first.kill()
     lost = "orders: no leader, so nothing is served: 2 of 3 replicas are needed"
-    poll(lambda: why_says(CHECK_FAILED, lost), 20, "the report of two losses")
+    await_why(node, CHECK_FAILED, lost)
     findings = told(node, "why", "--keyspace", "orders", code=CHECK_FAILED)["findings"]
     assert {each["keyspace"] for each in findings} == {"orders", ""}
     refusal = asterias(node, "why", "--keyspace", "none", code=USAGE)

@@ -63,8 +63,7 @@ def test_two_of_three_directories_are_deleted_and_the_third_serves_all_that_it_h
     address = "%s:%d" % survivor.http
     poll(lambda: "asterias recover" in run("why", "--node", address).stdout, 20, "why names it")
 
-    done = recover(survivor, "--stopped", "1,2")
-    assert done.returncode == 0, done.stderr
+    done = recover(survivor, "--stopped", "1,2", code=0)
     assert "from node 3" in done.stdout and "may be missing" in done.stdout
     with survivor.resp_client() as client:
         assert {key: client.call("GET", key).decode() for key in values} == values
@@ -103,8 +102,7 @@ def test_the_operator_sees_the_plan_and_has_to_name_the_lost_nodes(cluster):
 
 def test_what_the_lost_side_gave_out_is_never_given_again_and_that_side_is_refused(cluster):
     *lost, survivor = cluster.nodes
-    done = run("keyspace", "set", "default", "--history", "on", "--node", "%s:%d" % survivor.http)
-    assert done.returncode == 0, done.stderr
+    run("keyspace", "set", "default", "--history", "on", "--node", "%s:%d" % survivor.http, code=0)
     poll(lambda: Http(lost[0]).ask("GET", "/v1/feed?key=k")["history"], 20, "the history is on")
     put(lost[0], "kept")
     catch_up(cluster, survivor)
@@ -140,9 +138,8 @@ def test_a_keyspace_without_a_copy_is_named_and_goes_on_only_by_order(cluster):
     address = "%s:%d" % cluster.nodes[0].http
     assert run("keyspace", "create", "solo", "--copies", 1, "--node", address).returncode == 0
     holder = cluster.leader("solo")
-    with holder.resp_client() as client:
-        client.call("SET", "solo:k", "v")
-        client.call("SET", "k", "v")
+    holder.call("SET", "solo:k", "v")
+    holder.call("SET", "k", "v")
     number = holder.status()["node"]
     holder.kill()
     survivor = cluster.running()[0]
@@ -153,8 +150,7 @@ def test_a_keyspace_without_a_copy_is_named_and_goes_on_only_by_order(cluster):
     Http(survivor).ask("POST", order).refused(409, "no replica of keyspace solo can take part")
     done = answered(recover(survivor, "--stopped", number, "--empty", "solo,default", "--json"))
     assert [keyspace["action"] for keyspace in done["keyspaces"]] == ["keep", "keep", "empty"]
-    with survivor.resp_client() as client:
-        assert (client.call("INCR", "solo:k"), client.call("GET", "k")) == (1, b"v")
+    assert (survivor.call("INCR", "solo:k"), survivor.call("GET", "k")) == (1, b"v")
 
 
 @pytest.mark.cluster(options=["--balance", "off"])
@@ -163,21 +159,18 @@ def test_a_survivor_that_missed_the_creation_and_the_drop_of_keyspaces_serves_ev
     informed = cluster.add_node("--balance", "off")
 
     def keyspace(*words):
-        done = run("keyspace", *words, "--node", "%s:%d" % informed.http)
-        assert done.returncode == 0, done.stderr
+        run("keyspace", *words, "--node", "%s:%d" % informed.http, code=0)
 
     keyspace("create", "dropped", "--on", "1,2,3")
-    with informed.resp_client() as client:
-        client.call("MSET", "moved:k", "stale", "moved:deleted", "stale", "lost:k", "kept")
+    informed.call("MSET", "moved:k", "stale", "moved:deleted", "stale", "lost:k", "kept")
     catch_up(cluster, behind)
     behind.kill()
     poll(lambda: cluster.answers(informed), 20, "two nodes serve")
     keyspace("drop", "dropped")
     keyspace("create", "moved", "--move", "--on", "4")
     keyspace("create", "lost", "--move", "--on", "1")
-    with informed.resp_client() as client:
-        client.call("SET", "moved:k", "new")
-        client.call("DEL", "moved:deleted")
+    informed.call("SET", "moved:k", "new")
+    informed.call("DEL", "moved:deleted")
     kill_together(lost)
 
     behind.start()

@@ -1,8 +1,6 @@
 """A closed cluster is recovered and changes its addresses, and stays closed with all its users."""
-import os
-
 import pytest
-from _cluster import Node, free_ports, kill_together, run
+from _cluster import free_ports, kill_together, run
 from _resp import Error
 from _secure import Login, SecureCluster, text_of
 from _tap import poll
@@ -14,16 +12,13 @@ def test_users_and_keys_outlive_new_addresses_and_a_recovery():
         *lost, survivor = cluster.nodes
         at = ("--node", text_of(survivor.http), "--profile", operator.profile)
         add = ("user", "add", "eve", "--role", "reader", *at)
-        added = run(*add, input="eve's secret", env=operator.environment)
-        assert added.returncode == 0, added.stderr
+        run(*add, input="eve's secret", env=operator.environment, code=0)
         operator.does("kv", "put", "k", "v", *at)
 
         kill_together(cluster.nodes)
         for node, port in zip(cluster.nodes, free_ports(3)):
             node.peer, node.join = (node.host, port), survivor
-        for node in cluster.nodes:
-            node.start()
-        cluster.wait_ready()
+        cluster.revive(*cluster.nodes)
         listed = lambda: {node["peer"] for node in operator.asks("node", "list", *at)["nodes"]}
         poll(lambda: listed() == {text_of(n.peer) for n in cluster.nodes}, 30, "new addresses")
 
@@ -49,12 +44,7 @@ def test_users_and_keys_outlive_new_addresses_and_a_recovery():
             node.kill()
             assert f"{node} was given up" in node.log()[-600:]
 
-        token = ["--join-token", cluster.token(*at)]
-        new = Node(3, os.path.join(cluster.directory, "n4"), free_ports(3), token)
-        new.join = survivor
-        cluster.nodes.append(new)
-        new.start()
-        poll(lambda: cluster.answers(new), 60, "a new node serves")
+        new = cluster.add_node("--join-token", cluster.token(*at))
         with eve.connect(new) as client:
             assert client.call("GET", "k") == b"v"
         cluster.expect_alive()

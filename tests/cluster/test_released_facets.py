@@ -12,7 +12,7 @@ import etcd3
 import pytest
 import redis
 from _cli import asterias
-from _cluster import fetch_json, kill_together
+from _cluster import fetch_json
 from _locks import lease, next_token, surely
 from _released import RELEASES, Released, content, differences
 from _tap import poll
@@ -140,10 +140,7 @@ def test_an_upgraded_cluster_serves_every_facet_and_keeps_its_data(archive, name
         for use in uses:
             next(use)
         cluster.expect_alive()
-        kill_together(cluster.nodes)
-        for node in cluster.nodes:
-            node.start()
-        cluster.wait_ready(PATIENCE)
+        cluster.restart(*cluster.nodes)
         for use in uses:
             next(use, None)
         assert differences(reader, content(archive, name)) == []

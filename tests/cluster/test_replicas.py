@@ -3,8 +3,8 @@ reports of progress, and exit codes that say whether to try again."""
 import json
 
 import pytest
-from _cli import CHECK_FAILED, DONE, FAILED, REFUSED, UNREACHABLE, USAGE
-from _cli import Background, assert_contains, assert_ended, asterias, finished, told
+from _cli import CHECK_FAILED, DONE, FAILED, REFUSED, UNREACHABLE, USAGE, await_why
+from _cli import Background, assert_contains, assert_ended, asterias, told
 from _cluster import run
 from _resp import send
 from _tap import poll
@@ -41,13 +41,6 @@ class Operator:
 
     def members(self, keyspace="default"):
         return sorted(member["node"] for member in self.group(keyspace)["members"])
-
-    def wait_for_why(self, code, *parts):
-        def is_reported():
-            done = finished(self.asked, "why")
-            return done.returncode == code and all(part in done.stdout.decode() for part in parts)
-
-        poll(is_reported, 20, f"exit code {code} of why, with {parts}")
 
     def kill(self, number):
         """Kills a node, and waits until all others have noticed."""
@@ -109,15 +102,15 @@ def test_fewer_replicas_than_wanted_need_force_and_are_reported(me):
     advice = "asterias replica add --keyspace default --node "
     two = "2 of 3 replicas: both are needed, so the keyspace stops if one fails"
     one = "1 of 3 replicas: if it is lost, the data is lost"
-    me.wait_for_why(DONE)
+    await_why(me.asked, DONE)
     assert_ended(me.run(f"remove --node {third}"), REFUSED, two, f"{advice}{me.spare}", "--force")
     assert me.members() == me.first_members
     me.change(f"remove --node {third} --force", warning="is left with 2 of 3 replicas")
     finding = "warning:", "keyspace default: 2 of 3 replicas", f"next: {advice}"
-    me.wait_for_why(CHECK_FAILED, *finding)
+    await_why(me.asked, CHECK_FAILED, *finding)
     assert_ended(me.run(f"remove --node {second}"), REFUSED, one)
     me.change(f"remove --node {second} --force", warning=one)
-    me.wait_for_why(CHECK_FAILED, "critical:", f"keyspace default: {one}")
+    await_why(me.asked, CHECK_FAILED, "critical:", f"keyspace default: {one}")
 
     def severities():
         return [each["severity"] for each in told(me.asked, "why", code=CHECK_FAILED)["findings"]]
@@ -137,7 +130,7 @@ def test_fewer_replicas_than_wanted_need_force_and_are_reported(me):
 
     me.change(f"add --node {me.spare}")
     me.change(f"add --node {third}")
-    me.wait_for_why(DONE)
+    await_why(me.asked, DONE)
     me.change(f"add --node {second}")
     me.change(f"remove --node {me.spare}")  # three of four remain, so this needs no --force
     me.cluster.expect_serving()

@@ -6,7 +6,7 @@ import random
 import pytest
 from _backup import content_of, done, http, refused, resp, same, write
 from _cli import REFUSED
-from _cluster import ASTERIAS, Cluster, Node, fetch_json, free_ports, last_lines
+from _cluster import ASTERIAS, Cluster, fetch_json, last_lines
 from _door_load import PORTS, DoorLoad
 from _load import History, Load, judge, read_all
 from _released import differences
@@ -69,8 +69,7 @@ class Mixed(Cluster):
                 done("replica", "transfer", *words, *http(self))
 
     def newcomer(self, program, through):
-        index = len(self.nodes)
-        node = Node(index, f"{self.directory}/n{index + 1}", free_ports(3), [])
+        node = self.new_node()
         node.program, node.join = program, through
         return node
 
@@ -86,8 +85,7 @@ def switch(cluster, load, node, program):
         assert node.terminate(30) == 0
     load.wait_for(OPERATIONS, f"without {node}")
     node.program = program
-    node.start()
-    cluster.wait_ready(60)
+    cluster.revive(node)
     load.wait_for(OPERATIONS, f"while {node} follows")
     cluster.lead(node)
     load.wait_for(OPERATIONS, f"while {node} leads")
@@ -100,8 +98,7 @@ def join(cluster, load):
     for program, through in ((cluster.earlier, later), (ASTERIAS, earlier)):
         node = cluster.newcomer(program, through)
         cluster.nodes.append(node)
-        node.start()
-        cluster.wait_ready(60)
+        cluster.revive(node)
         cluster.lead(through)
         copy = ("--keyspace", "default", "--node", node.index + 1, *http(cluster))
         done("replica", "add", *copy)
@@ -148,8 +145,7 @@ def no_way_back(cluster):
     node.program = cluster.earlier
     expect_refused(node, "version")
     node.program = ASTERIAS
-    node.start()
-    cluster.wait_ready(60)
+    cluster.revive(node)
 
 
 @pytest.mark.soak("upgrade")

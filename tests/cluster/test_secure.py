@@ -7,15 +7,13 @@ import shutil
 import socket
 import ssl
 import struct
-import subprocess
 import time
-import urllib.error
-import urllib.request
 
 import _frames
 import pytest
 from _clock import WallClock
 from _cluster import Cluster, Node, fetch, free_ports, kill_together, run
+from _http import Http
 from _resp import Error
 from _secure import (
     Capture,
@@ -26,10 +24,7 @@ from _secure import (
     watch_renewals,
 )
 from _tap import poll
-
-
-def openssl(*words):
-    subprocess.run(["openssl", *map(str, words)], check=True, capture_output=True, timeout=60)
+from _tls import openssl
 
 
 def make_certificate(path, name, *options):
@@ -64,20 +59,11 @@ def call_answer(node, name, certificate=None):
     return peer_answer(node, _frames.hello(0, 0) + call, 2, certificate)
 
 
-def http_code(url, tls=None):
-    try:
-        with urllib.request.urlopen(url, timeout=10, context=tls) as page:
-            return page.status
-    except urllib.error.HTTPError as error:
-        return error.code
-
-
-@pytest.fixture(scope="module", name="closed")
-def closed_cluster():
-    with SecureCluster(shards=2) as cluster:
-        cluster.wait_well()
-        yield cluster
-        cluster.expect_alive()
+@pytest.fixture(scope="module")
+def closed(start_shared):
+    cluster = start_shared(SecureCluster(shards=2))
+    cluster.wait_well()
+    return cluster
 
 
 def test_every_tool_logs_in_with_the_profile(closed, tmp_path):
@@ -100,10 +86,10 @@ def test_only_the_probes_are_open(closed):
     with closed.login.without_password(node) as guest, pytest.raises(Error, match="NOAUTH"):
         guest.call("GET", "cart:7")
     for path in ("/livez", "/readyz", "/metrics"):
-        assert http_code(f"http://{text_of(node.http)}{path}") == 200
+        assert Http(node).ask("GET", path).status == 200
     for path in ("/status", "/v1/why", "/v1/nodes", "/v1/keyspace", "/v1/secure", "/v1/events"):
-        assert http_code(f"http://{text_of(node.http)}{path}") == 403, path
-        assert http_code(f"https://{text_of(node.http)}{path}", closed.login.tls) == 401, path
+        assert Http(node).ask("GET", path).status == 403, path
+        assert Http(node, closed.login.tls).ask("GET", path).status == 401, path
 
 
 def test_the_peer_port_serves_only_members(closed, tmp_path):
@@ -205,9 +191,7 @@ def test_nodes_find_each_other_at_new_addresses_and_one_goes_on_alone():
             node.peer = (node.host, port)
             node.options = [*node.options, "--advertise", "localhost"]
         first.join = first  # the sign that addresses have changed
-        for node in cluster.nodes:
-            node.start()
-        cluster.wait_ready(60)
+        cluster.revive(*cluster.nodes)
         cluster.wait_well()
         kill_together([second, third])
         poll(lambda: "asterias recover" in operator.tries("why").stdout, 30, "the advice")
@@ -223,12 +207,9 @@ def test_a_node_of_another_cluster_is_refused_by_name(tmp_path):
         ours.nodes[1].kill()
         foreign = Node(0, str(tmp_path / "data"), [*free_ports(2), ours.nodes[1].peer[1]], [])
         Operator(str(tmp_path)).does("init", "--secure", "--data", foreign.data)
-        foreign.start()
-        try:
+        with foreign:
             named = "not known in this cluster: its certificate is that of 'node 1 of cluster"
             poll(lambda: named in ours.nodes[0].log(), 30, "the refusal")
-        finally:
-            foreign.kill()
 
 
 def test_a_running_cluster_is_closed_under_load():
@@ -246,8 +227,7 @@ def test_a_half_closed_cluster_keeps_its_secrets_and_waits_for_all_nodes(start_c
     third.kill()
     refused = operator.tries("secure", "--node", text_of(cluster.nodes[0].http))
     assert refused.returncode == 5 and "node 3 did not send its key" in refused.stderr
-    third.start()
-    cluster.wait_ready()
+    cluster.revive(third)
     operator.does("secure", "--node", text_of(cluster.nodes[0].http))
     assert b"only a member" in call_answer(third, b"authority")
     third.kill()
@@ -266,8 +246,7 @@ def test_certificates_are_renewed_also_by_a_node_that_was_off_for_longer():
         watch_renewals(cluster, 1)
         poll(lambda: time.time() > end + 3, 30, "the end of the last certificate")
         cluster.nodes.append(away)
-        away.start()
-        cluster.wait_ready()
+        cluster.revive(away)
 
 
 def test_a_relay_between_members_works_with_tls(tmp_path):
@@ -318,14 +297,11 @@ def test_an_authority_that_has_expired_can_be_replaced(tmp_path):
     init = ("init", "--secure", "--data", node.data, "--nodes", 1, "--http-port", node.http[1])
     long_ago = (*clock.prefix()[1:], "ASAN_OPTIONS=verify_asan_link_order=0", node.program)
     assert run(*long_ago, *init, program="env", env=operator.environment).returncode == 0
-    node.start()
-    try:
+    with node:
         poll(lambda: "expired" in operator.tries("why").stderr, 30, "the refusal")
         assert "asterias secure authority" in operator.tries("why").stderr
         operator.does("secure", "authority")
         operator.login().connect(node).close()
-    finally:
-        node.kill()
 
 
 def test_the_profile_follows_a_new_password_of_its_user():
@@ -376,15 +352,12 @@ def test_a_node_with_a_certificate_and_users_of_its_own_keeps_them(tmp_path):
     operator = Operator(str(tmp_path))
     login = ("--node", text_of(node.http), "--password-file", tmp_path / "password")
     operator.does("init", "--data", node.data)
-    node.start()
-    try:
+    with node:
         poll(lambda: operator.tries("why", *login).returncode == 0, 30, "the node")
         assert "--tls-ca" in operator.tries("secure", *login).stderr
         operator.does("secure", "--finish", *login, "--tls-ca", authority[0])
         operator.does("kv", "put", "a", "1", *login, "--tls-ca", authority[0])
         assert operator.does("kv", "get", "a") == "1\n"
-    finally:
-        node.kill()
 
 
 def test_closing_does_not_take_away_the_last_administrator(start_cluster):

@@ -4,11 +4,11 @@ import re
 import shlex
 import statistics
 import subprocess
-import urllib.request
 
 import pytest
 from _backup import done, resp
 from _cluster import ASTERIAS, Cluster, fetch
+from _http import Http
 from _sandbox import Network
 from _secure import Capture, Operator, SecureCluster, close_under_load, text_of, watch_renewals
 from _tap import poll
@@ -72,9 +72,7 @@ def test_no_request_fails_while_certificates_are_renewed_twelve_times(start_clus
 def begin_tls(cluster):
     """Only the nodes change to TLS: there are no users, and clients stay plain."""
     first = cluster.nodes[0].http
-    url = f"http://{text_of(first)}/v1/secure?op=begin"
-    order = urllib.request.Request(url, b"", {"Asterias-Command": "1"})
-    urllib.request.urlopen(order, timeout=30).close()
+    Http(cluster.nodes[0]).ask("POST", "/v1/secure?op=begin", asterias_command="1").ok()
 
     def has_changed():
         nodes = json.loads(fetch(first, "/v1/secure"))["nodes"]

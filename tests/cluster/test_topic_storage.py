@@ -5,13 +5,10 @@ import os
 from pathlib import Path
 
 import pytest
-from _cluster import run
+from _cli import asterias
 from _kafka import PATIENCE, Wire, batch, read_all, servers
+from _replicas import lead_from_snapshot
 from _tap import poll
-
-
-def asterias(node, *words):
-    return run(*words, "--node", "{}:{}".format(*node.resp))
 
 
 def produce(wire, topic, data, partition=0):
@@ -39,44 +36,30 @@ def test_snapshots_and_backups_keep_records_producers_and_timers(cluster, start_
     wanted = content(cluster.nodes[0], "kept")
     assert len(wanted) == 10
     (keyspace,) = [name for name in cluster.groups() if name.startswith("@topics.")]
-    heir = cluster.followers(keyspace)[0]
     filler = batch(900_000 * b"x")
 
-    def change_replica(*order):
-        door = "{}:{}".format(*cluster.nodes[0].http)
-        words = ["--keyspace", keyspace, "--node", heir.status()["node"], "--node-address", door]
-        poll(lambda: run("replica", *order, *words).returncode == 0, 60, f"replica {order[0]}")
-
-    def gets_a_snapshot():
-        change_replica("remove", "--force")
+    def cut_the_logs():
         with Wire(cluster.leader(keyspace)) as wire:
-            for number in range(24):  # until the log of each group is cut
+            for number in range(24):
                 produce(wire, "filler", filler, number % 8)
-        change_replica("add")
-        return heir.metric("asterias_group_snapshots_installed_total")
 
     with Wire(cluster.nodes[0]) as wire:
         wire.create(8, name="filler")
-    poll(gets_a_snapshot, 120, "a snapshot")
-    change_replica("transfer")
-    assert cluster.leader(keyspace) is heir
-    assert asterias(heir, "backup", tmp_path / "backup").returncode == 0
+    heir = lead_from_snapshot(cluster, keyspace, cut_the_logs)
+    asterias(heir, "backup", tmp_path / "backup")
     restored = start_cluster(nodes=1, kafka=True).nodes[0]
-    assert asterias(restored, "restore", tmp_path / "backup").returncode == 0
+    asterias(restored, "restore", tmp_path / "backup")
 
     for node in (heir, restored):
         assert content(node, "kept") == wanted
         with Wire(node) as wire:
             assert produce(wire, "kept", batches[2]) == 4
-        with node.resp_client() as client:
-            client.call(*"TOPIC.ALTER kept SET cleanup.policy compact SET segment.ms 1".split())
+        node.call(*"TOPIC.ALTER kept SET cleanup.policy compact SET segment.ms 1".split())
         poll(lambda: content(node, "kept") == wanted[-1:], PATIENCE, "compaction")
 
 
 @pytest.mark.cluster(nodes=1, kafka=True)
-def test_retention_gives_the_space_back(cluster):
-    node = cluster.nodes[0]
-
+def test_retention_gives_the_space_back(node):
     def table_bytes():
         sizes = []
         for table in Path(node.data).rglob("*.sst"):
@@ -90,8 +73,7 @@ def test_retention_gives_the_space_back(cluster):
         for number in range(120):
             produce(wire, "large", data, number % 4)
     poll(lambda: table_bytes() > 80_000_000, PATIENCE, "tables")
-    with node.resp_client() as client:
-        client.call("TOPIC.ALTER", "large", "SET", "retention.bytes", "2MB")
+    node.call("TOPIC.ALTER", "large", "SET", "retention.bytes", "2MB")
     poll(lambda: table_bytes() < 30_000_000, 2 * PATIENCE, "free space")
     with Wire(node) as wire:
         error, end, records = wire.fetch("large", wire.offset_at("large", -2)[2], each=1 << 22)

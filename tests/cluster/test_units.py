@@ -33,8 +33,7 @@ def fill(node):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_a_unit_is_dropped_and_restored_whole_or_not_at_all(cluster, tmp_path):
-    (node,) = cluster.nodes
+def test_a_unit_is_dropped_and_restored_whole_or_not_at_all(node, tmp_path):
     fill(node)
     everything = keyspaces(node)
     asterias(node, "backup", tmp_path / "b")
@@ -61,8 +60,7 @@ def test_a_unit_is_dropped_and_restored_whole_or_not_at_all(cluster, tmp_path):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_the_limit_of_the_files_counts_all_their_keyspaces(cluster):
-    (node,) = cluster.nodes
+def test_the_limit_of_the_files_counts_all_their_keyspaces(cluster, node):
     fill(node)
     cluster.keyspace("set", "@files", "--bytes-max", "11MiB")
     assert "applies to" in asterias(node, "keyspace", "set", "@files.1", "--bytes-max", 1, code=5)
@@ -77,8 +75,7 @@ def test_the_limit_of_the_files_counts_all_their_keyspaces(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_one_partition_may_use_the_whole_limit_of_the_topics(cluster):
-    (node,) = cluster.nodes
+def test_one_partition_may_use_the_whole_limit_of_the_topics(cluster, node):
     create(node, "wide", "PARTITIONS", 8)
     create(node, "busy")
     cluster.keyspace("set", "@topics", "--bytes-max", "1MiB")
@@ -94,9 +91,8 @@ def test_one_partition_may_use_the_whole_limit_of_the_topics(cluster):
 
 
 def test_a_backup_without_a_part_of_the_files_is_restored_only_on_request(
-    cluster, start_cluster, tmp_path
+    cluster, node, start_cluster, tmp_path
 ):
-    node = cluster.nodes[0]
     cluster.keyspace("create", "@files.3", "--on", node.status()["node"] % 3 + 1)
     leaving = cluster.leader("@files.3")
     surely(node, "FILE.CREATE", "b")

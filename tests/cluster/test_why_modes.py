@@ -1,10 +1,10 @@
 """`asterias why`, /readyz and the metrics judge a keyspace by what its mode promises."""
 import json
-import urllib.error
 
 from _backup import refused, write
 from _cli import USAGE
-from _cluster import fetch, kill_together, run
+from _cluster import kill_together, run
+from _http import Http
 from _tap import poll
 
 
@@ -18,10 +18,7 @@ def await_finding(node, keyspace, text):
 
 
 def readiness(node):
-    try:
-        return fetch(node.http, "/readyz?verbose")
-    except urllib.error.HTTPError as error:
-        return error.read().decode()
+    return Http(node).ask("GET", "/readyz?verbose").body.decode()
 
 
 def test_an_ap_keyspace_needs_no_majority(cluster):

@@ -5,8 +5,7 @@ import pathlib
 import random
 
 import pytest
-from _cli import CHECK_FAILED
-from _cluster import run
+from _cli import CHECK_FAILED, await_why
 from _damage import (
     IDENTITY_FIELDS,
     RECORD_BYTES,
@@ -106,17 +105,11 @@ def test_damage_is_refused_or_harmless(patient, extent, places_in):
 
 
 def test_the_others_report_a_node_that_refuses_to_start_until_it_is_healed(patient):
-    def why():
-        return run("why", "--node", "%s:%d" % patient.cluster.nodes[0].http)
-
     patient.heal()
     flip(patient.path("identity"), 20)
     patient.refuses("identity")
-    poll(lambda: "2 of 3 replicas are up" in why().stdout, 10, "the finding")
-    report = why()
-    assert report.returncode == CHECK_FAILED
-    for text in ("2 of 3 replicas are up", f":{patient.node.peer[1]}: connect", "exit code 5"):
-        assert text in report.stdout
+    parts = "2 of 3 replicas are up", f":{patient.node.peer[1]}: connect", "exit code 5"
+    await_why(patient.cluster.nodes[0], CHECK_FAILED, *parts)
     patient.heal()
     patient.start()
     patient.check(*patient.cluster.nodes)

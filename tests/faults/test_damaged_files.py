@@ -19,8 +19,7 @@ SEED = 20
 def new_patient(start):
     cluster = start(options=["--repair", "off"])
     for i, pair in enumerate(CONTENT.items()):
-        with cluster.nodes[i % 3].resp_client() as client:
-            client.call("SET", *pair)
+        cluster.nodes[i % 3].call("SET", *pair)
     return Patient(cluster, CONTENT)
 
 
@@ -141,8 +140,7 @@ def test_an_empty_disk_replaces_a_node_by_the_steps_of_the_first_release(start_c
     def change_replicas(verb):
         for keyspace in ("default", "system"):
             order = ["--keyspace", keyspace, "--node", number, "--node-address"]
-            done = run("replica", verb, *order, "%s:%d" % first.http, timeout=90)
-            assert done.returncode == 0, done
+            run("replica", verb, *order, "%s:%d" % first.http, timeout=90, code=0)
 
     shutil.move(node.data, f"{node.data}.old")
     node.options = [*node.options, "--replace", number]
@@ -164,6 +162,5 @@ def test_an_empty_disk_replaces_a_node_by_the_steps_of_the_first_release(start_c
     patient.refuses("is an old copy", "--replace")
     shutil.rmtree(node.data)
     shutil.move(f"{node.data}.new", node.data)
-    node.start()
-    cluster.wait_ready()
+    cluster.revive(node)
     patient.check(node)

@@ -4,11 +4,11 @@ import os
 import pathlib
 import subprocess
 import time
-import urllib.error
 
 import pytest
 from _cli import REFUSED, asterias, finished, line_of
-from _cluster import Cluster, fetch, run
+from _cluster import Cluster, run
+from _http import Http
 from _locks import fields, surely
 from _programs import JOBS, job, needs_sandbox, show
 from _resp import Error, attempt
@@ -212,10 +212,7 @@ def test_jobs_leave_the_reserve_alone_and_run_end_and_are_erased_on_a_full_disk(
 def reports_full_disk(node):
     """Whether both `asterias why` and the readiness probe name the full disk."""
     why = run("why", "--node", "{}:{}".format(*node.http)).stdout
-    try:
-        ready = fetch(node.http, "/readyz?verbose")
-    except urllib.error.HTTPError as error:
-        ready = error.read().decode()
+    ready = Http(node).ask("GET", "/readyz?verbose").body.decode()
     return "disk is full" in why and "Delete keys" in why and "disk is full" in ready
 
 

@@ -1,17 +1,18 @@
 """Damage is found and mended without a person: records that are changed with RocksDB's own `ldb`,
 and bits that flip in the files of a node."""
+import functools
 import json
 import pathlib
 import random
 import subprocess
-import threading
 
 import pytest
+from _background import beside
 from _cli import CHECK_FAILED, DONE, REFUSED
 from _cluster import fetch_json, free_ports, kill_together, run
 from _damage import flip, is_table, records, table_places
 from _released import FOLDER, Released
-from _resp import Error, encode
+from _resp import Error, send
 from _secure import SecureCluster
 from _tap import poll
 
@@ -19,8 +20,8 @@ KEYS = 200
 DEFAULT, SYSTEM = 1, 0xFFFFFFFF  # the numbers of keyspaces in the engine
 
 
-def asterias(node, *words):
-    return run(*words, "--node", "{}:{}".format(*node.http), timeout=120)
+def asterias(node, *words, code=None):
+    return run(*words, "--node", "{}:{}".format(*node.http), timeout=120, code=code)
 
 
 def verify(node, *words):
@@ -35,9 +36,8 @@ def value_of(i):
 
 
 def fill(cluster, prefix=""):
-    with cluster.nodes[0].resp_client() as client:
-        client.send(b"".join(encode("SET", f"{prefix}key{i}", value_of(i)) for i in range(KEYS)))
-        assert [client.reply() for _ in range(KEYS)] == KEYS * ["OK"]
+    writes = [("SET", f"{prefix}key{i}", value_of(i)) for i in range(KEYS)]
+    assert send(cluster.nodes[0].resp, writes) == KEYS * ["OK"]
     assert verify(cluster.nodes[0])[0] == DONE  # so every copy has applied everything
 
 
@@ -66,9 +66,8 @@ def number_of(node):
 def holds_everything(cluster, node):
     """Only a leader reads its engine for clients."""
     order(cluster, "transfer", number_of(node))
-    with node.resp_client() as client:
-        client.send(b"".join(encode("GET", f"key{i}") for i in range(KEYS)))
-        assert [client.reply() for _ in range(KEYS)] == [value_of(i) for i in range(KEYS)]
+    reads = [("GET", f"key{i}") for i in range(KEYS)]
+    assert send(node.resp, reads) == [value_of(i) for i in range(KEYS)]
 
 
 def is_made_anew(cluster, node, before, keyspace="default"):
@@ -95,8 +94,7 @@ def change_record(cluster, node, key, change):
     name = "0x" + key.hex()
     record = bytes.fromhex(ldb(node, "get", name).strip()[2:])
     ldb(node, "put", name, "0x" + change(record).hex())
-    node.start()
-    cluster.wait_ready()
+    cluster.revive(node)
 
 
 def ending_in(byte):
@@ -107,8 +105,7 @@ def flush(cluster, node):
     """Afterwards the records are in a table that the node has no reason to read."""
     assert node.terminate() == DONE
     ldb(node, "compact")
-    node.start()
-    cluster.wait_ready()
+    cluster.revive(node)
 
 
 def damage_table(node):
@@ -144,8 +141,7 @@ def test_a_changed_record_of_the_leader_is_reported_and_then_mended(cluster):
     victim, other = cluster.nodes[1], cluster.nodes[0]
     change_record(cluster, victim, engine_key(b"key7"), ending_in(b"!"))
     order(cluster, "transfer", 2)
-    with other.resp_client() as client:
-        assert client.call("GET", "key7").endswith(b"!")
+    assert other.call("GET", "key7").endswith(b"!")
     before = replicas(cluster)
 
     code, found = verify(other, "--report-only")
@@ -155,8 +151,7 @@ def test_a_changed_record_of_the_leader_is_reported_and_then_mended(cluster):
     poll(lambda: "run asterias verify default" in asterias(other, "why").stdout, 20, "a finding")
     assert replicas(cluster) == before
 
-    told = asterias(other, "verify", "default")
-    assert told.returncode == DONE, told.stderr
+    told = asterias(other, "verify", "default", code=DONE)
     assert told.stdout.startswith("default: mended: the replica on node 2 differs from those on")
     is_made_anew(cluster, victim, before)
     holds_everything(cluster, victim)
@@ -176,8 +171,7 @@ def test_the_scrub_mends_a_lost_record_and_a_foreign_one_in_the_system_keyspace(
     ldb(victim, "delete", "0x" + engine_key(b"key3").hex())
     record = ldb(victim, "get", "0x" + engine_key(b"key4").hex()).strip()
     ldb(victim, "put", "0x" + engine_key(b"foreign", SYSTEM).hex(), record)
-    victim.start()
-    cluster.wait_ready()
+    cluster.revive(victim)
     order(cluster, "transfer", 3, keyspace="system")
     assert asterias(cluster.nodes[0], "config", "set", "scrub-interval", "1s").returncode == DONE
     for name, members in before.items():
@@ -213,11 +207,9 @@ def test_without_a_majority_that_agrees_nothing_is_guessed(cluster):
     code, found = verify(cluster.nodes[0], "default")
     assert code == CHECK_FAILED
     assert (found["default"]["faulty"], found["default"]["absent"]) == ([1, 2], [3])
-    cluster.nodes[2].start()
-    cluster.wait_ready()
+    cluster.revive(cluster.nodes[2])
     change_record(cluster, cluster.nodes[2], engine_key(b"key7"), ending_in(b"?"))
-    told = asterias(cluster.nodes[0], "verify", "default")
-    assert told.returncode == CHECK_FAILED
+    told = asterias(cluster.nodes[0], "verify", "default", code=CHECK_FAILED)
     assert "the replicas on nodes 1, 2 and 3 differ" in told.stdout
     reason = "no majority of the replicas"
     poll(lambda: reason in asterias(cluster.nodes[1], "why").stdout, 20, "why")
@@ -238,8 +230,7 @@ def test_a_copy_that_stops_at_a_record_that_it_cannot_decode_is_made_anew(cluste
 
 def read(node, key):
     try:
-        with node.resp_client() as client:
-            return client.call("GET", key)
+        return node.call("GET", key)
     except (OSError, Error):
         return None
 
@@ -249,8 +240,7 @@ def test_a_node_that_meets_a_damaged_table_renews_its_directory_in_the_same_proc
     victim, before = cluster.nodes[2], replicas(cluster)
     flush(cluster, victim)
     table = damage_table(victim)
-    told = asterias(victim, "verify")
-    assert told.returncode == DONE, told.stdout + told.stderr
+    asterias(victim, "verify", code=DONE)
     is_made_anew(cluster, victim, before)
     holds_everything(cluster, victim)
     assert pathlib.Path(victim.data, "set-aside-1/engine", table).exists()
@@ -267,8 +257,7 @@ def test_a_node_whose_compaction_meets_a_damaged_table_renews_its_directory(clus
     damage_table(victim)
 
     def is_compacted():
-        with cluster.nodes[0].resp_client() as client:
-            client.call("SET", "key100-filler", random.randbytes(1 << 20))
+        cluster.nodes[0].call("SET", "key100-filler", random.randbytes(1 << 20))
         return "engine compaction" in victim.log()
 
     poll(is_compacted, 60, "a compaction")
@@ -287,8 +276,7 @@ def test_a_damaged_journal_is_set_aside_only_when_the_other_copies_are_healthy(c
     victim.options = options
     cluster.nodes[1].kill()
     refuses(victim, "was not repaired, because keyspace system")
-    cluster.nodes[1].start()
-    cluster.wait_ready()
+    cluster.revive(cluster.nodes[1])
 
     victim.start()
     is_made_anew(cluster, victim, before)
@@ -300,8 +288,7 @@ def test_a_damaged_journal_is_set_aside_only_when_the_other_copies_are_healthy(c
 
 @pytest.mark.cluster(options=["--repair-wait", "1s"])
 def test_the_directory_with_the_only_copy_of_a_keyspace_is_left_as_it_is(cluster):
-    made = asterias(cluster.nodes[0], "keyspace", "create", "solo", "--copies", 1)
-    assert made.returncode == DONE, made.stderr
+    asterias(cluster.nodes[0], "keyspace", "create", "solo", "--copies", 1, code=DONE)
     fill(cluster, "solo:")
     (number,) = replicas(cluster, "solo")
     victim = cluster.nodes[number - 1]
@@ -325,9 +312,7 @@ def test_a_damaged_directory_is_renewed_after_all_addresses_have_changed(cluster
     kill_together([first, second])
     first.peer, second.peer = ((first.host, port) for port in free_ports(2))
     first.join = second
-    for node in cluster.nodes:
-        node.start()
-    cluster.wait_ready()
+    cluster.revive(*cluster.nodes)
     is_made_anew(cluster, victim, before)
     holds_everything(cluster, victim)
 
@@ -343,14 +328,12 @@ def test_a_recovery_names_a_stopped_copy_and_goes_on_with_it_after_a_restart(clu
     stopped = "The replica of default on node 3 is stopped"
     assert stopped in asterias(survivor, "recover").stdout
     second.kill()
-    refused = asterias(survivor, "recover", "--stopped", "1,2")
-    assert refused.returncode == REFUSED
+    refused = asterias(survivor, "recover", "--stopped", "1,2", code=REFUSED)
     assert stopped in refused.stdout and "Restart that node first" in refused.stdout
     assert survivor.terminate() == DONE
     survivor.start()
     poll(survivor.status, 20, "the survivor answers")
-    done = asterias(survivor, "recover", "--stopped", "1,2")
-    assert done.returncode == DONE, done.stderr
+    done = asterias(survivor, "recover", "--stopped", "1,2", code=DONE)
     assert "the replica on node 3 is damaged" in done.stdout
     assert read(survivor, "key8") == value_of(8)
 
@@ -365,13 +348,12 @@ def test_a_recovery_does_not_go_on_with_a_copy_that_is_known_to_differ(cluster):
     order(cluster, "transfer", 3)  # so no other log is longer
     assert verify(sound, "default")[1]["default"]["faulty"] == [3]
     kill_together(lost)
-    done = asterias(sound, "recover", "--stopped", "1,2")
-    assert done.returncode == DONE, done.stderr
+    done = asterias(sound, "recover", "--stopped", "1,2", code=DONE)
     assert read(sound, "key7") == value_of(7)
     assert "the replica on node 3 is damaged, and is deleted" in done.stdout
 
 
-def churn(node, prng, stop, errors):
+def churn(node, prng, errors, stop):
     """Collections that are spread over records lose their keys in every way."""
     many = [f"m{i}" for i in range(150)]
     pairs = [word for i, member in enumerate(many) for word in (i, member)]
@@ -411,33 +393,24 @@ def churn(node, prng, stop, errors):
 def test_churn_of_every_kind_raises_no_false_alarm(cluster, seed):
     first = cluster.nodes[0]
     limits = ["--bytes-max", "300KiB", "--evict", "--history", "1s"]
-    limited = asterias(first, "keyspace", "set", "cache", *limits)
-    assert limited.returncode == DONE, limited.stderr
-    stop, errors = threading.Event(), []
-    writer = threading.Thread(target=churn, args=(first, random.Random(seed), stop, errors))
-    writer.start()
-    try:
+    asterias(first, "keyspace", "set", "cache", *limits, code=DONE)
+    errors = []
+    with beside(functools.partial(churn, first, random.Random(seed), errors)):
         for turn in range(8):
             if turn == 3:  # a new copy has garbage and indexes of another age
                 order(cluster, "remove", 3, "--force")
                 order(cluster, "add", 3)
             if turn == 5:
-                cluster.nodes[1].kill()
-                cluster.nodes[1].start()
-                cluster.wait_ready()
+                cluster.restart(cluster.nodes[1])
             _, found = verify(cluster.nodes[turn % 3], "--report-only")
             assert not [k for k in found.values() if k["faulty"]]
-    finally:
-        stop.set()
-        writer.join()
     code, found = verify(first, "--rate", "0")
     assert (code, errors) == (DONE, [])
     assert all(k["sound"] == [1, 2, 3] for k in found.values())
 
 
 @pytest.mark.cluster(nodes=1)
-def test_bad_orders_are_refused_by_name_and_a_slow_verification_can_be_cancelled(cluster):
-    node = cluster.nodes[0]
+def test_bad_orders_are_refused_by_name_and_a_slow_verification_can_be_cancelled(cluster, node):
     for words, text in [
         (["nothing"], "there is no keyspace 'nothing'"),
         (["--rate", "fast"], "--rate takes a size"),

@@ -12,6 +12,8 @@ from _resp import Error
 from _secure import SecureCluster, text_of
 from _tap import poll
 
+pytestmark = pytest.mark.cluster(nodes=1)
+
 
 def waiting(agent):
     return {each["name"]: each for each in agent.ask("spool")["destinations"]}
@@ -35,9 +37,7 @@ def values(client, topic):
     return [pairs(record)[b"value"].decode() for record in page[b"records"]]
 
 
-@pytest.mark.cluster(nodes=1)
-def test_the_agent_that_reaches_servers_reports_its_site(cluster, agents):
-    node = cluster.nodes[0]
+def test_the_agent_that_reaches_servers_reports_its_site(node, agents):
     flags = ("--site", "west", "--tag", "role=web", "--probe-interval", "100ms")
     first, second, _ = agents.start(3, *flags)
     agents.start(1, *flags, "--node", text_of(node.http))
@@ -54,9 +54,7 @@ def test_the_agent_that_reaches_servers_reports_its_site(cluster, agents):
     poll(lambda: count("agents/west/dead", "role") == 0, 60, "none is dead")
 
 
-@pytest.mark.cluster(nodes=1)
-def test_dns_answers_after_a_restart_without_servers_and_catches_up(cluster, agents):
-    node = cluster.nodes[0]
+def test_dns_answers_after_a_restart_without_servers_and_catches_up(node, agents):
     register(node, "web", "w1", "10.0.0.7", 80)
     assert run("service", "link", "www", "web", "--node", text_of(node.resp)).returncode == 0
     place = types.SimpleNamespace(dns=("127.0.0.1", free_ports(1)[0]))
@@ -65,8 +63,7 @@ def test_dns_answers_after_a_restart_without_servers_and_catches_up(cluster, age
     register(node, "web", "w2", "10.0.0.8", 80)
     await_records(place, "web.service.asterias.", ["10.0.0.7", "10.0.0.8"])
     agent.stop()
-    with node.resp_client() as client:
-        client.call("SERVICE.DEREGISTER", "web", "w1")
+    node.call("SERVICE.DEREGISTER", "web", "w1")
     node.kill()
     agent.start()
     assert {"10.0.0.7", "10.0.0.8"} <= set(records(place, "www.service.asterias.", tcp=True))
@@ -126,9 +123,7 @@ def swallowing(node):
             relay.shutdown()
 
 
-@pytest.mark.cluster(nodes=1)
-def test_a_lost_reply_doubles_nothing_although_the_topic_grows(cluster, agents):
-    node = cluster.nodes[0]
+def test_a_lost_reply_doubles_nothing_although_the_topic_grows(node, agents):
     with swallowing(node) as relay, node.resp_client() as client:
         client.call("QUEUE.CREATE", "jobs")
         client.call("TOPIC.CREATE", "log", "PARTITIONS", 1)
@@ -146,17 +141,14 @@ def test_a_lost_reply_doubles_nothing_although_the_topic_grows(cluster, agents):
         assert (bodies(client, "jobs"), values(client, "log")) == ([], ["one"])
 
 
-@pytest.mark.cluster(nodes=1)
-def test_a_refused_or_damaged_message_holds_up_only_its_own_queue(cluster, agents):
-    node = cluster.nodes[0]
+def test_a_refused_or_damaged_message_holds_up_only_its_own_queue(node, agents):
     (agent,) = agents.start(1, "--node", text_of(node.resp), "--spool-size", "64KiB")
     with pytest.raises(Error, match="ERR"):
         agent.ask("QUEUE.PUT", "late", "x", "DELAY", "soon")
     with pytest.raises(Error, match="--spool-size"):
         agent.ask("QUEUE.PUT", "late", 70_000 * "x")
-    with node.resp_client() as client:
-        client.call("QUEUE.CREATE", "late", "MAXLEN", 1)
-        client.call("QUEUE.PUT", "late", "first")
+    node.call("QUEUE.CREATE", "late", "MAXLEN", 1)
+    node.call("QUEUE.PUT", "late", "first")
     numbers = [agent.ask("QUEUE.PUT", "late", body)["message"] for body in "abc"]
     (damaged,) = (agent.data / "spool").glob(f"{numbers[1]}-*")
     damaged.write_bytes(damaged.read_bytes()[:-1] + b"x")
@@ -171,15 +163,13 @@ def test_a_refused_or_damaged_message_holds_up_only_its_own_queue(cluster, agent
         assert bodies(client, "late") == ["first", "a", "c"]
 
 
-@pytest.mark.cluster(nodes=1)
 @pytest.mark.parametrize(
     "setting, strict, lax, trouble",
     [("max.message.bytes", 1024, 9999, "larger"), ("cleanup.policy", "compact", "delete", "key")],
 )
 def test_a_refusal_whose_reply_was_lost_ends_with_its_cause(
-    cluster, agents, setting, strict, lax, trouble
+    node, agents, setting, strict, lax, trouble
 ):
-    node = cluster.nodes[0]
     with swallowing(node) as relay, node.resp_client() as client:
         client.call("TOPIC.CREATE", "log", "PARTITIONS", 1, "SET", setting, strict)
         (agent,) = agents.start(1, "--node", text_of(relay.server_address))

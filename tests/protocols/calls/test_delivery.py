@@ -163,8 +163,7 @@ def test_each_event_enters_the_queue_once_while_every_node_is_killed(cluster):
             if victim.index == 0:
                 stats = told(writer, "service", "stats", code=CHECK_FAILED)["nodes"]
                 assert ["error" in one for one in stats].count(True) == 1 and len(stats) == 3
-            victim.start()
-            cluster.wait_ready()
+            cluster.revive(victim)
         calls = lambda: {one.headers["idempotency-key"]: one.body for one in [*seen]}  # noqa: E731
         await_figure(writer, "delivery:audit", "acked", len(keys))
         assert sorted(json.loads(body).get("key") for body in calls().values()) == sorted(keys)

@@ -9,6 +9,7 @@ import socket
 import subprocess
 
 import pytest
+from _background import Child
 from _cli import CHECK_FAILED, USAGE, asterias, finished, line_of, told
 from _locks import fields, surely
 from _tap import poll
@@ -20,21 +21,18 @@ GATED = 'echo $$ >> started; until [ -e go ]; do sleep 0.02; done; echo "done"'
 @contextlib.contextmanager
 def running(node, name, *words, cwd=None):
     line = line_of(node, "service", "run", name, "--json", *words)
-    with subprocess.Popen(
+    with Child(
         line,
         stderr=subprocess.PIPE,
         cwd=cwd,
         start_new_session=True,
         preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),
     ) as process:
-        try:
-            process.first = json.loads(process.stderr.readline())
-            host, port = process.first["address"].split(":")
-            process.address = (host, int(port))
-            assert instances(node, name) == 1
-            yield process
-        finally:
-            process.kill()
+        process.first = json.loads(process.stderr.readline())
+        host, port = process.first["address"].split(":")
+        process.address = (host, int(port))
+        assert instances(node, name) == 1
+        yield process
 
 
 def instances(node, name):

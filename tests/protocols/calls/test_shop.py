@@ -37,9 +37,7 @@ def test_the_books_agree_after_each_node_was_killed_and_not_after_a_forgery(star
                     running.append(pool.submit(order, proxies, number, item))
                 keys = [f"shop:order:{number}" for number in numbers]
                 poll(lambda: surely(victim, "EXISTS", *keys), PATIENCE, "the first payment")
-                victim.kill()
-                victim.start()
-                cluster.wait_ready()
+                cluster.restart(victim)
         answers = [future.result() for future in running]
         assert balanced(proxies, answers)["sales"] == 2 * STOCK
 

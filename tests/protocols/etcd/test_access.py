@@ -15,7 +15,6 @@ from _etcd import (
     Refused,
     Routes,
     b64,
-    certificates,
     etcdctl,
     prefix,
     serving,
@@ -23,7 +22,7 @@ from _etcd import (
 from _released import FOLDER, Released
 from _secure import SecureCluster
 from _tap import poll
-from _users import ROOT_PASSWORD, add_user, close, order, password_of
+from _users import ROOT_PASSWORD, add_user, admit_by_certificate, close, order, password_of
 
 # isort: split
 import etcd3
@@ -83,8 +82,7 @@ def test_a_token_holds_on_every_node_with_the_rights_of_its_user(cluster):
     ports = [node.etcd for node in cluster.nodes]
     assert etcdctl(ports, f"--user=root:{ROOT_PASSWORD}", "get", "shop/1") == "shop/1\nx\n"
 
-    stream = shop.watch({"create_request": prefix("shop/")})
-    assert stream.next()["created"]
+    stream = shop.create_watch(prefix("shop/"))
     order(first, "user", "set", "shop", "--no-login")
     assert refusal(stream.next) == "etcdserver: invalid auth token"
     assert refusal(shop.put, "shop/2") == "etcdserver: invalid auth token"
@@ -112,17 +110,8 @@ def test_a_secure_cluster_serves_grpc_and_json_only_over_tls(tmp_path):
 
 
 @pytest.mark.cluster(nodes=1, **WITH_PORT)
-def test_a_certificate_logs_in_as_the_user_of_its_subject(cluster, tmp_path):
-    node = cluster.nodes[0]
-    certificates(tmp_path, "shop", "stranger")
-    close(cluster)
-    with node.resp_client(PATIENCE) as root:
-        root.call("AUTH", "root", ROOT_PASSWORD)
-        root.call("ACL", "SETUSER", "shop", "on", "+@all", "~shop/*", "subject=/CN=shop")
-    node.terminate(PATIENCE)
-    node.options += ["--tls-cert", f"{tmp_path}/server.crt", "--tls-key", f"{tmp_path}/server.key"]
-    node.options += ["--tls-client-ca", f"{tmp_path}/ca.crt"]
-    node.start()
+def test_a_certificate_logs_in_as_the_user_of_its_subject(cluster, node, tmp_path):
+    admit_by_certificate(cluster, tmp_path, "~shop/*")
 
     def as_client(name, *words):
         files = [f"--cacert={tmp_path}/ca.crt", f"--cert={tmp_path}/{name}.crt"]

@@ -38,8 +38,7 @@ def test_etcdctl_reads_writes_and_watches(cluster):
     assert "attached keys([held])" in etcdctl(third, "lease", "timetolive", "--keys", lease)
     assert "revoked" in etcdctl(first, "lease", "revoke", lease)
     assert etcdctl(first, "get", "held") == ""
-    with cluster.nodes[0].resp_client() as redis:
-        assert (redis.call("DBSIZE"), redis.call("FLUSHALL")) == (0, "OK")
+    assert (cluster.nodes[0].call("DBSIZE"), cluster.nodes[0].call("FLUSHALL")) == (0, "OK")
     assert etcdctl(first, "get", "other") == "other\nx\n"
 
     urls = [["http://%s:%d" % port] for port in ports]

@@ -10,7 +10,7 @@ from _etcd import ALL_KEYS, PATIENCE, WITH_PORT, Refused, Routes, b64, serving
 from _locks import lease
 from _tap import poll
 
-one_node = pytest.mark.cluster(nodes=1, **WITH_PORT)
+pytestmark = pytest.mark.cluster(nodes=1, **WITH_PORT)
 
 
 def leased_key(routes):
@@ -32,8 +32,7 @@ def assert_has_ended(routes, granted):
 def assert_is_told(routes, seen):
     """A client has seen this revision, and comes back when more was written than it has missed."""
     assert min(routes.put("c") for _ in range(10)) > seen
-    stream = routes.watch({"create_request": ALL_KEYS | {"start_revision": seen + 1}})
-    assert stream.next()["created"]
+    stream = routes.create_watch(ALL_KEYS | {"start_revision": seen + 1})
     assert int(stream.next().get("compact_revision", 0)) > seen
     assert stream.response.read() == b"", "Patroni notices only the end of the response"
     with pytest.raises(Refused, match="compacted"):
@@ -55,7 +54,6 @@ def saved(cluster, tmp_path):
     return routes, granted, max(routes.put("lost") for _ in range(3))
 
 
-@one_node
 def test_a_restore_ends_the_leases_and_keeps_the_other_keys(start_cluster, tmp_path, request):
     other = start_cluster(nodes=1, **WITH_PORT).nodes[0]
     assert Routes(other.etcd).ask("cluster/member/list")["members"]  # so its era is the earlier one
@@ -70,7 +68,6 @@ def test_a_restore_ends_the_leases_and_keeps_the_other_keys(start_cluster, tmp_p
     poll(lambda: restored.ask("maintenance/status")["dbSize"] == kept, PATIENCE, "the sweep")
 
 
-@one_node
 def test_each_restore_jumps_over_the_revisions_that_clients_have_seen(cluster, saved, tmp_path):
     routes, granted, seen = saved
     refused = run("restore", tmp_path / "b", "--node", cluster.endpoints())
@@ -80,8 +77,7 @@ def test_each_restore_jumps_over_the_revisions_that_clients_have_seen(cluster, s
         assert stream.next()["created"] and stream.events_until(seen := routes.put("c"))
         cluster.keyspace("drop", "@etcd", "--force")
         assert stream.next()["canceled"]
-        early = routes.watch({"create_request": ALL_KEYS | {"start_revision": seen + 1}})
-        assert early.next()["created"]
+        early = routes.create_watch(ALL_KEYS | {"start_revision": seen + 1})
         asterias(cluster.nodes[0], "restore", tmp_path / "b")
         assert int(routes.ask("kv/range", ALL_KEYS)["header"]["revision"]) > seen
         assert early.next().get("canceled")
@@ -89,13 +85,11 @@ def test_each_restore_jumps_over_the_revisions_that_clients_have_seen(cluster, s
         assert_is_told(routes, seen)
 
 
-@one_node
 def test_a_restore_passes_the_earlier_restore_of_an_older_backup(cluster, saved, tmp_path):
     node, (_, _, seen), clock = cluster.nodes[0], saved, WallClock(tmp_path)
     node.kill()
     node.prefix = clock.prefix()
-    node.start()
-    cluster.wait_ready()
+    cluster.revive(node)
 
     def on_day(day, *words):
         clock.set(2_000_000_000 + day * 86_400)
@@ -111,11 +105,9 @@ def test_a_restore_passes_the_earlier_restore_of_an_older_backup(cluster, saved,
         assert seen > before
 
 
-@one_node
 def test_the_restore_of_another_keyspace_revokes_the_leases(cluster, saved, tmp_path):
     node, (routes, granted, seen) = cluster.nodes[0], saved
-    stream = routes.watch({"create_request": ALL_KEYS})
-    assert stream.next()["created"]
+    stream = routes.create_watch(ALL_KEYS)
     lease(node)
     asterias(node, "restore", tmp_path / "b", "--keyspace", "default", "--as", "copy")
     assert time_left(routes, granted) == 600

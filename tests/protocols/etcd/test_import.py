@@ -4,7 +4,8 @@ import os
 
 import pytest
 from _cluster import run
-from _etcd import WITH_PORT, Routes, b64, certificates, etcdctl, real_etcd, serving
+from _etcd import WITH_PORT, Routes, b64, etcdctl, real_etcd, serving
+from _tls import certificates
 
 
 @pytest.mark.cluster(nodes=1, **WITH_PORT)
@@ -21,8 +22,7 @@ def test_an_import_brings_keys_and_leases(cluster, start_cluster):
         theirs.put("leased", lease=theirs.ask("lease/grant", {"TTL": 600, "ID": 42})["ID"])
 
         def imported(*options):
-            done = run("import", url, "--node", cluster.endpoints(), "--json", *options)
-            assert done.returncode == 0, done.stderr
+            done = run("import", url, "--node", cluster.endpoints(), "--json", *options, code=0)
             return json.loads(done.stdout)
 
         assert imported() == {"revision": 6, "imported": 301, "kept": 1, "expired": 0, "leases": 1}

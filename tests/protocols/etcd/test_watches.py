@@ -7,7 +7,12 @@ import pytest
 from _etcd import ALL_KEYS, PATIENCE, WITH_PORT, Refused, Routes, b64, plain, prefix, serving
 from _tap import poll
 
-one_node = pytest.mark.cluster(nodes=1, **WITH_PORT)
+pytestmark = pytest.mark.cluster(nodes=1, **WITH_PORT)
+
+
+@pytest.fixture
+def routes(node):
+    return serving(node.etcd)
 
 
 def revisions(events):
@@ -17,11 +22,7 @@ def revisions(events):
 def put_surely(routes, key):
     """A put that has timed out may have taken effect, so it may take two revisions."""
 
-    def once():
-        with contextlib.suppress(Refused):
-            return routes.put(key)
-
-    return poll(once, PATIENCE, f"the put of {key}")
+    return poll(lambda: routes.put(key), PATIENCE, f"the put of {key}", ignoring=Refused)
 
 
 @pytest.mark.cluster(**WITH_PORT)
@@ -29,8 +30,7 @@ def test_a_watch_misses_nothing_and_leases_go_on_when_the_leader_is_killed(clust
     serving(cluster.nodes[0].etcd)
     leader = cluster.leader("@etcd")
     watching, writing = (serving(n.etcd) for n in cluster.nodes if n is not leader)
-    stream = watching.watch({"create_request": ALL_KEYS})
-    assert stream.next()["created"]
+    stream = watching.create_watch(ALL_KEYS)
     long, short = (writing.ask("lease/grant", {"TTL": ttl})["ID"] for ttl in (600, 2))
     writing.put("long", lease=long)
     with contextlib.suppress(Refused):  # on a slow machine the lease has ended already
@@ -46,9 +46,7 @@ def test_a_watch_misses_nothing_and_leases_go_on_when_the_leader_is_killed(clust
     assert "long" in watching.keys()
 
 
-@one_node
-def test_a_client_that_reads_late_receives_everything_and_holds_up_no_other(cluster):
-    routes = serving(cluster.nodes[0].etcd)
+def test_a_client_that_reads_late_receives_everything_and_holds_up_no_other(node, routes):
     slow = routes.watch({"create_request": prefix("k") | {"prev_kv": True}})
     quick = routes.watch({"create_request": {"key": b64("last")}})
     assert slow.next()["created"] and quick.next()["created"]
@@ -56,13 +54,11 @@ def test_a_client_that_reads_late_receives_everything_and_holds_up_no_other(clus
     for _ in range(24):
         last = routes.put("k", ignore_value=True)
     assert revisions(quick.events_until(routes.put("last"))) == [last + 1]
-    assert cluster.nodes[0].metric("asterias_etcd_events_total") < 25
+    assert node.metric("asterias_etcd_events_total") < 25
     assert revisions(slow.events_until(last)) == list(range(2, last + 1))
 
 
-@one_node
-def test_progress_comes_behind_the_events_of_all_watches(cluster):
-    routes = serving(cluster.nodes[0].etcd)
+def test_progress_comes_behind_the_events_of_all_watches(routes):
     for batch in range(12):
         puts = [{"request_put": {"key": b64(f"k{batch}/{i}")}} for i in range(100)]
         routes.ask("kv/txn", {"success": puts})
@@ -78,17 +74,14 @@ def test_progress_comes_behind_the_events_of_all_watches(cluster):
     assert (events, response["header"]["revision"]) == (1200, str(last))
 
 
-@one_node
-def test_a_watch_that_resumes_behind_a_header_misses_nothing(cluster):
-    routes = serving(cluster.nodes[0].etcd)
+def test_a_watch_that_resumes_behind_a_header_misses_nothing(routes):
     written = []
     for number in range(4):
         written.append(routes.put(f"k{number}"))
         routes.put("other", "x" * 1_100_000)  # one read of changes ends behind it
     seen, start = [], 1
     while written[-1] not in seen and start <= written[-1]:
-        stream = routes.watch({"create_request": prefix("k") | {"start_revision": start}})
-        assert stream.next()["created"]
+        stream = routes.create_watch(prefix("k") | {"start_revision": start})
         response = stream.next()
         stream.link.close()
         seen += revisions(response["events"])
@@ -96,9 +89,7 @@ def test_a_watch_that_resumes_behind_a_header_misses_nothing(cluster):
     assert seen == written
 
 
-@one_node
-def test_a_revocation_is_answered_when_all_keys_of_the_lease_are_gone(cluster):
-    routes = serving(cluster.nodes[0].etcd)
+def test_a_revocation_is_answered_when_all_keys_of_the_lease_are_gone(routes):
     lease = routes.ask("lease/grant", {"TTL": 600})["ID"]
     for batch in range(5):
         keys = [b64(f"{batch}/{i}".ljust(65_000)) for i in range(16)]
@@ -109,13 +100,10 @@ def test_a_revocation_is_answered_when_all_keys_of_the_lease_are_gone(cluster):
     assert revoked > last + 1, "the keys were too few for several steps"
 
 
-@one_node
-def test_a_large_revision_comes_in_fragments(cluster):
-    routes = serving(cluster.nodes[0].etcd)
+def test_a_large_revision_comes_in_fragments(routes):
     for key in "ab":
         routes.put(key, "x" * 1_000_000)
-    stream = routes.watch({"create_request": ALL_KEYS | {"prev_kv": True, "fragment": True}})
-    assert stream.next()["created"]
+    stream = routes.create_watch(ALL_KEYS | {"prev_kv": True, "fragment": True})
     routes.ask("kv/deleterange", ALL_KEYS)
     parts = [stream.next(), stream.next()]
     assert [(plain(p["events"][0]["kv"]["key"]), p.get("fragment")) for p in parts] == [
@@ -124,9 +112,7 @@ def test_a_large_revision_comes_in_fragments(cluster):
     ]
 
 
-@one_node
-def test_a_revision_comes_whole_or_ends_only_the_watch_that_it_is_too_long_for(cluster):
-    routes = serving(cluster.nodes[0].etcd)
+def test_a_revision_comes_whole_or_ends_only_the_watch_that_it_is_too_long_for(routes):
     for number in range(32):
         routes.put(f"{'a' if number < 18 else 'b'}{number}", "x" * 1_000_000)
     ranges = prefix("a"), ALL_KEYS
@@ -139,9 +125,7 @@ def test_a_revision_comes_whole_or_ends_only_the_watch_that_it_is_too_long_for(c
     assert revisions(fits.next()["events"]) == [later]
 
 
-@one_node
-def test_watches_that_are_served_over_several_turns_miss_nothing(cluster):
-    routes = serving(cluster.nodes[0].etcd)
+def test_watches_that_are_served_over_several_turns_miss_nothing(routes):
     stream = routes.watch(*1500 * [{"create_request": ALL_KEYS}])
     ids = [stream.next().get("watch_id") for _ in range(1500)]
     written = [routes.put(key) for key in "aba"]
@@ -154,9 +138,7 @@ def test_watches_that_are_served_over_several_turns_miss_nothing(cluster):
     assert len(seen) == 1500
 
 
-@one_node
-def test_a_compaction_frees_the_space_by_itself(cluster):
-    routes = serving(cluster.nodes[0].etcd)
+def test_a_compaction_frees_the_space_by_itself(routes):
     for _ in range(20):
         last = routes.put("k", "x" * 999)
     assert routes.ask("maintenance/status")["dbSize"] == "20000"

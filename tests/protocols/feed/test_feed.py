@@ -6,6 +6,7 @@ import subprocess
 import threading
 
 import pytest
+from _background import Child
 from _cluster import ASTERIAS, run
 from _feed import keep_history, page, read
 from _resp import Error, encode
@@ -81,11 +82,7 @@ def test_a_cursor_continues_on_any_node_after_all_nodes_were_killed(cluster):
             client.call("SET", "cart:1", i)
             client.call("SET", "other", i)
     first, cursor = read(cluster.nodes[2], cursor, 101, prefix="")
-    for node in cluster.nodes:
-        node.kill()
-    for node in cluster.nodes:
-        node.start()
-    cluster.wait_ready()
+    cluster.restart(*cluster.nodes)
     rest, cursor = read(cluster.nodes[0], cursor, 199, prefix="")
     for keyspace in ("cart", "default"):
         values = [e["value"] for e in first + rest if e["keyspace"] == keyspace]
@@ -104,7 +101,8 @@ def test_a_stream_misses_nothing_when_the_leader_is_killed(cluster):
             for i in range(1, 301):
                 if i == 150:
                     leader.kill()
-                poll(lambda i=i: increment(client, i), 30, "the increment is done")
+                increment = ("ASTERIAS.REQUEST", "counter", i, "INCR", "n")
+                poll(lambda: client.call(*increment), 30, "the increment is done", ignoring=Error)
 
     writer = threading.Thread(target=count)
     writer.start()
@@ -115,16 +113,8 @@ def test_a_stream_misses_nothing_when_the_leader_is_killed(cluster):
     assert [again.next()[2].get("value") for _ in range(4)] == [None, "298", "299", "300"]
 
 
-def increment(client, sequence):
-    try:
-        return client.call("ASTERIAS.REQUEST", "counter", sequence, "INCR", "n")
-    except Error:
-        return None
-
-
 @pytest.mark.cluster(nodes=1)
-def test_a_gap_is_reported_and_never_passed_over(cluster):
-    node = cluster.nodes[0]
+def test_a_gap_is_reported_and_never_passed_over(cluster, node):
     with node.resp_client() as client:
         cursor = page(node, key="k").ok()["cursor"]
         client.call("SET", "k", 1)
@@ -151,8 +141,7 @@ def test_a_gap_is_reported_and_never_passed_over(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_eviction_is_a_cause_and_the_history_does_not_count_against_the_limit(cluster):
-    node = cluster.nodes[0]
+def test_eviction_is_a_cause_and_the_history_does_not_count_against_the_limit(cluster, node):
     keep_history(cluster, "--history", "on", "--bytes-max", "1MiB", "--evict")
     cursor = page(node, prefix="").ok()["cursor"]
     with node.resp_client() as client:
@@ -167,8 +156,7 @@ def test_eviction_is_a_cause_and_the_history_does_not_count_against_the_limit(cl
 
 
 @pytest.mark.cluster(nodes=1)
-def test_a_wrong_request_names_what_is_wrong(cluster):
-    node = cluster.nodes[0]
+def test_a_wrong_request_names_what_is_wrong(node):
     cursor = page(node, key="k")["cursor"]
     page(node).refused(400, "one of key, prefix and keyspace")
     page(node, key="k", prefix="k").refused(400, "one of key, prefix and keyspace")
@@ -188,8 +176,7 @@ def test_a_wrong_request_names_what_is_wrong(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_a_stream_that_is_not_read_is_told_and_cut_off(cluster):
-    node = cluster.nodes[0]
+def test_a_stream_that_is_not_read_is_told_and_cut_off(node):
     stream = Stream(node, "prefix=", buffer=4096)
     stream.next()
     with node.resp_client() as client:
@@ -208,16 +195,14 @@ def test_a_backup_keeps_the_setting_of_the_history(start_cluster, tmp_path):
     keep_history(old, "--history", "2h", "--history-bytes", "3MiB")
     at_old, at_new = (("--node", "%s:%d" % one.nodes[0].http) for one in (old, new))
     for command in (("backup", tmp_path, *at_old), ("restore", tmp_path, *at_new)):
-        done = run(*command)
-        assert done.returncode == 0, done.stderr
+        run(*command, code=0)
     assert "for 2h, and 3MiB" in run("keyspace", "list", *at_new).stdout
     foreign = page(old.nodes[0], key="k")["cursor"]
     page(new.nodes[0], key="k", cursor=foreign).refused(400, "of this cluster")
 
 
 @pytest.mark.cluster(nodes=1)
-def test_abandoned_readers_share_one_subscription(cluster):
-    node = cluster.nodes[0]
+def test_abandoned_readers_share_one_subscription(node):
     with node.resp_client() as client:
         client.send(200 * encode("ASTERIAS.FEED", "PREFIX", ""))
         assert all(client.reply()[5] == [] for _ in range(200))
@@ -229,19 +214,16 @@ def test_kv_watch_takes_a_flush_for_that_of_one_keyspace(cluster):
     command = [ASTERIAS, "kv", "watch", "c", "--prefix", "--node", cluster.endpoints()]
     with cluster.nodes[0].resp_client() as client:
         client.call("SET", "cart:0", 1)
-        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as watch:
-            try:
-                assert watch.stdout.readline() == "is cart:0\t1\n"
-                watch.send_signal(signal.SIGSTOP)
-                for i in range(5):
-                    client.call("SET", "cart:0", i + 2)
-                client.call("FLUSHALL")
-                client.call("SET", "colour", "red")
-                client.call("SET", "cart:end", 1)
-                watch.send_signal(signal.SIGCONT)
-                seen = set()
-                while not seen >= {"put cart:end\t1\n", "put colour\tred\n"}:
-                    seen.add(watch.stdout.readline())
-            finally:
-                watch.kill()
+        with Child(command, stdout=subprocess.PIPE, text=True) as watch:
+            assert watch.stdout.readline() == "is cart:0\t1\n"
+            watch.send_signal(signal.SIGSTOP)
+            for i in range(5):
+                client.call("SET", "cart:0", i + 2)
+            client.call("FLUSHALL")
+            client.call("SET", "colour", "red")
+            client.call("SET", "cart:end", 1)
+            watch.send_signal(signal.SIGCONT)
+            seen = set()
+            while not seen >= {"put cart:end\t1\n", "put colour\tred\n"}:
+                seen.add(watch.stdout.readline())
     assert "del cart:0\n" in seen and "del colour\n" not in seen

@@ -1,8 +1,8 @@
 """Waits, client caches, notifications and the feed see one keyspace, whatever its partitions."""
 import concurrent.futures
-import threading
 
 import pytest
+from _background import beside
 from _feed import keep_history, page, read
 from _tap import poll
 
@@ -22,9 +22,8 @@ def test_a_cursor_passes_over_splits_and_merges_and_keeps_the_order_of_each_key(
     writer, reader, other = cluster.nodes
     start = page(reader, prefix="k").ok()["cursor"]
     start_of_key = page(reader, key="k7").ok()["cursor"]
-    stop = threading.Event()
 
-    def write_and_follow():
+    def write_and_follow(stop):
         events, cursor, rounds, is_last = [], start, 0, False
         with writer.resp_client(120) as client:
             while not is_last:
@@ -36,14 +35,10 @@ def test_a_cursor_passes_over_splits_and_merges_and_keeps_the_order_of_each_key(
                 events += more
         return events, cursor, rounds
 
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        following = pool.submit(write_and_follow)
-        try:
-            for wanted in (3, 4, 1):
-                cluster.divide(wanted)
-        finally:
-            stop.set()
-        live, cursor, rounds = following.result()
+    with beside(write_and_follow) as (following,):
+        for wanted in (3, 4, 1):
+            cluster.divide(wanted)
+    live, cursor, rounds = following.result()
     counted = list(range(1, rounds + 1))
     replayed, _ = read(other, start, len(live), prefix="k")
     assert values_by_key(live) == values_by_key(replayed) == {key: counted for key in KEYS}
@@ -52,22 +47,18 @@ def test_a_cursor_passes_over_splits_and_merges_and_keeps_the_order_of_each_key(
     assert page(other, prefix="k", cursor=cursor).ok()["events"] == []
 
 
-def test_each_partition_reports_its_flush_with_its_slots(cluster):
-    node = cluster.nodes[0]
+def test_each_partition_reports_its_flush_with_its_slots(cluster, node):
     keep_history(cluster, "--history", "on")
     cluster.divide(2)
     cursor = page(node, keyspace="default").ok()["cursor"]
-    with node.resp_client(120) as client:
-        client.call("MSET", *(word for key in KEYS for word in (key, 1)))
-        client.call("FLUSHALL")
+    node.call("MSET", *(word for key in KEYS for word in (key, 1)))
+    node.call("FLUSHALL")
     events, _ = read(node, cursor, len(KEYS) + 2, keyspace="default")
     assert sorted(e["key"] for e in events if e["event"] == "put") == sorted(KEYS)
     assert sorted(e["slots"] for e in events if e["event"] == "flush") == [[0, 8191], [8192, 16383]]
 
 
-def test_a_command_that_waits_over_a_split_or_merge_is_woken(cluster):
-    node = cluster.nodes[0]
-
+def test_a_command_that_waits_over_a_split_or_merge_is_woken(cluster, node):
     def pop(key):
         with node.resp_client(360) as waiting:
             return waiting.call("BLPOP", key, 300)
@@ -82,8 +73,7 @@ def test_a_command_that_waits_over_a_split_or_merge_is_woken(cluster):
                 assert result.result() == [key.encode(), b"%d" % wanted]
 
 
-def test_caches_and_subscribers_hear_of_writes_to_every_partition(cluster):
-    node = cluster.nodes[0]
+def test_caches_and_subscribers_hear_of_writes_to_every_partition(cluster, node):
     with node.resp_client(120) as client, node.resp_client(120) as listener:
         client.call("CONFIG", "SET", "notify-keyspace-events", "E$")
         client.call("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", listener.call("CLIENT", "ID"))

@@ -33,8 +33,7 @@ def cli(node, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
     def call(*words, code=0, **keywords):
-        told = run(*words, "--node", address_of(node), timeout=300, **keywords)
-        assert told.returncode == code, told.stderr
+        told = run(*words, "--node", address_of(node), timeout=300, code=code, **keywords)
         return told.stderr if code else told.stdout
 
     return call

@@ -1,8 +1,6 @@
 """Flows that are under way while a backup is made."""
-import concurrent.futures
-import threading
-
 import pytest
+from _background import beside
 from _cli import asterias
 from _flows import ended, start
 from _locks import surely
@@ -15,23 +13,18 @@ STEPS = 4 * [{"transaction": [["INCR", "n:${run.id}"]]}, {"sleep": "20ms"}]
 def test_a_backup_of_running_flows_neither_loses_nor_repeats_a_step(
     cluster, start_cluster, tmp_path
 ):
-    node, is_saved, started = cluster.nodes[0], threading.Event(), []
+    node, started = cluster.nodes[0], []
 
-    def keep_starting():
+    def keep_starting(is_saved):
         while not is_saved.is_set():
             for _ in range(10):
                 start(node, "f", *STEPS, run=str(len(started)))
                 started.append(len(started))
             ended(node, "f", started[-10])
 
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        starter = pool.submit(keep_starting)
-        try:
-            poll(lambda: len(started) > 10, 30, "the first runs")
-            asterias(node, "backup", tmp_path / "backups")
-        finally:
-            is_saved.set()
-        starter.result()
+    with beside(keep_starting):
+        poll(lambda: len(started) > 10, 30, "the first runs")
+        asterias(node, "backup", tmp_path / "backups")
     other = start_cluster(nodes=1).nodes[0]
     asterias(other, "restore", tmp_path / "backups")
     saved = [n for n in started if isinstance(surely(other, "FLOW.SHOW", "f", n), bytes)]

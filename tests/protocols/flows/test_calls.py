@@ -35,7 +35,8 @@ def test_values_arrive_as_data_and_results_go_on(node, service):
     start(node, "values", first, second, given={"text": text, "n": 7})
     assert ended(node, "values")["steps"][1]["result"] == text
     one, two = service.seen
-    assert one.path.startswith("/o/a%2Fb%3Fc%3Dd%26e%3D%22f%22%20") and one.path.endswith("?n=7")
+    assert one.target.startswith("/o/a%2Fb%3Fc%3Dd%26e%3D%22f%22%20")
+    assert one.target.endswith("?n=7")
     assert (one.method, one.headers["Content-Type"]) == ("PUT", "application/json")
     assert json.loads(one.body) == {"got": {"text": text, "n": 7}}
     assert (two.body.decode(), two.headers["X-N"]) == (text, "n=7")
@@ -81,9 +82,7 @@ def test_a_call_that_was_under_way_when_all_nodes_died_is_sent_again(cluster, se
     poll(service.paths, 60, "the call")
     kill_together(cluster.nodes)
     service.release.set()
-    for one in cluster.nodes:
-        one.start()
-    cluster.wait_ready()
+    cluster.revive(*cluster.nodes)
     assert states(ended(node, "f")) == ["done"]
     assert len(service.keys("/pay")) >= 2 and len(set(service.keys("/pay"))) == 1
 
@@ -126,8 +125,7 @@ def test_a_queued_call_over_http(node, service):
 
 def test_a_queued_call_on_the_command_line(node, service):
     door = ["--node", "%s:%d" % node.http]
-    queued = run("call", "tool", "/x", "--data", "hello", "--queued", *door)
-    assert queued.returncode == 0, queued.stderr
+    queued = run("call", "tool", "/x", "--data", "hello", "--queued", *door, code=0)
     fetch = ["call", "tool", "--result", queued.stdout.strip(), *door]
     assert "has not ended" in run(*fetch, "--timeout", "10ms").stderr
     service.register(node, "tool")

@@ -25,8 +25,7 @@ def node(start_node):
 
 
 def flow(node, *words, code=0):
-    done = run("flow", *words, "--node", "%s:%d" % node.resp)
-    assert done.returncode == code, done
+    done = run("flow", *words, "--node", "%s:%d" % node.resp, code=code)
     return done.stdout or done.stderr
 
 

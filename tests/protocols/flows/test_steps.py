@@ -3,7 +3,6 @@ import json
 
 import pytest
 from _cli import asterias
-from _cluster import kill_together
 from _flows import definition, ended, shown, start, states
 from _http import Http
 from _locks import code_of, fields, surely
@@ -144,10 +143,7 @@ def test_runs_outlive_all_nodes_a_flush_and_a_restore(cluster, start_cluster, tm
     steps = [COUNT, {"queue": "q", "body": "${run.id}"}, GATE, {"sleep": "50ms"}, COUNT]
     for n in range(50):
         start(node, "n", *steps, run=str(n))
-    kill_together(cluster.nodes)
-    for one in cluster.nodes:
-        one.start()
-    cluster.wait_ready()
+    cluster.restart(*cluster.nodes)
     for n in range(50):
         poll(lambda n=n: states(shown(node, "n", n))[2] == "waiting", 60, "its first steps")
     for n in range(1, 50):

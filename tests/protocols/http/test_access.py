@@ -103,8 +103,7 @@ def test_the_http_port_borrows_descriptors_only_while_the_redis_port_does_not_ne
     cluster = Cluster(nodes=1)
     cluster.nodes[0].prefix = ["prlimit", "--nofile=600"]
     (node,) = start_cluster(cluster).nodes
-    with node.resp_client() as redis:
-        most = int(redis.call("INFO", "clients").split(b"maxclients:")[1].split()[0]) - 2
+    most = int(node.call("INFO", "clients").split(b"maxclients:")[1].split()[0]) - 2
     apis = [Http(node) for _ in range(most)]
     for api in 2 * apis:
         api.call("PING")

@@ -312,8 +312,7 @@ def test_pages_list_each_key_once_over_all_nodes_and_can_be_repeated(cluster):
     apis[0].ask("GET", "/v1/kv?type=map").refused(400, "type takes")
 
 
-def test_blpop_waits_for_an_element_only_while_its_client_is_connected(cluster):
-    node = cluster.nodes[0]
+def test_blpop_waits_for_an_element_only_while_its_client_is_connected(node):
     waiter, api = Http(node), Http(node)
 
     def blocked(count):
@@ -347,13 +346,11 @@ def test_the_asked_node_and_the_leader_log_a_sampled_traceparent(cluster):
     assert [span[:32] for span in spans[0]] == ["c" * 32]
 
 
-def test_the_histogram_of_a_family_counts_the_commands_of_both_ports(cluster):
-    node = cluster.nodes[0]
+def test_the_histogram_of_a_family_counts_the_commands_of_both_ports(node):
     name = 'asterias_command_duration_seconds_bucket{family="set",le="67.108864"}'
     before = node.metric(re.escape(name))
     Http(node).call("SCARD", "none")
-    with node.resp_client() as redis:
-        redis.call("SCARD", "none")
+    node.call("SCARD", "none")
     assert node.metric(re.escape(name)) - before == 2
 
 

@@ -118,8 +118,7 @@ def test_an_idempotent_producer_loses_and_repeats_nothing_while_leaders_are_kill
             send_some()
             victim.kill()
             await_progress()
-            victim.start()
-            cluster.wait_ready(PATIENCE)
+            cluster.revive(victim)
         assert producer.flush(PATIENCE) == 0 and not errors
         read = {(m.partition(), m.offset()): m.value() for m in read_all(settings, "first", 8)}
         wanted = {(index, at): b"%d" % at for index in range(8) for at in range(sent[index])}

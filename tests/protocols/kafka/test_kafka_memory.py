@@ -1,9 +1,9 @@
 """The memory that the Kafka port gives to requests and to responses."""
 import contextlib
-import resource
 import struct
 
 import pytest
+from _idle import allow_descriptors
 from _kafka import PATIENCE, Wire, framed, serving_topics
 from _tap import poll
 from kafka.protocol import admin, group
@@ -11,8 +11,7 @@ from kafka.protocol import admin, group
 
 @pytest.fixture(scope="module")
 def node():
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    allow_descriptors()
     with serving_topics(1, shards=1) as cluster:
         yield cluster.nodes[0]
 

@@ -1,25 +1,23 @@
 """The Kafka port and its node: brokers and their addresses, a lost majority, users and TLS."""
 import contextlib
 import os
-import ssl
 import struct
 
 import confluent_kafka
 import kafka
 import pytest
 from _cluster import Cluster, run
-from _etcd import certificates
 from _kafka import PATIENCE, Wire, batch, fetch_request, read_all, servers, serving_topics
 from _tap import poll
-from _users import close, logged_in, password_of
+from _tls import client_context
+from _users import admit_by_certificate, close, logged_in, password_of
 from kafka.protocol import admin, commit, metadata
 
 
 def restart(cluster, node, *options):
     assert node.terminate(PATIENCE) == 0
     node.options = [*node.options, *map(str, options)]
-    node.start()
-    cluster.wait_ready(PATIENCE)
+    cluster.revive(node)
 
 
 def test_metadata_names_the_leaders_and_the_advertised_addresses_of_living_nodes():
@@ -46,8 +44,7 @@ def test_metadata_names_the_leaders_and_the_advertised_addresses_of_living_nodes
         await_brokers(first.kafka, third.kafka)
         poll(names_the_leaders, PATIENCE, "the new leaders")
         second.kafka = ()
-        second.start()
-        cluster.wait_ready(PATIENCE)
+        cluster.revive(second)
         await_brokers(first.kafka, third.kafka)
 
 
@@ -92,16 +89,12 @@ def test_a_node_without_a_majority_sends_its_clients_away_with_codes_that_they_s
 
 
 def test_a_fetch_that_the_stop_of_its_node_cuts_short_may_be_repeated():
-    def connect():
-        with contextlib.suppress(ConnectionError):
-            return Wire(first)
-
     with serving_topics(2) as cluster:
         first, second = cluster.nodes
         first.kill()
         second.kill()
         first.start()
-        with poll(connect, PATIENCE, "the port") as wire:
+        with poll(lambda: Wire(first), PATIENCE, "the port", ignoring=ConnectionError) as wire:
             request = fetch_request("first", {0: 0})
             wire.send(request)
             poll(lambda: first.metric("asterias_kafka_requests_total"), PATIENCE, "the request")
@@ -118,8 +111,7 @@ def test_a_wrong_advertised_address_is_refused_by_name(address):
 
 
 @pytest.mark.cluster(nodes=1, kafka=True, options=["--kafka-partitions", "3"])
-def test_the_settings_for_new_topics_hold_and_a_stop_answers_a_waiting_fetch(cluster):
-    node = cluster.nodes[0]
+def test_the_settings_for_new_topics_hold_and_a_stop_answers_a_waiting_fetch(cluster, node):
     with Wire(node) as wire:
         assert wire.log_in("any", "password") == 0
         made = poll(lambda: wire.describe("one", creates=True).topics[0][3], PATIENCE, "the topic")
@@ -242,18 +234,10 @@ def test_a_change_of_a_user_reaches_its_waiting_fetch_and_its_connection(guarded
 
 
 @pytest.mark.cluster(nodes=1, kafka=True)
-def test_real_clients_log_in_over_tls_with_a_password_or_a_certificate(cluster, tmp_path):
-    node = cluster.nodes[0]
-    certificates(tmp_path, "shop", "stranger")
+def test_real_clients_log_in_over_tls_with_a_password_or_a_certificate(cluster, node, tmp_path):
     with Wire(node) as wire:
         topic = wire.create(name="shop.orders")
-    close(cluster)
-    with logged_in(node, "root") as root:
-        root.call("ACL", "SETUSER", "shop", "on", "+@all", "~shop.*", "subject=/CN=shop")
-    assert node.terminate(PATIENCE) == 0
-    node.options += ["--tls-cert", f"{tmp_path}/server.crt", "--tls-key", f"{tmp_path}/server.key"]
-    node.options += ["--tls-client-ca", f"{tmp_path}/ca.crt"]
-    node.start()
+    admit_by_certificate(cluster, tmp_path, "~shop.*")
 
     def tls_of(name):
         return {
@@ -271,8 +255,7 @@ def test_real_clients_log_in_over_tls_with_a_password_or_a_certificate(cluster, 
     assert producer.flush(PATIENCE) == 0
 
     # This client sends its token without a header, behind version 0 of the handshake.
-    context = ssl.create_default_context(cafile=tmp_path / "ca.crt")
-    context.load_cert_chain(tmp_path / "stranger.crt", tmp_path / "stranger.key")
+    context = client_context(tmp_path, "stranger")
     with contextlib.closing(
         kafka.KafkaProducer(
             bootstrap_servers=servers(node),

@@ -17,6 +17,7 @@ from _kafka import (
     produce_request,
     records_in,
     serving_topics,
+    text,
     with_records,
 )
 from _tap import poll
@@ -33,12 +34,6 @@ def node():
 def wire(node):
     with Wire(node) as connected:
         yield connected
-
-
-def text(value):
-    if value is None:
-        return struct.pack(">h", -1)
-    return struct.pack(">h", len(value)) + value.encode()
 
 
 def values(records):

@@ -5,7 +5,7 @@ import struct
 import confluent_kafka
 import pytest
 from _cluster import fetch, run
-from _kafka import PATIENCE, Wire, batch, new_name, read_all, servers, serving_topics
+from _kafka import PATIENCE, Wire, batch, new_name, read_all, servers, serving_topics, text
 from _released import FOLDER, Released
 from _tap import poll
 from confluent_kafka import KafkaError, KafkaException, TopicPartition
@@ -41,10 +41,6 @@ def values_in(nodes, topic, partitions=1, isolation="read_committed"):
 def stable_offset(wire, topic, partition=0):
     request = offset.OffsetRequest[2](-1, 1, [(topic, [(partition, -1)])])
     return wire.ask(request).topics[0][1][0][3]
-
-
-def text(value):
-    return struct.pack(">h", len(value)) + value.encode()
 
 
 class Writer:
@@ -200,8 +196,7 @@ def test_a_restore_keeps_offsets_and_ends_members_and_transactions(start_cluster
         wire.ask(commit.OffsetCommitRequest[2]("g", -1, "", -1, [(topic, [(0, 1, "")])]))
         joined = join(wire)
     for node, word in ((old, "backup"), (new, "restore")):
-        done = run(word, tmp_path / "backups", "--node", "%s:%d" % node.http)
-        assert done.returncode == 0, done.stderr
+        run(word, tmp_path / "backups", "--node", "%s:%d" % node.http, code=0)
     with Wire(new) as wire:
         # Each of them may be in a later transaction, whose records the backup lacks.
         assert {writer.end(wire, True) for writer in writers} <= {FENCED, UNKNOWN_PRODUCER}

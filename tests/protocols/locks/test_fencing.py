@@ -8,7 +8,7 @@ from _cluster import Cluster, kill_together, run
 from _http import Http
 from _locks import code_of, lease, next_token, surely
 from _released import FOLDER, Released
-from _resp import encode, pipeline
+from _resp import encode, send
 from _tap import poll
 
 
@@ -17,14 +17,12 @@ def fenced(node, token, *words, lock="job"):
 
 
 def transaction(node, token, *commands):
-    with node.resp_client(30) as client:
-        words = [["MULTI"], ["ASTERIAS.FENCE", "job", token], *commands, ["EXEC"]]
-        return code_of(pipeline(client, *words)[-1])
+    words = [["MULTI"], ["ASTERIAS.FENCE", "job", token], *commands, ["EXEC"]]
+    return code_of(send(node.resp, words)[-1])
 
 
 @pytest.mark.cluster(nodes=1, keyspaces=["cart"])
-def test_every_way_to_a_key_refuses_an_earlier_token(cluster):
-    node = cluster.nodes[0]
+def test_every_way_to_a_key_refuses_an_earlier_token(cluster, node):
     old, new = next_token(node, "job"), next_token(node, "job")
     assert fenced(node, old, "SET", "k", "old") == "OK"
     assert fenced(node, new, "GET", "k") == b"old"  # a read is a use, too
@@ -48,15 +46,12 @@ def test_every_way_to_a_key_refuses_an_earlier_token(cluster):
     assert surely(node, "ASTERIAS.FENCE", "another", old, "DEL", "k") == 1
     assert transaction(node, new, ["SET", "k", 2], ["RENAME", "k", "cart:k"]) == 3 * ["OK"]
     surely(node, "FLUSHALL")
-    node.kill()
-    node.start()
-    cluster.wait_ready()
+    cluster.restart(node)
     assert [fenced(node, old, "SET", key, 1) for key in ("k", "cart:k")] == 2 * ["FENCED"]
 
 
 @pytest.mark.cluster(nodes=1)
-def test_marks_follow_the_keys_over_a_split_a_merge_and_a_move(cluster):
-    node = cluster.nodes[0]
+def test_marks_follow_the_keys_over_a_split_a_merge_and_a_move(cluster, node):
     first, second, third = (next_token(node, "job") for _ in range(3))
     assert fenced(node, second, "SET", "a", 1) == "OK"
     cluster.divide(4)
@@ -71,8 +66,7 @@ def test_marks_follow_the_keys_over_a_split_a_merge_and_a_move(cluster):
 
 
 @pytest.mark.cluster(nodes=1, options=["--command-timeout", "30s"])
-def test_marks_count_for_the_quota_until_their_era_ends(cluster):
-    node = cluster.nodes[0]
+def test_marks_count_for_the_quota_until_their_era_ends(cluster, node):
     token = next_token(node, "job")
     names = [f"{number:0468}" for number in range(2200)]  # a mark takes 32 bytes more
 
@@ -93,9 +87,7 @@ def test_marks_count_for_the_quota_until_their_era_ends(cluster):
     assert fenced(node, token, "GET", "k", lock=names[0]) == "FENCED"
     surely(node, "FLUSHALL")
     await_size(2097 * 500)
-    node.kill()
-    node.start()
-    cluster.wait_ready()
+    cluster.restart(node)
     await_size(2097 * 500)
 
     asterias(node, "lock", "reset")
@@ -116,8 +108,7 @@ def assert_all_has_ended(node, holder, token):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_a_restore_ends_all_leases_and_tokens(cluster, start_cluster, tmp_path):
-    node = cluster.nodes[0]
+def test_a_restore_ends_all_leases_and_tokens(node, start_cluster, tmp_path):
     holder = lease(node)
     surely(node, "SET", "k", "saved")
     asterias(node, "backup", tmp_path / "b")
@@ -148,8 +139,7 @@ def test_tokens_rise_over_a_restore_into_an_older_cluster(start_cluster, tmp_pat
 
 
 @pytest.mark.cluster(nodes=1)
-def test_every_partition_refuses_the_holders_from_before_its_restore(cluster, tmp_path):
-    node = cluster.nodes[0]
+def test_every_partition_refuses_the_holders_from_before_its_restore(cluster, node, tmp_path):
     asterias(node, "backup", tmp_path / "b")
     first, second = next_token(node, "job"), next_token(node, "job")
     assert fenced(node, second, "DEL", "a") == 0  # the backup has no such mark
@@ -174,8 +164,7 @@ def test_a_recovery_ends_all_leases_and_tokens(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_locks_that_are_dropped_come_back_with_higher_tokens(cluster):
-    node = cluster.nodes[0]
+def test_locks_that_are_dropped_come_back_with_higher_tokens(node):
     holder = lease(node)
     token = surely(node, "LOCK.ACQUIRE", "job", holder)
     with pytest.raises(AssertionError, match="--force"):

@@ -1,5 +1,4 @@
 """asterias lock run and elect run, with real processes."""
-import contextlib
 import os
 import pathlib
 import pty
@@ -7,6 +6,7 @@ import signal
 import subprocess
 
 import pytest
+from _background import Child
 from _cli import asterias
 from _cluster import ASTERIAS, run
 from _locks import await_queue, lease, signal_runner, surely
@@ -22,16 +22,11 @@ done"""
 PARENT = "sleep 600 & echo $!; wait"
 
 
-@contextlib.contextmanager
 def holding(node, verb, name, *options, script=WRITER, before=()):
     words = [verb, "run", "job", "--node", "%s:%d" % node.resp, *options]
     command = [*before, ASTERIAS, *words, "--", "sh", "-c", script, str(node.resp[1]), name]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-    with subprocess.Popen(command, text=True, bufsize=1, **pipes) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
+    return Child(command, text=True, bufsize=1, **pipes)
 
 
 def write(process):
@@ -47,8 +42,7 @@ def await_end(pid):
     poll(lambda: not runs(pid), 60, f"process {pid} ends")
 
 
-def test_a_stopped_holder_cannot_overwrite_the_data_of_its_successor(cluster):
-    node = cluster.nodes[0]
+def test_a_stopped_holder_cannot_overwrite_the_data_of_its_successor(node):
     with holding(node, "lock", "first", "--ttl", "8") as first:
         program = int(first.stdout.readline())
         assert write(first) == "OK"
@@ -65,8 +59,7 @@ def test_a_stopped_holder_cannot_overwrite_the_data_of_its_successor(cluster):
     assert surely(node, "LOCK.DESCRIBE", "job") is None
 
 
-def test_an_election_keeps_one_copy_running(cluster):
-    node = cluster.nodes[0]
+def test_an_election_keeps_one_copy_running(node):
     with holding(node, "elect", "first", "--value", "here") as first:
         program = int(first.stdout.readline())
         assert surely(node, "ELECTION.LEADER", "job")[3] == b"here"
@@ -83,8 +76,7 @@ def test_an_election_keeps_one_copy_running(cluster):
         assert write(first) == "OK"
 
 
-def test_the_program_is_ended_when_no_node_answers(cluster):
-    node = cluster.nodes[0]
+def test_the_program_is_ended_when_no_node_answers(node):
     with holding(node, "lock", "only", "--ttl", "4") as holder:
         program = int(holder.stdout.readline())
         node.stop()
@@ -101,14 +93,11 @@ def test_the_children_of_the_program_end_without_their_runner(cluster, number):
         await_end(child)
 
 
-def test_the_lock_is_released_after_the_last_child_also_if_its_node_has_restarted(cluster):
-    node = cluster.nodes[0]
+def test_the_lock_is_released_after_the_last_child_also_if_its_node_has_restarted(cluster, node):
     script = "timeout 600 sh -c 'echo $$; exec sleep 600' & read -r line; exit 7"
     with holding(node, "lock", "only", "--ttl", "600", script=script) as holder:
         child = int(holder.stdout.readline())
-        node.kill()
-        node.start()
-        cluster.wait_ready()
+        cluster.restart(node)
         surely(node, "LOCK.DESCRIBE", "job")
         holder.stdin.close()
         assert (holder.wait(60), runs(child)) == (7, False)
@@ -139,8 +128,7 @@ def test_the_program_can_ask_at_the_terminal(cluster):
     os.close(slave)
 
 
-def test_a_waiter_whose_login_is_refused_ends_at_once(cluster):
-    node = cluster.nodes[0]
+def test_a_waiter_whose_login_is_refused_ends_at_once(node):
     surely(node, "LOCK.ACQUIRE", "job", lease(node))
     with holding(node, "lock", "waiter") as waiter, node.resp_client() as client:
         await_queue(node, "job", 1)
@@ -149,9 +137,7 @@ def test_a_waiter_whose_login_is_refused_ends_at_once(cluster):
         assert waiter.wait(60) == 5
 
 
-def test_exit_codes(cluster):
-    node = cluster.nodes[0]
-
+def test_exit_codes(node):
     def code(name, *words):
         return run("lock", "run", name, "--node", "%s:%d" % node.resp, *words).returncode
 

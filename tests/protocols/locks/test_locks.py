@@ -49,8 +49,7 @@ def test_a_new_leader_ends_a_lease_that_nobody_asks_about(cluster):
     assert surely(other, "LEASE.RENEW", patient) == LONG
 
 
-def test_locks_are_made_at_first_use_also_with_a_node_away_and_stay_out_of_sight(cluster):
-    node = cluster.nodes[0]
+def test_locks_are_made_at_first_use_also_with_a_node_away_and_stay_out_of_sight(cluster, node):
     assert json.loads(asterias(node, "lock", "list", "--json"))["locks"] == []
     assert "@locks" not in asterias(node, "keyspace", "list")
     cluster.nodes[2].kill()
@@ -75,8 +74,7 @@ def has_copy(node):
 
 
 @pytest.mark.cluster(nodes=1, shards=2)
-def test_a_wait_ends_by_time_by_the_end_of_its_lease_or_by_an_operator(cluster):
-    node = cluster.nodes[0]
+def test_a_wait_ends_by_time_by_the_end_of_its_lease_or_by_an_operator(node):
     holder, other = lease(node), lease(node)
     surely(node, "LOCK.ACQUIRE", "job", holder)
     assert surely(node, "LOCK.ACQUIRE", "job", other, "WAIT", 20) is None
@@ -95,8 +93,7 @@ def test_a_wait_ends_by_time_by_the_end_of_its_lease_or_by_an_operator(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_barriers_elections_and_groups_wake_those_who_wait(cluster):
-    node = cluster.nodes[0]
+def test_barriers_elections_and_groups_wake_those_who_wait(node):
     a, b = lease(node), lease(node)
     with waiting(node, "BARRIER.ENTER", "start", a, 2, "WAIT", 0) as early:
         await_queue(node, "start", 1)
@@ -119,8 +116,7 @@ def test_barriers_elections_and_groups_wake_those_who_wait(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_a_long_lease_keeps_what_is_left_over_a_restart_until_it_is_renewed(cluster):
-    node = cluster.nodes[0]
+def test_a_long_lease_keeps_what_is_left_over_a_restart_until_it_is_renewed(cluster, node):
     lease(node)
     silent, renewed = lease(node, 10_001), lease(node, 10_001)
 
@@ -130,9 +126,7 @@ def test_a_long_lease_keeps_what_is_left_over_a_restart_until_it_is_renewed(clus
 
     poll(lambda: left(renewed) < 5_500, 60, "the leases have aged")
     was_renewed = surely(node, "LEASE.RENEW", renewed) == 10_001
-    node.kill()
-    node.start()
-    cluster.wait_ready()
+    cluster.restart(node)
     # The first is read first, and has its time from the same moment on.
     shorter, longer = left(silent), left(renewed)
     assert shorter <= 6_001

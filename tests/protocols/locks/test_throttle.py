@@ -1,8 +1,8 @@
 """CL.THROTTLE is one limit for the whole cluster."""
 import contextlib
-import threading
-from concurrent.futures import ThreadPoolExecutor
+import functools
 
+from _background import beside
 from _locks import leader_first, surely
 from _resp import Error, encode
 from _tap import poll
@@ -40,13 +40,13 @@ def test_three_gateways_and_a_new_leader_let_one_burst_through_and_refusals_writ
 def test_what_passes_while_leaders_are_killed_is_at_most_the_rate_and_one_burst(cluster):
     """The bound comes from the clock of the cluster, so a slow machine only loosens it."""
     burst, rate = 60, 2
-    counts, ending = dict.fromkeys(cluster.nodes, (0, 0)), threading.Event()
+    counts = dict.fromkeys(cluster.nodes, (0, 0))
 
     def now():
         seconds, micros = map(int, surely(cluster.running()[0], "TIME"))
         return seconds + micros / 1e6
 
-    def press(node):
+    def press(node, ending):
         while not ending.wait(0.05):
             with contextlib.suppress(OSError, Error), node.resp_client(30) as client:
                 while not ending.wait(0.005):
@@ -58,19 +58,13 @@ def test_what_passes_while_leaders_are_killed_is_at_most_the_rate_and_one_burst(
         poll(lambda: all(counts[node][1] >= goal[node] for node in goal), 120, "refusals")
 
     began = now()
-    with ThreadPoolExecutor(3) as pool:
-        pressing = [pool.submit(press, node) for node in cluster.nodes]
-        try:
-            for _ in range(2):
-                await_refusals()
-                leader = cluster.leader()
-                leader.kill()
-                await_refusals()
-                leader.start()
+    with beside(*(functools.partial(press, node) for node in cluster.nodes)):
+        for _ in range(2):
             await_refusals()
-        finally:
-            ending.set()
-    for one in pressing:
-        one.result()
+            leader = cluster.leader()
+            leader.kill()
+            await_refusals()
+            leader.start()
+        await_refusals()
     total = sum(count for count, _ in counts.values())
     assert burst // 2 < total <= burst + rate * (now() - began + 0.001)

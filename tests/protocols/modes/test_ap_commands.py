@@ -2,7 +2,6 @@
 import random
 
 import pytest
-from _cluster import Cluster
 from _http import Http
 from _modes import PATIENCE, create, keyspace_output, with_evidence, write_everywhere
 from _resp import Error, attempt, pipeline, refusal
@@ -37,12 +36,11 @@ def forms_of(text):
 
 
 @pytest.fixture(scope="module")
-def cluster():
-    with Cluster() as started:
-        create(started, "cart", "--mode", "ap")
-        create(started, "notes", "--mode", "ap", "--conflicts", "siblings")
-        yield started
-        started.expect_alive()
+def cluster(start_shared):
+    started = start_shared()
+    create(started, "cart", "--mode", "ap")
+    create(started, "notes", "--mode", "ap", "--conflicts", "siblings")
+    return started
 
 
 @pytest.fixture

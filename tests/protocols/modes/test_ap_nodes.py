@@ -250,9 +250,8 @@ def test_long_pipelines_and_many_keys_get_their_time(start_cluster):
         assert replies[1::2] == [b"%d" % (i + 1) for i in range(3000)]
 
 
-def test_a_read_finds_and_repairs_what_only_one_copy_has(cluster):
+def test_a_read_finds_and_repairs_what_only_one_copy_has(cluster, node):
     create(cluster, "cart", "--mode", "ap")
-    node = cluster.nodes[0]
     with node.resp_client() as client:
         write_everywhere(client, ("SET", "cart:probe", ""))
         for i in range(30):

@@ -1,17 +1,15 @@
 """The options of `asterias keyspace` for modes, and what list and describe say of them."""
 import pytest
-from _cluster import Cluster
 from _modes import keyspace_output
 
 
 @pytest.fixture(scope="module")
-def three():
-    with Cluster() as started:
-        started.keyspace("create", "cart", "--mode", "ap", "--consistency", "R=1 w=1")
-        started.keyspace("create", "ledger", "--mode", "sync")
-        started.keyspace("create", "clicks", "--mode", "async", "--lag-max", "1.5s")
-        yield started
-        started.expect_alive()
+def three(start_shared):
+    started = start_shared()
+    started.keyspace("create", "cart", "--mode", "ap", "--consistency", "R=1 w=1")
+    started.keyspace("create", "ledger", "--mode", "sync")
+    started.keyspace("create", "clicks", "--mode", "async", "--lag-max", "1.5s")
+    return started
 
 
 def sentence_of(cluster, name):

@@ -1,6 +1,5 @@
 """Bounded reads and tokens, and the commands that choose them."""
 import pytest
-from _cluster import Cluster
 from _http import Http
 from _modes import PATIENCE, as_evidence, create, number_of, patiently, with_evidence
 from _resp import Error, attempt, pipeline, refusal
@@ -10,10 +9,8 @@ NEAR = "asterias_router_bounded_reads_total"
 
 
 @pytest.fixture(scope="module")
-def three():
-    with Cluster(keyspaces=["orders"]) as started:
-        yield started
-        started.expect_alive()
+def three(start_shared):
+    return start_shared(keyspaces=["orders"])
 
 
 @pytest.fixture

@@ -1,6 +1,5 @@
 """ASTERIAS.WITH is no way past a right, a pause or a record."""
 import pytest
-from _cluster import Cluster
 from _modes import PATIENCE
 from _resp import encode, pipeline, refusal
 from _tap import poll
@@ -11,13 +10,11 @@ FENCE = ("ASTERIAS.FENCE", "own:job", 26 * "1")
 
 
 @pytest.fixture(scope="module")
-def node():
-    with Cluster(nodes=1) as cluster:
-        close(cluster)
-        add_user(cluster.nodes[0], "reader", "--role", "reader")
-        add_user(cluster.nodes[0], "ann", "--role", "writer", "--keys", "own:*")
-        yield cluster.nodes[0]
-        cluster.expect_alive()
+def node(start_shared):
+    close(cluster := start_shared(nodes=1))
+    add_user(cluster.nodes[0], "reader", "--role", "reader")
+    add_user(cluster.nodes[0], "ann", "--role", "writer", "--keys", "own:*")
+    return cluster.nodes[0]
 
 
 def test_the_inner_command_needs_its_rights(node):

@@ -4,6 +4,7 @@ import socket
 import subprocess
 
 import pytest
+from _background import Child
 from _cluster import HOST, Cluster, free_ports
 from _mqtt import (
     DISCONNECT,
@@ -41,12 +42,9 @@ def addresses(request):
     port = free_ports(1)[0]
     # Without a file of settings, it listens only on loopback.
     command = ["/usr/sbin/mosquitto", "-p", str(port)]
-    with subprocess.Popen(command, stderr=subprocess.DEVNULL) as peer:
-        try:
-            eventually((HOST, port)).leave()
-            yield 2 * [(HOST, port)]
-        finally:
-            peer.kill()
+    with Child(command, stderr=subprocess.DEVNULL):
+        eventually((HOST, port)).leave()
+        yield 2 * [(HOST, port)]
 
 
 @pytest.fixture

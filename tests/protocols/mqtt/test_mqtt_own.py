@@ -1,10 +1,8 @@
 """What the MQTT port has from its cluster: lost nodes, feeds, quotas, backups, users and TLS."""
 import json
-import ssl
 
 import pytest
 from _cluster import run
-from _etcd import certificates
 from _locks import fields, surely
 from _mqtt import (
     DISCONNECT,
@@ -22,19 +20,18 @@ from _mqtt import (
 )
 from _secure import SecureCluster
 from _tap import poll
+from _tls import certificates, client_context, start_with_client_certificates
 from _users import add_user, close, logged_in, order, password_of
 
-one_node = pytest.mark.cluster(nodes=1, mqtt=True)
+pytestmark = pytest.mark.cluster(nodes=1, mqtt=True)
 
 
-def asterias(node, *words):
-    return run(*words, "--node", "%s:%d" % node.http)
+def asterias(node, *words, code=None):
+    return run(*words, "--node", "%s:%d" % node.http, code=code)
 
 
 def mqtt(node, *words):
-    done = asterias(node, "mqtt", *words, "--json")
-    assert done.returncode == 0, done.stdout + done.stderr
-    return json.loads(done.stdout)
+    return json.loads(asterias(node, "mqtt", *words, "--json", code=0).stdout)
 
 
 def await_moved(node, count):
@@ -81,9 +78,7 @@ def test_over_a_killed_node_qos_1_is_not_lost_and_qos_2_is_not_doubled(cluster):
     assert newcomer.rest() == [], "after a CONNACK, libmosquitto and MQTT.js would not try again"
 
 
-@one_node
-def test_feeds_fill_a_queue_and_a_topic_and_wait_while_they_cannot(cluster):
-    node = cluster.nodes[0]
+def test_feeds_fill_a_queue_and_a_topic_and_wait_while_they_cannot(node):
     surely(node, "QUEUE.CREATE", "q", "MAXLEN", 2)
     surely(node, "TOPIC.CREATE", "t", "PARTITIONS", 1)
     client = Client(node.mqtt)
@@ -110,9 +105,7 @@ def test_feeds_fill_a_queue_and_a_topic_and_wait_while_they_cannot(cluster):
     assert [asterias(node, "mqtt", "unfeed", "to-q").returncode for _ in range(2)] == [0, 4]
 
 
-@one_node
-def test_an_operator_sees_and_deletes_sessions(cluster):
-    node = cluster.nodes[0]
+def test_an_operator_sees_and_deletes_sessions(cluster, node):
     assert mqtt(node, "list")["sessions"] == [] and "@mqtt" not in cluster.groups()
     client = Client(node.mqtt, "lamp\x1b[2J", clean=False)
     client.subscribe("a/#", 2)
@@ -129,7 +122,6 @@ def test_an_operator_sees_and_deletes_sessions(cluster):
     assert {name for name, count in mqtt(node, "list")["totals"].items() if count} == {"retained"}
 
 
-@one_node
 def test_a_full_quota_refuses_publishers_while_subscribers_go_on(cluster):
     node, codes = cluster.nodes[0], []
     reader, writer = Client(node.mqtt, "reader", clean=False), Client(node.mqtt)
@@ -154,9 +146,7 @@ def test_a_full_quota_refuses_publishers_while_subscribers_go_on(cluster):
     assert writer.publish("t", "the same packet id", 2) == completion() == 0
 
 
-@one_node
-def test_users_have_the_rights_of_their_channels(cluster):
-    node = cluster.nodes[0]
+def test_users_have_the_rights_of_their_channels(cluster, node):
     guest = Client(node.mqtt, login=("any", "thing"))
     close(cluster)
     assert guest.expect(DISCONNECT)[0] == 0x87
@@ -202,9 +192,7 @@ def test_a_secure_cluster_serves_only_over_tls():
         Client(address, version=4, login=login, code=5)
 
 
-@one_node
-def test_a_certificate_logs_in_and_a_session_outlasts_a_restart(cluster, tmp_path):
-    node = cluster.nodes[0]
+def test_a_certificate_logs_in_and_a_session_outlasts_a_restart(cluster, node, tmp_path):
     certificates(tmp_path, "lamp", "stranger")
     close(cluster)
     rules = ["on", ">secret", "+publish", "+subscribe", "&home/*", "subject=/CN=lamp"]
@@ -212,15 +200,8 @@ def test_a_certificate_logs_in_and_a_session_outlasts_a_restart(cluster, tmp_pat
     lamp = Client(node.mqtt, "l", clean=False, login=("lamp", "secret"), will=("home/l", "off", {}))
     lamp.subscribe("home/#")
     assert node.terminate(PATIENCE) == 0 and lamp.expect(DISCONNECT)[0] == 0x8B
-    node.options += ["--tls-cert", f"{tmp_path}/server.crt", "--tls-key", f"{tmp_path}/server.key"]
-    node.options += ["--tls-client-ca", f"{tmp_path}/ca.crt"]
-    node.start()
+    start_with_client_certificates(node, tmp_path)
 
-    def tls_of(name):
-        tls = ssl.create_default_context(cafile=tmp_path / "ca.crt")
-        tls.load_cert_chain(tmp_path / f"{name}.crt", tmp_path / f"{name}.key")
-        return tls
-
-    lamp = eventually(node.mqtt, "l", clean=False, tls=tls_of("lamp"))
+    lamp = eventually(node.mqtt, "l", clean=False, tls=client_context(tmp_path, "lamp"))
     assert lamp.payloads(1) == ["off"] and lamp.publish("office") == 0x87
-    Client(node.mqtt, tls=tls_of("stranger"), login=("lamp", ""), code=0x87)
+    Client(node.mqtt, tls=client_context(tmp_path, "stranger"), login=("lamp", ""), code=0x87)

@@ -12,6 +12,7 @@ import dns.message
 import dns.query
 import dns.reversename
 import pytest
+from _background import Child
 from _cluster import fetch, free_ports, kill_together
 from _locks import code_of, fields, surely
 from _names import Backend, ask, await_records, instances, records, register
@@ -27,8 +28,7 @@ def dig(node, *words):
 
 
 @pytest.mark.cluster(nodes=1, shards=2, dns=True, options="--dns-zone Dc.Test --dns-ttl 7s".split())
-def test_every_type_of_record_is_read_by_dig_and_dnspython(cluster):
-    node = cluster.nodes[0]
+def test_every_type_of_record_is_read_by_dig_and_dnspython(node):
     assert records(node, "web.shop.service.dc.test.") == "NXDOMAIN"
     assert "@names" not in str(node.status(30)), "DNS alone creates nothing"
     register(node, "shop/web", "w1", "10.0.0.1", 80, "WEIGHT", 5, "ATTRIBUTE", "zone", "a b")
@@ -165,8 +165,7 @@ def test_haproxy_takes_its_servers_from_dns(cluster, tmp_path):
     configuration.write_text(HAPROXY.format(dns=node.dns, port=port))
 
     def served():
-        with contextlib.suppress(OSError):
-            return {fetch((node.host, port), "/", 30) for _ in range(4)}
+        return {fetch((node.host, port), "/", 30) for _ in range(4)}
 
     first, second, health = (Backend(f"127.0.0.{number}") for number in (2, 3, 3))
     with first, second, health:
@@ -174,10 +173,7 @@ def test_haproxy_takes_its_servers_from_dns(cluster, tmp_path):
         check = ("HTTP", "/", "CHECKPORT", health.port, "EVERY", 200)
         register(node, "web", "b", second.host, second.port, *check)
         command = ["/usr/sbin/haproxy", "-db", "-n", "64", "-f", configuration]
-        with subprocess.Popen(command) as proxy:
-            try:
-                poll(lambda: served() == {first.host, second.host}, 60, "both servers")
-                health.status = 503
-                poll(lambda: served() == {first.host}, 60, "only the healthy server")
-            finally:
-                proxy.kill()
+        with Child(command):
+            poll(lambda: served() == {first.host, second.host}, 60, "both servers", OSError)
+            health.status = 503
+            poll(lambda: served() == {first.host}, 60, "only the healthy server", OSError)

@@ -45,8 +45,7 @@ def test_a_failure_is_noticed_although_the_checking_node_has_died(cluster):
 
 
 @pytest.mark.cluster(nodes=1, dns=True)
-def test_checks_follow_no_redirect_and_write_only_changes(cluster):
-    node = cluster.nodes[0]
+def test_checks_follow_no_redirect_and_write_only_changes(cluster, node):
     with Backend("127.0.0.2") as up, Backend("127.0.0.3", 302) as moved:
         moved.location = f"http://{up.host}:{up.port}/redirected"
         patient = ("EVERY", 200, "FAILURES", 100)
@@ -75,8 +74,7 @@ def test_checks_follow_no_redirect_and_write_only_changes(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_a_narrower_list_stops_the_checks_and_why_says_so(cluster):
-    node = cluster.nodes[0]
+def test_a_narrower_list_stops_the_checks_and_why_says_so(cluster, node):
     with Backend("127.0.0.2") as backend:
         register(node, "web", "a", backend.host, backend.port, "HTTP", "/", *OFTEN)
         surely(node, "SERVICE.LINK", "db", "nowhere")
@@ -93,8 +91,7 @@ def test_a_narrower_list_stops_the_checks_and_why_says_so(cluster):
 
 
 @pytest.mark.cluster(nodes=1, dns=True)
-def test_an_instance_ends_with_its_lease(cluster):
-    node = cluster.nodes[0]
+def test_an_instance_ends_with_its_lease(node):
     register(node, "web", "long", "10.0.0.1", 80, "TTL", 600_000)
     register(node, "web", "short", "10.0.0.2", 80, "TTL", 200)
     poll(lambda: set(instances(node, "ALL")) == {"long"}, 60, "the short lease ends")

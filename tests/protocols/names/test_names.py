@@ -3,6 +3,7 @@ import json
 import subprocess
 
 import pytest
+from _background import Child
 from _cli import asterias
 from _cluster import ASTERIAS, kill_together, run
 from _http import Http
@@ -50,8 +51,7 @@ def test_every_node_finds_what_was_acknowledged_and_its_watches_wake(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_the_command_line_and_http_reach_the_same_services(cluster):
-    node = cluster.nodes[0]
+def test_the_command_line_and_http_reach_the_same_services(cluster, node):
     web = Http(node)
 
     def service(*words):
@@ -64,17 +64,14 @@ def test_the_command_line_and_http_reach_the_same_services(cluster):
     assert added == {"name": "shop/web", "id": "shop_web-10-0-0-7-80", "new": True}
     assert post("renew", name="shop/web", id=added["id"]).ok()["result"] == 600_000
     watch = [ASTERIAS, "service", "watch", "shop/web", "--json", "--count", "2"]
-    with subprocess.Popen([*watch, "--node", cluster.endpoints()], stdout=subprocess.PIPE) as told:
-        try:
-            events = (json.loads(line)["event"] for line in told.stdout)
-            assert [next(events), next(events)] == ["is", "ready"]
-            body = {"id": "v6", "address": "fd00::7", "port": 80, "attributes": {"mem": 8}}
-            assert post("register", name="shop/web", **body).ok()["result"] == 1
-            assert next(events) == "put"
-            assert service("deregister", "shop/web", "10.0.0.7:80")["removed"]
-            assert list(events) == ["gone"] and told.wait(60) == 0
-        finally:
-            told.kill()
+    with Child([*watch, "--node", cluster.endpoints()], stdout=subprocess.PIPE) as told:
+        events = (json.loads(line)["event"] for line in told.stdout)
+        assert [next(events), next(events)] == ["is", "ready"]
+        body = {"id": "v6", "address": "fd00::7", "port": 80, "attributes": {"mem": 8}}
+        assert post("register", name="shop/web", **body).ok()["result"] == 1
+        assert next(events) == "put"
+        assert service("deregister", "shop/web", "10.0.0.7:80")["removed"]
+        assert list(events) == ["gone"] and told.wait(60) == 0
     found = web.ask("GET", "/v1/service/find?under=shop&where=mem%3E%3D8").ok()["instances"]
     assert found == service("find", "--id", "v6")["instances"]
     assert found[0]["attributes"] == {"mem": "8"}
@@ -96,8 +93,7 @@ def test_the_command_line_and_http_reach_the_same_services(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_a_user_sees_and_changes_only_its_names_and_needs_a_right_for_checks(cluster):
-    node = cluster.nodes[0]
+def test_a_user_sees_and_changes_only_its_names_and_needs_a_right_for_checks(cluster, node):
     register(node, "secret", "s1", "10.0.0.1", 80)
     surely(node, "SERVICE.LINK", "shop/door", "secret")
     close(cluster)

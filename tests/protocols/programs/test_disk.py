@@ -17,10 +17,8 @@ SH = ["--", "sh", "-c"]
 
 
 @pytest.fixture(scope="module")
-def cluster():
-    with Cluster(nodes=2, options=[*JOBS, "--jobs-paths", "/"]) as started:
-        yield started
-        started.expect_alive()
+def cluster(start_shared):
+    return start_shared(nodes=2, options=[*JOBS, "--jobs-paths", "/"])
 
 
 def directories(node):
@@ -57,8 +55,7 @@ def test_settings_nodes_and_backups_below_usr_are_hidden(tmp_path):
     assert done.stdout == "# open\n"
 
 
-def test_a_directory_has_a_limit_and_can_be_erased_on_all_nodes(cluster):
-    node = cluster.nodes[0]
+def test_a_directory_has_a_limit_and_can_be_erased_on_all_nodes(cluster, node):
     fill = "head -c 3M /dev/urandom > /data/a; mkdir /data/d; >/data/d/f; chmod 500 /data/d"
     both = ["--name", "a/b", "--copies", 2, "--apart"]
     job(node, "run", *both, "--directory", *SH, fill)

@@ -94,8 +94,7 @@ def test_a_full_quota_refuses_only_new_programs_and_a_drop_ends_all(cluster):
 
 
 @pytest.mark.cluster(nodes=1, options=[*JOBS, "--jobs-lease", "4s"])
-def test_a_backup_has_the_programs_that_are_kept_alive(cluster, start_cluster, tmp_path):
-    node = cluster.nodes[0]
+def test_a_backup_has_the_programs_that_are_kept_alive(node, start_cluster, tmp_path):
     kept = {"command": ["sh", "-c", "echo up; sleep 300"], "restart": True}
     assert surely(node, "JOB.RUN", "kept", json.dumps(kept)) == "OK"
     poll(lambda: "up" in job(node, "logs", "kept").stdout, 60, "the first start")

@@ -136,8 +136,7 @@ def test_reboot_has_a_tick_when_the_node_starts_again(cluster):
     job(node, "run", "--", "true")
     assert show(node, "boot")["copies"] == []
     node.terminate()
-    node.start()
-    cluster.wait_ready(60)
+    cluster.revive(node)
     until(node, "boot", lambda now: [copy["exit_code"] for copy in now["copies"]] == [0])
 
 

@@ -9,8 +9,7 @@ from _tap import poll
 
 
 @pytest.mark.cluster(nodes=1, options=JOBS)
-def test_programs_weigh_what_they_store(cluster):
-    (node,) = cluster.nodes
+def test_programs_weigh_what_they_store(node):
     description = json.dumps({"command": ["true"], "inputs": {"data": 20_000 * "x"}})
     for number in range(20):
         surely(node, "JOB.CRON", f"entry{number}", "0 0 29 2 *", description)

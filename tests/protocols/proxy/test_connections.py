@@ -5,9 +5,9 @@ import contextlib
 import grpc
 import pytest
 from _cluster import HOST, free_ports
-from _etcd import certificates
 from _locks import surely
 from _tap import poll
+from _tls import certificates
 
 
 @contextlib.contextmanager
@@ -59,8 +59,7 @@ def test_clients_of_the_proxy_leave_the_node_its_descriptors(cluster, sites):
     node = cluster.nodes[0]
     node.terminate()
     node.prefix = ["prlimit", "--nofile=400"]
-    node.start()
-    cluster.wait_ready()
+    cluster.revive(node)
     site = sites(node)
     site.add()
     with contextlib.ExitStack() as stack:

@@ -6,11 +6,11 @@ import threading
 
 import pytest
 from _cluster import fetch
-from _etcd import certificates
 from _http import basic
 from _locks import surely
 from _resp import Error
 from _tap import poll
+from _tls import certificates
 
 
 def test_header_rules_and_hooks_change_both_directions(site):

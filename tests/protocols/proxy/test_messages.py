@@ -1,4 +1,5 @@
 """What the proxy passes on in either direction, and what it refuses."""
+import functools
 import http.client
 import os
 import socket
@@ -143,17 +144,12 @@ def test_a_tcp_route_carries_both_halves_to_their_ends(site):
             peer.sendall(b"hello")
             peer.sendall(read_all(peer)[::-1])
 
-    def connect():
-        try:
-            return socket.create_connection((HOST, port), 30)
-        except ConnectionRefusedError:
-            return None
-
     with socket.create_server((HOST, 0)) as server:
         threading.Thread(target=reverse, args=(server,), daemon=True).start()
         site.register(site.name, server.getsockname()[1])
         site.route("-tcp", port=port)
-        with poll(connect, 30, "the port of the route") as client:
+        connect = functools.partial(socket.create_connection, (HOST, port), 30)
+        with poll(connect, 30, "the port of the route", ignoring=ConnectionRefusedError) as client:
             client.sendall(data)
             client.shutdown(socket.SHUT_WR)
             assert read_all(client) == b"hello" + data[::-1]

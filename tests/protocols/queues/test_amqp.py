@@ -4,7 +4,6 @@ import contextlib
 import datetime
 import decimal
 import os
-import subprocess
 
 import pika
 import pytest
@@ -26,6 +25,7 @@ from _amqp import (
     serving_queues,
     until,
 )
+from _cluster import run
 from _tap import poll
 from pika.exceptions import ChannelClosedByBroker, NackError, UnroutableError
 
@@ -517,11 +517,8 @@ def test_a_message_has_at_most_16_mib(channel, other):
 
 def test_amqp_tools_work(addresses):
     def tool(name, *words, code=0, stdin=""):
-        command = [f"amqp-{name}", "--url", "amqp://guest:guest@%s:%d" % addresses[0], *words]
-        done = subprocess.run(
-            command, input=stdin, capture_output=True, text=True, timeout=PATIENCE, check=False
-        )
-        assert done.returncode == code, done.stderr
+        url = "amqp://guest:guest@%s:%d" % addresses[0]
+        done = run("--url", url, *words, program=f"amqp-{name}", input=stdin, code=code)
         return done.stdout + done.stderr
 
     queue = new_name()

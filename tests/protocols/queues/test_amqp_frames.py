@@ -12,8 +12,6 @@ from _amqp import (
     PATIENCE,
     Wire,
     await_depth,
-    confirming,
-    connect,
     depth,
     drain,
     frame,
@@ -23,7 +21,6 @@ from _amqp import (
     new_queue,
     opening,
     put,
-    serving_queues,
 )
 from _cluster import ROOT
 from _tap import poll
@@ -35,16 +32,9 @@ PUBLISH = method_frame(spec.Basic.Publish(routing_key="nowhere"))
 CLOSE = method_frame(spec.Connection.Close(200, "", 0, 0), 0)
 
 
-@pytest.fixture(scope="module")
-def address():
-    with serving_queues(1) as cluster:
-        yield cluster.nodes[0].amqp
-
-
 @pytest.fixture
-def channel(address):
-    with connect(address) as connection:
-        yield confirming(connection)
+def address(node):
+    return node.amqp
 
 
 def enumerators(name):

@@ -1,7 +1,7 @@
 """Where the AMQP port differs from RabbitMQ: all or nothing, quotas, users and TLS, and the Redis
 port on the same queues."""
+import functools
 import json
-import ssl
 
 import pika
 import pytest
@@ -23,11 +23,11 @@ from _amqp import (
     serving_queues,
     until,
 )
-from _etcd import certificates
 from _locks import code_of, fields, surely
 from _secure import SecureCluster
 from _tap import poll
-from _users import add_user, close, logged_in, order, password_of
+from _tls import client_context
+from _users import add_user, admit_by_certificate, close, order, password_of
 from pika.exceptions import (
     AMQPConnectionError,
     ChannelClosedByBroker,
@@ -217,13 +217,8 @@ def test_users_have_the_rights_of_their_key_patterns():
 def eventually(address, *login, **more):
     """The first connection of a node that has just started."""
 
-    def connection():
-        try:
-            return connect(address, *login, **more)
-        except AMQPConnectionError:
-            return None
-
-    return poll(connection, PATIENCE, "a connection")
+    connection = functools.partial(connect, address, *login, **more)
+    return poll(connection, PATIENCE, "a connection", ignoring=AMQPConnectionError)
 
 
 def test_a_secure_cluster_serves_only_over_tls():
@@ -244,18 +239,10 @@ def test_a_secure_cluster_serves_only_over_tls():
 @pytest.mark.cluster(nodes=1, amqp=True)
 def test_a_certificate_logs_in_as_the_user_of_its_subject(cluster, tmp_path):
     node = cluster.nodes[0]
-    certificates(tmp_path, "shop", "stranger")
-    close(cluster)
-    with logged_in(node, "root") as root:
-        root.call("ACL", "SETUSER", "shop", "on", "+@all", "~shop.*", "subject=/CN=shop")
-    node.terminate(PATIENCE)
-    node.options += ["--tls-cert", f"{tmp_path}/server.crt", "--tls-key", f"{tmp_path}/server.key"]
-    node.options += ["--tls-client-ca", f"{tmp_path}/ca.crt"]
-    node.start()
+    admit_by_certificate(cluster, tmp_path, "~shop.*")
 
     def login_of(name):
-        tls = ssl.create_default_context(cafile=tmp_path / "ca.crt")
-        tls.load_cert_chain(tmp_path / f"{name}.crt", tmp_path / f"{name}.key")
+        tls = client_context(tmp_path, name)
         external = pika.credentials.ExternalCredentials()
         return {"credentials": external, "ssl_options": pika.SSLOptions(tls, node.host)}
 

@@ -6,7 +6,7 @@ import pika
 import pytest
 from _cli import CHECK_FAILED, REFUSED, USAGE, line_of, printed, told
 from _locks import LONG, fields, surely
-from _resp import pipeline
+from _resp import send
 
 
 @pytest.fixture(scope="module")
@@ -18,11 +18,6 @@ def node(start_node):
 
 def queue(node, *words, **keywords):
     return printed(node, "queue", *words, **keywords)
-
-
-def pipelined(node, commands):
-    with node.resp_client(60) as client:
-        return pipeline(client, *commands)
 
 
 def test_any_bytes_pass_through_and_cannot_steer_a_terminal(node):
@@ -83,9 +78,9 @@ def test_times_and_sizes_have_units_and_mistakes_are_named(node):
 
 def test_retry_sends_each_dead_letter_back_once_although_all_fail_again(node):
     count = 1100  # more than one command sends
-    pipelined(node, [("QUEUE.PUT", "d", n) for n in range(count)])
+    send(node.resp, [("QUEUE.PUT", "d", n) for n in range(count)])
     while taken := surely(node, "QUEUE.TAKE", "d", "COUNT", 1000, "LEASE", LONG):
-        pipelined(node, [("QUEUE.NACK", "d", fields(one)["receipt"], "DEAD") for one in taken])
+        send(node.resp, [("QUEUE.NACK", "d", fields(one)["receipt"], "DEAD") for one in taken])
     # From now on, the queue drops every message to its dead letters at once.
     queue(node, "create", "d", "--max-age", "1ms", "--dead-letter-queue", "d:dead")
     assert told(node, "queue", "retry", "d:dead")["retried"] == count

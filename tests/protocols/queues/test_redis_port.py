@@ -2,7 +2,7 @@
 import pytest
 from _cli import asterias
 from _locks import code_of, fields, surely
-from _resp import encode, pipeline
+from _resp import encode, send
 from _tap import poll
 
 
@@ -19,9 +19,7 @@ def bodies(node, queue):
 
 
 def transaction(node, *commands):
-    with node.resp_client(30) as client:
-        words = [["MULTI"], *commands, ["EXEC"]]
-        return code_of(pipeline(client, *words)[-1])
+    return code_of(send(node.resp, [["MULTI"], *commands, ["EXEC"]])[-1])
 
 
 @pytest.mark.cluster(nodes=1, keyspaces=["bank", "audit"])

@@ -59,8 +59,7 @@ def test_a_cache_drops_everything_when_its_node_loses_the_leader(cluster):
         cluster.leader().kill()
         assert [client.reply(), client.reply()] == [(b"invalidate", None)] * 2
         assert client.call("SET", "user:own", 1) == "OK"
-        with cluster.leader().resp_client() as other:
-            other.call("MSET", "user:1", 1, "cart:1", 1, "user:2", 2)
+        cluster.leader().call("MSET", "user:1", 1, "cart:1", 1, "user:2", 2)
         assert client.reply() == (b"invalidate", [b"user:1", b"user:2"])
 
 
@@ -87,8 +86,7 @@ def test_a_keyspace_that_is_down_does_not_keep_a_cache_from_being_dropped(cluste
         "CLIENT CACHING NO|NOSUCH|XLEN s",
     ],
 )
-def test_every_way_to_read_is_tracked(cluster, reads):
-    node = cluster.nodes[0]
+def test_every_way_to_read_is_tracked(node, reads):
     with Resp3(node, "OPTOUT") as client, node.resp_client() as writer:
         writer.call("XADD", "s", "*", "f", "v")
         for command in reads.split("|"):
@@ -99,10 +97,8 @@ def test_every_way_to_read_is_tracked(cluster, reads):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_notifications_can_be_set_for_all_nodes(cluster):
-    node = cluster.nodes[0]
-    done = run("config", "set", "notify-keyspace-events", "Ex", "--node", "%s:%d" % node.http)
-    assert done.returncode == 0, done.stderr
+def test_notifications_can_be_set_for_all_nodes(node):
+    run("config", "set", "notify-keyspace-events", "Ex", "--node", "%s:%d" % node.http, code=0)
     with node.resp_client() as client:
         poll(lambda: client.call("CONFIG", "GET", "notify-*")[1] == b"xE", 20, "the node has it")
 

@@ -3,15 +3,15 @@
 Each pipeline increments counters of its own, so a write that took effect twice leaves a 2.
 """
 import collections
-import concurrent.futures
 import contextlib
+import functools
 import itertools
 import random
-import threading
 import time
 
 import pytest
 import redis
+from _background import beside, counts_until
 from _cluster import run
 from _resp import Error, pipeline
 from _tap import poll
@@ -43,17 +43,14 @@ class Repeater:
         self.repeats = 0
         self.skipped = 0  # pipelines that the node kept from being repeated
 
-    def connect(self):
-        with contextlib.suppress(OSError):
-            return self.node.resp_client(20)
-
     def send(self, commands):
         """Returns the replies to the last attempt."""
         for retry in range(RETRIES_MAX + 1):
             if retry:
                 self.repeats += 1
                 time.sleep(min(PAUSE_MAX, PAUSE_MIN * 2**retry * random.uniform(1, 2)))
-            self.connection = self.connection or poll(self.connect, 60, "a connection")
+            connect = functools.partial(self.node.resp_client, 20)
+            self.connection = self.connection or poll(connect, 60, "a connection", ignoring=OSError)
             try:
                 replies = pipeline(self.connection, *commands)
             except OSError:
@@ -68,10 +65,10 @@ class Repeater:
 @contextlib.contextmanager
 def counting(name, nodes, counters=20, padding=""):
     """A Repeater at each node sends pipelines during the block. Then the counters are checked."""
-    repeaters, replies, stop = [Repeater(node) for node in nodes], {}, threading.Event()
+    repeaters, replies = [Repeater(node) for node in nodes], {}
 
-    def count(repeater):
-        for number in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
+    def count(repeater, stop):
+        for number in counts_until(stop):
             prefix = f"{name}:{repeater.node.index}:{number}"
             commands = [("GET", "a")] * (number % 2)
             for i in range(counters):
@@ -80,13 +77,8 @@ def counting(name, nodes, counters=20, padding=""):
             answered = zip(commands, repeater.send(commands))
             replies.update({words[1]: reply for words, reply in answered if words[0] == "INCR"})
 
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        clients = pool.map(count, repeaters)
-        try:
-            yield repeaters
-        finally:
-            stop.set()
-        list(clients)
+    with beside(*(functools.partial(count, repeater) for repeater in repeaters)):
+        yield repeaters
     check_counters(nodes[0], replies)
 
 
@@ -146,8 +138,7 @@ def test_no_write_counts_twice_while_leaders_die(cluster):
             leader = cluster.leader()
             leader.kill()
             cluster.leader()
-            leader.start()
-            cluster.wait_ready(60)
+            cluster.revive(leader)
 
 
 def test_no_write_counts_twice_while_a_stopped_leader_is_replaced(cluster):

@@ -5,18 +5,15 @@ import subprocess
 import pytest
 import redis
 from _cluster import run
-from _resp import Error, Resp
+from _replicas import change_replica
+from _resp import Resp, send
 from _tap import poll
 
 STILL = ["--balance", "off"]
 
 
 def call(address, *words):
-    with Resp(address, 30) as client:
-        try:
-            return client.call(*words)
-        except Error as error:
-            return error
+    return send(address, [words])[0]
 
 
 def primaries(node):
@@ -76,9 +73,7 @@ def test_all_replies_name_the_leader_and_only_its_port_redirects(cluster):
 @pytest.mark.cluster(slots=True, options=STILL)
 def test_clients_are_sent_to_a_new_leader_and_never_to_a_dead_one(cluster):
     old, (heir, third) = cluster.leader(), cluster.followers()
-    words = ["--keyspace", "default", "--node", heir.status()["node"]]
-    words += ["--node-address", "{}:{}".format(*old.http)]
-    poll(lambda: run("replica", "transfer", *words).returncode == 0, 60, "the transfer")
+    change_replica(cluster, heir, "transfer")
     await_redirect(old, heir)
 
     heir.kill()

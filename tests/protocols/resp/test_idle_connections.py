@@ -1,9 +1,9 @@
 """Many connections of the Redis door that say nothing: what one of them holds in memory, plain and
 over TLS; that the node answers beside them; who is closed, and what is too many."""
 import ssl
-import subprocess
 
 import pytest
+from _cluster import run
 from _idle import PING, Idle, allow_descriptors, pss, refusal
 from _resp import Error, Resp, encode
 from _tap import poll
@@ -29,10 +29,8 @@ def descriptors():
 
 def sanitized(node):
     """Under a sanitizer memory says nothing about the program."""
-    symbols = subprocess.run(
-        ["grep", "-qaE", "__(asan|tsan)_init", f"/proc/{node.process.pid}/exe"], check=False
-    )
-    return symbols.returncode == 0
+    program = f"/proc/{node.process.pid}/exe"
+    return run("-qaE", "__(asan|tsan)_init", program, program="grep").returncode == 0
 
 
 def clients_of(call):
@@ -58,8 +56,7 @@ def answers(client):
         assert client.call("GET", "beside") == str(i).encode()
 
 
-def test_idle_connections_hold_little_memory_and_delay_no_client(cluster):
-    node = cluster.nodes[0]
+def test_idle_connections_hold_little_memory_and_delay_no_client(node):
     with Idle(node.resp) as links:
         held(node, links, PLAIN, PLAIN_MAX)
         with node.resp_client() as client:
@@ -79,8 +76,7 @@ def test_idle_tls_connections_hold_little_memory_and_delay_no_handshake(cluster)
     node.options = [*node.options, "--tls-cert", f"{files}/node.crt"]
     node.options += ["--tls-key", f"{files}/node.key"]
     node.resp_client = lambda timeout=10.0: TlsResp(node, files, timeout)
-    node.start()
-    cluster.wait_ready()
+    cluster.revive(node)
     with Idle(node.resp, ssl.create_default_context(cafile=f"{files}/ca.crt")) as links:
         held(node, links, SEALED, SEALED_MAX)
         with node.resp_client() as client:
@@ -89,13 +85,11 @@ def test_idle_tls_connections_hold_little_memory_and_delay_no_handshake(cluster)
     cluster.expect_serving()
 
 
-def test_only_authenticated_connections_may_stay_idle(cluster):
-    node = cluster.nodes[0]
+def test_only_authenticated_connections_may_stay_idle(cluster, node):
     node.terminate()
     configure_users(node, {"default": "secret"})
     node.options += ["--auth-timeout", "5s"]
-    node.start()
-    cluster.wait_ready()
+    cluster.revive(node)
     greeting = {"hello": encode("AUTH", "secret") + PING, "answer": b"+OK\r\n+PONG\r\n"}
     # One at a time: a busy machine must not make one of them late.
     with Idle(node.resp, at_once=1, **greeting) as links, Resp(node.resp, 30) as stranger:
@@ -132,22 +126,13 @@ def test_a_node_with_few_descriptors_reports_and_enforces_its_limit(cluster):
         first.socket.sendall(PING)
         assert first.socket.recv(100) == b"+PONG\r\n"
         links.held.pop(first.number).socket.close()
-        poll(lambda: let_in(node), 20, "another one is let in")
+        poll(lambda: node.call("PING") == "PONG", 20, "another one is let in", (OSError, Error))
     cluster.expect_serving()
-
-
-def let_in(node):
-    try:
-        with Resp(node.resp) as client:
-            return client.call("PING") == "PONG"
-    except (OSError, Error):
-        return False
 
 
 def restarted(cluster, descriptors):
     node = cluster.nodes[0]
     node.terminate()
     node.prefix = ["prlimit", f"--nofile={descriptors}"]
-    node.start()
-    cluster.wait_ready()
+    cluster.revive(node)
     return node

@@ -45,9 +45,7 @@ def test_one_command_removes_most_of_a_sorted_set_or_half_of_a_list(cluster, cli
     push(client, "q", 540_000)
     assert client.ltrim("q", 135_000, 404_999)
     leader = cluster.leader()
-    leader.kill()
-    leader.start()
-    cluster.wait_ready()
+    cluster.restart(leader)
     assert (client.zcard("z"), client.zscore("z", "m7")) == (5000, None)
     assert client.zrank("z", "m135007") == 7
     assert len(list(client.zscan_iter("z", count=1000))) == 5000

@@ -9,8 +9,7 @@ from _tap import poll
 NAMES = 14_000  # of 1,000 bytes each, which is almost pubsub-names-bytes-max
 
 
-def test_many_subscriptions_in_one_turn_of_the_event_loop_end_no_node(cluster):
-    node = cluster.nodes[0]
+def test_many_subscriptions_in_one_turn_of_the_event_loop_end_no_node(cluster, node):
     clients = [node.resp_client(60) for _ in range(3)]
     for number, client in enumerate(clients):
         client.call("MULTI")
@@ -62,8 +61,7 @@ def test_an_orderly_stop_answers_a_running_transaction_that_asks_about_clients(c
         assert (written, killed) == ("OK", 0) and b"laddr=127.0.0.1:%d " % node.resp[1] in info
         assert client.at_end()
     assert node.process.wait(20) == 0
-    node.start()
-    cluster.wait_ready(60)
+    cluster.revive(node)
     cluster.expect_serving()
 
 

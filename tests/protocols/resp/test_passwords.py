@@ -1,7 +1,6 @@
 """Real clients log in at the Redis port as the users of a node's configuration file."""
 import signal
 import socket
-import subprocess
 
 import pytest
 import redis
@@ -25,8 +24,7 @@ def node(start_cluster):
 
 
 def cli(node, *words):
-    line = ["redis-cli", "-p", str(node.resp[1]), "--no-auth-warning", *words]
-    done = subprocess.run(line, capture_output=True, text=True, timeout=30)
+    done = run("-p", node.resp[1], "--no-auth-warning", *words, program="redis-cli")
     return (done.stdout + done.stderr).strip()
 
 

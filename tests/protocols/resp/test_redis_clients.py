@@ -1,6 +1,5 @@
 """hiredis, redis-cli, redis-benchmark and python3-redis work unmodified, through every node."""
 import concurrent.futures
-import contextlib
 import ctypes.util
 import os
 import pty
@@ -9,6 +8,7 @@ import subprocess
 
 import pytest
 import redis
+from _background import Child
 from _cluster import run
 from _resp import encode
 from _tap import poll
@@ -44,14 +44,9 @@ def cli(node, *words, **keywords):
     return done.stdout.strip()
 
 
-@contextlib.contextmanager
 def running_cli(node, *words, stdout=subprocess.PIPE, **keywords):
     command = ["stdbuf", "-o0", "redis-cli", "-p", str(node.resp[1]), *words]
-    with subprocess.Popen(command, stdout=stdout, stderr=subprocess.STDOUT, **keywords) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
+    return Child(command, stdout=stdout, stderr=subprocess.STDOUT, **keywords)
 
 
 def read_until(descriptor, is_enough):

@@ -1,14 +1,15 @@
 """Scripts and functions in a cluster: where they are stored, what bounds them, and what they may
 do. test_lua_libraries.py compares the language with that of Redis."""
-import concurrent.futures
+import functools
 import hashlib
-import threading
 
 import pytest
 import redis
+from _background import beside
 from _cli import asterias
 from _cluster import run
 from _redis8 import has_code
+from _replicas import change_replica
 from _resp import Error, send
 from _tap import poll
 from _users import hashed
@@ -44,18 +45,12 @@ def test_what_is_loaded_outlives_flushes_restarts_and_a_restore(cluster, start_c
 
     send(cluster.leader().resp, [("SET", "filler", 1_000_000 * byte) for byte in "abc"])
     heir = cluster.followers()[0]
-    words = ["--keyspace", "default", "--node", heir.status()["node"]]
-    words += ["--node-address", "{}:{}".format(*cluster.nodes[0].http)]
     for order in (["remove", "--force"], ["add"], ["transfer"]):
-        poll(lambda: run("replica", *order, *words).returncode == 0, 60, order[0])
+        change_replica(cluster, heir, *order)
     assert cluster.leader() is heir and heir.metric("asterias_group_snapshots_installed_total")
     expect_loaded(heir)
 
-    for node in cluster.nodes:
-        node.kill()
-    for node in cluster.nodes:
-        node.start()
-    cluster.wait_ready()
+    cluster.restart(*cluster.nodes)
     expect_loaded(cluster.nodes[1])
 
     target = start_cluster(nodes=1)
@@ -121,8 +116,7 @@ def test_a_script_that_never_ends_leaves_nothing_and_causes_no_election(cluster)
 
 
 @pytest.mark.cluster(nodes=1, options=PATIENT)
-def test_a_long_script_sees_recent_writes_and_keeps_a_key_that_expires_meanwhile(cluster):
-    node = cluster.nodes[0]
+def test_a_long_script_sees_recent_writes_and_keeps_a_key_that_expires_meanwhile(node):
     fill = ("HSET", "h", *(word for number in range(300) for word in (number, number)))
     slow = """local function now() local t = redis.call('time') return t[1] * 1e3 + t[2] / 1e3 end
         local kept, began = redis.call('persist', 'h'), now()
@@ -179,12 +173,9 @@ def test_rights_and_limits_hold_inside_a_script(start_cluster, tmp_path):
     reader = redis.Redis(*node.resp, username="reader", password="some")
 
     def serves():
-        try:
-            return client.set("k", "v") and client.set("small:k", "v")
-        except redis.RedisError:
-            return False
+        return client.set("k", "v") and client.set("small:k", "v")
 
-    poll(serves, 30, "the restart")
+    poll(serves, 30, "the restart", ignoring=redis.RedisError)
     assert reader.eval("return redis.call('get', 'k')", 0) == b"v"
     for key in ("k", "small:k"):
         theirs, ours = f"return 'reader of {key}'", f"return 'writer of {key}'"
@@ -208,9 +199,9 @@ def test_rights_and_limits_hold_inside_a_script(start_cluster, tmp_path):
 
 
 def test_a_lock_of_redis_py_excludes_while_the_leader_is_killed(cluster):
-    leader, survivors, killed = cluster.leader(), cluster.followers(), threading.Event()
+    leader, survivors = cluster.leader(), cluster.followers()
 
-    def work(node):
+    def work(node, killed):
         client, done, left = redis.Redis(*node.resp, socket_timeout=60), 0, 10
         while left:
             left -= killed.is_set()
@@ -224,11 +215,7 @@ def test_a_lock_of_redis_py_excludes_while_the_leader_is_killed(cluster):
     def counted():
         return int(send(survivors[0].resp, [("GET", "count")])[0] or 0)
 
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        runs = [pool.submit(work, node) for node in survivors]
-        try:
-            poll(lambda: counted() >= 10 or any(one.done() for one in runs), 60, "the start")
-            leader.kill()
-        finally:
-            killed.set()
+    with beside(*(functools.partial(work, node) for node in survivors)) as runs:
+        poll(lambda: counted() >= 10 or any(one.done() for one in runs), 60, "the start")
+        leader.kill()
     assert sum(one.result() for one in runs) == counted()

@@ -36,8 +36,7 @@ def expect_listed(node, home, pattern, keys):
     assert scanned == (REFUSED if keys == REFUSED else [b"0", keys]), pattern
 
 
-def test_a_script_lists_keys_only_if_no_other_keyspace_can_have_one(cluster):
-    node = cluster.nodes[0]
+def test_a_script_lists_keys_only_if_no_other_keyspace_can_have_one(node):
     prepare(node, "page:1", "cache:1", "cached", "default:1")
     for home, pattern, keys in [
         ("k", "page:*", [b"page:1"]),
@@ -60,8 +59,7 @@ def test_a_script_lists_keys_only_if_no_other_keyspace_can_have_one(cluster):
     assert surely(node, "EXISTS", "cache:1") == 1
 
 
-def test_among_partitions_a_pattern_needs_the_hash_tag_of_its_script(cluster):
-    node = cluster.nodes[0]
+def test_among_partitions_a_pattern_needs_the_hash_tag_of_its_script(cluster, node):
     prepare(node, "cart:{a}:1", "cart:{b}:1", "cache:1")
     cluster.divide(2)  # the slots of the two tags lie in different halves
     expect_listed(node, "{a}", "cart:{a}:*", [b"cart:{a}:1"])
@@ -73,8 +71,7 @@ def test_among_partitions_a_pattern_needs_the_hash_tag_of_its_script(cluster):
     assert answer(node, "{a}", "SORT", "{a}:list", "BY", "nosort", "GET", "cart:{*}:1") == "ERR"
 
 
-def test_a_user_of_one_keyspace_lists_all_its_keys(cluster):
-    node = cluster.nodes[0]
+def test_a_user_of_one_keyspace_lists_all_its_keys(cluster, node):
     prepare(node, "page:1", "cache:1")
     close(cluster)
     with logged_in(node, "root") as root:
@@ -85,8 +82,7 @@ def test_a_user_of_one_keyspace_lists_all_its_keys(cluster):
     assert code_of(send(node.resp, [("AUTH", "wide", "pw"), script])[1]) == REFUSED
 
 
-def test_a_transaction_gives_no_answer_from_one_keyspace_alone(cluster):
-    node = cluster.nodes[0]
+def test_a_transaction_gives_no_answer_from_one_keyspace_alone(node):
     prepare(node, "page:1", "cache:1")
     surely(node, "RPUSH", "list", 1)
 

@@ -8,6 +8,7 @@ import urllib.request
 
 import pytest
 from _cluster import Node, free_ports, run
+from _http import Http
 from _resp import Error, encode
 from _tap import poll
 
@@ -79,13 +80,7 @@ def test_unblock_reaches_another_shard_from_a_pipeline_a_transaction_and_http(cl
     admin.send(b"".join(encode(*command) for command in commands))
     *replies, done, last = (admin.reply() for _ in commands)
     assert (replies[:3], done[:2], done[2].code, done[3], last) == ([1, 1, 0], [1, 2], "ERR", 0, 3)
-    request = urllib.request.Request(
-        "http://%s:%d/v1/command" % node.http,
-        json.dumps([str(word) for word in third]).encode(),
-        {"Content-Type": "application/json"},
-    )
-    with urllib.request.urlopen(request, timeout=30) as answer:
-        assert json.load(answer)["result"] == 1
+    assert Http(node, content_type="application/json").call(*map(str, third)) == 1
     assert [worker.reply() for worker in workers] == [None] * 3
 
 
@@ -157,8 +152,7 @@ def test_figures_of_clients_are_those_of_the_node(connect):
 
 
 @pytest.mark.cluster(nodes=1, shards=SHARDS, options=["--maxclients", "5"])
-def test_maxclients_holds_for_the_node(cluster):
-    node = cluster.nodes[0]
+def test_maxclients_holds_for_the_node(node):
     poll(lambda: node.metric("asterias_resp_connections") == 0, 30, "no client")
     with contextlib.ExitStack() as opened:
         for _ in range(5):
@@ -241,8 +235,7 @@ def test_a_feed_without_history_goes_on_at_any_shard(connect, http_on):
 
 def test_a_new_directory_has_a_shard_for_each_core_and_keeps_its_number(tmp_path):
     def default_on(cores, *words):
-        done = run(*words, "--json", preexec_fn=lambda: os.sched_setaffinity(0, cores))
-        assert done.returncode == 0, done.stderr
+        done = run(*words, "--json", preexec_fn=lambda: os.sched_setaffinity(0, cores), code=0)
         return json.loads(done.stdout)
 
     cores = sorted(os.sched_getaffinity(0))
@@ -253,8 +246,5 @@ def test_a_new_directory_has_a_shard_for_each_core_and_keeps_its_number(tmp_path
 
     assert run("init", "--data", tmp_path / "three", "--shards", 3).returncode == 0
     node = Node(0, str(tmp_path / "three"), free_ports(3), [])
-    node.start()
-    try:
+    with node:
         assert len(poll(node.status, 60, "the start")["shards"]) == 3
-    finally:
-        node.kill()

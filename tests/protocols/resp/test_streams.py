@@ -177,8 +177,7 @@ def test_entries_stay_pending_if_their_reply_is_lost_with_the_leader(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_a_full_keyspace_lets_consumers_go_on(cluster):
-    node = cluster.nodes[0]
+def test_a_full_keyspace_lets_consumers_go_on(cluster, node):
     limit = ("keyspace", "set", "default", "--bytes-max", "100KiB", "--no-evict")
     assert run(*limit, "--node", cluster.endpoints()).returncode == 0
     with node.resp_client() as client:

@@ -46,17 +46,14 @@ def test_workers_go_on_waiting_over_a_new_leader_and_a_move_of_their_key(cluster
     with cluster.leader().resp_client() as client:
         client.call("ZADD", "cart:due", 1, "a")
         assert first.reply() == [b"cart:due", b"a", b"1"]
-        killed.start()
-        cluster.wait_ready()
-        done = run("keyspace", "create", "cart", "--node", "%s:%d" % node.http)
-        assert done.returncode == 0, done.stderr
+        cluster.revive(killed)
+        run("keyspace", "create", "cart", "--node", "%s:%d" % node.http, code=0)
         client.call("RPUSH", "cart:jobs", "b")
         assert second.reply() == b"b"
 
 
 @pytest.mark.cluster(nodes=1)
-def test_a_wait_ends_by_its_time_by_unblock_and_with_its_client(cluster, stack):
-    node = cluster.nodes[0]
+def test_a_wait_ends_by_its_time_by_unblock_and_with_its_client(node, stack):
     admin = stack.enter_context(node.resp_client())
     assert admin.call("BLPOP", "jobs", 0.01) is None
     gone, unblocked, last = (block(stack, node, "BLPOP", "other", "jobs", 0) for _ in range(3))

@@ -10,11 +10,10 @@ import botocore.auth
 import botocore.awsrequest
 import botocore.credentials
 import pytest
-from _cluster import Cluster
-from _etcd import certificates
 from _s3 import MIB, PATIENCE, aws, client, code_of, content, crc32_text, endpoint, make_bucket
 from _s3 import rclone, send
 from _tap import poll
+from _tls import certificates
 from _users import add_user, close, operate, order
 
 
@@ -24,11 +23,9 @@ def new_key(node, name):
 
 
 @pytest.fixture(scope="module")
-def node():
-    with Cluster(nodes=1, s3=True) as shared:
-        close(shared)
-        yield shared.nodes[0]
-        shared.expect_alive()
+def node(start_shared):
+    close(shared := start_shared(nodes=1, s3=True))
+    return shared.nodes[0]
 
 
 @pytest.fixture(scope="module")

@@ -1,6 +1,6 @@
 """Buckets in host names. The clients use the node as their proxy, so no name is ever resolved."""
 import socket
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 import botocore.config
@@ -15,11 +15,9 @@ Connect = Callable[..., Any]
 
 
 @pytest.fixture(scope="module")
-def node() -> Iterator[Node]:
-    with Cluster(nodes=1, s3=True, options=NAMES) as shared:
-        close(shared)
-        yield shared.nodes[0]
-        shared.expect_alive()
+def node(start_shared: Callable[..., Cluster]) -> Node:
+    close(shared := start_shared(nodes=1, s3=True, options=NAMES))
+    return shared.nodes[0]
 
 
 @pytest.fixture(scope="module")

@@ -70,8 +70,7 @@ def test_keys_come_back_by_partition(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_records_come_back_by_range(cluster):
-    node = cluster.nodes[0]
+def test_records_come_back_by_range(cluster, node):
     create(node, "t", "PARTITIONS", 2)
     with connect(cluster) as link:
         target = TopicTarget(link, "t", ["value", "partition", "timestamp", "headers"])
@@ -212,8 +211,7 @@ def test_a_batch_counts_once_wherever_its_driver_dies(cluster, monkeypatch):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_staged_commands_pass_no_right(cluster):
-    node = cluster.nodes[0]
+def test_staged_commands_pass_no_right(cluster, node):
     close(cluster)
     add_user(node, "job", "--role", "writer", "--keys", "own:*")
     with connect(cluster, user="root", password=password_of("root")) as root:

@@ -46,8 +46,7 @@ class Hdfs:
 
 
 @pytest.mark.cluster(nodes=1, s3=True)
-def test_files_and_folders_behave_as_in_hdfs(cluster):
-    node = cluster.nodes[0]
+def test_files_and_folders_behave_as_in_hdfs(node):
     hdfs, content = Hdfs(node), random.randbytes(2_500_000)
     assert hdfs("CREATE", "/data/a", b"") == "FileNotFoundException"
     assert hdfs("MKDIRS", "/data") is hdfs("MKDIRS", "/data/out/empty") is True
@@ -117,19 +116,16 @@ def test_files_and_folders_behave_as_in_hdfs(cluster):
 
 
 @pytest.mark.cluster(nodes=1, s3=True)
-def test_a_client_without_a_login_may_use_a_name_of_http_names(cluster):
-    node = cluster.nodes[0]
+def test_a_client_without_a_login_may_use_a_name_of_http_names(cluster, node):
     assert node.terminate(120) == 0
     node.options += ["--http-names", "files.example"]
-    node.start()
-    cluster.wait_ready(120)
+    cluster.revive(node)
     assert Hdfs(node, Host="files.example")("GETHOMEDIRECTORY", "/") == "/"
     assert Hdfs(node, Host="other.example")("GETHOMEDIRECTORY", "/") == "AccessControlException"
 
 
 @pytest.mark.cluster(nodes=1, s3=True)
-def test_a_user_reaches_only_its_own_paths(cluster):
-    node = cluster.nodes[0]
+def test_a_user_reaches_only_its_own_paths(cluster, node):
     close(cluster)
     add_user(node, "job", "--role", "writer", "--keys", "data/own/*")
     add_user(node, "reader", "--role", "reader")

@@ -34,8 +34,7 @@ def play(node, script):
     return subprocess.run(command, cwd=ROOT / "python", capture_output=True, text=True, timeout=200)
 
 
-def test_a_primary_that_wakes_does_not_overwrite_its_successor(cluster):
-    (node,) = cluster.nodes
+def test_a_primary_that_wakes_does_not_overwrite_its_successor(node):
     done = play(node, FAILOVER + 'old._client.put(old.leader_path, "old")')
     (held,) = serving(node.etcd).ask("kv/range", {"key": b64("/service/s/leader")})["kvs"]
     assert held["value"] == b64("new") and "replica restarts" in done.stderr

@@ -66,8 +66,7 @@ def test_each_change_arrives_and_counts_once_while_the_leader_dies(cluster):
 
 
 @pytest.mark.cluster(nodes=1, keyspaces=["shop"])
-def test_a_flush_and_a_gap_reach_every_partition(cluster):
-    (node,) = cluster.nodes
+def test_a_flush_and_a_gap_reach_every_partition(cluster, node):
     assert is_error(surely(node, "TOPIC.CREATE", "all", "KEYSPACE", "shop"), "--history on")
     assert is_error(surely(node, "TOPIC.CREATE", "all", "KEYSPACE", "absent"), "keyspace")
     cluster.keyspace("set", "shop", "--history", "on")
@@ -90,8 +89,7 @@ def test_a_flush_and_a_gap_reach_every_partition(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_a_topic_stands_still_while_its_creator_may_not_read_the_keyspace(cluster):
-    (node,) = cluster.nodes
+def test_a_topic_stands_still_while_its_creator_may_not_read_the_keyspace(cluster, node):
     cluster.keyspace("set", "default", "--history", "on")
     capture(node, "first", "default")
     close(cluster)

@@ -5,6 +5,7 @@ import urllib.parse
 
 import confluent_kafka
 import pytest
+from _background import Child
 from _cli import CHECK_FAILED, FAILED, USAGE, line_of, printed, told
 from _http import Http
 from _locks import surely
@@ -57,13 +58,10 @@ def test_a_group_goes_on_behind_what_was_printed(node):
         assert subprocess.run(line, stdout=full, check=False).returncode == FAILED
     assert topic(node, *words) == b"c\n"
     assert told(node, "topic", "reset", "work", "g", "--last", 2)["cursor"] == "0:0,1:1"
-    with subprocess.Popen([*line, "--follow"], stdout=subprocess.PIPE) as follower:
-        try:
-            assert [follower.stdout.readline() for _ in "bc"] == [b"b\n", b"c\n"]
-            topic(node, "append", "work", "d")
-            assert follower.stdout.readline() == b"d\n"
-        finally:
-            follower.kill()
+    with Child([*line, "--follow"], stdout=subprocess.PIPE) as follower:
+        assert [follower.stdout.readline() for _ in "bc"] == [b"b\n", b"c\n"]
+        topic(node, "append", "work", "d")
+        assert follower.stdout.readline() == b"d\n"
 
 
 def test_settings_take_units_and_wrong_ones_are_told(node):

@@ -2,7 +2,7 @@
 import pathlib
 
 import pytest
-from _cluster import kill_together, run
+from _cluster import run
 from _locks import surely
 from _topics import create, read_all
 
@@ -15,8 +15,7 @@ def append(node, records):
 
 def write_tables(cluster, directory):
     """A backup makes each leader hand its entries to the engine, and an orderly end flushes it."""
-    done = run("backup", directory, "--node", cluster.endpoints(), timeout=300)
-    assert done.returncode == 0, done.stdout + done.stderr
+    run("backup", directory, "--node", cluster.endpoints(), timeout=300, code=0)
     for node in cluster.nodes:
         assert node.terminate(60) == 0
 
@@ -26,19 +25,12 @@ def tables_hold(directory, text):
     return any(text in table.read_bytes() for table in directory.glob("*.sst"))
 
 
-def start(cluster):
-    for node in cluster.nodes:
-        node.start()
-    cluster.wait_ready(60)
-
-
 @pytest.mark.cluster(nodes=1)
-def test_the_bulk_engine_comes_with_the_first_topic_and_holds_only_records(cluster, tmp_path):
-    (node,) = cluster.nodes
+def test_the_bulk_engine_comes_with_the_first_topic_and_holds_only_records(cluster, node, tmp_path):
     main = pathlib.Path(node.data, "engine")
     bulk = main / "bulk"
     node.kill()
-    start(cluster)
+    cluster.revive(*cluster.nodes)
     assert surely(node, "SET", "key", "the value of a key") == "OK"
     assert main.is_dir() and not bulk.exists()
 
@@ -59,11 +51,10 @@ def test_records_in_tables_and_in_the_journal_survive_the_kill_of_all_nodes(clus
     create(first, "orders", "PARTITIONS", 2)
     append(first, records[:30])
     write_tables(cluster, tmp_path / "saved")
-    start(cluster)
+    cluster.revive(*cluster.nodes)
     append(first, records[30:])
     before = sorted(read_all(last, "orders"), key=lambda record: record["value"])
     assert [record["value"].decode() for record in before] == records
 
-    kill_together(cluster.nodes)
-    start(cluster)
+    cluster.restart(*cluster.nodes)
     assert sorted(read_all(last, "orders"), key=lambda record: record["value"]) == before

@@ -11,8 +11,7 @@ from _topics import create, findings, is_error, read, read_all, values
 
 
 def archive(verb, cluster, directory):
-    done = run(verb, directory, "--node", cluster.endpoints(), timeout=300)
-    assert done.returncode == 0, done.stdout + done.stderr
+    run(verb, directory, "--node", cluster.endpoints(), timeout=300, code=0)
 
 
 def logs_of(cluster):
@@ -39,8 +38,7 @@ def test_a_restored_topic_reports_a_gap_and_gets_the_new_changes(start_cluster, 
 
 
 @pytest.mark.cluster(nodes=1)
-def test_a_full_quota_refuses_only_appends_and_speaks_of_no_keys(cluster):
-    (node,) = cluster.nodes
+def test_a_full_quota_refuses_only_appends_and_speaks_of_no_keys(cluster, node):
     create(node, "full")
     surely(node, "TOPIC.APPEND", "full", bytes(50_000))
     (log,) = poll(lambda: logs_of(cluster), 60, "the keyspace of the partition")
@@ -91,8 +89,7 @@ def test_the_records_that_a_dropped_list_has_left_are_named_and_can_be_deleted(i
 
 
 @pytest.mark.cluster(nodes=1)
-def test_a_read_from_the_beginning_outlasts_deletions_between_its_steps(cluster):
-    (node,) = cluster.nodes
+def test_a_read_from_the_beginning_outlasts_deletions_between_its_steps(node):
     create(node, "short")
 
     def append_and_trim():

@@ -8,7 +8,6 @@ import json
 import urllib.parse
 
 import pytest
-from _cluster import Cluster
 from _resp import Error, encode
 from _users import add_user, close, http_as, logged_in
 
@@ -186,13 +185,11 @@ for operation, members in QUEUE_BODIES.items():
 
 
 @pytest.fixture(scope="module")
-def node():
-    with Cluster(nodes=1) as cluster:
-        close(cluster)
-        add_user(cluster.nodes[0], "reader", "--role", "reader")
-        add_user(cluster.nodes[0], "other", "--role", "writer", "--keys", "other:*")
-        yield cluster.nodes[0]
-        cluster.expect_alive()
+def node(start_shared):
+    close(cluster := start_shared(nodes=1))
+    add_user(cluster.nodes[0], "reader", "--role", "reader")
+    add_user(cluster.nodes[0], "other", "--role", "writer", "--keys", "other:*")
+    return cluster.nodes[0]
 
 
 @pytest.fixture(scope="module")

@@ -1,6 +1,5 @@
 """Stored users on a running cluster: the first one, logins, changes that hold at once, limits, the
 lost password, and the audit log."""
-import contextlib
 import hashlib
 import json
 import os
@@ -12,14 +11,15 @@ from types import SimpleNamespace
 
 import pytest
 import redis
-from _cluster import ASTERIAS, HOST, Node, fetch, free_ports, run
+from _cluster import ASTERIAS, HOST, fetch, free_ports, run
 from _http import Http, basic
 from _resp import Closed, Resp, encode, refusal
 from _tap import poll
+from _tls import openssl
 from _users import add_user, close, http_as, logged_in, operate, order, password_of
 
 PEEK = "function() return redis.call('GET', 'b:1') end"
-one_node = pytest.mark.cluster(nodes=1)
+pytestmark = pytest.mark.cluster(nodes=1)
 
 
 def stream(node, path, authorization=None):
@@ -33,17 +33,14 @@ def stream(node, path, authorization=None):
 
 
 def wait_until_ready(node, user=None):
-    def is_ready():
-        with contextlib.suppress(OSError):
-            return http_as(node, user).ask("GET", "/readyz").status == 200
-
-    poll(is_ready, 30, "the restart")
+    poll(lambda: http_as(node, user).ask("GET", "/readyz").status == 200, 30, "a restart", OSError)
 
 
 def wait_until_blocked(node, count):
     poll(lambda: node.metric("asterias_resp_blocked_clients") == count, 20, "waiting clients")
 
 
+@pytest.mark.cluster(nodes=3)
 def test_the_first_user_closes_the_routes_of_operators_and_locks_nobody_out(cluster):
     first, other = cluster.nodes[0], cluster.nodes[2]
     guest, watcher = other.resp_client(), stream(other, "/v1/events")
@@ -66,9 +63,7 @@ def test_the_first_user_closes_the_routes_of_operators_and_locks_nobody_out(clus
     assert logged_in(other, "root").call("GET", "k") == b"1"
 
 
-@pytest.mark.cluster(nodes=1)
-def test_stored_users_are_enough_to_close_the_probes(cluster):
-    node = cluster.nodes[0]
+def test_stored_users_are_enough_to_close_the_probes(cluster, node):
     assert "protects nothing" in operate(node, "config", "set", "http-open", "none").stderr
     close(cluster)
     order(node, "config", "set", "http-open", "none")
@@ -109,9 +104,8 @@ def test_changes_reach_the_open_connections_of_other_nodes(cluster):
 
 
 @pytest.mark.cluster(nodes=1, options=["--notify-keyspace-events", "KEA"])
-def test_a_user_of_one_prefix_learns_nothing_of_other_keys(cluster):
+def test_a_user_of_one_prefix_learns_nothing_of_other_keys(cluster, node):
     close(cluster)
-    node = cluster.nodes[0]
     add_user(node, "ann", "--rules", "~a:* &* +@all -@admin")
     root, ann, notified, tracked = (logged_in(node, name) for name in ("root", *3 * ["ann"]))
     notified.call("PSUBSCRIBE", "__key*")
@@ -142,10 +136,8 @@ def test_a_user_of_one_prefix_learns_nothing_of_other_keys(cluster):
     assert ann.call("ASTERIAS.REQUEST", "app", 1, "GETSET", "a:1", "new") == b"own"
 
 
-@one_node
-def test_a_token_logs_in_until_it_is_revoked_or_expires(cluster):
+def test_a_token_logs_in_until_it_is_revoked_or_expires(cluster, node):
     close(cluster)
-    node = cluster.nodes[0]
     order(node, "user", "add", "bot", "--role", "reader", "--no-password")
     made = order(node, "user", "token", "bot")
     token, client = made["token"], node.resp_client()
@@ -191,9 +183,7 @@ def cluster_with_certificates(start_cluster, tmp_path):
         key, certificate = tmp_path / f"{name}.key", tmp_path / f"{name}.crt"
         kind = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
         files = ["-subj", f"/CN={name}", "-keyout", key, "-out", certificate]
-        subprocess.run(
-            ["openssl", "req", "-x509", *kind, *files, *options], check=True, capture_output=True
-        )
+        openssl("req", "-x509", *kind, *files, *options)
         return str(certificate), str(key)
 
     authority, its_key = issue("authority", "-addext", "keyUsage=digitalSignature,keyCertSign")
@@ -213,9 +203,8 @@ def cluster_with_certificates(start_cluster, tmp_path):
 
 
 @pytest.mark.cluster(nodes=1, shards=2)
-def test_limits_hold_for_a_user_over_shards_and_ports(cluster):
+def test_limits_hold_for_a_user_over_shards_and_ports(cluster, node):
     close(cluster)
-    node = cluster.nodes[0]
     add_user(node, "few", "--role", "writer", "--connections-max", 2)
     seated = [logged_in(node, "few") for _ in range(2)]
     assert "connections-max" in refusal(node.resp_client(), "AUTH", "few", password_of("few"))
@@ -235,12 +224,9 @@ def test_limits_hold_for_a_user_over_shards_and_ports(cluster):
     web.command("PING").refused(429, "THROTTLED")
 
 
-@one_node
-def test_a_lost_password_is_reset_through_the_data_directory(cluster):
+def test_a_lost_password_is_reset_through_the_data_directory(cluster, node):
     close(cluster)
-    node = cluster.nodes[0]
-    done = run("user", "reset", "root", "--data", node.data, input="found again")
-    assert done.returncode == 0, done.stderr
+    run("user", "reset", "root", "--data", node.data, input="found again", code=0)
     assert refusal(node.resp_client(), "AUTH", "root", password_of("root")).startswith("WRONGPASS")
     events = order(node, "audit", "--kind", "change", password="found again")["events"]
     assert events[-1]["door"] == "file" and "resetpass #(redacted)" in events[-1]["what"]
@@ -345,7 +331,6 @@ def test_the_audit_log_says_who_did_what_and_shows_no_secret(start_cluster, tmp_
         assert "scrypt" not in text
 
 
-@one_node
 def test_bad_rules_are_refused_and_change_nothing(cluster):
     with cluster.nodes[0].resp_client() as client:
         for rules, words in [
@@ -373,10 +358,8 @@ def test_bad_rules_are_refused_and_change_nothing(cluster):
             client.call("PING")
 
 
-@one_node
-def test_a_rule_is_refused_if_a_role_would_undo_it(cluster):
+def test_a_rule_is_refused_if_a_role_would_undo_it(cluster, node):
     close(cluster)
-    node = cluster.nodes[0]
     root = logged_in(node, "root")
     added = operate(node, "user", "add", "ann", "--role", "writer", "--rules=-keys", stdin="x")
     assert "'writer' would still allow" in added.stderr
@@ -388,10 +371,8 @@ def test_a_rule_is_refused_if_a_role_would_undo_it(cluster):
     assert b"no permissions" in root.call("ACL", "DRYRUN", "ann", "GET", "a")
 
 
-@one_node
-def test_roles_times_scopes_are_bounded(cluster):
+def test_roles_times_scopes_are_bounded(cluster, node):
     close(cluster)
-    node = cluster.nodes[0]
     order(node, "user", "role", "wide", "--rules", 300 * "(~*) ")
     scopes = [f"role=wide~tenant{i}:*" for i in range(200)]
     root = logged_in(node, "root")
@@ -399,9 +380,7 @@ def test_roles_times_scopes_are_bounded(cluster):
     assert root.call("ACL", "SETUSER", "ann", *scopes[:20]) == "OK"
 
 
-@one_node
-def test_adding_a_user_takes_administration_from_guests_also_after_acl_setuser(cluster):
-    node = cluster.nodes[0]
+def test_adding_a_user_takes_administration_from_guests_also_after_acl_setuser(node):
     guest = node.resp_client()
     guest.call("ACL", "SETUSER", "root", "on", ">" + password_of("root"), "role=admin")
     assert guest.call("ACL", "USERS") == [b"default", b"root"]
@@ -409,10 +388,8 @@ def test_adding_a_user_takes_administration_from_guests_also_after_acl_setuser(c
     assert refusal(guest, "ACL", "USERS").startswith("NOPERM") and guest.call("GET", "k") is None
 
 
-@one_node
-def test_a_user_that_is_turned_off_ends_also_during_its_own_acl_command(cluster):
+def test_a_user_that_is_turned_off_ends_also_during_its_own_acl_command(cluster, node):
     close(cluster)
-    node = cluster.nodes[0]
     add_user(node, "ann", "--role", "admin")
     root, ann = logged_in(node, "root"), logged_in(node, "ann")
     # Hashing the passwords keeps a command of ann under way while root's is stored.
@@ -425,10 +402,8 @@ def test_a_user_that_is_turned_off_ends_also_during_its_own_acl_command(cluster)
             ann.reply()
 
 
-@one_node
-def test_invalidations_are_redirected_only_within_a_user(cluster):
+def test_invalidations_are_redirected_only_within_a_user(cluster, node):
     close(cluster)
-    node = cluster.nodes[0]
     add_user(node, "ann", "--role", "observer")
     root, ann = logged_in(node, "root"), logged_in(node, "ann")
     redirect = ("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT")
@@ -436,10 +411,8 @@ def test_invalidations_are_redirected_only_within_a_user(cluster):
     assert root.call(*redirect, ann.call("CLIENT", "ID")) == "OK"
 
 
-@one_node
-def test_a_password_that_waits_in_a_transaction_is_checked_again(cluster):
+def test_a_password_that_waits_in_a_transaction_is_checked_again(cluster, node):
     close(cluster)
-    node = cluster.nodes[0]
     add_user(node, "ann", "--role", "reader")
     root, ann = logged_in(node, "root"), logged_in(node, "ann")
     # Each wrong password delays EXEC twice as long, and the first shows that the right one is past.
@@ -451,10 +424,8 @@ def test_a_password_that_waits_in_a_transaction_is_checked_again(cluster):
     assert [str(reply).split()[0] for reply in replies[-1]] == 6 * ["WRONGPASS"]
 
 
-@one_node
-def test_a_later_user_of_a_name_gets_no_stored_reply_of_the_earlier_one(cluster):
+def test_a_later_user_of_a_name_gets_no_stored_reply_of_the_earlier_one(cluster, node):
     close(cluster)
-    node = cluster.nodes[0]
     for count in (1, 2):
         add_user(node, "ann", "--role", "writer")
         assert logged_in(node, "ann").call("ASTERIAS.REQUEST", "c", 1, "INCR", "a") == count
@@ -484,23 +455,16 @@ def test_asterias_dev_starts_again_when_its_cluster_has_users(tmp_path):
                 dev.terminate()
 
 
-@one_node
 def test_a_node_that_joins_knows_the_users_before_its_first_client(cluster, tmp_path):
     close(cluster)
     add_user(cluster.nodes[0], "saver", "--role", "reader")
-    late = Node(1, f"{cluster.directory}/n2", free_ports(3), [])
-    late.join = cluster.nodes[0]
+    late = cluster.new_node()
     cluster.nodes.append(late)
     late.start()
-
-    def connect():
-        with contextlib.suppress(OSError):
-            return late.resp_client()
-
-    assert refusal(poll(connect, 30, "the Redis port"), "PING").startswith("NOAUTH")
+    first_client = poll(late.resp_client, 30, "the Redis port", ignoring=OSError)
+    assert refusal(first_client, "PING").startswith("NOAUTH")
     wait_until_ready(late)
     login = ["--node", "%s:%d" % late.resp, "--user", "saver"]
     environment = os.environ | {"ASTERIAS_PASSWORD": password_of("saver")}
     for words in (["backup", tmp_path / "saved"], ["export", tmp_path / "all.rdb"]):
-        done = run(*words, *login, env=environment)
-        assert done.returncode == 0, done.stderr
+        run(*words, *login, env=environment, code=0)
