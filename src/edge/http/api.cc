@@ -27,7 +27,7 @@ Result<resp::Request> command_of(const json::Value& array) {
         const json::Value* encoded = item.items.size() == 2 ? item.find("base64") : nullptr;
         if (!encoded || encoded->kind != JsonKind::String)
             return wrong(which + " must be a string, a number or " +
-                         R"({"base64":"..."})");  // human-readable JSON
+                         R"({"base64":"..."})");  // JSON for people
         const auto bytes = json::from_base64(encoded->text.view());
         if (!bytes) return wrong(which + " is not valid base64");
         command.push_back(Bytes::copy(*bytes));
