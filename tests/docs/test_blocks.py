@@ -339,9 +339,17 @@ def runs(request):
     """Runs the sessions of all chosen tests in the background, and maps each to its future."""
     tests = [item for item in request.session.items if item.path == request.path]
     chosen = [test.callspec.params["pages"] for test in tests]
-    ports = iter(free_ports(len(PORTS) * len(chosen)))  # at once, so that no two sessions share one
+    unused = [free_ports(len(PORTS)) for _ in range(SESSIONS_AT_ONCE)]
+
+    def run_on_unused_ports(pages):
+        ports = unused.pop(0)
+        try:
+            run_session(pages, ports)
+        finally:
+            unused.append(ports)
+
     pool = concurrent.futures.ThreadPoolExecutor(SESSIONS_AT_ONCE)
-    yield {pages: pool.submit(run_session, pages, [next(ports) for _ in PORTS]) for pages in chosen}
+    yield {pages: pool.submit(run_on_unused_ports, pages) for pages in chosen}
     pool.shutdown(cancel_futures=True)
 
 

@@ -57,6 +57,8 @@ bool Session::read_head(const Bytes& input, size_t& at) {
         reject(*wrong);
         return true;
     }
+    // Without "100 Continue" for an empty body, botocore misreads the next response.
+    if (http_.has_read_body()) http_.send_continue(connection_->out());
     passage_.begin();
     return true;
 }
@@ -90,7 +92,7 @@ void Session::reject(const http::Refusal& refusal) {
 }
 
 void Session::read_on() {
-    if (!http_.has_read_body()) http_.send_continue(connection_->out());
+    http_.send_continue(connection_->out());
     connection_->pause_reading(false);
 }
 

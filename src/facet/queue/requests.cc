@@ -85,7 +85,7 @@ void set_content_type(Reading& request, const Given& given) {
 // clang-format off
 constexpr grammar::Type
     kAnyTime{Takes::Time, 0, kTimeMsMax, "a time is in milliseconds, from 0 to 3650 days (queue-days-max)"},
-    kLeaseTime{Takes::Time, kLeaseMsMin, kTimeMsMax, "a lease lasts from 100 milliseconds to 3650 days"},
+    kLeaseTime{Takes::Time, kLeaseMsMin, kTimeMsMax, "a lease lasts from 100 milliseconds to 3650 days (queue-days-max)"},
     kCountLimit{Takes::Count, 0, INT64_MAX, "a limit is a whole number, or 0 for none"},
     kSizeLimit{Takes::Size, 0, INT64_MAX, kCountLimit.error},
     kCount{Takes::Count, 1, kCountMax, "COUNT is 1 to 1000 (queue-count-max)"},

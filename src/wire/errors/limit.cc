@@ -40,6 +40,8 @@ const limits::Limit* limit_at_start(std::string_view text) {
 const limits::Limit* limit_in(std::string_view error) {
     // A not-found error may name a limit that removed the item, but is not a refusal by that limit.
     if (is(error, NotFound, LostCursor) || error.contains(", on @user_")) return nullptr;
+    // These errors quote any text of a client that has not logged in, even with apostrophes.
+    if (error.starts_with("ERR unknown ") || error.starts_with("ERR Syntax error")) return nullptr;
     error = error.substr(0, kSearchedBytesMax);
     const auto is_in_word = [error](size_t at) {
         return at < error.size() && kNameCharacters.contains(error[at]);

@@ -8,8 +8,8 @@
 namespace asterias::errors {
 
 // Returns the first limit that the error names as its cause, or null. A name counts if it is in
-// parentheses, or follows words such as "longer than". Text that a client controls is ignored,
-// namely text in single quotes and errors raised by scripts.
+// parentheses, or follows words such as "longer than". Text in single quotes and errors raised by
+// scripts are ignored. A user can still forge a name, so the result serves only metrics and advice.
 const limits::Limit* limit_in(std::string_view error);
 
 }  // namespace asterias::errors

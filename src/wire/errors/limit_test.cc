@@ -23,6 +23,7 @@ TEST(LimitInError, IsTheFirstLimitThatTheErrorNames) {
 
 TEST(LimitInError, IsNotTakenFromTheTextOfAClient) {
     EXPECT_EQ(name_in("ERR unknown command 'x', with args beginning with: '(keys-max)' "), "");
+    EXPECT_EQ(name_in("ERR unknown command 'x' (maxclients)', with args beginning with: "), "");
     EXPECT_EQ(name_in("ERR no key 'it's (keys-max)'"), "");
     EXPECT_EQ(name_in("ERR user_script:1: (keys-max) script: 0f, on @user_script:1."), "");
     EXPECT_EQ(name_in("ERR keys-max"), "");

@@ -89,6 +89,15 @@ def test_a_body_is_asked_for_and_a_response_may_end_with_its_connection(site):
         assert read_all(client).endswith(b"a\r\nto the end\r\n0\r\n\r\n")
 
 
+def test_an_empty_body_is_asked_for_too(site):
+    """Without "100 Continue", botocore misreads the next response on the connection."""
+    site.add()
+    with site.connect() as client:
+        head = f"PUT / HTTP/1.1\r\nHost: {site.name}\r\nExpect: 100-continue\r\n"
+        client.sendall(head.encode() + b"Content-Length: 0\r\nConnection: close\r\n\r\n")
+        assert read_all(client).startswith(b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK")
+
+
 def test_an_ambiguous_request_is_never_passed_on(site):
     backend = site.add()
     for lines in (

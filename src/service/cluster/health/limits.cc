@@ -21,7 +21,7 @@ std::string way_past(const Limit& limit) {
     const std::string name(limit.name);
     if (limit.source == Limit::Source::Setting)
         return "Stay below the limit, or raise the setting " + name +
-               " (docs/reference/configuration.md).";
+               " within its range (docs/reference/configuration.md).";
     return "Look up " + name + " in docs/reference/limits.md, and stay below the limit.";
 }
 
