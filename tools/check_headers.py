@@ -18,7 +18,8 @@ LIBRARY_HEADER = re.compile(r"<(?!sys/|netinet/)\w+/")
 
 def compile_together(sources: Sources, headers: list[str], prelude: str) -> bool:
     included = {name for header in headers for name in sources.closure(header)}
-    paths = [pathlib.Path(name).resolve() for name in sorted(included) if name.endswith(".h")]
+    once = [name for name in sorted(included) if name.endswith((".h", "/limits.def"))]
+    paths = [pathlib.Path(name).resolve() for name in once]
     submodules = [f'module h{i} {{ header "{path}" export * }}\n' for i, path in enumerate(paths)]
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)

@@ -114,13 +114,13 @@ TEST_F(Objects, UploadsAreListedByKeyAndEndWithTheirBucket) {
         if (!page.has_more) break;
     }
     EXPECT_EQ(listed, keys);
-    EXPECT_EQ(ask(ListMultiparts{"b", "a", "a"})->uploads.size(), 2u);
+    EXPECT_EQ(ask(ListMultiparts{"b", "a", "a"})->items.size(), 2u);
     for (int i = 0; i < 700; ++i)
         ask(BeginMultipart{{"b", "many"}}).value();
     ask(RemoveBucket{"b"}).value();
     EXPECT_GT(totals().multiparts, 0u) << "one command does a bounded part of the work";
     ask(MakeBucket{"b"}).value();
-    EXPECT_TRUE(ask(ListMultiparts{"b"})->uploads.empty());
+    EXPECT_TRUE(ask(ListMultiparts{"b"})->items.empty());
     end_leases(Table::UploadName);
     EXPECT_EQ(tables(), "b");
 }
