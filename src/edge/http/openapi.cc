@@ -195,6 +195,14 @@ void add_example(const OutlineLine& line, Object& examples) {
 }
 
 // `command` is null if the route belongs to no command of a command table.
+// All operations of a path share the parameters in that path, which its first operation lists.
+Object path_item_of(const OutlineLine& first) {
+    Array parameters;
+    for (const OutlineLine& part : first.below)
+        if (part.words[0] == "path") parameters.add(parameter_of(part));
+    return parameters.empty() ? Object() : Object().add("parameters", parameters);
+}
+
 Object operation_of(const OutlineLine& line, const grammar::Command* command) {
     Object operation = line.described("summary").add("operationId", line.words[2]);
     Object body, responses, examples;
@@ -219,7 +227,7 @@ Object operation_of(const OutlineLine& line, const grammar::Command* command) {
             body = message_of(part).add("required", word.ends_with('*'));
         else if (word == "default" || to_number(word))
             responses.add(word, message_of(part));
-        else
+        else if (word != "path")
             parameters.add(parameter_of(part));
     }
     if (!has_default) responses.add("default", reference_to("responses", "Problem"));
@@ -294,7 +302,7 @@ std::string openapi_document(std::string_view version,
         } else if (word == "example") {
             add_example(line, examples);
         } else if (const std::string_view name = line.words[1]; name.starts_with('/')) {
-            if (item_of(name) == items.end()) items.emplace_back(name, Object());
+            if (item_of(name) == items.end()) items.emplace_back(name, path_item_of(line));
             item_of(name)->second.add(lower_case(word), operation_of(line, command_at(word, name)));
         } else {
             sections[word].add(name, component_of(line));
