@@ -30,7 +30,7 @@ std::string join_text(const auto& items, std::string_view separator, Text text_o
 // Returns "a, b and 7 more", with the texts of the first `most` items.
 template <typename Text = std::identity>
 std::string join_first(const auto& items, size_t most, Text text_of = {}) {
-    const std::string text =
+    std::string text =
         join_text(std::span(items).first(std::min(items.size(), most)), ", ", text_of);
     if (items.size() <= most) return text;
     return text + " and " + std::to_string(items.size() - most) + " more";

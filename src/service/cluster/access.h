@@ -66,7 +66,7 @@ public:
         size_t left = tasks.size();
         for (size_t i = 0; i < tasks.size(); ++i)
             scope_.spawn("node.run_all", run_one(std::move(tasks[i]), results[i], left, ended));
-        while (left > 0)
+        while (left > 0)  // NOLINT(bugprone-infinite-loop): run_one() counts down
             co_await ended.wait();
         co_return results;
     }

@@ -126,7 +126,7 @@ def test_every_command_answers_alike_over_both_ports_or_needs_a_connection(clust
     succeeded = 0
     # A node loads its copy of the services at the first use, and calls the copy stale until then.
     api.call("SERVICE.REGISTER", "other", "a", "127.0.0.1", "1", "TTL", "600000")
-    poll(lambda: api.call("SERVICE.FIND", "other")["stale"] == 0, 30, "a current copy")
+    poll(lambda: api.call("SERVICE.FIND", "NAME", "other")["stale"] == 0, 30, "a current copy")
     with Client(node.resp, 3) as redis:
         for name, row in rows.items():
             words = [*name.upper().split("|"), *arguments_of(row.get("arguments", []))]
