@@ -73,6 +73,9 @@ private:
     const names::Search search_;
     size_t bytes_;
     bool may_wait_, has_waited_ = false, is_over_ = false;
+    // The leader has confirmed the copy for the next search. That search is not stale, even if the
+    // node's subscription to later changes is still being opened.
+    bool is_refreshed_ = false;
     uint64_t quiet_until_ = 0;
     std::optional<names::View::Watcher> watcher_;
     Timer deadline_{gateway_.shard}, retry_{gateway_.shard};
@@ -80,8 +83,8 @@ private:
 };
 
 names::Searching NameSearch::searching(const names::Copy& copy) const {
-    names::Searching asked{
-        copy.directory, search_, {}, copy.state != names::Copy::State::Current, copy.epoch};
+    const bool is_current = is_refreshed_ || copy.state == names::Copy::State::Current;
+    names::Searching asked{copy.directory, search_, {}, !is_current, copy.epoch};
     if (const users::Rights* rules = client_.user.restrictions())
         asked.may_read = [rules, id = command_id_of(call_)](std::string_view name) {
             return rights::may_find(*rules, id, name);
@@ -105,6 +108,7 @@ void NameSearch::refresh() {
         if (!self || self->is_over_) return;
         if (error.empty()) {
             self->deadline_.cancel();
+            self->is_refreshed_ = true;
             self->take_turn();
         } else if (errors::is_passing(error)) {
             self->retry_.start(kRefreshAgain, [self] { self->refresh(); });
@@ -129,6 +133,7 @@ size_t NameSearch::look() {
         if (call_ == names::Call::Find) return {names::find_instances(asked)};
         return names::watch_instances(asked, quiet_until_);
     });
+    is_refreshed_ = false;
     const size_t bytes = found.reply.content_bytes();
     // Filters may have examined many instances that are not in the reply, so they cost extra.
     const size_t filters = search_.where.conditions.size() + (client_.user.restrictions() ? 1 : 0);

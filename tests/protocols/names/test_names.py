@@ -15,6 +15,12 @@ from _tap import poll
 from _users import add_user, close, logged_in, order
 
 
+@pytest.mark.cluster(nodes=1)
+@pytest.mark.parametrize("search", ["SERVICE.FIND", "SERVICE.LIST", "SERVICE.WATCH"])
+def test_the_first_search_is_not_stale(node, search):
+    assert fields(surely(node, search))["stale"] == 0
+
+
 @pytest.mark.cluster(shards=2)
 def test_every_node_finds_what_was_acknowledged_and_its_watches_wake(cluster):
     first, second, third = cluster.nodes
