@@ -92,6 +92,12 @@ TEST_F(AmqpDoorTest, AMessageThatWasNotStoredIsSentAgainAndConfirmed) {
     EXPECT_EQ(attempts.size(), 3u);
 }
 
+TEST_F(AmqpDoorTest, AMessageWaitsForTheEndOfARestore) {
+    begin();
+    EXPECT_EQ(publish({edge::kLoadingError, edge::kLoadingError}), Methods{Method::BasicAck});
+    EXPECT_EQ(attempts.size(), 3u);
+}
+
 // The store recognises a repetition by its sequence number.
 TEST_F(AmqpDoorTest, ACommandInDoubtIsRepeatedUnchanged) {
     begin();

@@ -253,6 +253,7 @@ void Session::on_error(std::string_view error) {
     switch (errors::classify(error, {errors::DiskFull})) {
         case errors::TryAgain:
         case errors::ClusterDown:
+        case errors::Loading:  // lasts only until the keyspace is restored
             break;
         case errors::Unknown:
             is_in_doubt_ = true;
