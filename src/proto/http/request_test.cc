@@ -98,6 +98,28 @@ TEST(HttpServer, AnUnreadBodyOrAShortResponseClosesTheConnection) {
     EXPECT_EQ(response_to(kPut, 200, 3), "Content-Length: 3\r\n\r\nab<closed>");
 }
 
+// Returns whether the refusal of a request with a malformed or incomplete head has a body.
+bool refusal_has_body(const std::string& request) {
+    ServerConnection connection;
+    Chain out;
+    std::string head;
+    size_t at = 0;
+    EXPECT_FALSE(connection.read_head(request, at, 100).value_or(std::nullopt).has_value());
+    connection.begin_response(out, head, 400, 2);
+    connection.send(out, std::string_view("ab"));
+    return out.flatten().str().ends_with("ab");
+}
+
+TEST(HttpServer, TheRefusalOfAHeadRequestHasNoBody) {
+    const std::string too_long = " / HTTP/1.1\r\nA: " + std::string(200, 'a');
+    for (const char* rest : {" / HTTP/1.1\r\nHost : h\r\n\r\n", " / HTTP/1.1\nHost: h\n\n",
+                             " / HTTP/1.1\r\nHo", too_long.c_str()}) {
+        EXPECT_FALSE(refusal_has_body(std::string("HEAD") + rest)) << rest;
+        EXPECT_FALSE(refusal_has_body(std::string("\r\nHEAD") + rest)) << rest;
+        EXPECT_TRUE(refusal_has_body(std::string("GET") + rest)) << rest;
+    }
+}
+
 TEST(HttpServer, NoRequestIsReadAfterTheLastOne) {
     expect_read(kPut + "Connection: close\r\n\r\n" + kPut + "\r\n", "PUT / [];");
 }

@@ -49,6 +49,8 @@ Parsed<std::string_view> ServerConnection::scan_head(std::string_view input, siz
     if (closes_) return std::nullopt;
     const auto text = scanner_.next(input, at, bytes_max);
     is_in_head_ = text && !*text && (is_in_head_ || at < input.size());
+    // The refusal of a malformed, long or incomplete HEAD request must not have a body either.
+    wants_only_head_ = (text && *text ? **text : input.substr(at)).starts_with("HEAD ");
     if (!text) close();
     return text;
 }
@@ -59,7 +61,6 @@ std::optional<Refusal> ServerConnection::parse_head(std::string_view text, Messa
     if (refusal) return refusal;
     pieces_ = {to.chunked, to.length.value_or(0)};
     is_old_ = to.old_version;
-    wants_only_head_ = to.method == "HEAD";
     expects_continue_ = to.expects_continue && !is_old_;
     return std::nullopt;
 }
