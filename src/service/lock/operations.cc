@@ -84,7 +84,7 @@ port::Task<Result<admin::Lock>> describe_lock(ClusterAccess& access, std::string
         CO_TRY(co_await ask_locks(access, lock::Call::Describe, std::vector(1, name)));
     if (reply.items.empty())
         co_return fail(Errc::NotFound,
-                       "nobody holds '" + without_controls(name) + "' or waits for it");
+                       "the lock '" + without_controls(name) + "' has no holder and no waiter");
     co_return lock_in(reply);
 }
 

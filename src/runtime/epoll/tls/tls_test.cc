@@ -376,7 +376,7 @@ TEST(Tls, AListenersBoundIsItsOwnAndRefusesWithoutLingering) {
                 const Fd next = connected(at);
                 EXPECT_EQ(::recv(next.get(), buffer, sizeof buffer, 0), 4);
                 EXPECT_EQ(::recv(next.get(), buffer, sizeof buffer, 0), 0);
-                // It does not close its side: nobody waits for that.
+                // The server has ended the connection without waiting for the client to close it.
             }
         });
         EXPECT_EQ(b.echoes_made, 1);

@@ -263,7 +263,8 @@ port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::apply(KeyspaceChang
             return with_partitions(changed, change.name, *change.partitions);
         }));
     const auto* made = next.find(change.name);
-    // Of a set of keyspaces such as @files, an older version may have dropped only the first.
+    // An older version may have dropped the first keyspace of a unit, such as @files, and kept the
+    // others. One of those then stands for the unit.
     if (const auto rest = members_of_unit(next, change.name); !made && !rest.empty())
         made = rest.front();
     CHECK(made, "an order leaves its keyspace in the catalogue");
