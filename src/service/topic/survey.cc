@@ -242,12 +242,15 @@ port::Task<std::optional<Finding>> finding_of_unlisted(ClusterAccess& access) {
 }
 
 // Reads the topics whose names begin with `prefix`. Errors: Unavailable, Closed, Limit.
-port::Task<Result<TopicSurvey>> survey_topics(ClusterAccess& access, std::string prefix) {
+port::Task<Result<TopicSurvey>> survey_topics(ClusterAccess& access, std::string prefix,
+                                              bool with_groups = true) {
     TopicSurveyor surveyor(access);
     CO_TRY(co_await surveyor.read_topics(std::move(prefix)));
     for (size_t group = 0; group < topic::kLogGroups; ++group)
         CO_TRY(co_await surveyor.read_partitions(topic::log_group(group)));
-    CO_TRY(co_await surveyor.read_groups());
+    if (with_groups) {
+        CO_TRY(co_await surveyor.read_groups());
+    }
     co_return surveyor.take();
 }
 
@@ -284,11 +287,13 @@ port::Task<Result<std::string>> topic_metrics(ClusterAccess& access, std::string
 
 port::Task<Result<Findings>> find_topic_problems(ClusterAccess& access) {
     const Instant began = access.now();
-    const auto survey = co_await survey_topics(access, "");
+    // The findings about the topics themselves do not need the keyspace of the groups.
+    const auto survey =
+        co_await survey_topics(access, "", !access.lacks_leader(kv::Facet::Consumers));
     // A topic that is deleted during a survey seems to lack partitions, but not in the next one.
     std::vector<std::string> lacking;
     if (const auto first = topics_that_lack(survey); !first.empty()) {
-        const auto second = topics_that_lack(co_await survey_topics(access, ""));
+        const auto second = topics_that_lack(co_await survey_topics(access, "", false));
         std::ranges::set_intersection(first, second, std::back_inserter(lacking));
     }
     auto unlisted = co_await finding_of_unlisted(access);
@@ -311,7 +316,9 @@ port::Task<Result<Findings>> find_topic_problems(ClusterAccess& access) {
     if (const std::string named = survey ? groups_that_missed(survey->lags, names) : "";
         !named.empty())
         found.all.push_back(
-            Finding(FindingCode::TopicRecordsMissed,
+            Finding(FindingCode::TopicRecordsMissed, access.self(),
+                    access.group_of(kv::Facet::Consumers),
+                    std::string(kv::row_of(kv::Facet::Consumers).keyspace),
                     "records were deleted before they were read by " + named,
                     "Run asterias topic reset TOPIC GROUP --to earliest, and keep records "
                     "for longer with asterias topic alter TOPIC --retention TIME. If the "
@@ -323,7 +330,7 @@ port::Task<Result<Findings>> find_topic_problems(ClusterAccess& access) {
 }  // namespace
 
 Feature topic_feature() {
-    return {.facet = kv::Facet::Consumers,
+    return {.facet = kv::Facet::Topics,
             .find = find_topic_problems,
             .metrics_path = "/metrics/topics",
             .metrics = topic_metrics};

@@ -88,6 +88,25 @@ def test_the_records_that_a_dropped_list_has_left_are_named_and_can_be_deleted(i
     poll(lambda: "left" not in findings(node), 60, "why is content")
 
 
+@pytest.mark.parametrize("in_parts", ["headless"], indirect=True)
+def test_the_records_of_a_dropped_list_are_named_while_the_groups_have_no_leader(in_parts):
+    (node,) = in_parts.nodes
+    node.options += ["--balance", "off"]
+    in_parts.restart(node)
+    for _ in range(2):
+        in_parts.add_node("--balance", "off", "--election-timeout", "60s")
+    in_parts.keyspace("create", "@consumers", "--on", "2,3")
+    # `why` surveys the topics only if all nodes answer, so the leader returns as a follower.
+    leader = in_parts.leader("@consumers")
+    leader.kill()
+    leader.start()
+
+    def codes():
+        return {one["code"] for one in json.loads(findings(node))["findings"]}
+
+    poll(lambda: {"election-pending", "topic-orphaned"} <= codes(), 20, "both findings")
+
+
 @pytest.mark.cluster(nodes=1)
 def test_a_read_from_the_beginning_outlasts_deletions_between_its_steps(node):
     create(node, "short")

@@ -168,8 +168,11 @@ port::Task<Result<admin::Diagnosis>> Diagnoser::diagnose(std::string keyspace) {
         out.findings.push_back(silent.back());
     }
     if (!silent.empty()) add(co_await find_copyless(std::move(answering), keyspace));
+    // Each keyspace of a unit, such as @consumers, has the findings of the unit's feature.
+    const kv::FacetRow& asked = kv::row_of(kv::facet_of(keyspace));
+    const kv::Facet facet = asked.unit == kv::Facet::None ? asked.facet : asked.unit;
     for (const Feature& feature : access_.features().all)
-        if (silent.empty() && (keyspace.empty() || kv::facet_of(keyspace) == feature.facet))
+        if (silent.empty() && (keyspace.empty() || facet == feature.facet))
             add(co_await feature_findings(feature));
     for (Finding& finding : findings_of_limits(cluster_uses())) {
         finding.node = access_.self();
