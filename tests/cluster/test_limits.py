@@ -4,10 +4,12 @@ import re
 import socket
 import struct
 
+import confluent_kafka
 import pytest
 from _cli import DONE, asterias, finished
 from _cluster import fetch, fetch_json
 from _http import Http
+from _locks import surely
 from _resp import Error
 from _tap import poll
 
@@ -64,3 +66,37 @@ def test_a_capacity_is_reported_while_eighty_percent_of_it_are_used(node):
         assert found["what"] == "the limit maxclients is used to 80%: 8 of 10"
     poll(lambda: not findings(node, "limit-nearly-reached"), 20, "the end of the finding")
     assert by_limit(node, "asterias_limit_used")["keyspaces-max"] == 1
+
+
+@pytest.mark.cluster(nodes=1, kafka=True, options=["--jobs"])
+def test_why_measures_the_capacities_of_the_features(cluster, node):
+    cluster.keyspace("set", "default", "--history", "on")
+    for words in (
+        ["SCRIPT", "LOAD", "return 1"],
+        ["FUNCTION", "LOAD", "#!lua name=a\nredis.register_function('f', function() end)"],
+        ["VHOST.CREATE", "shop"],
+        ["EXCHANGE.CREATE", "orders", "fanout"],
+        ["SERVICE.REGISTER", "web", "w1", "127.0.0.1", 80],
+        ["JOB.CRON", "report", "@yearly", '{"command": ["true"]}'],
+        ["TOPIC.CREATE", "sales"],
+        ["TOPIC.CREATE", "changes", "KEYSPACE", "default"],
+    ):
+        assert not isinstance(reply := surely(node, *words), Error), reply
+    options = {"bootstrap.servers": "%s:%d" % node.kafka, "transactional.id": "payer"}
+    confluent_kafka.Producer(options).init_transactions(60)
+    wanted = {
+        "stored-scripts-bytes-max": len("return 1") + 128,
+        "libraries-max": 1,
+        "queue-definitions-max": 2,
+        "names-bytes-max": 1024,
+        "job-programs-max": 1,
+        "topic-sources-max": 1,
+        "transactional-ids-max": 1,
+    }
+
+    def is_measured():
+        assert findings(node, "limit-nearly-reached") == []
+        used = by_limit(node, "asterias_limit_used")
+        return wanted.items() <= used.items() and used["libraries-bytes-max"] > 0
+
+    poll(is_measured, 30, f"the uses {wanted}")

@@ -193,9 +193,10 @@ struct Describe {
 struct Groups {
     std::vector<GroupView> groups;  // sorted by name, at most kPageItems
     bool has_more = false;
-    std::string last{};  // the List::after for the next page
+    std::string last{};              // the List::after for the next page
+    uint64_t transactional_ids = 0;  // the number of transactional IDs in the cluster
 
-    WIRE_FIELDS(groups, has_more, last)
+    WIRE_FIELDS(groups, has_more, last, transactional_ids)
 };
 struct List {
     static constexpr Call kCall = Call::List;

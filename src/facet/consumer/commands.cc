@@ -41,7 +41,7 @@ Answer<Groups> list_groups(Store& store, const List& request) {
     const std::string prefix =
         request.name.empty() ? key_of(Table::Group) : key_of(Table::Group, request.name);
     const auto page = store.page(prefix, key_of(Table::Group, request.after), kPageItems);
-    Groups result{.has_more = page.has_more};
+    Groups result{.has_more = page.has_more, .transactional_ids = store.head.transactional_ids};
     for (const kv::Pair& pair : page.items) {
         std::string_view rest = pair.key.view().substr(1);
         result.last = take_name(rest);

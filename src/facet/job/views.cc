@@ -176,11 +176,11 @@ std::string list_programs(Store& store, const Request& request) {
             ++count;
         }
     }
-    return json::Object()
-        .add("programs", programs)
-        .add("next", next)
-        .add("nodes", node_objects(store))
-        .text();
+    json::Object page;
+    page.add("programs", programs).add("next", next).add("nodes", node_objects(store));
+    // Only `asterias why` asks for the troubled jobs. It also reports the use of job-programs-max.
+    if (request.only_troubled) page.add("unfinished", store.head.unfinished);
+    return page.text();
 }
 
 Reply read_log(Store& store, const Program& program, const Request& request) {

@@ -3,6 +3,7 @@
 #include "facet/names/claims.h"
 #include "facet/names/requests.h"
 #include "facet/names/store.h"
+#include "facet/parse/use.h"
 
 namespace asterias::names {
 namespace {
@@ -126,6 +127,8 @@ Reply report_health(Store& store, Words words) {
 }
 
 Reply read_changes(Store& store, Words words) {
+    if (store.run().c.number2 == kv::kAskForUse)
+        return Reply::number(static_cast<int64_t>(store.used_bytes()));
     return Reply::bulk(encode(store.page_after(revision_argument(words[0]))));
 }
 

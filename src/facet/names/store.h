@@ -39,6 +39,8 @@ public:
     // `old` is the stored instance with that ID, or null.
     bool has_room(const Instance& one, const Instance* old) const;
     bool has_room_for_link() const;
+    // Returns the size that counts against names-bytes-max.
+    uint64_t used_bytes() const { return bytes_; }
     void put(Instance one, const Instance* old);
     using FacetStore::put;
     // Removes the instance and ends its lease.

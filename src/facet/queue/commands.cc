@@ -1,4 +1,5 @@
 // The queue commands of the Redis port.
+#include "facet/parse/use.h"
 #include "facet/queue/chores.h"
 #include "facet/queue/leases.h"
 #include "facet/queue/replies.h"
@@ -161,7 +162,6 @@ Reply queue_list(Run& run) { return with_request(run, queue::list_queues); }
 Reply exchange_publish(Run& run) { return with_request(run, queue::publish_message); }
 Reply exchange_list(Run& run) { return with_request(run, queue::list_exchanges); }
 Reply exchange_bindings(Run& run) { return with_request(run, queue::list_bindings); }
-Reply vhost_list(Run& run) { return with_request(run, queue::list_hosts); }
 Reply exchange_create(Run& run) { return with_change(run, queue::declare_exchange); }
 Reply exchange_delete(Run& run) { return with_change(run, queue::delete_exchange); }
 
@@ -175,6 +175,11 @@ Reply exchange_bind(Run& run) {
 
 Reply exchange_unbind(Run& run) {
     return with_change(run, [](auto& store, auto& step) { return queue::unbind(store, step, {}); });
+}
+
+Reply vhost_list(Run& run) {
+    if (run.c.number2 == kAskForUse) return queue::reply_with(queue::Store(run).head.definitions);
+    return with_request(run, queue::list_hosts);
 }
 
 Reply vhost_create(Run& run) {

@@ -3,6 +3,8 @@
 #include "base/ascii.h"
 #include "base/check.h"
 #include "facet/lua/interpreter.h"
+#include "facet/parse/use.h"
+#include "facet/script/use.h"
 
 namespace asterias::kv {
 namespace {
@@ -76,6 +78,12 @@ Command remember_script(const Command& call) {
                                   {call.values[kScriptTerms], call.values[kScriptName]});
     load.number2 = kOnlyRemember;
     return load;
+}
+
+Command ask_for_script_use() {
+    Command question = command_of_row(resp::CommandId::FunctionStats, {Bytes::literal("stats")});
+    question.number2 = kAskForUse;
+    return question;
 }
 
 }  // namespace asterias::kv

@@ -5,10 +5,12 @@
 #include "base/glob.h"
 #include "core/store/reply/map.h"
 #include "facet/lua/sha1.h"
+#include "facet/parse/use.h"
 #include "facet/script/budget.h"
 #include "facet/script/call.h"
 #include "facet/script/shebang.h"
 #include "facet/script/shelf.h"
+#include "facet/script/use.h"
 #include "wire/rdb/input.h"
 #include "wire/rdb/output.h"
 
@@ -217,6 +219,12 @@ Reply function_show(Run& run) {
 Reply function_stats(Run& run) {
     if (!run.context.scripts->stores_sources) return Reply::error(kStoredElsewhere);
     const std::vector<Library> libraries = Libraries(run.elements, run.keyspace()).all();
+    if (run.c.number2 == kAskForUse) {
+        ScriptUse use{Scripts(run.elements, run.keyspace()).used_bytes(), libraries.size()};
+        for (const Library& library : libraries)
+            use.libraries_bytes += library.bytes;
+        return Reply::bulk(members::encode(use));
+    }
     int64_t functions = 0;
     for (const Library& library : libraries)
         functions += std::ssize(library.functions);

@@ -3,6 +3,7 @@
 #include "facet/all/kv_test_store.h"
 #include "facet/all/translate.h"
 #include "facet/lua/sha1.h"
+#include "facet/script/use.h"
 #include "proto/resp/request_test_words.h"
 
 namespace asterias::kv {
@@ -40,6 +41,20 @@ TEST_F(Script, ReadsAKeyThatItDoesNotName) {
     EXPECT_EQ(eval("return {redis.call('incr', 'n'), redis.call('hset', 'h', 7, 0), "
                    "redis.call('hlen', 'h')}"),
               "[42, 0, 300]");
+}
+
+TEST_F(Script, TheUseOfTheLimitsFollowsWhatIsStored) {
+    const auto use = [this] {
+        return answer_in<ScriptUse>(store.run(ask_for_script_use())).value();
+    };
+    const std::string library = "#!lua name=a\nredis.register_function('f', function() end)";
+    say({"SCRIPT", "LOAD", "return 1"});
+    say({"FUNCTION", "LOAD", library});
+    EXPECT_EQ(use().scripts_bytes, 8u + 128);
+    EXPECT_EQ(use().libraries, 1u);
+    EXPECT_GE(use().libraries_bytes, library.size());
+    say({"SCRIPT", "FLUSH"});
+    EXPECT_EQ(use().scripts_bytes, 0u);
 }
 
 TEST_F(Script, FindsAnUnnamedKeyAndFieldExpired) {

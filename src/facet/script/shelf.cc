@@ -120,6 +120,11 @@ bool Scripts::store(std::string_view digest, const Bytes& text, uint8_t flags, S
 
 void Scripts::flush() { remove_all(records_, keyspace_, kOfScripts); }
 
+uint64_t Scripts::used_bytes() const {
+    const auto totals = records_.get(key(kTotals, ""));
+    return totals ? wire::Reader(*totals).varint() : 0;
+}
+
 Bytes Libraries::key(char kind, std::string_view name) const {
     return script_key(keyspace_, std::string{kOfLibraries, kind}.append(name));
 }

@@ -23,6 +23,8 @@ public:
     // False if there is no room.
     bool store(std::string_view digest, const Bytes& text, uint8_t flags, Stay stay);
     void flush();
+    // Returns the size that counts against stored-scripts-bytes-max.
+    uint64_t used_bytes() const;
 
 private:
     struct Entry;

@@ -21,6 +21,7 @@ port::Task<Result<Findings>> find_failing_jobs(ClusterAccess& access) {
     const kv::Reply reply = CO_TRY(co_await access.ask_facet(job::command_of(troubled)));
     const json::Value page = json::parse_or_null(reply.text.view());
     Findings found;
+    if (page.has("unfinished")) found.uses["job-programs-max"] = page.number("unfinished");
     for (const json::Value& program : page.array("programs")) {
         const std::string name = program.string("name");
         found.all.push_back(Finding(FindingCode::JobFailing,

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "facet/parse/use.h"
 #include "facet/queue/requests.h"
 #include "service/cluster/access.h"
 #include "service/queue/limits.def"
@@ -87,9 +88,15 @@ port::Task<Result<std::vector<QueueFigures>>> survey_queues(ClusterAccess& acces
 
 port::Task<Result<Findings>> find_queue_problems(ClusterAccess& access) {
     const auto queues = CO_TRY(co_await survey_queues(access, ""));
-    co_return Findings{judge_queues(queues),
-                       kKeptPerQueue * std::ssize(queues),
-                       {{"queue-survey-max", queues.size()}}};
+    Findings found{judge_queues(queues),
+                   kKeptPerQueue * std::ssize(queues),
+                   {{"queue-survey-max", queues.size()}}};
+    kv::Command question = queue::command_of(queue::Call::ListHosts, {});
+    question.number2 = kv::kAskForUse;
+    const auto used = co_await access.ask_facet(std::move(question));
+    if (used && used->kind == kv::Reply::Kind::Integer)
+        found.uses["queue-definitions-max"] = static_cast<uint64_t>(used->integer);
+    co_return found;
 }
 
 port::Task<Result<std::string>> queue_metrics(ClusterAccess& access, std::string prefix,

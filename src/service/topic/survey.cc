@@ -91,6 +91,7 @@ port::Task<Result<>> TopicSurveyor::read_topics(std::string prefix) {
             const auto partitions = static_cast<size_t>(one.partitions);
             CO_TRY(count(partitions));
             topics_[one.name] = {one.id, std::vector<topic::Position>(partitions)};
+            if (!one.source.empty()) ++uses_["topic-sources-max"];
             next.from = one.name + '\0';
         }
         if (!page.has_more) co_return Result<>();
@@ -120,6 +121,7 @@ port::Task<Result<>> TopicSurveyor::read_partitions(kv::Facet group) {
 port::Task<Result<>> TopicSurveyor::read_groups() {
     for (consumer::List next; !topics_.empty();) {
         const auto page = CO_TRY(co_await ask<consumer::Groups>(consumer::command_of(next)));
+        uses_["transactional-ids-max"] = page.transactional_ids;
         for (const consumer::GroupView& group : page.groups)
             CO_TRY(co_await read_lags(group));
         if (!page.has_more) break;
