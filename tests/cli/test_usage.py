@@ -5,7 +5,7 @@ import shlex
 
 import pytest
 from _cli import CHECK_FAILED, DONE, REFUSED, UNREACHABLE, USAGE
-from _cli import assert_ended, asterias, unused_address
+from _cli import assert_ended, unused_address
 from _cluster import run
 
 pytestmark = pytest.mark.usefixtures("workdir")
@@ -111,19 +111,6 @@ def test_wrong_usage_ends_with_2_and_creates_nothing(case):
     line, *parts = case
     assert_ended(run(*shlex.split(line)), USAGE, *parts)
     assert os.listdir() == []
-
-
-@pytest.mark.cluster(nodes=1)
-def test_an_empty_value_is_refused_as_at_the_redis_port(node):
-    for line, cause in (
-        ("topic read sales --from", "--from: the value is empty"),
-        ("flow list --state", "the state is one of"),
-        ("flow list", "the name takes"),
-        ("flow skip order 7 --step", "the step takes"),
-        ("service find --id", "no ID of an instance"),
-        ("service list --under", "no name of a service"),
-    ):
-        assert cause in asterias(node, *line.split(), "", code=USAGE)
 
 
 @pytest.mark.parametrize("line, code, cause", FAILURES)

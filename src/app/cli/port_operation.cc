@@ -97,6 +97,11 @@ Result<RespClient::Command> words_of(const grammar::Command& command, const Port
     return words;
 }
 
+PortValues without_empty(PortValues values) {
+    std::erase_if(values, [](const auto& one) { return one.second == cli::Words{""}; });
+    return values;
+}
+
 void add_port_operations(cli::Command& parent, const PortFeature& feature) {
     for (const PortOperation& operation : feature.operations) {
         const grammar::Command& command = grammar::find(feature.table, operation.command);

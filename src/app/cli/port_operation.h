@@ -23,6 +23,8 @@ void add_arguments(cli::Command& op, const grammar::Command& command, PortValues
 void add_argument(cli::Command& op, const grammar::Argument& argument, PortValues& values);
 // Builds the request. A positional argument without a value becomes "". Errors: InvalidArgument.
 Result<RespClient::Command> words_of(const grammar::Command& command, const PortValues& values);
+// Removes the options whose value is empty, so that they count as not given.
+PortValues without_empty(PortValues values);
 
 // The texts that the command line shows for one operation.
 struct PortOperation {

@@ -43,7 +43,7 @@ Result<FlowFile> read_flow_file(const std::string& path) {
 
 Result<RespClient::Command> flow_words_of(FlowOptions& options) {
     const grammar::Command& command = flow_command_of(options.op);
-    PortValues& values = options.values;
+    PortValues& values = options.values = without_empty(options.values);
     if (command.id == resp::CommandId::FlowStart) {
         const FlowFile file = TRY(read_flow_file(options.file));
         values["name"] = {file.name};

@@ -79,7 +79,7 @@ Result<Words> change_of(const ServiceOptions& options) {
 }
 
 Words search_of(const ServiceOptions& options) {
-    return words_of(service_command_of(options.op), options.values).value();
+    return words_of(service_command_of(options.op), without_empty(options.values)).value();
 }
 
 class ServiceCommand {

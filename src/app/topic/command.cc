@@ -25,7 +25,6 @@ Result<std::string> position_in(const PortOptions& options) {
         if (!given_by.empty()) return wrong_use(given_by + " and " + name + " exclude each other");
         given_by = name;
         position = given->second[0];
-        if (position.empty()) return wrong_use(name + ": the value is empty");
     }
     if (given_by == "--last") return "-" + position;
     if (given_by != "--since") return position;
