@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "edge/shared/gateway.h"
+
 namespace asterias::edge_etcd {
 namespace {
 
