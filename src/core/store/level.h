@@ -18,7 +18,9 @@ enum class Level : uint8_t {
     // Sections of the catalogue: stored users, the certificate authority, recovery and scrubbing.
     // Partitions, transactions over groups, the keyspaces of facets, and fencing tokens.
     Sections = 5,
+    // The bulk engine keeps large values in packs. Topics and files have eight or more groups.
+    Packs = 6,
 };
-inline constexpr Level kNewestLevel = Level::Sections;
+inline constexpr Level kNewestLevel = Level::Packs;
 
 }  // namespace asterias::kv
