@@ -8,6 +8,7 @@
 #include "base/chain.h"
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/crc32c_combine.h"
 #include "base/glob.h"
 #include "base/metrics.h"
 #include "base/prng.h"
@@ -73,6 +74,19 @@ TEST(Crc32c, KnownVectors) {  // RFC 3720 B.4
     EXPECT_EQ(crc32c(std::string(32, '\0')), 0x8A9136AAu);
     EXPECT_EQ(crc32c("123456789"), 0xE3069283u);
     EXPECT_EQ(crc32c("56789", crc32c("1234")), crc32c("123456789"));
+}
+
+TEST(Crc32c, CombinesTheChecksumsOfTwoTexts) {
+    Prng prng(1);
+    std::string text(70'000, '\0');
+    for (char& c : text)
+        c = static_cast<char>(prng.next());
+    const std::string_view all = text;
+    for (const size_t cut : {0U, 1U, 7U, 4464U, 69'999U, 70'000U})
+        EXPECT_EQ(
+            crc32c_combine(crc32c(all.substr(0, cut)), crc32c(all.substr(cut)), all.size() - cut),
+            crc32c(all))
+            << cut;
 }
 
 TEST(Prng, TheSameSeedGivesTheSameNumbersOnEveryBuild) {
