@@ -28,10 +28,20 @@ Result<void> StagedFiles::add(const std::vector<port::KeyValue>& content) {
     rules_.check_content(content);
     const size_t rows_before = rows_.size();
     uint64_t growth = 0;
-    for (const auto& [key, value] : content) {
-        // A slice would hold on to the frame that it came with.
-        rows_.push_back({Bytes::copy(key.view()), Bytes::copy(value.view())});
+    for (const auto& [key, value] : content)
         growth += key.size() + value.size();
+    // A slice of the content would hold on to the frame that it came with. The copies share one
+    // buffer, because an allocation for each would take more memory than a small row does.
+    BytesBuilder copies(growth);
+    for (const auto& [key, value] : content) {
+        copies.append(key.view());
+        copies.append(value.view());
+    }
+    const Bytes all = copies.take();
+    size_t at = 0;
+    for (const auto& [key, value] : content) {
+        rows_.push_back({all.slice(at, key.size()), all.slice(at + key.size(), value.size())});
+        at += key.size() + value.size();
     }
     // Few large files for a large state, and little memory for a small one.
     const uint64_t in_files = bytes_ - rows_bytes_;

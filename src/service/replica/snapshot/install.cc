@@ -23,8 +23,8 @@ void Installer::receive_snapshot(NodeId from, SnapshotMessage message) {
         return begin_snapshot(from, std::move(message));
     // Of one that this does not know (any more): the sender asks, and hears more then.
     if (!known) return reply_snapshot(from, message, SnapshotReply::Kind::Busy);
-    auto* piece = std::get_if<SnapshotPiece>(&message.body);
-    if (!piece || !receiving_->take(std::move(*piece)))
+    const auto* piece = std::get_if<SnapshotPiece>(&message.body);
+    if (!piece || !receiving_->take(*piece))
         reply_snapshot(from, message, SnapshotReply::Kind::Going, receiving_->next());
 }
 
@@ -103,17 +103,17 @@ void Installer::engine_failed(const Error& error) {
 port::Task<Result<void>> Installer::stage_pieces() {
     SnapshotReceiver& r = *receiving_;
     while (!r.whole() && !r.dropped) {
+        if (r.damage()) co_return std::unexpected(*r.damage());
         if (!r.has_piece()) {
             co_await r.changed.wait();
             continue;
         }
-        auto content = r.next_content();
-        if (!content) co_return std::unexpected(content.error());
+        const auto content = r.next_content();
         r.busy = true;
-        auto added = co_await r.staging->add(group_.parts.shard, *content);
+        auto added = co_await r.staging->add(group_.parts.shard, content);
         while (!added && added.error().code == Errc::NoSpace && !r.dropped) {
             co_await port::sleep(group_.parts.shard, kInstallAskAgain);
-            added = co_await r.staging->add(group_.parts.shard, *content);
+            added = co_await r.staging->add(group_.parts.shard, content);
         }
         r.busy = false;
         r.heard = group_.now();

@@ -128,6 +128,19 @@ TEST(Install, AfterABrokenConnectionItGoesOnBehindWhatLiesAside) {
     expect_content(b, 20);
 }
 
+TEST(Install, PiecesThatWaitAreStagedAndAnsweredTogether) {
+    Bench b(3);
+    const auto made = make_snapshot(100, 19);
+    ASSERT_EQ(made.pieces().size(), 10u);
+    hear_all(b, made);
+    ASSERT_TRUE(b.turns_until([&] { return installed(b, made); }));
+    std::vector<uint64_t> answered;
+    for (const SnapshotReply& reply : b.snapshot_replies)
+        if (reply.kind == Kind::Going) answered.push_back(reply.next);
+    EXPECT_EQ(answered, (std::vector<uint64_t>{0, 4, 8, 10}));
+    expect_content(b, 19);
+}
+
 TEST(Install, ANewLeadersSnapshotTakesThePlaceOfAnOlderOne) {
     Bench b(3);
     const auto first = make_snapshot(100, 20);

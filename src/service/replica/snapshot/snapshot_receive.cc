@@ -1,13 +1,17 @@
 #include "service/replica/snapshot/snapshot_receive.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "base/crc32c.h"
+#include "base/crc32c_combine.h"
 
 namespace asterias::replica {
 namespace {
 constexpr size_t kQueueMax = 32;  // pieces; more than any sender leaves unanswered
-}
+// Pieces that are staged in one call. The other half of the usual window arrives meanwhile.
+constexpr size_t kStagedTogetherMax = 4;
+}  // namespace
 
 SnapshotReceiver::SnapshotReceiver(port::Shard& shard, NodeId sender, const SnapshotMessage& begin,
                                    std::vector<port::Span> spans,
@@ -24,41 +28,46 @@ SnapshotReceiver::SnapshotReceiver(port::Shard& shard, NodeId sender, const Snap
       heard(shard.clock().now()),
       spans_(std::move(spans)) {}
 
-bool SnapshotReceiver::take(SnapshotPiece piece) {
-    if (piece.number != queued_ || queue_.size() >= kQueueMax || whole_) return false;
-    ++queued_;
-    queue_.push_back(std::move(piece));
+bool SnapshotReceiver::take(const SnapshotPiece& piece) {
+    if (piece.number != queued_ || queue_.size() >= kQueueMax || whole_ || damage_) return false;
+    if (auto pairs = verify(piece)) {
+        ++queued_;
+        queue_.push_back(std::move(*pairs));
+        whole_ = piece.last;
+    } else {
+        damage_ = std::move(pairs.error());
+    }
     changed.notify();
     return true;
 }
 
-Result<std::vector<port::KeyValue>> SnapshotReceiver::next_content() {
-    const SnapshotPiece piece = std::move(queue_.front());
-    queue_.pop_front();
-    ++taken_;
-    if (crc32c(piece.content.view()) != piece.crc)
-        return fail(Errc::Corrupt, "checksum of piece " + std::to_string(piece.number));
-    auto pairs = TRY(decode_pairs(piece.content));
-    TRY(verify(piece, pairs));
+std::vector<port::KeyValue> SnapshotReceiver::next_content() {
+    std::vector<port::KeyValue> pairs;
+    for (; !queue_.empty() && taken_ - staged_ < kStagedTogetherMax; ++taken_) {
+        std::ranges::move(queue_.front(), std::back_inserter(pairs));
+        queue_.pop_front();
+    }
     return pairs;
 }
 
-Result<void> SnapshotReceiver::verify(const SnapshotPiece& piece,
-                                      const std::vector<port::KeyValue>& pairs) {
+Result<std::vector<port::KeyValue>> SnapshotReceiver::verify(const SnapshotPiece& piece) {
+    if (crc32c(piece.content.view()) != piece.crc)
+        return fail(Errc::Corrupt, "checksum of piece " + std::to_string(piece.number));
+    auto pairs = TRY(decode_pairs(piece.content));
+    std::string_view before = last_key_.view();
     for (const auto& [key, value] : pairs) {
         const bool inside = std::ranges::any_of(
             spans_, [&](const auto& span) { return key >= span.from && key < span.to; });
-        if (!inside || key <= last_key_)
+        if (!inside || key.view() <= before)
             return fail(Errc::Corrupt, "keys of piece " + std::to_string(piece.number));
-        last_key_ = key;
+        before = key.view();
     }
-    last_key_ = Bytes::copy(last_key_.view());
+    last_key_ = Bytes::copy(before);
     pairs_ += pairs.size();
-    crc_ = crc32c(piece.content.view(), crc_);
-    whole_ = piece.last;
-    if (whole_ && (piece.pairs != pairs_ || piece.crc_of_all != crc_))
+    crc_ = crc32c_combine(crc_, piece.crc, piece.content.size());
+    if (piece.last && (piece.pairs != pairs_ || piece.crc_of_all != crc_))
         return fail(Errc::Corrupt, "the received data differs from what the sender read");
-    return {};
+    return pairs;
 }
 
 }  // namespace asterias::replica

@@ -5,6 +5,7 @@
 
 #include <deque>
 #include <memory>
+#include <optional>
 
 #include "port/sync.h"
 #include "service/replica/snapshot/snapshot.h"
@@ -29,32 +30,36 @@ public:
     SnapshotStep step = SnapshotStep::Staging;
     Instant heard;
 
-    // False: not in turn, or there is no room for it; say where this is.
-    bool take(SnapshotPiece piece);
+    // Verifies the piece and queues its pairs. False: not in turn, or there is no room for it; say
+    // where this is.
+    bool take(const SnapshotPiece& piece);
+    // Set if a piece, or the whole, is not what the sender read. No further piece is taken.
+    const std::optional<Error>& damage() const { return damage_; }
     bool has_piece() const { return !queue_.empty(); }
-    // The content of the next piece in the queue, ascending and inside the spans; it is to be
-    // staged before the next is asked for. Errors: Corrupt.
-    Result<std::vector<port::KeyValue>> next_content();
-    void staged() { ++staged_; }
+    // The pairs of the next few pieces in the queue, ascending and inside the spans. They are to be
+    // staged before the next are asked for.
+    std::vector<port::KeyValue> next_content();
+    void staged() { staged_ = taken_; }
     // Everything before this piece is staged.
     uint64_t next() const { return staged_; }
     // The last piece is staged, and the counts and checksums agree.
-    bool whole() const { return whole_ && staged_ == taken_; }
+    bool whole() const { return whole_ && staged_ == queued_; }
     // About it, as it is now.
     SnapshotReply reply(SnapshotReply::Kind kind, std::string why = {}) const {
         return {group, self, from, id, kind, next(), std::move(why)};
     }
 
 private:
-    Result<void> verify(const SnapshotPiece& piece, const std::vector<port::KeyValue>& pairs);
+    Result<std::vector<port::KeyValue>> verify(const SnapshotPiece& piece);
 
     const std::vector<port::Span> spans_;
-    std::deque<SnapshotPiece> queue_;
+    std::deque<std::vector<port::KeyValue>> queue_;
     uint64_t queued_ = 0, taken_ = 0, staged_ = 0;  // pieces that ever were
     uint64_t pairs_ = 0;
     uint32_t crc_ = 0;
     Bytes last_key_;
     bool whole_ = false;
+    std::optional<Error> damage_;
 };
 
 }  // namespace asterias::replica

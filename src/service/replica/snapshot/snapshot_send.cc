@@ -3,12 +3,15 @@
 #include <algorithm>
 
 #include "base/crc32c.h"
+#include "base/crc32c_combine.h"
 #include "service/replica/apply/state.h"
 
 namespace asterias::replica {
 namespace {
 constexpr Duration kNoWay = milliseconds(50);    // until the next look for a connection
 constexpr Duration kCatchUp = milliseconds(10);  // of time that a paced sender did not use
+// Both shards spend time on each pair of a piece, during which their other groups wait.
+constexpr size_t kPiecePairsMax = 4096;
 }  // namespace
 
 SnapshotSender::SnapshotSender(port::Shard& shard, port::Engine& engine, SnapshotPace pace,
@@ -91,8 +94,8 @@ void SnapshotSender::on_reply(const SnapshotReply& reply) {
             return stop("installed");
         case SnapshotReply::Kind::Refused:
             return stop("node " + to_string(node_) + " refused it: " + reply.why);
-        case SnapshotReply::Kind::Busy:
-            return ask(pace_.ask_after / 2);
+        case SnapshotReply::Kind::Busy:  // the peer's next free slot is idle until it is asked
+            return ask(pace_.ask_after / 10);
         case SnapshotReply::Kind::Going:
             break;
     }
@@ -121,10 +124,16 @@ bool SnapshotSender::answered(uint64_t next) {
     return true;
 }
 
+// At a low rate the pieces are smaller, so that the peer receives several in a second.
+port::ScanLimit SnapshotSender::piece_limit() const {
+    const uint64_t by_rate = rate_ ? rate_ / 4 + 1 : UINT64_MAX;
+    return {.entries = kPiecePairsMax, .bytes = std::min<uint64_t>(pace_.piece_bytes, by_rate)};
+}
+
 port::Task<> SnapshotSender::send_piece() {
     const uint64_t rewound = rewound_;
     Place at = unanswered_.empty() ? answered_ : unanswered_.back();
-    const port::ScanLimit limit{.bytes = pace_.piece_bytes};
+    const port::ScanLimit limit = piece_limit();
     SnapshotPiece piece;
     piece.number = at.next++;
     std::vector<port::KeyValue> pairs;
@@ -160,7 +169,7 @@ port::Task<> SnapshotSender::send_piece() {
                       microseconds(piece.content.size() * 1'000'000 / rate_);
     at.pairs += pairs.size();
     at.bytes += piece.content.size();
-    at.crc = crc32c(piece.content.view(), at.crc);
+    at.crc = crc32c_combine(at.crc, piece.crc, piece.content.size());
     at.end = piece.last = at.span == spans_.size();
     piece.pairs = at.pairs;
     piece.crc_of_all = at.crc;

@@ -1,6 +1,6 @@
 // service/replica/snapshot/snapshot_send.h: one snapshot on its way to one peer: reads a frozen
-// view in pieces, off the shard, and keeps a bounded number of them unanswered, which bounds the
-// rate, too.
+// view in pieces, off the shard, and keeps a bounded number of them unanswered. So the next piece
+// is read while earlier ones travel and are staged.
 // Memory: one piece being read, and the places of those unanswered. Threading: one shard.
 #pragma once
 
@@ -16,7 +16,7 @@
 namespace asterias::replica {
 
 struct SnapshotPace {
-    size_t piece_bytes = 256 * 1024;               // and the pair that passes it
+    size_t piece_bytes = 1024 * 1024;              // and the pair that passes it
     size_t unanswered_max = 8;                     // pieces
     Duration ask_after = milliseconds(1000);       // no answer for so long: ask where the peer is
     Duration give_up_after = milliseconds(30000);  // no progress for so long
@@ -64,6 +64,7 @@ private:
     };
     void ask(Duration after);
     bool answered(uint64_t next);
+    port::ScanLimit piece_limit() const;
     port::Task<> send_piece();
     bool send(std::variant<SnapshotBegin, SnapshotPiece> body);
 
