@@ -177,6 +177,7 @@ public:
         volatile_write_.no_slowdown = true;
         from_memory_.read_tier = rocksdb::kBlockCacheTier;
         see_tables();
+        if (health_->backlog.needed_allowance(*db_) > 0) flusher_.run([this] { fit_allowance(); });
     }
     ~RocksEngine() override;
 
@@ -255,6 +256,7 @@ private:
     std::optional<Error> refusal() const;
     Result<void> flush_all(bool may_stall_writers) const;
     Result<void> flush_unless_full();
+    void fit_allowance();
     Result<void> install(StagedFiles& files, const EngineBatch& meta);
     Result<void> ingest(const std::vector<std::string>& paths);
 
@@ -350,6 +352,8 @@ void RocksEngine::request_flush() {
         flush_queued_ = false;
         if (health_->flushed < flush_wanted_) (void)flush_all(false);  // Disk hears of errors
         if (tables_open_ && !tables_fit()) tables_open_ = false;
+        const Backlog& backlog = health_->backlog;
+        if (backlog.allowance() > 0 && backlog.needed_allowance(*db_) == 0) fit_allowance();
         disk_.tell();
     });
 }
@@ -630,7 +634,21 @@ Result<void> RocksEngine::flush_unless_full() {
     return **answer;
 }
 
+// Sets the allowance for installed tables to what level 0 holds (backlog_internal.h).
+void RocksEngine::fit_allowance() {
+    if (closing_ || refusal()) return;
+    Backlog& backlog = health_->backlog;
+    std::unique_lock gate(gate_);
+    if (!backlog.set_allowance(*db_, backlog.needed_allowance(*db_)).ok()) disk_.fail();
+    gate.unlock();
+    disk_.tell();  // writes are taken again
+}
+
 Result<void> RocksEngine::ingest(const std::vector<std::string>& paths) {
+    Backlog& backlog = health_->backlog;
+    const int allowance = backlog.needed_allowance(*db_, paths.size());
+    if (const Status allowed = backlog.set_allowance(*db_, allowance); !allowed.ok())
+        return std::unexpected(to_error(allowed, "install"));
     rocksdb::IngestExternalFileOptions how;
     how.move_files = true;
     how.write_global_seqno = false;  // the file stays as its checksums say

@@ -50,6 +50,85 @@ TEST(RocksInstall, a_compaction_above_the_last_level_takes_a_range_tombstone_of_
     }
 }
 
+// A database whose last level reaches across the span x/, so that an install lands in level 0. Its
+// disk has room for flushes and for staging, but not for compactions.
+class LargeInstall : public ::testing::TestWithParam<bool> {
+protected:
+    static constexpr size_t kTables = 150;
+
+    void SetUp() override {
+        const auto db = open_plain(*env_);
+        for (const char* key : {"a", "z"})
+            ASSERT_TRUE(db->Put({}, key, "0").ok());
+        ASSERT_TRUE(db->Flush({}).ok());
+        compact_level_zero(*db, 6);
+        fs_->set_free(uint64_t{64} * 1024);
+    }
+
+    void open() {
+        engine_.reset();
+        engine_ = opened(open_rocks_with({.directory = "/db",
+                                          .write_buffer_bytes = uint64_t{64} * 1024,
+                                          .reserve_bytes = 0,
+                                          .staged_file_bytes = 100,
+                                          .is_bulk = GetParam()},
+                                         {.env = env_.get(),
+                                          .reclaim_pause = microseconds(1000),
+                                          .news = [this] { news_.tell(); }}));
+    }
+
+    void install() {
+        const auto staging = engine_->stage({{b("x/"), b("x0")}}).value();
+        for (size_t i = 0; i < kTables; ++i)
+            ASSERT_TRUE(shard_.add(
+                *staging, {{b("x/" + std::to_string(1000 + i)), b(std::string(100, 'v'))}}));
+        ASSERT_TRUE(shard_.install(*staging, {}));
+    }
+
+    // The table of this flush overlaps all installed tables, so none of them can merely be moved.
+    void flush_across() {
+        port::EngineBatch batch = put("b", "1");
+        batch.put(b("y"), b("1"));
+        ASSERT_TRUE(engine_->write(batch));
+        engine_->request_flush();
+        news_.until([&] { return engine_->durable() == engine_->written(); });
+    }
+
+    bool stops_at_the_usual_number() const {
+        std::string newest;
+        for (auto& [name, content] : fs_->files())
+            if (name.starts_with("/db/OPTIONS-") && !name.contains('.')) newest = content;
+        return newest.contains("level0_stop_writes_trigger=96\n");
+    }
+
+    const std::shared_ptr<FaultFs> fs_ = std::make_shared<FaultFs>(Prng(1));
+    const std::unique_ptr<rocksdb::Env> env_ = make_fault_env(fs_);
+    News news_;
+    TestShard shard_;
+    std::unique_ptr<port::Engine> engine_;
+};
+
+TEST_P(LargeInstall, stalls_no_write_while_its_tables_are_in_level_zero) {
+    open();
+    ASSERT_NO_FATAL_FAILURE(install());
+    ASSERT_NO_FATAL_FAILURE(flush_across());
+    EXPECT_FALSE(engine_->is_behind());
+    EXPECT_FALSE(stops_at_the_usual_number());
+
+    open();
+    news_.until([&] { return engine_->write(put("b", "2")).has_value(); });
+    EXPECT_FALSE(stops_at_the_usual_number());
+
+    fs_->set_free(uint64_t{1} << 40);
+    news_.until([&] {
+        engine_->request_flush();
+        return stops_at_the_usual_number();
+    });
+    EXPECT_EQ(engine_->snapshot()->scan("x/", "x0", {})->size(), kTables);
+}
+
+INSTANTIATE_TEST_SUITE_P(MainAndBulk, LargeInstall, ::testing::Bool());
+
 // An engine with tiny levels, and a map of what it must hold. A group has a span in each space.
 class Groups {
 public:

@@ -160,8 +160,8 @@ rocksdb::Options make_options(const RocksOptions& options, rocksdb::Env* env,
     o.memtable_prefix_bloom_size_ratio = 0.02;
     o.max_write_buffer_number = static_cast<int>(options.write_buffers_max);
     o.level_compaction_dynamic_level_bytes = true;
-    // The tables of an install come into level 0 together, and nobody may be stopped for that: they
-    // are large (staged_file_bytes), and these are above RocksDB's 20 and 36.
+    // These are above RocksDB's 20 and 36, because flushed tables gather while a large install is
+    // compacted. The tables of the install itself do not count (backlog_internal.h).
     o.level0_slowdown_writes_trigger = 48;
     o.level0_stop_writes_trigger = 96;
     o.target_file_size_base = options.write_buffer_bytes * 2;
