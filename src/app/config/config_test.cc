@@ -114,6 +114,18 @@ TEST(Config, SizesAreTakenAsPeopleTypeThem) {
                   "n.toml:1: cache takes 0 to 1024GiB, not '" + std::string(size) + "'\n");
 }
 
+TEST(Config, TheRateOfTheBalancerIsAutomaticUnlessItIsSet) {
+    const auto rate = [](const Loaded& loaded) { return loaded.settings.node.balance.rate; };
+    EXPECT_EQ(rate(of_file("")), std::nullopt);
+    EXPECT_EQ(rate(of_file("balance-rate = 0\n")), uint64_t{0});
+    EXPECT_EQ(rate(of_file("balance-rate = \"32MiB\"\n")), uint64_t{32} << 20);
+    EXPECT_EQ(rate(of_file("balance-rate = \"32MiB\"\n", {{"balance-rate", "Auto"}})),
+              std::nullopt);
+    EXPECT_EQ(problems(of_file("balance-rate = \"fast\"\ncache = \"auto\"\n")),
+              "n.toml:1: balance-rate takes 0 to 16GiB, or auto, not 'fast'\n"
+              "n.toml:2: cache takes 0 to 1024GiB, not 'auto'\n");
+}
+
 TEST(Config, TimesAndWordsAreTakenAsPeopleTypeThem) {
     for (const char* time : {"90s", "90 sec", "90 Seconds", "1.5min", "1.5m", "90000 MS"}) {
         const Loaded l = of_file("command-timeout = \"" + std::string(time) + "\"\n");

@@ -207,7 +207,7 @@ private:
     }
 
     void limits() {
-        if (const uint64_t rate = settings_.node.balance.rate; rate && rate < 1024)
+        if (const uint64_t rate = settings_.node.balance.rate.value_or(0); rate && rate < 1024)
             find({"balance-rate"},
                  with_value("balance-rate") + " is in bytes per second: give a unit, as in 32MiB");
         const auto& s = settings_;

@@ -46,6 +46,8 @@ std::string shown(const Row& row, const Settings& settings) {
         [&]<typename At>(At at) {
             if constexpr (std::is_same_v<At, uint64_t& (*)(Settings&)>)
                 return std::to_string(at(fields));
+            else if constexpr (std::is_same_v<At, std::optional<uint64_t>& (*)(Settings&)>)
+                return at(fields) ? std::to_string(*at(fields)) : text;
             else
                 return text;
         },

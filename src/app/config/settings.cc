@@ -23,6 +23,7 @@ constexpr uint64_t kKiB = 1024, kMiB = kKiB * kKiB, kGiB = kMiB * kKiB;
 constexpr uint64_t kMinute = 60'000, kHour = 60 * kMinute;
 constexpr Change kStart = Change::Restart, kLive = Change::Hangup, kRunning = Change::Running;
 constexpr uint64_t kMost = INT32_MAX;
+constexpr std::string_view kAuto = "auto";
 
 Result<std::string> checked_token(std::string_view text) {
     if (!text.empty()) TRY(runtime::JoinToken::parse(text));
@@ -165,7 +166,7 @@ const Row kRows[] = {
 
     {"Balancer", "balance", Kind::Choice, 0, 0, "on|repair|off", kLive, "Moves that the balancer makes: all (on), only the moves needed for drained nodes and missing replicas (repair), or none (off)", AT(node.balance.mode)},
     {"Balancer", "balance-after", Kind::Time, 0, 24 * kHour, "", kLive, "Time for which all nodes have to be up before replicas and leaders are spread more evenly", AT(node.balance.after)},
-    {"Balancer", "balance-rate", Kind::Bytes, 0, 16 * kGiB, "", kLive, "Bytes per second at which a new replica is filled, or 0 for no limit", AT(node.balance.rate)},
+    {"Balancer", "balance-rate", Kind::Bytes, 0, 16 * kGiB, "", kLive, "Bytes per second at which a new replica is filled, or 0 for no limit; auto sets no limit for the data of topics and files, and 32MiB for other keyspaces", AT(node.balance.rate)},
     {"Balancer", "balance-moves-max", Kind::Number, 1, 64, "", kLive, "Maximum number of replicas that the balancer creates or moves at the same time, each at balance-rate", AT(node.balance.moves_max)},
     {"Balancer", "split-bytes", Kind::Bytes, 64 * 1024, 1024 * kGiB, "", kLive, "Size above which a partition is split, in a keyspace with --partitions auto", AT(node.balance.split_bytes)},
     {"Balancer", "split-load", Kind::Number, 10, 100'000'000, "", kLive, "Commands per second above which a partition is split, in a keyspace with --partitions auto", AT(node.balance.split_load)},
@@ -247,12 +248,19 @@ bool is_choice(const Row& row, std::string_view text) {
            all.find("|" + std::string(text) + "|") != all.npos;
 }
 
+bool takes_auto(const Row& row) {
+    return std::holds_alternative<std::optional<uint64_t>& (*)(Settings&)>(row.field);
+}
+
 void assign(std::string& to, std::string_view text, uint64_t) { to = text; }
 void assign(bool& to, std::string_view text, uint64_t) { to = text == "true"; }
 void assign(int64_t& to, std::string_view, uint64_t n) { to = static_cast<int64_t>(n); }
 void assign(uint16_t& to, std::string_view, uint64_t n) { to = static_cast<uint16_t>(n); }
 void assign(uint32_t& to, std::string_view, uint64_t n) { to = static_cast<uint32_t>(n); }
 void assign(uint64_t& to, std::string_view, uint64_t n) { to = n; }
+void assign(std::optional<uint64_t>& to, std::string_view text, uint64_t n) {
+    to = text == kAuto ? std::nullopt : std::optional(n);
+}
 void assign(Duration& to, std::string_view, uint64_t n) {
     to = milliseconds(static_cast<int64_t>(n));
 }
@@ -262,6 +270,9 @@ std::string shown(const Row&, const bool& value) { return value ? "true" : "fals
 std::string shown(const Row&, int64_t value) { return std::to_string(value); }
 std::string shown(const Row&, Duration value) {
     return number_text(Kind::Time, static_cast<uint64_t>(value / milliseconds(1)));
+}
+std::string shown(const Row& row, std::optional<uint64_t> value) {
+    return value ? number_text(row.kind, *value) : std::string(kAuto);
 }
 template <std::unsigned_integral Number>
 std::string shown(const Row& row, Number value) {
@@ -324,7 +335,8 @@ std::string range_of(const Row& row) {
             return std::to_string(static_cast<int64_t>(row.low)) + " to " +
                    std::to_string(static_cast<int64_t>(row.high));
         default:
-            return number_text(row.kind, row.low) + " to " + number_text(row.kind, row.high);
+            return number_text(row.kind, row.low) + " to " + number_text(row.kind, row.high) +
+                   (takes_auto(row) ? ", or auto" : "");
     }
 }
 
@@ -334,12 +346,13 @@ Result<void> set(const Row& row, Settings& settings, std::string_view asked) {
                     "takes " + range_of(row) + ", not '" + std::string(asked) + "'");
     };
     uint64_t number = 0;
-    const bool word = row.kind == Kind::Choice || row.kind == Kind::Flag;
+    const bool is_auto = takes_auto(row) && lower_case(asked) == kAuto;
+    const bool word = row.kind == Kind::Choice || row.kind == Kind::Flag || is_auto;
     std::string text = word ? lower_case(asked) : std::string(asked);
     if (row.normalise) text = TRY(row.normalise(text));
     if (row.kind == Kind::Choice && !is_choice(row, text)) return refuse();
     if (row.kind == Kind::Flag && text != "true" && text != "false") return refuse();
-    if (row.kind == Kind::Number || row.kind == Kind::Bytes || row.kind == Kind::Time)
+    if (!is_auto && (row.kind == Kind::Number || row.kind == Kind::Bytes || row.kind == Kind::Time))
         if (!parse_number(row.kind, text, number) || number < row.low || number > row.high)
             return refuse();
     if (row.kind == Kind::Signed && !parse_signed(row, text, number)) return refuse();

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -67,10 +68,11 @@ enum class Change : unsigned char {
 };
 
 struct Row {
+    // An optional field also takes the word "auto", which leaves it empty.
     using Field =
         std::variant<std::string& (*)(Settings&), bool& (*)(Settings&), uint16_t& (*)(Settings&),
                      uint32_t& (*)(Settings&), uint64_t& (*)(Settings&), int64_t& (*)(Settings&),
-                     Duration& (*)(Settings&)>;
+                     Duration& (*)(Settings&), std::optional<uint64_t>& (*)(Settings&)>;
     const char* group;
     const char* name;  // of the key in the file; --name; ASTERIAS_NAME
     Kind kind;
@@ -99,7 +101,8 @@ std::string range_of(const Row& row);
 Result<void> set(const Row& row, Settings& settings, std::string_view text);
 // As set() would take it; a Text without value is empty.
 std::string get(const Row& row, const Settings& settings);
-// Requires: the setting is a number, a size or a time. A time is returned in milliseconds.
+// Requires: the setting is a number, a size or a time, and not "auto". A time is returned in
+// milliseconds.
 uint64_t number_of(std::string_view name, const Settings& settings);
 // Requires: the row is a setting NAME-port.
 uint16_t port_of(const Row& row, const Settings& settings);

@@ -195,6 +195,7 @@ public:
         reboot();
     }
     kv::Level allowed = kv::kNewestLevel;
+    std::optional<uint64_t> balance_rate = 0;
 
     sim::DiskImage image;
     engine::MemImage engine_image;
@@ -405,6 +406,7 @@ private:
     void on_removed(GroupId) override { removed = true; }
     void on_leader(GroupId, NodeId who, Term) override { leader = who; }
     void wake(GroupId) override { awake_ = true; }
+    std::optional<uint64_t> copy_rate() const override { return balance_rate; }
     kv::Level level() const override { return allowed; }
     catalogue::Settings settings(GroupId) const override { return chosen; }
     bool has_room(const Origin& origin) const override { return !full_links.contains(origin.link); }

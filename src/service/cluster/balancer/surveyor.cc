@@ -32,6 +32,12 @@ std::vector<NodeId> ClusterView::nodes_up() const {
     return up;
 }
 
+uint64_t copy_rate_of(const BalanceOptions& options, const catalogue::Catalogue& known,
+                      GroupId group) {
+    const catalogue::Keyspace* keyspace = known.of(group);
+    return replica::copy_rate_of(options.rate, keyspace && kv::is_bulk(keyspace->facet()));
+}
+
 port::Task<> Surveyor::run() {
     for (Instant before = access_.now(); !access_.closing();) {
         co_await access_.pause(

@@ -21,6 +21,10 @@ struct ClusterView {
     std::vector<NodeId> nodes_up() const;
 };
 
+// Returns the bytes per second at which a new replica of the group is filled, or 0 for no limit.
+uint64_t copy_rate_of(const BalanceOptions& options, const catalogue::Catalogue& known,
+                      GroupId group);
+
 class Surveyor {
 public:
     // The referenced objects outlive this.

@@ -12,6 +12,7 @@ constexpr double kSecondsOfAMove = 0.5;  // beside the time for its bytes
 
 struct Held {
     uint64_t copies = 0, leads = 0, bytes = 0, sent = 0;
+    double seconds = 0;  // to move the bytes that are not sent yet, at balance-rate
 };
 
 bool has_ring_at_rest(const catalogue::Keyspace& k) {
@@ -20,14 +21,20 @@ bool has_ring_at_rest(const catalogue::Keyspace& k) {
                               &catalogue::RingCopy::standing) == std::ssize(k.ring.copies);
 }
 
-Held held_by(const ClusterView& seen, NodeId node) {
+Held held_by(const ClusterView& seen, NodeId node, const BalanceOptions& options) {
     Held held;
+    const auto add_bytes = [&](GroupId group, uint64_t bytes, uint64_t sent) {
+        held.bytes += bytes;
+        held.sent += sent;
+        if (const uint64_t rate = copy_rate_of(options, *seen.catalogue, group))
+            held.seconds += static_cast<double>(bytes - sent) / static_cast<double>(rate);
+    };
     for (const catalogue::Keyspace& k : seen.catalogue->keyspaces)
         for (const catalogue::RingCopy& copy : k.ring.copies) {
             if (copy.node != node) continue;
             ++held.copies;
             if (seen.ring_bytes.contains(copy.group()))
-                held.bytes += seen.ring_bytes.at(copy.group());
+                add_bytes(copy.group(), seen.ring_bytes.at(copy.group()), 0);
         }
     for (const placement::Group& g : seen.view.groups) {
         const auto voter = std::ranges::find(g.voters, node, &placement::Voter::node);
@@ -35,15 +42,15 @@ Held held_by(const ClusterView& seen, NodeId node) {
         ++held.copies;
         held.leads += g.leader == node;
         if (voter->witness) continue;
-        held.bytes += g.bytes;
-        if (g.retiring == node) held.sent += std::min(g.sent, g.bytes);
+        add_bytes(g.id, g.bytes, g.retiring == node ? std::min(g.sent, g.bytes) : 0);
     }
     return held;
 }
 
-admin::NodeList::Node node_row(const ClusterView& seen, const catalogue::Member& m, uint64_t rate) {
+admin::NodeList::Node node_row(const ClusterView& seen, const catalogue::Member& m,
+                               const BalanceOptions& options) {
     const placement::Node& node = *seen.view.find(m.node);
-    const Held held = held_by(seen, m.node);
+    const Held held = held_by(seen, m.node, options);
     const bool drained = m.state == catalogue::NodeState::Draining && seen.agreed &&
                          is_empty(seen.view, m.node) && !has_ring_copy_on(*seen.catalogue, m.node);
     admin::NodeList::Node row{.node = m.node.value,
@@ -57,11 +64,9 @@ admin::NodeList::Node node_row(const ClusterView& seen, const catalogue::Member&
                               .bytes = held.bytes};
     if (!node.up()) row.away_seconds = static_cast<uint64_t>(seen.away.at(m.node) / seconds(1));
     if (m.active() && node.presence != placement::Presence::Lost) return row;
-    const uint64_t left = held.bytes - held.sent;
     const auto moves = static_cast<double>(held.copies + held.leads);
-    row.bytes_left = left;
-    row.seconds_left =
-        (rate ? left / rate : 0) + static_cast<uint64_t>(moves * kSecondsOfAMove + 0.5);
+    row.bytes_left = held.bytes - held.sent;
+    row.seconds_left = static_cast<uint64_t>(held.seconds + moves * kSecondsOfAMove + 0.5);
     std::string stuck = obstacle(seen.view, m.node);
     if (stuck.empty()) stuck = ring_obstacle_on(*seen.catalogue, m.node, seen.nodes_up());
     if (!stuck.empty()) row.stuck = std::move(stuck);
@@ -82,7 +87,7 @@ admin::NodeList node_list(const ClusterView& seen, const BalanceOptions& options
     admin::NodeList list;
     list.generation = seen.catalogue->generation;
     for (const catalogue::Member& member : seen.catalogue->nodes)
-        list.nodes.push_back(node_row(seen, member, options.rate));
+        list.nodes.push_back(node_row(seen, member, options));
     for (const placement::Group& g : seen.view.groups) {
         if (!g.leader) list.unled.push_back(g.name);
         if (g.pinned && g.id != kSystemGroup) list.pinned.push_back(g.name);

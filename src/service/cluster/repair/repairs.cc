@@ -88,7 +88,8 @@ port::Task<> Repairs::watch() {
 }
 
 port::Task<> Repairs::heal(GroupId group) {
-    const uint64_t rate = urgent_rate(options_, balance_);
+    const uint64_t rate =
+        urgent_rate(options_, copy_rate_of(balance_, *access_.catalogue(), group));
     if (engine_damage_.empty())
         if (const auto read = co_await reader_.read_whole(group, rate); !read) {
             if (read.error().code != Errc::Corrupt) co_return;

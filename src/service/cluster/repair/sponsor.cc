@@ -20,8 +20,8 @@ bool needs_copy_on(const catalogue::Ring& ring, NodeId node, const ap::Links& li
 
 }  // namespace
 
-uint64_t urgent_rate(const RepairOptions& repair, const BalanceOptions& balance) {
-    return repair.scrub_rate && balance.rate ? std::max(repair.scrub_rate, balance.rate) : 0;
+uint64_t urgent_rate(const RepairOptions& repair, uint64_t copy_rate) {
+    return repair.scrub_rate && copy_rate ? std::max(repair.scrub_rate, copy_rate) : 0;
 }
 
 Result<void> Sponsor::check(const RenewRequest& request) const {
@@ -81,10 +81,7 @@ port::Task<> Sponsor::approve_aside(RenewRequest request) {
 port::Task<Result<void>> Sponsor::approve(RenewRequest request) {
     CO_TRY(check(request));
     Repair repair{.node = request.node, .why = short_reason(request.why)};
-    const ComparePlan plan{.pace = steady_pace(urgent_rate(options_, balance_)),
-                           .notes_damage = true,
-                           .needs_quorum = true,
-                           .damaged = request.node};
+    ComparePlan plan{.notes_damage = true, .needs_quorum = true, .damaged = request.node};
     const CataloguePtr known = access_.catalogue();
     for (const catalogue::Keyspace& k : known->keyspaces)
         if (needs_copy_on(k.ring, request.node, access_.first().rings().links()))
@@ -94,6 +91,7 @@ port::Task<Result<void>> Sponsor::approve(RenewRequest request) {
     const auto groups = groups_of(*known);
     for (const GroupId group : groups) {
         const std::string name = "keyspace " + keyspace_name(*known, group);
+        plan.pace = steady_pace(urgent_rate(options_, copy_rate_of(balance_, *known, group)));
         auto found = co_await comparer_.compare(group, plan);
         if (!found && found.error().code == Errc::NotFound) continue;
         if (!found)

@@ -10,7 +10,7 @@
 namespace asterias::node {
 
 // The rate of a comparison on which a repair waits: that of the scrub or of a new copy.
-uint64_t urgent_rate(const RepairOptions& repair, const BalanceOptions& balance);
+uint64_t urgent_rate(const RepairOptions& repair, uint64_t copy_rate);
 
 class Sponsor {
 public:

@@ -43,7 +43,7 @@ public:
         return catalogue_.settings_of(keyspace);
     }
     ShardStatus status(Listed listed = {}) const;
-    void set_copy_rate(uint64_t rate) { host_.set_copy_rate(rate); }
+    void set_copy_rate(std::optional<uint64_t> rate) { host_.set_copy_rate(rate); }
     // While `nodes` is not empty, the leaders on this shard hand over to one of these nodes.
     void prefer_leaders(std::vector<NodeId> nodes) { better_leaders_ = std::move(nodes); }
 

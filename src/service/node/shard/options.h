@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,8 +21,8 @@ struct BalanceOptions {
     std::string mode = "on";                    // or "repair" for necessary moves only, or "off"
     Duration after = seconds(30);               // uptime of all nodes before optional moves begin
     Duration replace_after = seconds(15 * 60);  // a node's allowed downtime, or 0 for no limit
-    uint64_t rate = 32 * 1024 * 1024;  // bytes per second into a new replica, or 0 for no limit
-    uint64_t moves_max = 4;            // replicas that may move at the same time
+    std::optional<uint64_t> rate{};             // see replica::copy_rate_of()
+    uint64_t moves_max = 4;                     // replicas that may move at the same time
     uint64_t split_bytes = uint64_t{1} << 30, split_load = 20'000;  // split a partition above these
     bool repairs() const { return mode != "off"; }
     bool spreads() const { return mode == "on"; }

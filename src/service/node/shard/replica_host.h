@@ -29,7 +29,7 @@ public:
           coordinator_(coordinator),
           copy_rate_(context.options.balance.rate) {}
 
-    void set_copy_rate(uint64_t rate) { copy_rate_ = rate; }
+    void set_copy_rate(std::optional<uint64_t> rate) { copy_rate_ = rate; }
 
 private:
     void send(NodeId to, GroupId group, const raft::Message& message) override {
@@ -83,7 +83,7 @@ private:
         return messages_.listeners(kind_of(message), message.channel.view());
     }
     NodeId self() const override { return self_; }
-    uint64_t copy_rate() const override { return copy_rate_; }
+    std::optional<uint64_t> copy_rate() const override { return copy_rate_; }
     kv::Level level() const override { return catalogue_.known()->level; }
     CataloguePtr known_catalogue() const override { return catalogue_.known(); }
     catalogue::Settings settings(GroupId group) const override {
@@ -101,7 +101,7 @@ private:
     FeedTraffic& feed_;
     PeerWatch& watch_;
     txn::Coordinator& coordinator_;
-    uint64_t copy_rate_;
+    std::optional<uint64_t> copy_rate_;
 };
 
 }  // namespace asterias::node

@@ -113,8 +113,8 @@ public:
                             std::function<void(Replica&, const execute::Outcome&)> /*done*/) {}
     // Called when a partition claims a larger share of the size limit. Must not call the replica.
     virtual void on_claim(GroupId) {}
-    // Bytes per second at which a new replica is filled, or 0 for no limit.
-    virtual uint64_t copy_rate() const { return 0; }
+    // The setting balance-rate, as copy_rate_of() takes it.
+    virtual std::optional<uint64_t> copy_rate() const { return 0; }
     // These functions read this node's latest catalogue.
     virtual kv::Level level() const { return kv::kNewestLevel; }
     virtual catalogue::Settings settings(GroupId) const { return {}; }

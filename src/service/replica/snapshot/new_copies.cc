@@ -32,7 +32,7 @@ void NewCopies::tick() {
                                            : Copy{.place = {}, .advanced = now, .next_look = now};
         if (!follow(copy, peer)) continue;
         if (is_learner && (has_snapshot || peer.match < status.commit))
-            pace(copy, peer, has_snapshot);
+            pace(copy, peer);
         else
             copy.allowed_total.reset();
         copies.emplace(replica, copy);
@@ -70,12 +70,19 @@ void NewCopies::advance(Copy& copy, uint64_t bytes) {
     if (copy.allowed_total) *copy.allowed_total += bytes / 2;
 }
 
-void NewCopies::pace(Copy& copy, const raft::Status::Peer& peer, bool has_snapshot) {
+void NewCopies::pace(Copy& copy, const raft::Status::Peer& peer) {
     const Instant now = group_.now();
     const uint64_t lag = log_.bytes_behind(copy.place);
-    const bool advances = peer.recently_heard && now - copy.advanced < kGainTime;
+    const auto sending = snapshots_.senders().find(peer.member.replica);
+    const bool has_snapshot = sending != snapshots_.senders().end();
+    const bool advances = peer.recently_heard && now - copy.advanced < kGainTime &&
+                          !(has_snapshot && sending->second->awaits_peer());
     bool is_slow = lag > kPacedLogs * group_.parts.log_retained_bytes_max;
-    if (!has_snapshot && now >= copy.next_look) {
+    if (has_snapshot) {
+        // The lag grows during any snapshot, so the learner's gain is measured from its end.
+        copy.lag_at_look = UINT64_MAX;
+        copy.next_look = now;
+    } else if (now >= copy.next_look) {
         is_slow |= lag > std::exchange(copy.lag_at_look, lag) / 4 * 3;
         copy.next_look = now + kGainTime;
     }

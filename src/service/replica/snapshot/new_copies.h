@@ -5,7 +5,8 @@
 // 2. Writes are throttled if a learner does not gain on the leader, or if its log reaches
 //    kPacedLogs times the limit. The log then grows by half of what the learner receives. Commands
 //    are still evaluated three times a second.
-// 3. A stalled replica throttles nothing. After SnapshotPace::give_up_after, no log is kept for it.
+// 3. A replica that is stalled, or installs its snapshot, throttles nothing. No log is kept for it
+//    once its snapshot is abandoned, or after SnapshotPace::give_up_after if it receives none.
 // 4. A voter never throttles writes. If its lag grows after a snapshot, it becomes a normal peer.
 // Threading: one shard.
 #pragma once
@@ -41,7 +42,7 @@ private:
     // Returns false if the peer is not a new replica.
     bool follow(Copy& copy, const raft::Status::Peer& peer);
     void advance(Copy& copy, uint64_t bytes);
-    void pace(Copy& copy, const raft::Status::Peer& peer, bool has_snapshot);
+    void pace(Copy& copy, const raft::Status::Peer& peer);
 
     Group& group_;
     const LogSizes& log_;

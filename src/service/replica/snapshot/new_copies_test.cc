@@ -20,6 +20,8 @@ struct Leading : Bench {
     const NodeId peer;
     LogIndex match;
     size_t written = 0, installs = 0;
+    bool ends_install = true;  // if false, the peer takes the last piece and installs for ever
+    bool is_installing = false;
 
     void write(size_t count, size_t bytes = kValueBytes) {
         for (; count > 0 && written < answers.size() + 8; --count) {
@@ -37,6 +39,13 @@ struct Leading : Bench {
         engine->request_flush();
         run_for(milliseconds(500));
         sent.clear();
+    }
+    void add_learner() {
+        ASSERT_TRUE(
+            std::holds_alternative<raft::Accepted>(replica->change(raft::AddReplica{peer})));
+    }
+    uint64_t paced() {
+        return registry().counter("asterias_balancer_copies_paced_total", "").value();
     }
     void step(size_t writes, int64_t bytes) {
         write(writes);
@@ -78,7 +87,8 @@ private:
             next_piece_, {}};
         if (const auto* begin = std::get_if<SnapshotBegin>(&message.body)) {
             snapshot_index_ = begin->head.meta.index;
-        } else if (const auto& piece = std::get<SnapshotPiece>(message.body); piece.last) {
+        } else if (const auto& piece = std::get<SnapshotPiece>(message.body);
+                   piece.last && ends_install) {
             reply.kind = SnapshotReply::Kind::Installed;
             match = snapshot_index_;
             next_piece_ = 0;
@@ -86,6 +96,7 @@ private:
         } else {
             budget_ -= static_cast<int64_t>(piece.content.size());
             reply.next = next_piece_ = piece.number + 1;
+            is_installing = piece.last;
         }
         replica->receive_snapshot_reply(reply);
         shard->touch();
@@ -113,8 +124,7 @@ TEST(NewCopies, ALearnerThatIsSlowerThanTheWritersIsPromotedAfterOneSnapshot) {
     Leading b(50'000, 4);
     b.write_alone(200);
     ASSERT_GT(b.replica->status().raft.first, LogIndex(1));
-    ASSERT_TRUE(
-        std::holds_alternative<raft::Accepted>(b.replica->change(raft::AddReplica{b.peer})));
+    b.add_learner();
     const auto voters = [&b] { return b.replica->status().raft.membership.voters.size(); };
     const size_t before = b.answers.size();
     for (int step = 0; step < 2000 && voters() == 3; ++step)
@@ -128,15 +138,59 @@ TEST(NewCopies, ALearnerThatIsSlowerThanTheWritersIsPromotedAfterOneSnapshot) {
     EXPECT_LE(b.replica->status().log_bytes, 60'000u);
 }
 
+// The state is 200 KB, and the peer would take it within a second.
+TEST(NewCopies, ARateThatIsSetBindsBulkGroupsToo) {
+    EXPECT_EQ(copy_rate_of(std::nullopt, true), 0u);
+    EXPECT_EQ(copy_rate_of(std::nullopt, false), uint64_t{32} << 20);
+    for (const auto rate : {std::optional<uint64_t>(), std::optional<uint64_t>(20'000)}) {
+        Leading b(50'000, 4);
+        b.balance_rate = rate;
+        b.become_bulk();
+        b.elect();
+        b.write_alone(200);
+        b.add_learner();
+        for (int step = 0; step < 200; ++step)
+            b.step(0, 1'000'000);
+        EXPECT_EQ(b.installs, rate ? 0u : 1u);
+    }
+}
+
+TEST(NewCopies, TheLagOfALongSnapshotSlowsNoWriterIfTheLearnerThenGains) {
+    Leading b(50'000, 4);
+    b.write_alone(200);
+    b.add_learner();
+    b.step(1, 0);  // the learner has no snapshot yet
+    for (int step = 0; step < 2000 && !b.installs; ++step)
+        b.step(1, kValueBytes / 2);
+    ASSERT_EQ(b.installs, 1u);
+    for (int step = 0; step < 100; ++step)
+        b.step(1, 20 * kValueBytes);
+    EXPECT_EQ(b.replica->status().raft.membership.voters.size(), 4u);
+    EXPECT_EQ(b.paced(), 0u);
+}
+
+TEST(NewCopies, ALearnerThatInstallsHoldsUpNoWriter) {
+    Leading b(10'000, 4);
+    b.ends_install = false;
+    b.write_alone(200);
+    b.add_learner();
+    for (int step = 0; step < 2000 && !b.is_installing; ++step)
+        b.step(2, kValueBytes);
+    ASSERT_TRUE(b.is_installing);
+    ASSERT_EQ(b.paced(), 1u);
+    const size_t before = b.answers.size();
+    for (int step = 0; step < 50; ++step)
+        b.step(2, kValueBytes);
+    EXPECT_GE(b.answers.size() - before, 90u);
+}
+
 TEST(NewCopies, ALearnerThatStandsStillHoldsUpNoWriterAndKeepsNoLog) {
     Leading b(50'000, 4);
     b.write_alone(200);
-    ASSERT_TRUE(
-        std::holds_alternative<raft::Accepted>(b.replica->change(raft::AddReplica{b.peer})));
-    const Counter& paced = b.registry().counter("asterias_balancer_copies_paced_total", "");
-    for (int step = 0; step < 2000 && (!paced.value() || !b.installs); ++step)
+    b.add_learner();
+    for (int step = 0; step < 2000 && (!b.paced() || !b.installs); ++step)
         b.step(2, kValueBytes);
-    ASSERT_EQ(paced.value(), 1u);
+    ASSERT_EQ(b.paced(), 1u);
     EXPECT_GT(b.replica->status().log_bytes, 200'000u);
     b.run_for(seconds(1));
     const Instant began = b.shard->now();

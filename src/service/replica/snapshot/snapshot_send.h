@@ -15,6 +15,12 @@
 
 namespace asterias::replica {
 
+// Returns the bytes per second at which a new replica is filled, or 0 for no limit. `chosen` is the
+// setting balance-rate. Without it, only the groups in the bulk engine move at the disk's rate.
+inline uint64_t copy_rate_of(std::optional<uint64_t> chosen, bool is_bulk) {
+    return chosen.value_or(is_bulk ? 0 : uint64_t{32} * 1024 * 1024);
+}
+
 struct SnapshotPace {
     size_t piece_bytes = 1024 * 1024;              // and the pair that passes it
     size_t unanswered_max = 8;                     // pieces
@@ -43,6 +49,8 @@ public:
     void set_rate(uint64_t rate) { rate_ = rate; }
     void stop(std::string why);
 
+    // Whether no piece can be sent: the peer has not said where it is, or it has all pieces.
+    bool awaits_peer() const { return asking_ || answered_.end; }
     NodeId node() const { return node_; }
     const SnapshotHead& head() const { return head_; }
     uint64_t bytes() const { return bytes_; }  // sent and answered

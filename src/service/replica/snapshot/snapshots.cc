@@ -42,7 +42,14 @@ void OutgoingSnapshots::start_snapshot(const raft::SnapshotWanted& wanted) {
         [this, node = wanted.to.node](const SnapshotMessage& message) {
             return group_.parts.host.send_snapshot(node, message);
         });
+    sending_[wanted.to.replica]->set_rate(rate_for(wanted.to.replica));
     group_.scope.spawn("replica.send_snapshot", send_snapshot(wanted.to.replica));
+}
+
+// A voter is not paced, because the group may need it for a majority.
+uint64_t OutgoingSnapshots::rate_for(ReplicaId to) const {
+    if (group_.core->membership().votes(to)) return 0;
+    return copy_rate_of(group_.parts.host.copy_rate(), group_.parts.bulk_window != nullptr);
 }
 
 port::Task<> OutgoingSnapshots::send_snapshot(ReplicaId to) {
@@ -87,8 +94,7 @@ void OutgoingSnapshots::tick(uint64_t log_bytes) {
     const bool urgent = log_bytes > group_.parts.log_retained_bytes_max;
     for (auto& [to, sender] : sending_) {
         if (!group_.core->membership().find(to)) sender->stop("the node is no longer a member");
-        const bool paced = !urgent && !group_.core->membership().votes(to);
-        sender->set_rate(paced ? group_.parts.host.copy_rate() : 0);
+        sender->set_rate(urgent ? 0 : rate_for(to));
         sender->tick();
     }
     start();

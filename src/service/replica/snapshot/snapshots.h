@@ -27,6 +27,7 @@ public:
 
 private:
     void start_snapshot(const raft::SnapshotWanted& wanted);
+    uint64_t rate_for(ReplicaId to) const;
     port::Task<> send_snapshot(ReplicaId to);
     void hand_over();
 
