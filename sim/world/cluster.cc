@@ -47,6 +47,7 @@ Sizes draw_sizes(Prng& prng) {
     s.snapshot_pace.unanswered_max = prng.between(1, 4);
     s.snapshot_pace.ask_after = milliseconds(prng.between(200, 1000));
     s.snapshot_pace.give_up_after = milliseconds(prng.between(1000, 8000));
+    s.snapshot_pace.resume_within = s.snapshot_pace.give_up_after * 3 / 2;
     s.change_timeout = milliseconds(prng.between(1000, 10'000));
     s.engine_flush_begins = 1.0 / static_cast<double>(prng.between(4, 256));
     s.engine_would_block = prng.chance(0.5) ? 0.0 : prng.unit() * 0.2;

@@ -189,6 +189,7 @@ const Row kRows[] = {
     {"Groups", "snapshot-piece-bytes", Kind::Bytes, 4 * kKiB, 8 * kMiB, "", kStart, "Size of the pieces in which a snapshot is sent", AT(node.snapshot_pace.piece_bytes)},
     {"Groups", "snapshot-pieces-unanswered-max", Kind::Number, 1, 1024, "", kStart, "Maximum number of snapshot pieces that have been sent to a replica and not yet acknowledged", AT(node.snapshot_pace.unanswered_max)},
     {"Groups", "snapshot-give-up", Kind::Time, 1000, kHour, "", kStart, "Time without progress after which a snapshot is started again", AT(node.snapshot_pace.give_up_after)},
+    {"Groups", "snapshot-resume-within", Kind::Time, 1000, kHour, "", kStart, "Longer time without progress that is allowed to a snapshot that has delivered more than log-retained-bytes-max and more than the log that is kept for it", AT(node.snapshot_pace.resume_within)},
 
     {"Between nodes", "rpc-unsent-bytes-max", Kind::Bytes, 64 * kMiB, 16 * kGiB, "", kStart, "Maximum size of unsent data on a connection between nodes; commands wait once half of this size is reached", AT(node.rpc.unsent_bytes_max)},
     {"Between nodes", "rpc-alive-interval", Kind::Time, 10, kMinute, "", kStart, "Interval at which a node sends a keep-alive message on an otherwise idle connection from another node", AT(node.rpc.alive_interval)},

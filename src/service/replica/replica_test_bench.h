@@ -187,6 +187,7 @@ public:
     size_t unwritten_bytes_max = 64 * 1024 * 1024;       // likewise
     Duration stall_patience = seconds(3600);             // likewise
     SnapshotSlots* sending = nullptr;                    // likewise
+    SnapshotSlots* receiving = nullptr;                  // likewise
     size_t cache_bytes = 0;                              // likewise
     catalogue::Settings chosen;                          // for the keyspace
     std::optional<BulkWindow> bulk_window;
@@ -236,6 +237,7 @@ public:
         parts.snapshot_pace.piece_bytes = 1024;
         parts.stall_patience = stall_patience;
         parts.sending = sending;
+        parts.receiving = receiving;
         parts.bulk_window = bulk_window ? &*bulk_window : nullptr;
         parts.unwritten_bytes_max = unwritten_bytes_max;
         parts.directory = "node";

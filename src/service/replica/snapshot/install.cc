@@ -22,7 +22,8 @@ void Installer::receive_snapshot(NodeId from, SnapshotMessage message) {
     if (const auto* begin = std::get_if<SnapshotBegin>(&message.body); begin && !known)
         return begin_snapshot(from, std::move(message));
     // Of one that this does not know (any more): the sender asks, and hears more then.
-    if (!known) return reply_snapshot(from, message, SnapshotReply::Kind::Busy);
+    // An interrupted one waits for a slot.
+    if (!known || !slot_.take()) return reply_snapshot(from, message, SnapshotReply::Kind::Busy);
     const auto* piece = std::get_if<SnapshotPiece>(&message.body);
     if (!piece || !receiving_->take(*piece))
         reply_snapshot(from, message, SnapshotReply::Kind::Going, receiving_->next());
@@ -42,12 +43,11 @@ void Installer::begin_snapshot(NodeId from, SnapshotMessage message) {
         if (!applier_.is_installing() && message.term >= receiving_->term) drop_snapshot();
         return reply_snapshot(from, message, SnapshotReply::Kind::Busy);
     }
-    if (group_.parts.receiving && !group_.parts.receiving->take())
-        return reply_snapshot(from, message, SnapshotReply::Kind::Busy);
+    if (!slot_.take()) return reply_snapshot(from, message, SnapshotReply::Kind::Busy);
     auto spans = content_spans(group_.id(), group_.keyspace);
     auto staging = group_.parts.engine.stage(spans);
     if (!staging) {
-        if (group_.parts.receiving) group_.parts.receiving->give_back();
+        slot_.give_back();
         engine_failed(staging.error());
         return reply_snapshot(from, message, SnapshotReply::Kind::Refused, 0,
                               staging.error().describe());
@@ -66,9 +66,19 @@ void Installer::drop_snapshot() {
     receiving_->changed.notify();
 }
 
+// A large snapshot is kept over a long silence, as long as its sender may lead and it is needed.
 void Installer::watch_snapshot() {
-    if (receiving_ && !receiving_->busy &&
-        group_.now() - receiving_->heard > group_.parts.snapshot_pace.give_up_after)
+    if (!receiving_ || receiving_->busy) return;
+    const SnapshotReceiver& r = *receiving_;
+    const Duration silence = group_.now() - r.heard;
+    if (silence <= group_.parts.snapshot_pace.give_up_after) return;
+    const bool may_resume = silence <= group_.parts.snapshot_pace.resume_within &&
+                            r.bytes() > group_.parts.log_retained_bytes_max &&
+                            r.term >= group_.core->term() &&
+                            r.head.meta.index > group_.core->commit();
+    if (may_resume)
+        slot_.give_back();
+    else
         drop_snapshot();
 }
 
@@ -90,7 +100,7 @@ port::Task<> Installer::take_in_snapshot() {
             r.node, r.reply(SnapshotReply::Kind::Refused, done.error().describe()));
     }
     receiving_.reset();
-    if (group_.parts.receiving) group_.parts.receiving->give_back();
+    slot_.give_back();
 }
 
 // An engine that failed does so for good (D10), and where snapshots are all that it is asked for

@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -92,12 +93,32 @@ public:
         ++taken_;
         return true;
     }
+    void take_anyway() { ++taken_; }
     void give_back() { --taken_; }
     size_t taken() const { return taken_; }
 
 private:
     const size_t max_;
     size_t taken_ = 0;
+};
+
+// The slot of one transfer, which gives it back while it is interrupted, so that other transfers
+// need not wait for it. Repeating a call changes nothing.
+class SnapshotSlot {
+public:
+    // `slots` is nullptr for no limit.
+    explicit SnapshotSlot(SnapshotSlots* slots) : slots_(slots) {}
+    bool take() { return is_held_ = is_held_ || !slots_ || slots_->take(); }
+    void take_anyway() {
+        if (!std::exchange(is_held_, true) && slots_) slots_->take_anyway();
+    }
+    void give_back() {
+        if (std::exchange(is_held_, false) && slots_) slots_->give_back();
+    }
+
+private:
+    SnapshotSlots* slots_;
+    bool is_held_ = false;
 };
 
 }  // namespace asterias::replica

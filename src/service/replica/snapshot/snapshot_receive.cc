@@ -64,6 +64,7 @@ Result<std::vector<port::KeyValue>> SnapshotReceiver::verify(const SnapshotPiece
     }
     last_key_ = Bytes::copy(before);
     pairs_ += pairs.size();
+    bytes_ += piece.content.size();
     crc_ = crc32c_combine(crc_, piece.crc, piece.content.size());
     if (piece.last && (piece.pairs != pairs_ || piece.crc_of_all != crc_))
         return fail(Errc::Corrupt, "the received data differs from what the sender read");

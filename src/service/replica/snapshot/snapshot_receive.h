@@ -42,6 +42,7 @@ public:
     void staged() { staged_ = taken_; }
     // Everything before this piece is staged.
     uint64_t next() const { return staged_; }
+    uint64_t bytes() const { return bytes_; }  // of the pieces that were taken
     // The last piece is staged, and the counts and checksums agree.
     bool whole() const { return whole_ && staged_ == queued_; }
     // About it, as it is now.
@@ -55,7 +56,7 @@ private:
     const std::vector<port::Span> spans_;
     std::deque<std::vector<port::KeyValue>> queue_;
     uint64_t queued_ = 0, taken_ = 0, staged_ = 0;  // pieces that ever were
-    uint64_t pairs_ = 0;
+    uint64_t pairs_ = 0, bytes_ = 0;
     uint32_t crc_ = 0;
     Bytes last_key_;
     bool whole_ = false;

@@ -17,7 +17,8 @@ constexpr size_t kPiecePairsMax = 4096;
 SnapshotSender::SnapshotSender(port::Shard& shard, port::Engine& engine, SnapshotPace pace,
                                NodeId node, SnapshotMessage blank, SnapshotHead head,
                                std::vector<port::Span> spans,
-                               std::shared_ptr<port::EngineSnapshot> view, Send send)
+                               std::shared_ptr<port::EngineSnapshot> view, SnapshotSlot slot,
+                               Send send)
     : shard_(shard),
       engine_(engine),
       pace_(pace),
@@ -26,6 +27,7 @@ SnapshotSender::SnapshotSender(port::Shard& shard, port::Engine& engine, Snapsho
       head_(std::move(head)),
       spans_(std::move(spans)),
       view_(std::move(view)),
+      slot_(slot),
       send_(std::move(send)),
       changed_(shard),
       heard_(shard.clock().now()),
@@ -47,6 +49,7 @@ port::Task<bool> SnapshotSender::run() {
         }
     }
     view_.reset();
+    slot_.give_back();
     co_return delivered_;
 }
 
@@ -73,7 +76,10 @@ void SnapshotSender::ask(Duration after) {
 void SnapshotSender::tick() {
     if (ended_ || reading_) return;  // it is not the peer that takes its time
     const Instant now = shard_.clock().now();
-    if (now - progress_ >= pace_.give_up_after) return stop("no progress");
+    if (const Duration idle = now - progress_; idle >= pace_.give_up_after) {
+        if (!is_worth_resuming_ || idle >= pace_.resume_within) return stop("no progress");
+        slot_.give_back();
+    }
     if (!asking_ && now - heard_ >= pace_.ask_after) ask({});
     if (!asking_ || now < next_ask_) return;
     const bool sent = send(SnapshotBegin{head_});
@@ -99,7 +105,10 @@ void SnapshotSender::on_reply(const SnapshotReply& reply) {
         case SnapshotReply::Kind::Going:
             break;
     }
-    if (answered(reply.next)) progress_ = now;
+    if (answered(reply.next)) {
+        progress_ = now;
+        slot_.take_anyway();  // waiting for one would keep the peer's slot idle
+    }
     if (asking_) {
         // The peer lost what it had, as by a restart: once more, of the same view.
         if (reply.next == 0) answered_ = {};
@@ -120,7 +129,6 @@ bool SnapshotSender::answered(uint64_t next) {
         answered_ = std::move(unanswered_.front());
         unanswered_.pop_front();
     }
-    bytes_ = answered_.bytes;
     return true;
 }
 

@@ -26,6 +26,8 @@ struct SnapshotPace {
     size_t unanswered_max = 8;                     // pieces
     Duration ask_after = milliseconds(1000);       // no answer for so long: ask where the peer is
     Duration give_up_after = milliseconds(30000);  // no progress for so long
+    // A large transfer waits so long instead, as over a broken connection or for a long install.
+    Duration resume_within = seconds(600);
 };
 
 class SnapshotSender {
@@ -34,10 +36,10 @@ public:
     using Send = std::function<bool(const SnapshotMessage&)>;
 
     // `node` is where the peer lives. `blank`: of each message, but for its body. `view` is of
-    // head.meta.index. The references outlive run().
+    // head.meta.index. `slot` is held, and run() gives it back. The references outlive run().
     SnapshotSender(port::Shard& shard, port::Engine& engine, SnapshotPace pace, NodeId node,
                    SnapshotMessage blank, SnapshotHead head, std::vector<port::Span> spans,
-                   std::shared_ptr<port::EngineSnapshot> view, Send send);
+                   std::shared_ptr<port::EngineSnapshot> view, SnapshotSlot slot, Send send);
 
     // Ends when the peer says that it is installed (true), or when it is given up: the peer
     // refuses, makes no progress, the view cannot be read, stop(). Once.
@@ -47,13 +49,15 @@ public:
     void tick();  // at least every 20 ms
     // In bytes per second, or 0 for no limit.
     void set_rate(uint64_t rate) { rate_ = rate; }
+    // Whether the transfer may be without progress for SnapshotPace::resume_within.
+    void set_worth_resuming(bool is_worth) { is_worth_resuming_ = is_worth; }
     void stop(std::string why);
 
     // Whether no piece can be sent: the peer has not said where it is, or it has all pieces.
     bool awaits_peer() const { return asking_ || answered_.end; }
     NodeId node() const { return node_; }
     const SnapshotHead& head() const { return head_; }
-    uint64_t bytes() const { return bytes_; }  // sent and answered
+    uint64_t bytes() const { return answered_.bytes; }  // sent and answered
     uint64_t resumed() const {
         return resumed_;
     }  // went on where the peer was, not at its beginning
@@ -84,6 +88,7 @@ private:
     const SnapshotHead head_;
     const std::vector<port::Span> spans_;
     std::shared_ptr<port::EngineSnapshot> view_;
+    SnapshotSlot slot_;
     const Send send_;
     port::Signal changed_;
 
@@ -93,9 +98,10 @@ private:
     bool asking_ = true;
     bool reading_ = false;  // the engine, for the next piece
     bool ended_ = false, delivered_ = false;
+    bool is_worth_resuming_ = false;
     std::string why_;
     std::optional<Error> unreadable_;
-    uint64_t bytes_ = 0, resumed_ = 0;
+    uint64_t resumed_ = 0;
     Instant heard_, next_ask_, progress_;
     uint64_t rate_ = 0;
     Instant next_piece_;  // by the rate

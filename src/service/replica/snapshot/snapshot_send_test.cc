@@ -182,6 +182,98 @@ TEST(SnapshotSend, WhatIsSentIsTheStateAndIsTakenOverBreaks) {
     }
 }
 
+// A leader with 50 KB of state, of which a real replica has staged more than the log retains.
+struct HalfSent {
+    static constexpr uint64_t kRetained = 10'000;
+    SnapshotSlots sending{1}, receiving{1};
+    Leading b{kRetained};
+    Bench peer{3, 5, 3};
+    size_t delivered = 0, answered = 0;
+
+    HalfSent() {
+        b.sending = &sending;
+        b.restart();
+        write(b, 200);
+        b.run_for(seconds(2));
+        peer.peers_vote = false;
+        peer.log_retained_bytes_max = kRetained;
+        peer.receiving = &receiving;
+        peer.reboot();
+        b.come_back();
+        EXPECT_TRUE(exchange_until(
+            [&] { return b.sends() && b.replica->status().snapshots[0].bytes > 2 * kRetained; }));
+    }
+    bool exchange_until(const std::function<bool()>& done) {
+        for (int turns = 0; turns < 5000 && !done(); ++turns) {
+            b.turn();
+            peer.turn();
+            for (; delivered < b.snapshots.size(); ++delivered)
+                hear(peer, b.snapshots[delivered]);
+            for (; answered < peer.snapshot_replies.size(); ++answered)
+                b.hear(peer.snapshot_replies[answered]);
+        }
+        return done();
+    }
+    void interrupt_for(Duration time) {
+        b.away = {NodeId(3)};
+        b.replica->on_peer_down(NodeId(3));
+        b.run_for(time);
+        peer.run_for(time);
+        delivered = b.snapshots.size();
+        answered = peer.snapshot_replies.size();
+    }
+    bool receives() const { return !peer.replica->status().snapshots.empty(); }
+    bool is_installed() const { return b.counted("asterias_group_snapshots_sent_total") == 1; }
+};
+
+TEST(SnapshotSend, ALargeOneResumesAfterMinutesAndHoldsNoSlotMeanwhile) {
+    HalfSent t;
+    t.interrupt_for(seconds(120));
+    EXPECT_EQ(t.sending.taken(), 0u);
+    ASSERT_TRUE(t.receiving.take()) << "another group's snapshot may come in";
+    const size_t before = t.b.snapshots.size();
+    ASSERT_TRUE(t.exchange_until([&] { return heard_back(t.peer, Kind::Busy); }));
+    t.receiving.give_back();
+    ASSERT_TRUE(t.exchange_until([&] { return t.is_installed(); }));
+    EXPECT_EQ(t.b.counted("asterias_group_snapshots_given_up_total"), 0u);
+    for (size_t i = before; i < t.b.snapshots.size(); ++i)
+        if (const auto* piece = std::get_if<SnapshotPiece>(&t.b.snapshots[i].body))
+            EXPECT_GT(piece->number, 0u);
+    EXPECT_EQ(t.sending.taken(), 0u);
+    EXPECT_EQ(t.receiving.taken(), 0u);
+}
+
+TEST(SnapshotSend, BothSidesGiveUpALargeOneAtLast) {
+    HalfSent t;
+    t.interrupt_for(SnapshotPace{}.resume_within - seconds(5));
+    EXPECT_TRUE(t.b.sends());
+    EXPECT_TRUE(t.receives());
+    t.interrupt_for(seconds(10));
+    EXPECT_FALSE(t.b.sends());
+    EXPECT_FALSE(t.receives());
+    EXPECT_EQ(t.sending.taken(), 0u);
+    EXPECT_EQ(t.receiving.taken(), 0u);
+}
+
+TEST(SnapshotSend, AnInterruptedOneKeepsNoMoreLogThanItHasDelivered) {
+    HalfSent t;
+    t.interrupt_for(seconds(40));
+    ASSERT_TRUE(t.b.sends());
+    write(t.b, 100, 201);
+    t.b.run_for(seconds(2));
+    EXPECT_FALSE(t.b.sends());
+    EXPECT_LE(t.b.replica->status().log_bytes, 2 * HalfSent::kRetained);
+}
+
+TEST(SnapshotSend, ALongInstallOfALargeOneIsWaitedFor) {
+    HalfSent t;
+    t.peer.slow_disk(seconds(45));
+    for (int i = 0; i < 20 && !t.is_installed(); ++i)
+        t.exchange_until([&] { return t.is_installed(); });
+    EXPECT_TRUE(t.is_installed());
+    EXPECT_EQ(t.b.counted("asterias_group_snapshots_given_up_total"), 0u);
+}
+
 // Mutant snapshot_read_taken_for_silence.
 TEST(SnapshotSend, AReadThatTakesItsTimeIsWaitedFor) {
     Leading b;

@@ -17,12 +17,10 @@ void OutgoingSnapshots::start() {
 void OutgoingSnapshots::start_snapshot(const raft::SnapshotWanted& wanted) {
     if (applier_.applied().index < wanted.at_least) return;
     // First, and for as long as others take their time: every turn comes by here.
-    if (group_.parts.sending && !group_.parts.sending->take()) return;
+    SnapshotSlot slot(group_.parts.sending);
+    if (!slot.take()) return;
     // The view has to be of what is applied, neither more nor less.
-    if (!applier_.catch_up()) {
-        if (group_.parts.sending) group_.parts.sending->give_back();
-        return;
-    }
+    if (!applier_.catch_up()) return slot.give_back();
     wanted_.erase(wanted.to.replica);
     const SnapshotHead head{group_.core->meta_at(applier_.applied().index),
                             applier_.applied().commit_time, applier_.applied().matched_by_all};
@@ -38,7 +36,7 @@ void OutgoingSnapshots::start_snapshot(const raft::SnapshotWanted& wanted) {
                     to_string(head.meta.index) + " to node " + to_string(wanted.to.node));
     sending_[wanted.to.replica] = std::make_unique<SnapshotSender>(
         group_.parts.shard, group_.parts.engine, group_.parts.snapshot_pace, wanted.to.node, blank,
-        head, std::move(spans), group_.parts.engine.snapshot(),
+        head, std::move(spans), group_.parts.engine.snapshot(), slot,
         [this, node = wanted.to.node](const SnapshotMessage& message) {
             return group_.parts.host.send_snapshot(node, message);
         });
@@ -62,7 +60,6 @@ port::Task<> OutgoingSnapshots::send_snapshot(ReplicaId to) {
                     to_string(index) + " for node " + to_string(sender.node()) +
                     (delivered ? " is installed there" : " was abandoned: " + sender.why()));
     sending_.erase(to);
-    if (group_.parts.sending) group_.parts.sending->give_back();
     (delivered ? snapshots_sent_ : snapshots_given_up_).add();
     snapshots_resumed_.add(resumed);
     if (unreadable) group_.note_damage("the engine cannot read its keys", *unreadable);
@@ -95,6 +92,9 @@ void OutgoingSnapshots::tick(uint64_t log_bytes) {
     for (auto& [to, sender] : sending_) {
         if (!group_.core->membership().find(to)) sender->stop("the node is no longer a member");
         sender->set_rate(urgent ? 0 : rate_for(to));
+        // Once the kept log is longer than what the peer has, a new snapshot costs less.
+        sender->set_worth_resuming(sender->bytes() >
+                                   std::max(log_bytes, group_.parts.log_retained_bytes_max));
         sender->tick();
     }
     start();

@@ -73,6 +73,7 @@ private:
     StoredLog& stored_log_;
     const std::function<void()> drain_;
     std::unique_ptr<SnapshotReceiver> receiving_;
+    SnapshotSlot slot_{group_.parts.receiving};
     Counter& snapshots_installed_ = group_.counter("asterias_group_snapshots_installed_total",
                                                    "Snapshots installed on this node.");
     Counter& snapshots_refused_ =
