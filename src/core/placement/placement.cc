@@ -114,6 +114,8 @@ private:
         return g.leader && std::ranges::all_of(g.voters, &Voter::heard);
     }
     static bool may_move(const Group& g) { return g.leader && !g.changing && !g.refused; }
+    // Another leader would have to send the snapshot from its start.
+    static bool is_sending(const Group& g, NodeId node) { return node == g.leader && g.sent > 0; }
 
     // The voters that share the zone of `node`.
     ptrdiff_t in_zone_of(const Group& g, NodeId node, NodeId without) const {
@@ -140,6 +142,7 @@ private:
     }
 
     NodeId heir(const Group& g) {
+        if (is_sending(g, g.leader)) return {};
         NodeId best;
         for (const Voter& v : g.voters) {
             const Node* n = view_.find(v.node);
@@ -155,7 +158,8 @@ private:
         if (!move) return false;
         if (!is_active(g.learner)) return true;
         if (move->reason == Reason::Hand) return false;
-        if (presence(g.learner) >= Presence::Away) return true;
+        // The leader decides how long an interrupted snapshot is worth waiting for.
+        if (presence(g.learner) >= (g.sent > 0 ? Presence::Lost : Presence::Away)) return true;
         if (const Node* to = view_.find(g.learner); to->up() && to->room == 0) return true;
         return repair_waits && (move->reason == Reason::Zones || move->reason == Reason::Weight);
     }
@@ -189,7 +193,7 @@ private:
     }
     std::optional<Move> drain(const Group& g) {
         for (const Voter& v : g.voters)
-            if (must_go(v))
+            if (must_go(v) && !is_sending(g, v.node))
                 if (auto move = way_off(g, v.node)) return move;
         return std::nullopt;
     }
@@ -208,6 +212,7 @@ private:
         for (const Group& g : view_.groups) {
             if (!may_move(g) || is_pinned(g)) continue;
             for (const Voter& v : g.voters) {
+                if (is_sending(g, v.node)) continue;
                 const auto to = targets(g, v.node);
                 if (to.empty()) break;
                 const auto before = in_zone_of(g, v.node, v.node);

@@ -5,6 +5,7 @@
 // 1. A live replica is removed only if it is replaced, or if enough other replicas are up.
 // 2. A group has one move at a time, and no more replicas move at once than the caller allows.
 // 3. If only the moves change the view, the number of moves is finite.
+// 4. A leader that is sending a snapshot keeps its leadership and its replica.
 // Threading: values.
 #pragma once
 
@@ -21,7 +22,7 @@ namespace asterias::placement {
 enum class Presence : uint8_t {
     Up,
     Silent,  // the node did not answer just now
-    Away,    // down so long that a replica being built on the node is abandoned
+    Away,    // down so long that a new replica there is abandoned with its snapshot
     Lost,    // down so long that the node's replicas are rebuilt elsewhere
 };
 
@@ -50,7 +51,7 @@ struct Report {
     bool changing = false;
     NodeId learner{}, retiring{};  // the replica being built, and the replica that it replaces
     uint64_t bytes = 0;            // the estimated size of the group
-    uint64_t sent = 0;             // the bytes already sent to the learner
+    uint64_t sent = 0;             // delivered by the snapshot for the learner, or else for voters
     uint64_t load = 0;             // commands per second
     bool votes(NodeId node) const;
     bool holds(NodeId node) const { return votes(node) || learner == node; }

@@ -67,6 +67,34 @@ TEST(Placement, OneCopyBecomesThreeOnlyIfBothNodesAreUp) {
     EXPECT_EQ(step(view), "");
 }
 
+TEST(Placement, ALeaderThatSendsASnapshotKeepsItsLeadershipAndItsReplica) {
+    View view = view_of(3, {{1, 2, 3}, {1, 2, 3}, {1, 2, 3}});
+    ASSERT_TRUE(next_move(view));
+    for (Group& g : view.groups)
+        g.sent = kGiB;
+    EXPECT_FALSE(next_move(view));
+
+    view = view_of(4, {{1, 2, 3}});
+    view.nodes[0].active = false;
+    view.groups[0].sent = kGiB;
+    EXPECT_FALSE(next_move(view));
+    view.groups[0].sent = 0;
+    EXPECT_EQ(next_move(view).value().kind, Move::Kind::Transfer);
+}
+
+TEST(Placement, ALearnerThatIsAwayStaysWhileItsSnapshotMayResume) {
+    View view = view_of(3, {{1, 2}});
+    Group& g = view.groups[0];
+    g.changing = true;
+    g.learner = NodeId(3);
+    silence(view, 3, Presence::Away);
+    EXPECT_EQ(next_move(view).value().reason, Reason::GivenUp);
+    g.sent = kGiB;
+    EXPECT_FALSE(next_move(view));
+    silence(view, 3, Presence::Lost);
+    EXPECT_EQ(next_move(view).value().reason, Reason::GivenUp);
+}
+
 TEST(Placement, ANodeIsReplacedOnlyWhenItIsLostAndTheLeaderMissesItToo) {
     View view = view_of(4, {{1, 2, 3}});
     view.nodes[2].presence = Presence::Lost;

@@ -128,7 +128,8 @@ LedGroup Surveyor::led_group(const replica::Status& g) {
     if (const raft::Member* learner = m.find(m.promote)) report.learner = learner->node;
     if (const raft::Member* retiring = m.find(m.retire)) report.retiring = retiring->node;
     for (const auto& snapshot : g.snapshots)
-        if (!snapshot.incoming && snapshot.peer == report.learner) report.sent = snapshot.bytes;
+        if (!snapshot.incoming && (!report.learner || snapshot.peer == report.learner))
+            report.sent += snapshot.bytes;
     if (const auto it = measured_.find(g.group); it != measured_.end()) {
         report.bytes = it->second.bytes;
         report.load = static_cast<uint64_t>(it->second.load);

@@ -99,8 +99,9 @@ admin::NodeList node_list(const ClusterView& seen, const BalanceOptions& options
     view.spread_copies = view.spread_leaders = options.spreads();
     const bool works = options.repairs() && check_changeable(*seen.catalogue);
     const auto next = works ? next_move(view) : std::nullopt;
-    list.settled = !next && std::ranges::all_of(
-                                view.groups, [](const auto& g) { return g.leader && !g.changing; });
+    list.settled = !next && std::ranges::all_of(view.groups, [](const auto& g) {
+        return g.leader && !g.changing && g.sent == 0;
+    });
     list.settled &= std::ranges::all_of(seen.catalogue->keyspaces, has_ring_at_rest);
     if (next) list.next = describe(view, *next);
     return list;
