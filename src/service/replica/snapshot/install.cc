@@ -21,8 +21,7 @@ void Installer::receive_snapshot(NodeId from, SnapshotMessage message) {
     if (known) receiving_->heard = group_.now();
     if (const auto* begin = std::get_if<SnapshotBegin>(&message.body); begin && !known)
         return begin_snapshot(from, std::move(message));
-    // Of one that this does not know (any more): the sender asks, and hears more then.
-    // An interrupted one waits for a slot.
+    // If the snapshot is unknown here, or was interrupted and has no slot, the sender asks again.
     if (!known || !slot_.take()) return reply_snapshot(from, message, SnapshotReply::Kind::Busy);
     const auto* piece = std::get_if<SnapshotPiece>(&message.body);
     if (!piece || !receiving_->take(*piece))

@@ -132,16 +132,11 @@ bool SnapshotSender::answered(uint64_t next) {
     return true;
 }
 
-// At a low rate the pieces are smaller, so that the peer receives several in a second.
-port::ScanLimit SnapshotSender::piece_limit() const {
-    const uint64_t by_rate = rate_ ? rate_ / 4 + 1 : UINT64_MAX;
-    return {.entries = kPiecePairsMax, .bytes = std::min<uint64_t>(pace_.piece_bytes, by_rate)};
-}
-
 port::Task<> SnapshotSender::send_piece() {
     const uint64_t rewound = rewound_;
     Place at = unanswered_.empty() ? answered_ : unanswered_.back();
-    const port::ScanLimit limit = piece_limit();
+    // A piece that is read again must end where it did, because the peer may have the first one.
+    const port::ScanLimit limit{.entries = kPiecePairsMax, .bytes = pace_.piece_bytes};
     SnapshotPiece piece;
     piece.number = at.next++;
     std::vector<port::KeyValue> pairs;

@@ -76,7 +76,6 @@ private:
     };
     void ask(Duration after);
     bool answered(uint64_t next);
-    port::ScanLimit piece_limit() const;
     port::Task<> send_piece();
     bool send(std::variant<SnapshotBegin, SnapshotPiece> body);
 

@@ -203,14 +203,17 @@ struct HalfSent {
         EXPECT_TRUE(exchange_until(
             [&] { return b.sends() && b.replica->status().snapshots[0].bytes > 2 * kRetained; }));
     }
+    void deliver() {
+        for (; delivered < b.snapshots.size(); ++delivered)
+            hear(peer, b.snapshots[delivered]);
+        for (; answered < peer.snapshot_replies.size(); ++answered)
+            b.hear(peer.snapshot_replies[answered]);
+    }
     bool exchange_until(const std::function<bool()>& done) {
         for (int turns = 0; turns < 5000 && !done(); ++turns) {
             b.turn();
             peer.turn();
-            for (; delivered < b.snapshots.size(); ++delivered)
-                hear(peer, b.snapshots[delivered]);
-            for (; answered < peer.snapshot_replies.size(); ++answered)
-                b.hear(peer.snapshot_replies[answered]);
+            deliver();
         }
         return done();
     }
@@ -267,10 +270,14 @@ TEST(SnapshotSend, AnInterruptedOneKeepsNoMoreLogThanItHasDelivered) {
 
 TEST(SnapshotSend, ALongInstallOfALargeOneIsWaitedFor) {
     HalfSent t;
-    t.peer.slow_disk(seconds(45));
-    for (int i = 0; i < 20 && !t.is_installed(); ++i)
-        t.exchange_until([&] { return t.is_installed(); });
-    EXPECT_TRUE(t.is_installed());
+    t.peer.slow_disk(seconds(1));
+    ASSERT_TRUE(t.exchange_until(
+        [&] { return t.peer.replica->status().snapshots.at(0).step == SnapshotStep::Beginning; }));
+    for (int second = 0; second < 60; ++second) {  // the peer's clock stands still
+        t.b.run_for(seconds(1));
+        t.deliver();
+    }
+    EXPECT_TRUE(t.exchange_until([&] { return t.is_installed(); }));
     EXPECT_EQ(t.b.counted("asterias_group_snapshots_given_up_total"), 0u);
 }
 
