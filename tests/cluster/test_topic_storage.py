@@ -1,14 +1,13 @@
 """A partition keeps its records, producers and timer on each way that it can take, and the records
 that it deletes leave the disk."""
-import contextlib
 import os
-from pathlib import Path
 
 import pytest
 from _cli import asterias
 from _kafka import PATIENCE, Wire, batch, read_all, servers
 from _replicas import lead_from_snapshot
 from _tap import poll
+from _usage import allocated_bytes
 
 
 def produce(wire, topic, data, partition=0):
@@ -60,21 +59,18 @@ def test_snapshots_and_backups_keep_records_producers_and_timers(cluster, start_
 
 @pytest.mark.cluster(nodes=1, kafka=True)
 def test_retention_gives_the_space_back(node):
-    def table_bytes():
-        sizes = []
-        for table in Path(node.data).rglob("*.sst"):
-            with contextlib.suppress(FileNotFoundError):
-                sizes.append(table.stat().st_size)
-        return sum(sizes)
+    def engine_bytes():
+        return allocated_bytes(f"{node.data}/engine/bulk")
 
     data = batch(os.urandom(1_000_000))
     with Wire(node) as wire:
         wire.create(4, name="large")
+        empty = engine_bytes()
         for number in range(120):
             produce(wire, "large", data, number % 4)
-    poll(lambda: table_bytes() > 80_000_000, PATIENCE, "tables")
+    poll(lambda: engine_bytes() > empty + 80_000_000, PATIENCE, "the files of the engine")
     node.call("TOPIC.ALTER", "large", "SET", "retention.bytes", "2MB")
-    poll(lambda: table_bytes() < 30_000_000, 2 * PATIENCE, "free space")
+    poll(lambda: engine_bytes() < empty + 30_000_000, 2 * PATIENCE, "free space")
     with Wire(node) as wire:
         error, end, records = wire.fetch("large", wire.offset_at("large", -2)[2], each=1 << 22)
     assert error == 0 and [record.offset for record in records] == [end - 2, end - 1]

@@ -1,0 +1,23 @@
+"""What a process writes, and what a directory takes on the disk."""
+import contextlib
+import os
+import pathlib
+import re
+
+MIB = 2**20
+
+
+def written_bytes(pid: int) -> int:
+    """The bytes that the process has handed to write calls. The kernel does not count `send`."""
+    counters = pathlib.Path(f"/proc/{pid}/io").read_text()
+    return int(re.findall(r"^wchar: (\d+)$", counters, re.M)[0])
+
+
+def allocated_bytes(directory: str | pathlib.Path) -> int:
+    """Counts blocks and not sizes, because a file may have holes or reserved space."""
+    total = 0
+    for parent, _, names in os.walk(directory):
+        for name in names:
+            with contextlib.suppress(FileNotFoundError):  # a node deletes files all the time
+                total += 512 * pathlib.Path(parent, name).stat().st_blocks
+    return total
