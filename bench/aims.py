@@ -71,9 +71,9 @@ MARKS = {
     "topics": [
         Mark(r".* (\d+ bytes).* of 25$", r"batched records of \1 : NATS", 1),
         Mark("acknowledged", "single records : NATS"),
-        Mark("MiB/s", "batches of 1 MB : fio", 0.25),
     ],
-    "objects": [Mark(r"MiB/s (\w+)", r"objects \1 : SeaweedFS", 0.5)],
+    "records": [Mark(r"MiB/s .* (\S+ partitions)", r"large records, \1 : fio", 0.35)],
+    "objects": [Mark(r"MiB/s (\w+)", r"objects \1 : Garage", 1)],
     "proxy": [Mark(r"proxied .* (\S+ bytes).* against (\w+)", r"proxy, \1 : \2", 0.9)],
     "flows": [Mark("flows.* 32 ", "flows : Temporal on SQLite")],
     "sql": [Mark(r"pgbench (\S+?)(?: \w+)?/s(, \d+ clients?)", r"\1\2 : HAProxy", 1)],
