@@ -313,6 +313,9 @@ class Groups(Bench):
     def group_topics(self):
         topics.topics(self)
 
+    def group_records(self):
+        topics.records(self)
+
     def group_objects(self):
         objects.objects(self)
 
@@ -362,9 +365,10 @@ class Groups(Bench):
 GROUPS = (
     "etcd replicated pipeline hotkey single leader failover idle floor sim build test"
     " tls connections http sizes cold habits types large changes coordination dns sql queues topics"
-    " mqtt objects proxy flows modes programs agents sharing redis-benchmark"
+    " records mqtt objects proxy flows modes programs agents sharing redis-benchmark"
 ).split()
 ON_REQUEST = ["run-tests"]
+WITHOUT_GENERATOR = {"records", "objects"}
 
 
 def measure(options, groups):
@@ -372,7 +376,7 @@ def measure(options, groups):
     os.makedirs(options.directory, exist_ok=True)
     print("machine: %s; %d runs of %g s" % (machine(), options.runs, options.seconds))
     flags = "--runs %d --seconds %g" % (options.runs, options.seconds)
-    flags += " --keys-max %d" % options.keys_max
+    flags += " --keys-max %d --mib %d" % (options.keys_max, options.mib)
     run = pages.describe_run(pathlib.Path(ROOT), options.directory, flags)
     saved = {"machine": machine(), "run": run, "groups": {}, "failed": []}
     with tempfile.TemporaryDirectory(prefix="bench-", dir=options.directory) as directory:
@@ -418,6 +422,12 @@ def main():
         default=10_000_000,
         help="the most keys of the rows sizes and cold, and elements of the rows types and large",
     )
+    parser.add_argument(
+        "--mib", type=int, default=2048, help="what a run of the rows records and objects writes"
+    )
+    parser.add_argument(
+        "--partitions", type=int, nargs="+", default=[16, 1000], help="those of the rows records"
+    )
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=5)
     parser.add_argument("--load", default=os.path.join(ROOT, "build/release/bench/asterias-load"))
@@ -458,7 +468,7 @@ def main():
         groups = options.rows.split(",")
     if unknown := set(groups) - set(GROUPS + ON_REQUEST):
         parser.error("unknown rows: " + " ".join(sorted(unknown)))
-    if not os.path.exists(options.load):
+    if set(groups) - WITHOUT_GENERATOR and not os.path.exists(options.load):
         parser.error("build it first: cmake --build build/release --target asterias-load")
     saved = measure(options, groups)
     print()

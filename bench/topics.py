@@ -1,13 +1,16 @@
-"""The rows `topics`: the Kafka ports of three nodes, beside NATS JetStream and the bare disk."""
+"""The Kafka ports of three nodes: `topics` beside NATS JetStream, and `records` beside the disk."""
 import contextlib
+import functools
 import json
 import os
 import socket
 import subprocess
+import sys
 import uuid
 from collections.abc import Iterator
 from typing import Any
 
+from bulk import WRITES_AIM, Meter, Producers, leaders_of
 from confluent_kafka.admin import AdminClient, NewTopic  # type: ignore
 from measuring import Bench
 from processes import free_port_base
@@ -18,7 +21,7 @@ PARTITIONS = 8
 CLIENTS = 16
 WINDOW = 100  # of unacknowledged records
 BATCH = 25
-LARGE_BATCH = 1000  # records of 1 KiB
+CPU_MS_AIM = 6  # for a MiB of large records on a node
 PATIENCE = 60
 
 
@@ -34,13 +37,11 @@ class KafkaPort(System):
         self.name, self.processes = "asterias, Kafka port", cluster.processes
 
     @contextlib.contextmanager
-    def new_log(self, name: str) -> Iterator[None]:
+    def new_log(self, name: str, partitions: int = PARTITIONS) -> Iterator[None]:
         """Meanwhile `ports` has the leader of each partition."""
         admin = AdminClient({"bootstrap.servers": f"127.0.0.1:{self.base}"})
-        admin.create_topics([NewTopic(name, PARTITIONS, 3)])[name].result(PATIENCE)
-        known = admin.list_topics(name, PATIENCE)
-        partitions = known.topics[name].partitions
-        self.ports = [known.brokers[partitions[i].leader].port for i in range(PARTITIONS)]
+        admin.create_topics([NewTopic(name, partitions, 3)])[name].result(PATIENCE)
+        self.ports = [port for _, port in leaders_of(("127.0.0.1", self.base), name)]
         yield
         admin.delete_topics([name])[name].result(PATIENCE)
 
@@ -94,24 +95,39 @@ class JetStream(System):
             self.call(f"STREAM.DELETE.{stream}")
 
 
-def producing(
-    bench: Bench, system: KafkaPort | JetStream, size: int, batch: int, clients: int, window: int
-) -> Figures:
+def producing(bench: Bench, system: KafkaPort | JetStream, size: int, batch: int) -> Figures:
     name = uuid.uuid4().hex[:8]
     more = ["--prefix", name, "--value-bytes", str(size), "--batch", str(batch)]
     with system.new_log(name):
         figures: Figures = bench.load(
-            system, "set", clients, bench.long_seconds(), pipeline=window, more=more
+            system, "set", CLIENTS, bench.long_seconds(), pipeline=WINDOW, more=more
         )
-    return figures | {"mib_per_second": figures["per_second"] * size / 2**20}
+    return figures
+
+
+def producing_large_records(bench: Bench, partitions: int) -> Figures:
+    """A new cluster takes `--mib`, and is deleted with its data."""
+    cluster = bench.asterias(3)
+    port = bench.make(KafkaPort, cluster)
+    with bench.running(cluster), port.new_log("large", partitions):
+        producers = Producers(("127.0.0.1", port.base), "large")
+        os.sync()
+        meter = Meter(cluster.pids())
+        rate = producers.write(bench.options.mib)
+        if errors := producers.errors:
+            print(f"note: {len(errors)} batches failed, first with {errors[0]}", file=sys.stderr)
+        meter.await_quiet()
+        figures = {"mib_per_second": rate} | meter.costs(producers.mib(), cluster.nodes)
+    bench.raw.append(dict(figures, system=cluster.name, mode="records", partitions=partitions))
+    return figures
 
 
 def synced_by_fio(bench: Bench) -> Figures:
     """Three writers append and sync 1 MiB at a time. The figure is that of one of them, because
     each stands for a copy of the same records."""
     command = ["fio", "--name=copy", f"--directory={bench.directory}", "--numjobs=3", "--bs=1M"]
-    command += ["--rw=write", "--fdatasync=1", "--fallocate=none", "--size=4G", "--unlink=1"]
-    command += [f"--runtime={int(bench.long_seconds() * 1000)}ms", "--output-format=json"]
+    command += ["--rw=write", "--fdatasync=1", "--fallocate=none", "--unlink=1"]
+    command += [f"--size={bench.options.mib}M", "--output-format=json"]
     os.sync()
     done = subprocess.run(command, capture_output=True, text=True, timeout=600, check=True)
     jobs = json.loads(done.stdout)["jobs"]
@@ -120,19 +136,26 @@ def synced_by_fio(bench: Bench) -> Figures:
 
 def topics(bench: Bench) -> None:
     cluster, nats = bench.asterias(3), bench.make(JetStream)
-    ours = KafkaPort(os.path.join(bench.directory, "kafka-port"), cluster)
+    ours = bench.make(KafkaPort, cluster)
     with bench.running(nats, cluster):
         for size, batch in ((256, BATCH), (1024, BATCH), (256, 1)):
             a, b = bench.alternate(
-                lambda: producing(bench, ours, size, batch, CLIENTS, WINDOW),
-                lambda: producing(bench, nats, size, 1, CLIENTS, WINDOW),
+                lambda: producing(bench, ours, size, batch),
+                lambda: producing(bench, nats, size, 1),
             )
             what = f"acknowledged records/s of {size} bytes, ours in batches of {batch}"
             bench.table.compare(what, a, b, "per_second")
             bench.table.compare("  CPU us each", a, b, "cpu_us", "{:.1f}")
-        a, b = bench.alternate(
-            lambda: producing(bench, ours, 1024, LARGE_BATCH, PARTITIONS, 2 * LARGE_BATCH),
-            lambda: synced_by_fio(bench),
-        )
-        what = "MiB/s in batches of 1 MB, beside each of three fio writers"
-        bench.table.compare(what, a, b, "mib_per_second")
+
+
+def records(bench: Bench) -> None:
+    counts = bench.options.partitions
+    loads = [functools.partial(producing_large_records, bench, count) for count in counts]
+    *ours, fio = bench.alternate(*loads, lambda: synced_by_fio(bench))
+    for count, figures in zip(counts, ours):
+        what = f"MiB/s of records of 16 KiB in {count:,} partitions, beside each of 3 fio writers"
+        bench.table.compare(what, figures, fio, "mib_per_second")
+        what = f"  CPU ms for each MiB on a node (aim {CPU_MS_AIM})"
+        bench.table.row(what, figures["cpu_ms"], unit="{:.1f}")
+        what = f"  writes of each byte on a node (aim {WRITES_AIM})"
+        bench.table.row(what, figures["writes"], unit="{:.2f}")

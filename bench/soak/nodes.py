@@ -1,21 +1,26 @@
 """Starts and loads the nodes of a check, and measures what they use."""
 import argparse
 import collections.abc
+import contextlib
 import json
 import pathlib
 import re
 import subprocess
+import threading
 import time
 import typing
 
+from _background import beside
 from _cluster import Cluster, Node, run
-from _tap import expect, poll
+from _tap import Failure, expect, poll
+from _usage import MIB, allocated_bytes
 from processes import cpu_seconds
 from soak.watch import Client, engine_bytes
 from systems import System
 
 FILL_SECONDS_MAX = 1800
 BESIDE_CACHE_MIB = 256  # the memory that a node may take beyond its cache
+DISK_MIB_MAX = 15 * 1024  # of all nodes of a check that writes without a pause
 
 
 def new_cluster(chosen: argparse.Namespace, *options: str, **arguments: typing.Any) -> Cluster:
@@ -104,13 +109,25 @@ def expect_within(cluster: Cluster, most_mib: int) -> None:
 
 
 def disk_mib(node: Node) -> float:
-    total = 0
-    for path in pathlib.Path(node.data).rglob("*"):
-        try:
-            total += path.stat().st_blocks * 512
-        except FileNotFoundError:
-            continue  # the node deletes files all the time
-    return total / 2**20
+    return allocated_bytes(node.data) / MIB
+
+
+@contextlib.contextmanager
+def disk_limit(cluster: Cluster, most_mib: float = DISK_MIB_MAX) -> collections.abc.Iterator[None]:
+    """If the cluster's directory grows beyond the limit, the nodes are killed before they fill the
+    disk, and the block fails."""
+
+    def guard(stop: threading.Event) -> None:
+        while not stop.wait(1):
+            if (mib := allocated_bytes(cluster.directory) / MIB) > most_mib:
+                text = f"the nodes were killed, because they took {mib:.0f} MiB of disk"
+                print(f"  {text}", flush=True)
+                for node in cluster.running():
+                    node.process.kill()
+                raise Failure(text)
+
+    with beside(guard):
+        yield
 
 
 def largest_engine(cluster: Cluster) -> int:

@@ -1,9 +1,12 @@
-"""Checks of locks, leases and etcd's store: after churn, in great number, and at a great size."""
+"""Checks of locks, leases and etcd's store: after churn, in great number and size, in a flood."""
 import argparse
+import concurrent.futures
+import threading
 import time
 import typing
 
 import pytest
+from _background import beside
 from _cluster import Node
 from _etcd import ALL_KEYS, Address, Refused, Routes, b64, prefix, serving
 from _resp import Error, Resp, encode
@@ -11,6 +14,7 @@ from _tap import equal, expect, poll
 from soak.claims import Claims
 from processes import cpu_seconds
 from soak.churn import SECONDS, Churn, age
+from soak.flood import Bystander
 from soak.nodes import (
     BESIDE_CACHE_MIB,
     FILL_SECONDS_MAX,
@@ -24,6 +28,7 @@ from soak.rounds import terms
 RATE = 3000  # of a pipelined client, each second
 LEASE_SECONDS = 30
 VALUE_BYTES = 16_000
+FLOOD_KEYS = 10_000
 
 # The lease always holds {size} locks. Other leases are granted, and expire.
 LOCK_STEPS = """LOCK.ACQUIRE {key}:{new} $lease; LOCK.RELEASE {key}:{old} $lease
@@ -155,3 +160,32 @@ def test_etcd_size(claims: Claims, chosen: argparse.Namespace) -> None:
             poll(lambda: disk_mib(node) < full / 10 + 512, 900, "nine tenths of the disk are free")
             print(f"  {disk_mib(node):.0f} MiB of disk after {time.monotonic() - begin:.0f} s")
             expect_within(cluster, most)
+
+
+@pytest.mark.soak("etcd-flood", build="asterias asterias-load")
+@pytest.mark.parametrize("size", [256, VALUE_BYTES], ids=["small", "large"])
+def test_etcd_flood(claims: Claims, chosen: argparse.Namespace, size: int) -> None:
+    """A flood of puts at the etcd ports hardly delays a SET (1 min)."""
+    seconds = chosen.seconds or 30
+
+    def compact(stop: threading.Event) -> None:
+        while not stop.wait(5):
+            routes.ask("kv/compaction", {"revision": routes.put("compacted")})
+
+    with new_cluster(chosen, "--balance", "off", etcd=True) as cluster:
+        routes = serving(cluster.nodes[0].etcd)
+        routes.put("first")
+        doors = ",".join("{}:{}".format(*node.etcd) for node in cluster.nodes)
+        bystander = Bystander(claims, cluster, chosen, seconds)
+        words = ["--protocol", "etcd", "--mode", "set", "--connections", 64, "--timeout", 30]
+        words += ["--keys", FLOOD_KEYS, "--value-bytes", size]
+        about = f"64 clients that put {size} bytes"
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            flood = pool.submit(load, cluster, chosen, *words, seconds=seconds + 1, doors=doors)
+            with claims.claim("the history is compacted meanwhile"), beside(compact):
+                bystander.claim_little_delay(about)
+        with claims.claim(f"{about} are answered without a failure"):
+            figures = flood.result()
+            print(f"  {figures['per_second']:.0f} puts/s", flush=True)
+            expect(figures["acknowledged"] and not figures["failed"], figures["first_failure"])
+        bystander.claim_no_election()

@@ -1,20 +1,20 @@
-"""Checks of the storage of files: churn, and a flood beside SET."""
+"""Checks of the storage of files: churn, overwriting, and a flood beside SET."""
 import argparse
-import concurrent.futures
-import os
 import time
 
 import pytest
-from _cluster import Node
+from _cluster import Cluster
 from _locks import fields, surely
 from _tap import poll
+from bulk import Uploaders
 from soak.claims import Claims
 from soak.churn import SECONDS, SIZES, SMALL_CACHE, Churn, age
 from soak.flood import Bystander
 from soak.nodes import new_cluster
+from soak.steady import claim_space_returns, claim_steady_costs, wanted_live_mib
 
 RATE = 200  # commands a second
-WRITERS, FILE_MIB = 4, 8
+FLOOD_LIVE_MIB = 64
 
 # The bucket {key} keeps {size} files. Those of CHUNKED do not fit into their manifests.
 CHUNKED = 260 * "{value}"
@@ -34,14 +34,24 @@ def test_files_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
         age(claims, cluster, "@files", churns, RATE, chosen.seconds or SECONDS)
 
 
-def write_files(node: Node, path: str, seconds: float) -> int:
-    """Replaces one file again and again, and returns how often."""
-    content, count, end = os.urandom(FILE_MIB * 2**20), 0, time.monotonic() + seconds
-    with node.resp_client(60) as client:
-        while time.monotonic() < end:
-            client.call("FILE.PUT", path, content)
-            count += 1
-    return count
+def new_uploaders(cluster: Cluster, live_mib: float) -> Uploaders:
+    surely(cluster.nodes[0], "FILE.CREATE", "large")
+    surely(cluster.nodes[0], "FILE.PUT", "large/first", bytes(8 * 2**20))  # makes all groups
+    return Uploaders([node.resp for node in cluster.nodes], "large", live_mib)
+
+
+@pytest.mark.soak("files-steady")
+def test_files_steady(claims: Claims, chosen: argparse.Namespace) -> None:
+    """While 2 GiB of files are overwritten, a byte is written 2.3 times, and little is kept."""
+    with new_cluster(chosen, "--command-timeout", "30s") as cluster:
+        uploaders = new_uploaders(cluster, wanted_live_mib(chosen))
+        claim_steady_costs(claims, cluster, chosen, uploaders, uploaders.live_mib)
+
+        def delete_all() -> None:
+            words = ["FILE.DELETE", "large/", "PREFIX"]  # a call deletes at most 1,000 files
+            poll(lambda: surely(cluster.nodes[0], *words) == 0, 60, "an empty bucket")
+
+        claim_space_returns(claims, cluster, delete_all)
 
 
 @pytest.mark.soak("files-flood", build="asterias asterias-load")
@@ -49,19 +59,13 @@ def test_files_flood(claims: Claims, chosen: argparse.Namespace) -> None:
     """A flood of uploads hardly delays a SET (1 min)."""
     seconds = chosen.seconds or 30
     with new_cluster(chosen, "--balance", "off") as cluster:
-        node = cluster.nodes[0]
-        surely(node, "FILE.CREATE", "flood")
-        surely(node, "FILE.PUT", "flood/first", bytes(8 * 2**20))  # makes all groups
+        node, uploaders = cluster.nodes[0], new_uploaders(cluster, FLOOD_LIVE_MIB)
         bystander = Bystander(claims, cluster, chosen, seconds)
-        with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
-            writers = [
-                pool.submit(write_files, cluster.nodes[n % 3], f"flood/{n}", seconds + 1)
-                for n in range(WRITERS)
-            ]
-            bystander.claim_little_delay("the writers")
         with claims.claim("no upload fails"):
-            files = sum(writer.result() for writer in writers)
-            print(f"  {files * FILE_MIB / (seconds + 1):.0f} MiB/s", flush=True)
+            begin = time.monotonic()
+            with uploaders.running():
+                bystander.claim_little_delay("the writers")
+            print(f"  {uploaders.mib() / (time.monotonic() - begin):.0f} MiB/s", flush=True)
         with claims.claim("the chunks of the replaced files are deleted"):
             poll(lambda: fields(surely(node, "FILE.STATS"))["garbage"] == 0, 300, "the collector")
         bystander.claim_no_election()

@@ -159,14 +159,14 @@ def test_flows_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
 
 
 @pytest.mark.soak("flows-flood", build="asterias asterias-load")
-def test_flows_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.parametrize("name", SHAPES, ids=["calls", "mixed"])
+def test_flows_flood(claims: Claims, chosen: argparse.Namespace, name: str) -> None:
     """A flood of flows hardly delays a SET (1 min)."""
     seconds = chosen.seconds or 30
     with shop(chosen) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
         bystander = Bystander(claims, cluster, chosen, seconds)
-        for name, steps in SHAPES.items():
-            flood = pool.submit(drive, cluster, definition(*steps), seconds + 1)
-            bystander.claim_little_delay(f"flows of {name}")
-            with claims.claim(f"all flows of {name} complete"):
-                print(f"  beside {flood.result():.0f} flows/s", flush=True)
+        flood = pool.submit(drive, cluster, definition(*SHAPES[name]), seconds + 1)
+        bystander.claim_little_delay(f"flows of {name}")
+        with claims.claim(f"all flows of {name} complete"):
+            print(f"  beside {flood.result():.0f} flows/s", flush=True)
         bystander.claim_no_election()

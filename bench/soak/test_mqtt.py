@@ -113,7 +113,7 @@ def test_mqtt_flood(claims: Claims, chosen: argparse.Namespace) -> None:
             about = f"64 publishers of QoS {qos}"
             with concurrent.futures.ThreadPoolExecutor() as pool:
                 flood = pool.submit(exchange, pairs, seconds + 1)
-                bystander.claim_little_delay(about)
+                bystander.claim_little_delay(about, delay_ms_max=50)
             with claims.claim(f"{about} reach their subscribers"):
                 print(f"  {flood.result() / (seconds + 1):.0f} messages/s", flush=True)
                 expect(all(pair.received for pair in pairs), "a subscriber has received nothing")

@@ -202,7 +202,7 @@ def test_proxy_flood(claims: Claims, chosen: argparse.Namespace) -> None:
         for path, about in (("/", "256 clients"), ("/large", "256 clients under a rate limit")):
             with concurrent.futures.ThreadPoolExecutor() as pool:
                 flood = pool.submit(wrk, port, path, 256, seconds + 1)
-                bystander.claim_little_delay(about)
+                bystander.claim_little_delay(about, delay_ms_max=50)
             with claims.claim(f"{about} are all answered, and no more pass than may"):
                 figures = flood.result()
                 passed = figures["requests"] - figures["refused"]

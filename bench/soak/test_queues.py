@@ -2,13 +2,15 @@
 import argparse
 import concurrent.futures
 import contextlib
+import threading
 import time
 import typing
 
 import pika  # type: ignore
 import pytest
+from _background import beside
 from _cluster import Cluster, Node
-from _locks import fields
+from _locks import fields, surely
 from _resp import Error, Resp
 from _tap import equal, expect, poll
 from soak.claims import Claims
@@ -29,6 +31,7 @@ from soak.nodes import (
 RATE = 2000  # of a pipelined client, each second
 WINDOW = 100  # of unconfirmed messages, and the prefetch
 SHORT_BACKLOG = 100_000
+FLOOD_BACKLOG_MAX = 1_000_000  # a longer one is purged, so that a long flood fits on the disk
 BACKLOG_MIB_MAX = 100
 LEFT_BYTES_MAX = 32 << 20  # in an engine, beside a tenth of what the backlog took
 CONSUMERS_OF_CONNECTION = 100
@@ -241,28 +244,35 @@ def test_queues_idle(claims: Claims, chosen: argparse.Namespace) -> None:
 
 
 @pytest.mark.soak("queues-flood", build="asterias asterias-load")
-def test_queues_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.parametrize("window", [1, WINDOW], ids=["single", "pipelined"])
+def test_queues_flood(claims: Claims, chosen: argparse.Namespace, window: int) -> None:
     """64 publishers hardly delay another keyspace, and cause no election (3 min)."""
     seconds = chosen.seconds or 60
+
+    def purge(stop: threading.Event) -> None:
+        while not stop.wait(5):
+            if fields(surely(cluster.nodes[0], "QUEUE.INFO", "jobs"))["ready"] > FLOOD_BACKLOG_MAX:
+                surely(cluster.nodes[0], "QUEUE.PURGE", "jobs")
+
     with new_cluster(chosen, "--balance", "off", amqp=True) as cluster:
         move(cluster, chosen, "fill", 1)
         bystander = Bystander(claims, cluster, chosen, seconds)
-        for window in (1, WINDOW):
-            clients = {
-                "confirmed": ("--mode", "publish", "--connections", 64, "--pipeline", window),
-                "consumed": ("--mode", "consume", "--connections", 16, "--pipeline", WINDOW),
+        clients = {
+            "confirmed": ("--mode", "publish", "--connections", 64, "--pipeline", window),
+            "consumed": ("--mode", "consume", "--connections", 16, "--pipeline", WINDOW),
+        }
+        about = f"64 publishers with {window} unconfirmed messages each"
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            flood = {
+                what: pool.submit(amqp_load, cluster, chosen, *words, seconds=seconds + 1)
+                for what, words in clients.items()
             }
-            about = f"64 publishers with {window} unconfirmed messages each"
-            with concurrent.futures.ThreadPoolExecutor() as pool:
-                flood = {
-                    what: pool.submit(amqp_load, cluster, chosen, *words, seconds=seconds + 1)
-                    for what, words in clients.items()
-                }
+            with claims.claim("the backlog is kept short"), beside(purge):
                 bystander.claim_little_delay(about)
-            for what, running in flood.items():
-                with claims.claim(f"{about}: messages are {what} without a failure"):
-                    figures = running.result()
-                    print(f"  {what}: {figures['per_second']:.0f}/s", flush=True)
-                    expect(figures["acknowledged"], f"none was {what}")
-                    expect(not figures["failed"], figures["first_failure"])
+        for what, running in flood.items():
+            with claims.claim(f"{about}: messages are {what} without a failure"):
+                figures = running.result()
+                print(f"  {what}: {figures['per_second']:.0f}/s", flush=True)
+                expect(figures["acknowledged"], f"none was {what}")
+                expect(not figures["failed"], figures["first_failure"])
         bystander.claim_no_election()

@@ -1,21 +1,26 @@
-"""Checks of topics: the cost of idle partitions, churn, and a flood beside SET."""
+"""Checks of topics: the cost of idle partitions, churn, retention, and a flood beside SET."""
 import argparse
 import concurrent.futures
 import contextlib
+import typing
 
 import confluent_kafka  # type: ignore
 import pytest
 from _kafka import PATIENCE, Wire, batch, servers
-from _locks import surely
-from _tap import expect, poll
+from _locks import fields, surely
+from _tap import equal, expect, poll
+from _usage import MIB
+from bulk import Address, Producers
 from soak.claims import Claims
 from soak.churn import SECONDS, SIZES, SMALL_CACHE, Churn, age
 from soak.flood import Bystander
 from soak.nodes import load, new_cluster, percent_of_core
+from soak.steady import claim_space_returns, claim_steady_costs, wanted_live_mib
 
 TOPICS, PARTITIONS = 10, 100
 PERCENT_MAX = 5
 RATE = 1000  # commands a second
+FLOOD_RETAINED_BYTES = 64 * MIB  # of each partition
 
 # Retention bounds the topic {key}, and compaction keeps {size} keys in {key}-table.
 STEPS = """TOPIC.APPEND {key} {value}; TOPIC.APPEND {key}-table {value} KEY {new}
@@ -70,25 +75,45 @@ def test_topics_ageing(claims: Claims, chosen: argparse.Namespace) -> None:
         age(claims, cluster, group, churns, RATE, chosen.seconds or SECONDS)
 
 
+@pytest.mark.soak("topics-steady")
+@pytest.mark.parametrize("partitions", [16, 1000], ids=["few", "many"])
+def test_topics_steady(claims: Claims, chosen: argparse.Namespace, partitions: int) -> None:
+    """Under retention, a byte is written 2.3 times, and little is kept beside 2 GiB of records."""
+    retained = round(wanted_live_mib(chosen) * MIB / partitions)
+    with new_cluster(chosen, "--command-timeout", "30s", kafka=True) as cluster:
+        node = cluster.nodes[0]
+        retention = ["SET", "retention.bytes", retained]
+        surely(node, "TOPIC.CREATE", "steady", "PARTITIONS", partitions, *retention)
+        producers = Producers(typing.cast(Address, node.kafka), "steady")
+
+        def live_mib() -> float:
+            return float(fields(surely(node, "TOPIC.INFO", "steady"))["bytes"] / MIB)
+
+        claim_steady_costs(claims, cluster, chosen, producers, live_mib)
+        with claims.claim("no batch is refused"):
+            equal(producers.errors, [], "Kafka's errors")
+        claim_space_returns(claims, cluster, lambda: surely(node, "TOPIC.DELETE", "steady"))
+
+
 @pytest.mark.soak("topics-flood", build="asterias asterias-load")
-def test_topics_flood(claims: Claims, chosen: argparse.Namespace) -> None:
+@pytest.mark.parametrize("size, window", [(25, 100), (1000, 2000)], ids=["small", "large"])
+def test_topics_flood(claims: Claims, chosen: argparse.Namespace, size: int, window: int) -> None:
     """A flood of producers hardly delays a SET (2 min)."""
     seconds = chosen.seconds or 30
     # The producers keep 32 MB under way, and wait as long for it as Kafka's do.
     with new_cluster(chosen, "--command-timeout", "30s", "--balance", "off", kafka=True) as cluster:
-        surely(cluster.nodes[0], "TOPIC.CREATE", "flood", "PARTITIONS", 8)
+        retention = ["SET", "retention.bytes", FLOOD_RETAINED_BYTES]
+        surely(cluster.nodes[0], "TOPIC.CREATE", "flood", "PARTITIONS", 8, *retention)
         doors = ",".join(servers(cluster.nodes[index % 3]) for index in range(8))
         bystander = Bystander(claims, cluster, chosen, seconds)
-        for size, window in ((25, 100), (1000, 2000)):
-            words = ["--protocol", "kafka", "--prefix", "flood", "--mode", "set", "--batch", size]
-            words += ["--connections", 16, "--pipeline", window, "--value-bytes", 1024]
-            words += ["--timeout", 30]
-            about = f"16 producers with batches of {size} KiB"
-            with concurrent.futures.ThreadPoolExecutor() as pool:
-                flood = pool.submit(load, cluster, chosen, *words, seconds=seconds + 1, doors=doors)
-                bystander.claim_little_delay(about)
-            with claims.claim(f"{about} are answered without a failure"):
-                figures = flood.result()
-                print(f"  {figures['per_second'] / 1024:.0f} MiB/s", flush=True)
-                expect(figures["acknowledged"] and not figures["failed"], figures["first_failure"])
+        words = ["--protocol", "kafka", "--prefix", "flood", "--mode", "set", "--batch", size]
+        words += ["--connections", 16, "--pipeline", window, "--value-bytes", 1024, "--timeout", 30]
+        about = f"16 producers with batches of {size} KiB"
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            flood = pool.submit(load, cluster, chosen, *words, seconds=seconds + 1, doors=doors)
+            bystander.claim_little_delay(about)
+        with claims.claim(f"{about} are answered without a failure"):
+            figures = flood.result()
+            print(f"  {figures['per_second'] / 1024:.0f} MiB/s", flush=True)
+            expect(figures["acknowledged"] and not figures["failed"], figures["first_failure"])
         bystander.claim_no_election()

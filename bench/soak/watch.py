@@ -1,7 +1,6 @@
 """What other clients of a cluster see while a load runs: one sets a key every 50 ms, one asks every
 2 s how many keys there are. Both note how long each answer took."""
 import collections.abc
-import pathlib
 import re
 import threading
 import time
@@ -9,6 +8,7 @@ import typing
 
 from _resp import Error, Resp
 from _tap import expect
+from _usage import allocated_bytes
 
 if typing.TYPE_CHECKING:
     from _cluster import Cluster, Node
@@ -71,14 +71,7 @@ def keyspace_keys(info: bytes, database: int = 0) -> int:
 
 def engine_bytes(node: "Node") -> int:
     """What the files of the node's engine take on the disk."""
-    total = 0
-    for path in pathlib.Path(node.data).rglob("*"):
-        try:
-            if "engine" in path.parts:
-                total += path.stat().st_blocks * 512
-        except OSError:
-            pass  # the engine deletes files all the time
-    return total
+    return allocated_bytes(f"{node.data}/engine")
 
 
 class Watch:
