@@ -65,7 +65,8 @@ if(NOT ASTERIAS_FUZZ)
           failover idle jitter overload sharding sharding_all_keys transactions
           transactions_swarm lost_decision names locks disaster_locks etcd broker broker_returns
           devices
-          flows programs topics capture files ap ap_nodes ap_expiry ap_restarts
+          flows programs topics topics_growth capture files files_growth
+          ap ap_nodes ap_expiry ap_restarts
           bounded_reads sync async)
     sim_test(${scenario} --seeds 2 --scenario sim/scenarios/${scenario}.txt)
   endforeach()

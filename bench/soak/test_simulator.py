@@ -118,6 +118,16 @@ SWEEPS = [
             shows="Counts the traffic between 3 to 32 simulated nodes, for each write and at rest.",
         ),
     ),
+    pytest.param(
+        {"output": [f"{BUILD}/sim-traffic", "topics"]},
+        None,
+        marks=pytest.mark.soak(
+            "topic-scale",
+            packages="",
+            build="sim-traffic",
+            shows="The busiest node's bytes for each record fall in proportion from 3 to 24 nodes.",
+        ),
+    ),
 ]
 
 

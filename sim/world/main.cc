@@ -1,5 +1,6 @@
 // sim-traffic: what nodes send to each other, for each write and at rest, as the cluster grows.
 // With the argument `scale`: what the busiest node handles of the writes to a divided keyspace.
+// With the argument `topics`: what the busiest node handles of the records of a topic.
 // Prints the tables of docs/internals/long-checks.md, which also has the method.
 #include <cstdio>
 #include <numeric>
@@ -9,6 +10,7 @@
 #include "sim/world/client.h"
 #include "sim/world/node_operator.h"
 #include "sim/world/raft_process.h"
+#include "sim/world/topics/scale.h"
 
 namespace asterias::sim {
 namespace {
@@ -164,6 +166,23 @@ void print_scale() {
     }
 }
 
+// Returns false if the bytes of the busiest node do not fall in proportion, within a quarter.
+bool print_topic_scale() {
+    std::puts(
+        "| nodes | bytes of the busiest node for each record | times the nodes |\n|---|---|---|");
+    double of_three = 0;
+    bool is_in_proportion = true;
+    for (const uint32_t nodes : {3, 6, 12, 24}) {
+        const double bytes = busiest_bytes_per_record(nodes);
+        std::printf("| %u | %.0f | %.0f |\n", nodes, bytes, bytes * nodes);
+        std::fflush(stdout);
+        if (nodes == 3) of_three = bytes;
+        // Six nodes share the smallest number of groups, eight, which they cannot lead evenly.
+        is_in_proportion &= nodes == 6 || bytes * nodes <= 1.25 * 3 * of_three;
+    }
+    return is_in_proportion;
+}
+
 }  // namespace
 }  // namespace asterias::sim
 
@@ -172,6 +191,8 @@ int main(int count, char** arguments) {
         asterias::sim::print_scale();
         return 0;
     }
+    if (count > 1 && std::string_view(arguments[1]) == "topics")
+        return asterias::sim::print_topic_scale() ? 0 : 1;
     std::puts(
         "| nodes | a single write: messages, bytes | a pipelined write | a second at rest, for "
         "each node: messages, bytes, new connections | for all nodes |\n|---|---|---|---|---|");

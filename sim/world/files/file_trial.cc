@@ -1,5 +1,6 @@
 #include "sim/world/files/file_trial.h"
 
+#include "core/catalogue/units.h"
 #include "edge/file/download.h"
 #include "facet/chunk/calls.h"
 #include "facet/queue/orders.h"
@@ -225,9 +226,13 @@ std::string FileTrial::judge_arrivals() {
 
 std::string FileTrial::leftovers() {
     if (!succeeds(&FileTrial::delete_everything)) return "@files is not empty without its bucket";
+    size_t groups = kv::kBulkGroupsLeast;
+    for (const uint32_t machine : running())
+        groups = std::max(groups, bulk_group_count(*cluster_.process(machine)->whole_catalogue(),
+                                                   kv::Facet::Chunks));
     std::vector<kv::Command> reads;
-    reads.reserve(chunk::kGroups);
-    for (size_t number = 0; number < chunk::kGroups; ++number)
+    reads.reserve(groups);
+    for (size_t number = 0; number < groups; ++number)
         reads.push_back(chunk::measure(number));
     const auto replies = read_all(reads);
     if (!replies) return "the groups of chunks cannot be read";

@@ -18,6 +18,7 @@ void TopicClients::add(Cluster& cluster) {
 }
 
 void TopicClients::start(Cluster& cluster, uint64_t each) {
+    if (cluster.sizes().nodes_change) books_.partitions = kSimPartitions / 2;
     for (uint64_t i = 0; i < each; ++i) {
         add<IdempotentProducer>(cluster);
         add<TransactionalProducer>(cluster);

@@ -1,5 +1,6 @@
 // sim/world/topics/clients.h: all clients of the Kafka port in a run (`world topics=N`). There are
-// N idempotent producers, N transactional ones and N members of a group.
+// N idempotent producers, N transactional ones and N members of a group. If nodes join, the topic
+// gets half of its partitions only during the run.
 #pragma once
 
 #include "sim/world/cluster.h"

@@ -47,7 +47,11 @@ size_t KafkaClient::read(const Bytes& available) {
 
 void KafkaClient::step() {
     if (!books_.seen.stopping && prng_.chance(0.003)) return hang_up();
-    if (owed_.empty()) books_.is_created ? work() : create_topic();
+    if (!owed_.empty()) return;
+    if (!books_.is_created) return create_topic();
+    const bool grows =
+        books_.partitions < kSimPartitions && (books_.seen.stopping || prng_.chance(0.0004));
+    grows ? add_partitions() : work();
 }
 
 bool KafkaClient::succeeds(Code code, std::string_view what, std::initializer_list<Code> expected) {
@@ -62,12 +66,26 @@ bool KafkaClient::succeeds(Code code, std::string_view what, std::initializer_li
 
 void KafkaClient::create_topic() {
     kafka::Writer out;
-    out.count(1).text(kSimTopic).i32(kSimPartitions).i16(-1).count(0).count(0).i32(5000);
+    out.count(1).text(kSimTopic).i32(books_.partitions).i16(-1).count(0).count(0).i32(5000);
     ask(ApiKey::CreateTopics, 0, out, [this](kafka::Reader& in) {
         in.count();
         in.text();
         const Code code{in.i16()};
         books_.is_created |= code == Code::None || code == Code::TopicAlreadyExists;
+    });
+}
+
+// InvalidPartitions means that an earlier request has added them.
+void KafkaClient::add_partitions() {
+    kafka::Writer out;
+    out.count(1).text(kSimTopic).i32(kSimPartitions).count(0).i32(5000).boolean(false);
+    ask(ApiKey::CreatePartitions, 0, out, [this](kafka::Reader& in) {
+        in.i32();
+        in.count();
+        in.text();
+        const Code code{in.i16()};
+        if (code == Code::None || code == Code::InvalidPartitions)
+            books_.partitions = kSimPartitions;
     });
 }
 

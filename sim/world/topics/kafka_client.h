@@ -22,6 +22,8 @@ struct TopicBooks {
     TopicHistory history{};
     std::map<std::string, uint64_t> sites{};
     bool is_created = false;
+    // The partitions that clients may use. If they are fewer at first, a client adds the others.
+    int32_t partitions = kSimPartitions;
     uint64_t producers = 0, producers_done = 0;
     // The member that has a partition, by leader, generation and partition.
     std::map<std::tuple<std::string, int32_t, int32_t>, std::string> owners{};
@@ -74,6 +76,7 @@ private:
     void step() final;
     size_t read(const Bytes& available) final;
     void create_topic();
+    void add_partitions();
     void take_batches(kafka::Reader& in, TopicHistory::Reading& reading);
 
     std::deque<Take> owed_;

@@ -26,7 +26,7 @@ KafkaClient::Batch Producing::draw(int32_t partition, std::optional<size_t> tran
 
 void IdempotentProducer::work() {
     if (producer_.id < 0) return init({}, [] {});
-    for (int32_t partition = 0; partition < kSimPartitions; ++partition) {
+    for (int32_t partition = 0; partition < books_.partitions; ++partition) {
         std::deque<Batch>& window = windows_.at(partition);
         while (!window.empty() && window.front().is_acknowledged)
             window.pop_front();
@@ -95,7 +95,8 @@ void TransactionalProducer::begin_transaction() {
     books_.history.transactions.push_back(TopicHistory::Fate::Aborted);
     batches_.clear();
     for (uint64_t left = prng_.between(1, 4); left > 0; --left)
-        batches_.push_back(draw(static_cast<int32_t>(prng_.below(kSimPartitions)), transaction_));
+        batches_.push_back(
+            draw(static_cast<int32_t>(prng_.below(books_.partitions)), transaction_));
     commits_ = prng_.chance(0.75);
     next_ = Next::Add;
 }

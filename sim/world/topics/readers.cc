@@ -108,12 +108,12 @@ void GroupMember::work() {
     if (positions_.empty()) return;
     auto& [partition, position] =
         *std::next(positions_.begin(), static_cast<ptrdiff_t>(prng_.below(positions_.size())));
-    read_on(partition, position);
+    if (partition < books_.partitions) read_on(partition, position);
 }
 
 void LogAuditor::work() {
     const auto partition = static_cast<int32_t>(books_.ends.size());
-    if (books_.producers_done < books_.producers || partition == kSimPartitions) return;
+    if (books_.producers_done < books_.producers || partition == books_.partitions) return;
     fetch(partition, position_, [this, partition](Fetched fetched) {
         books_.history.log[partition].merge(fetched.reading.records);
         position_ = fetched.reading.until;

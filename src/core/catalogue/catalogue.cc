@@ -46,6 +46,18 @@ std::unexpected<Error> not_finalized() {
                 "asterias upgrade finalize first");
 }
 
+// A group runs on the shard `group % shards`. A bulk group skips IDs until that shard follows from
+// its number, so that the groups of a kind take the shards in turn, whenever they are created.
+KeyspaceId next_id(const Catalogue& catalogue, kv::Facet facet) {
+    if (!kv::is_bulk(facet)) return catalogue.next;
+    uint64_t shards = 1, id = catalogue.next.value;
+    for (const Member& member : catalogue.nodes)
+        shards = std::max<uint64_t>(shards, member.shards);
+    while (id % shards != kv::bulk_number_of(facet) % shards)
+        ++id;
+    return KeyspaceId(id);
+}
+
 }  // namespace
 
 Keyspace& in(Catalogue& catalogue, KeyspaceId id) {
@@ -161,9 +173,12 @@ Result<void> check_name(std::string_view name) {
 }
 
 Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish) {
-    const bool is_of_facet = kv::facet_of(wish.name) != kv::Facet::None;
+    const kv::Facet facet = kv::facet_of(wish.name);
+    const bool is_of_facet = facet != kv::Facet::None;
     if (!is_of_facet) TRY(check_name(wish.name));
     if (is_of_facet && catalogue.level < kv::Level::Sections) return not_finalized();
+    if (kv::bulk_number_of(facet) >= kv::kBulkGroupsLeast && catalogue.level < kv::Level::Packs)
+        return not_finalized();
     if (wish.copies < 1 || wish.copies > kCopiesMax)
         return fail(Errc::InvalidArgument,
                     "a keyspace has 1 to " + std::to_string(kCopiesMax) + " replicas");
@@ -179,8 +194,9 @@ Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish) {
                             std::ranges::count_if(catalogue.keyspaces, is_counted), kKeyspacesMax))
         return fail(Errc::Limit, "there are " + std::to_string(kKeyspacesMax) +
                                      " keyspaces, and no more can be made; drop one first");
-    TRY(check_room(catalogue, 1));
     Catalogue next = changed(catalogue);
+    next.next = next_id(catalogue, facet);
+    TRY(check_room(next, 1));
     Keyspace made{next.next, wish.name, State::Founding, wish.copies,
                   wish.move, false,     wish.members,    false};
     made.copies_chosen = wish.copies_chosen;
@@ -350,11 +366,29 @@ Catalogue gone(const Catalogue& catalogue, KeyspaceId id) {
     return next;
 }
 
-std::vector<Birth> choose(const Catalogue& catalogue, std::vector<Birth> nodes, uint32_t copies) {
-    std::map<NodeId, size_t> replicas;
-    for (const auto& k : catalogue.keyspaces)
-        for (const auto& m : k.members)
-            replicas[m.node] += k.tenure <= Tenure::Taking;
+std::vector<Birth> choose(const Catalogue& catalogue, std::vector<Birth> nodes, uint32_t copies,
+                          kv::Facet facet) {
+    struct Founded {
+        size_t alike_on_shard = 0, alike = 0, all = 0;
+        auto operator<=>(const Founded&) const = default;
+    };
+    const KeyspaceId id = next_id(catalogue, facet);
+    std::map<NodeId, Founded> replicas;
+    for (const auto& k : catalogue.keyspaces) {
+        const bool is_alike = kv::is_bulk(facet) && kv::kind_of(k.facet()) == kv::kind_of(facet);
+        for (const auto& m : k.members) {
+            Founded& founded = replicas[m.node];
+            founded.all += k.tenure <= Tenure::Taking;
+            if (const Member* member = is_alike ? catalogue.find(m.node) : nullptr) {
+                ++founded.alike;
+                founded.alike_on_shard += (id.value - k.id.value) % member->shards == 0;
+            }
+        }
+    }
+    if (active_nodes(catalogue) <= copies)
+        for (const Member& member : catalogue.nodes)
+            if (member.active() && std::ranges::count(nodes, member.node, &Birth::node) == 0)
+                nodes.push_back({member.node, static_cast<uint32_t>(member.life)});
     std::map<std::string, size_t> taken;
     const auto in_zone = [&](const Birth& b) -> size_t& {
         const Member* member = catalogue.find(b.node);

@@ -162,7 +162,8 @@ struct Member {
     Address peer{}, door{};  // for other nodes, and for clients
     std::string zone{};
     NodeState state = NodeState::Active;
-    uint64_t life = 0;  // how often an empty directory took its place
+    uint64_t life = 0;    // how often an empty directory took its place
+    uint32_t shards = 1;  // the node enters its real number from Level::Packs on
     bool active() const { return state == NodeState::Active; }
     bool operator==(const Member&) const = default;
 };
@@ -278,9 +279,12 @@ Catalogue changed(const Catalogue& catalogue);
 // Requires: the catalogue has it.
 Keyspace& in(Catalogue& catalogue, KeyspaceId id);
 
-// The nodes for a new group, of those in `nodes`: in as many zones as possible, and then those on
-// which the fewest groups were founded. Fewer than `copies` if there are no more.
-std::vector<Birth> choose(const Catalogue& catalogue, std::vector<Birth> nodes, uint32_t copies);
+// Returns the founders of a new group, chosen from the connected `nodes`: in as many zones as
+// possible, and then those on which the fewest groups were founded. For a bulk `facet`, only the
+// groups of its kind count, and first those on the same shard. If the group needs every active
+// node, the others are founders too, so each has its replica as soon as it is back.
+std::vector<Birth> choose(const Catalogue& catalogue, std::vector<Birth> nodes, uint32_t copies,
+                          kv::Facet facet = kv::Facet::None);
 
 std::string_view word_of(State state);
 std::string_view word_of(Tenure tenure);

@@ -175,6 +175,7 @@ void write_nodes(wire::Writer& out, const Catalogue& c) {
         out.varint(m.node.value).u64(m.nonce).bytes(m.peer.host).u16(m.peer.port);
         out.bytes(m.door.host).u16(m.door.port).bytes(m.zone);
         out.u8(static_cast<uint8_t>(m.state)).u8(static_cast<uint8_t>(m.life));
+        if (c.level >= kv::Level::Packs) out.u16(static_cast<uint16_t>(m.shards));
     }
     out.varint(c.settings.size());
     for (const auto& [name, value] : c.settings)
@@ -193,9 +194,10 @@ void read_nodes(wire::Reader& in, Catalogue& c) {
                  in.bytes().str(),
                  static_cast<NodeState>(in.u8()),
                  in.u8()};
+        if (c.level >= kv::Level::Packs) m.shards = in.u16();
         const NodeId before = c.nodes.empty() ? NodeId() : c.nodes.back().node;
         if (m.node <= before || m.node >= c.next_node || c.nodes.size() == kNodesMax ||
-            m.state < NodeState::Active || m.state > NodeState::Leaving)
+            m.state < NodeState::Active || m.state > NodeState::Leaving || m.shards == 0)
             in.set_failed();
         c.nodes.push_back(std::move(m));
     }

@@ -46,7 +46,7 @@ std::vector<kv::Slots> targets_towards(Runs held, Runs wanted) {
 
 Result<std::vector<Birth>> members_for(const Catalogue& catalogue, const Keyspace& owner,
                                        std::vector<Birth> nodes) {
-    // The balancer adds the copies that are missing.
+    // If choose() returns too few members, the balancer adds the others.
     const size_t least = std::min(owner.copies, active_nodes(catalogue)) / 2 + 1;
     if (nodes.size() >= least) return choose(catalogue, std::move(nodes), owner.copies);
     return fail(Errc::Unavailable, "too few nodes are connected for new partitions of keyspace " +

@@ -1,13 +1,14 @@
 #include "core/catalogue/units.h"
 
 #include <algorithm>
+#include <bitset>
+
+#include "core/catalogue/nodes.h"
 
 namespace asterias::catalogue {
 namespace {
 
 using kv::Facet;
-
-constexpr uint32_t kBulkGroups = 8;
 
 Facet first_of_unit(Facet facet) { return kv::row_of(facet).unit; }
 
@@ -24,6 +25,12 @@ const Keyspace* limiting_unit(const Catalogue& catalogue, const Keyspace& keyspa
 
 bool is_going(const Keyspace* keyspace) {
     return keyspace->state == State::Closing || keyspace->state == State::Lifting;
+}
+
+// Returns the slots of an even share of the limit that `unit` has.
+kv::Slots even_part(const Catalogue& catalogue, const Keyspace& unit) {
+    const Facet kind = unit.facet() == Facet::Topics ? Facet::Log : Facet::Chunks;
+    return {0, static_cast<uint32_t>(kv::kSlots / bulk_group_count(catalogue, kind))};
 }
 
 }  // namespace
@@ -77,27 +84,74 @@ Result<void> check_unit_stays(const Catalogue& catalogue, std::string_view name)
                                     "longer shows any part of it");
 }
 
+size_t bulk_group_count(const Catalogue& catalogue, Facet kind) {
+    if (catalogue.level < kv::Level::Packs) return kv::kBulkGroupsLeast;
+    size_t count = 0;
+    for (const Member& member : catalogue.nodes)
+        if (member.active()) count += member.shards;
+    for (const Keyspace& keyspace : catalogue.keyspaces)
+        if (const Facet facet = keyspace.facet(); kv::kind_of(facet) == kind)
+            count = std::max(count, kv::bulk_number_of(facet) + 1);
+    return std::clamp(count, kv::kBulkGroupsLeast, kv::kBulkGroupsMax);
+}
+
+std::vector<Facet> missing_bulk_groups(const Catalogue& catalogue, Facet kind) {
+    const size_t count = bulk_group_count(catalogue, kind);
+    const std::string_view unit = kv::row_of(first_of_unit(kind)).keyspace;
+    if (count == kv::kBulkGroupsLeast || !catalogue.find(unit) ||
+        !check_unit_stays(catalogue, unit))
+        return {};
+    std::bitset<kv::kBulkGroupsMax> exists;
+    for (const Keyspace& keyspace : catalogue.keyspaces)
+        if (const Facet facet = keyspace.facet(); kv::kind_of(facet) == kind)
+            exists.set(kv::bulk_number_of(facet));
+    std::vector<Facet> missing;
+    for (size_t number = 0; exists.any() && number < count; ++number)
+        if (!exists[number]) missing.push_back(kv::bulk_group(kind, number));
+    return missing;
+}
+
+Wish wish_for_bulk_group(const Catalogue& catalogue, Facet group) {
+    const Keyspace* first = catalogue.find(kv::keyspace_name(kv::kind_of(group)));
+    const bool is_chosen = first && first->copies_chosen && !first->pinned;
+    return {.name = kv::keyspace_name(group),
+            .copies = std::min(is_chosen ? first->copies : kUsualCopies, active_nodes(catalogue)),
+            .copies_chosen = is_chosen};
+}
+
+Catalogue with_bulk_groups(Catalogue catalogue, Facet kind, const std::vector<Birth>& nodes) {
+    for (const Facet group : missing_bulk_groups(catalogue, kind)) {
+        Wish wish = wish_for_bulk_group(catalogue, group);
+        if (nodes.size() <= wish.copies / 2) break;
+        wish.members = choose(catalogue, nodes, wish.copies, group);
+        auto next = with(catalogue, wish);
+        if (!next) break;
+        catalogue = std::move(*next);
+    }
+    return catalogue;
+}
+
 const Keyspace& limit_owner(const Catalogue& catalogue, const Keyspace& keyspace) {
     const Keyspace* unit = limiting_unit(catalogue, keyspace);
     return unit ? *unit : *catalogue.find(keyspace.owner_or_self());
 }
 
 kv::Slots slots_under_limit(const Catalogue& catalogue, const Keyspace& keyspace) {
-    if (!limiting_unit(catalogue, keyspace)) return keyspace.slots;
-    return {0, kv::kSlots / kBulkGroups};
+    const Keyspace* unit = limiting_unit(catalogue, keyspace);
+    return unit ? even_part(catalogue, *unit) : keyspace.slots;
 }
 
 std::vector<Limited> groups_under_limit(const Catalogue& catalogue, KeyspaceId owner) {
-    std::vector<const Keyspace*> holders = catalogue.holders_of(owner);
+    std::vector<Limited> groups;
     if (const Keyspace* own = catalogue.find(owner); own && own->settings.bytes_max &&
                                                      first_of_unit(own->facet()) != Facet::None &&
                                                      unit_of(own->name) == own->name) {
-        holders = members_of_unit(catalogue, own->name);
-        std::erase_if(holders, [](const Keyspace* k) { return !holds_content(k->facet()); });
+        const kv::Slots slots = even_part(catalogue, *own);
+        for (const Keyspace* member : members_of_unit(catalogue, own->name))
+            if (holds_content(member->facet())) groups.push_back({member->group(), slots});
+        return groups;
     }
-    std::vector<Limited> groups;
-    groups.reserve(holders.size());
-    for (const Keyspace* holder : holders)
+    for (const Keyspace* holder : catalogue.holders_of(owner))
         groups.push_back({holder->group(), slots_under_limit(catalogue, *holder)});
     return groups;
 }

@@ -1,9 +1,10 @@
 // core/catalogue/units.h: the keyspaces that only make sense together. Files lie in @files and
-// @files.1 to @files.8, and topics in @topics, @topics.1 to @topics.8 and @consumers. Such a unit
-// has the name of its first keyspace. Every other keyspace is a unit of its own.
+// the bulk groups @files.N, and topics in @topics, the bulk groups @topics.N and @consumers. Such a
+// unit has the name of its first keyspace. Every other keyspace is a unit of its own.
 // 1. A unit is dropped and restored as a whole.
 // 2. No keyspace of a unit is created while another one is being dropped.
 // 3. A size limit on the name of a unit is shared by the groups that hold its content.
+// 4. A unit gets more bulk groups as the cluster gets more cores, and never gives one up.
 // Threading: pure functions.
 #pragma once
 
@@ -22,6 +23,19 @@ std::vector<const Keyspace*> members_of_unit(const Catalogue& catalogue, std::st
 Result<Catalogue> without_unit(const Catalogue& catalogue, std::string_view name, bool force);
 // Errors: Conflict, while the unit of the keyspace is being dropped.
 Result<void> check_unit_stays(const Catalogue& catalogue, std::string_view name);
+
+// In these functions, `kind` is kv::Facet::Log or kv::Facet::Chunks.
+// Returns the number of groups over which new data is spread: one for each shard of an active node,
+// within the limits, and at least up to the last group that exists.
+size_t bulk_group_count(const Catalogue& catalogue, kv::Facet kind);
+// Returns the groups that a unit in use lacks. With only kv::kBulkGroupsLeast groups there are
+// none, because each of those is created by its first command.
+std::vector<kv::Facet> missing_bulk_groups(const Catalogue& catalogue, kv::Facet kind);
+// Returns the wish for a group that the cluster creates by itself, without members. If an operator
+// has chosen the number of replicas of the first group of that kind, the wish has the same number.
+Wish wish_for_bulk_group(const Catalogue& catalogue, kv::Facet group);
+// Adds the missing groups, as far as the limits allow. `nodes` are the connected nodes.
+Catalogue with_bulk_groups(Catalogue catalogue, kv::Facet kind, const std::vector<Birth>& nodes);
 
 // The keyspace whose bytes-max applies to this keyspace or partition.
 const Keyspace& limit_owner(const Catalogue& catalogue, const Keyspace& keyspace);

@@ -17,22 +17,47 @@ constexpr double kBytesLeast = 64 * 1024 * 1024, kLoadLeast = 1000;
 // that waver from moving a copy to and fro.
 constexpr double kMargin = 1.25;
 
+// The sums of the weights of replicas, or of leaders, within each pool.
+class Weights {
+public:
+    explicit Weights(const View& view) : view_(view) {}
+
+    void add(const Group& g, NodeId node, double weight) {
+        of_nodes_[{g.pool, node}] += weight;
+        of_shards_[shard_of(g, node)] += weight;
+    }
+    // Returns the weight that `g` meets on a node. Its shard there counts twice as much as the
+    // whole node, so that two groups on one shard are separated even if the nodes are even.
+    double beside(const Group& g, NodeId node) {
+        return (of_nodes_[{g.pool, node}] + 2 * of_shards_[shard_of(g, node)]) / 3;
+    }
+
+private:
+    using Shard = std::tuple<uint32_t, NodeId, uint64_t>;  // the pool, the node, and the index
+    Shard shard_of(const Group& g, NodeId node) const {
+        const Node* found = g.pool ? view_.find(node) : nullptr;
+        return {g.pool, node, found ? g.id.value % found->shards : 0};
+    }
+
+    const View& view_;
+    std::map<std::pair<uint32_t, NodeId>, double> of_nodes_;
+    std::map<Shard, double> of_shards_;
+};
+
 class Planner {
 public:
     explicit Planner(const View& view) : view_(view) {
-        double bytes = 0, load = 0;
         for (const Group& g : view.groups) {
-            bytes += static_cast<double>(g.bytes);
-            load += static_cast<double>(g.load);
+            Pool& pool = pools_[g.pool];
+            ++pool.groups;
+            pool.bytes += static_cast<double>(g.bytes);
+            pool.load += static_cast<double>(g.load);
         }
-        const auto groups = static_cast<double>(std::max<size_t>(view.groups.size(), 1));
-        usual_bytes_ = std::max(kBytesLeast, bytes / groups);
-        usual_load_ = std::max(kLoadLeast, load / groups);
         for (const Group& g : view.groups) {
-            leads_[g.leader] += lead_weight(g);
+            leads_.add(g, g.leader, lead_weight(g));
             for (const Voter& v : g.voters)
-                if (!v.witness && v.node != g.retiring) copies_[v.node] += copy_weight(g);
-            if (g.learner) copies_[g.learner] += copy_weight(g);
+                if (!v.witness && v.node != g.retiring) copies_.add(g, v.node, copy_weight(g));
+            if (g.learner) copies_.add(g, g.learner, copy_weight(g));
         }
     }
 
@@ -87,13 +112,20 @@ public:
     }
 
 private:
+    struct Pool {
+        double groups = 0, bytes = 0, load = 0;
+        double usual_bytes() const { return std::max(kBytesLeast, bytes / groups); }
+        double usual_load() const { return std::max(kLoadLeast, load / groups); }
+    };
+
     // The system group is small, and clients do not use it.
     double lead_weight(const Group& g) const {
-        return g.id == kSystemGroup ? 0 : 1 + static_cast<double>(g.load) / usual_load_;
+        if (g.id == kSystemGroup) return 0;
+        return 1 + static_cast<double>(g.load) / pools_.at(g.pool).usual_load();
     }
     double copy_weight(const Group& g) const {
-        return g.id == kSystemGroup ? 0
-                                    : lead_weight(g) + static_cast<double>(g.bytes) / usual_bytes_;
+        if (g.id == kSystemGroup) return 0;
+        return lead_weight(g) + static_cast<double>(g.bytes) / pools_.at(g.pool).usual_bytes();
     }
     // A node that the view does not have was removed.
     Presence presence(NodeId node) const {
@@ -132,7 +164,7 @@ private:
         std::vector<std::tuple<ptrdiff_t, double, NodeId>> ranked;
         for (const Node& n : view_.nodes)
             if (n.active && n.up() && n.room > 2 * g.bytes && !g.holds(n.id))
-                ranked.emplace_back(in_zone_of(g, n.id, without), copies_[n.id], n.id);
+                ranked.emplace_back(in_zone_of(g, n.id, without), copies_.beside(g, n.id), n.id);
         std::ranges::sort(ranked);
         std::vector<NodeId> nodes;
         nodes.reserve(ranked.size());
@@ -147,8 +179,8 @@ private:
         for (const Voter& v : g.voters) {
             const Node* n = view_.find(v.node);
             if (v.node == g.leader || !v.heard || v.witness || !n) continue;
-            if (n->active && n->up() && n->may_lead && (!best || leads_[v.node] < leads_[best]))
-                best = v.node;
+            if (!n->active || !n->up() || !n->may_lead) continue;
+            if (!best || leads_.beside(g, v.node) < leads_.beside(g, best)) best = v.node;
         }
         return best;
     }
@@ -201,7 +233,7 @@ private:
         if (is_pinned(g) || g.voters.size() <= g.wanted) return std::nullopt;
         const Voter& worst = *std::ranges::max_element(g.voters, {}, [&](const Voter& v) {
             return std::tuple(!v.heard, in_zone_of(g, v.node, {}), v.node != g.leader,
-                              copies_[v.node], v.node);
+                              copies_.beside(g, v.node), v.node);
         });
         return Move{Kind::Remove, g.id, worst.node, {}, Reason::TooMany};
     }
@@ -220,7 +252,8 @@ private:
                 Move move{Kind::Replace, g.id, v.node, to.front(), Reason::Zones};
                 if (after < before) return move;
                 const double weight = copy_weight(g);
-                double gain = weight * (copies_[v.node] - copies_[move.to] - kMargin * weight);
+                const double surplus = copies_.beside(g, v.node) - copies_.beside(g, move.to);
+                double gain = weight * (surplus - kMargin * weight);
                 if (v.node == g.leader) gain /= 2;  // clients notice a change of leader
                 if (after > before || gain <= best_gain) continue;
                 move.reason = Reason::Weight;
@@ -238,7 +271,8 @@ private:
             const NodeId to = may_move(g) && !g.resting ? heir(g) : NodeId();
             if (!to) continue;
             const double weight = lead_weight(g);
-            const double gain = weight * (leads_[g.leader] - leads_[to] - kMargin * weight);
+            const double surplus = leads_.beside(g, g.leader) - leads_.beside(g, to);
+            const double gain = weight * (surplus - kMargin * weight);
             if (gain <= best_gain) continue;
             best = {Kind::Transfer, g.id, g.leader, to, Reason::Leaders};
             best_gain = gain;
@@ -247,8 +281,8 @@ private:
     }
 
     const View& view_;
-    double usual_bytes_ = 0, usual_load_ = 0;
-    std::map<NodeId, double> copies_, leads_;  // weights
+    std::map<uint32_t, Pool> pools_;
+    Weights copies_{view_}, leads_{view_};
 };
 
 // A copy needs room for its data, and as much again for a snapshot. No room at all means full.

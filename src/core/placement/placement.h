@@ -33,6 +33,7 @@ struct Node {
     Presence presence = Presence::Up;
     bool may_lead = true;        // the node's disk and clock are healthy
     uint64_t room = UINT64_MAX;  // free bytes, or 0 if the node is full or damaged
+    uint32_t shards = 1;         // a group runs on the shard `id % shards`
     bool up() const { return presence == Presence::Up; }
 };
 
@@ -65,6 +66,9 @@ struct Group : Report {
     bool pinned = false;   // replicas were placed by hand, and leave only draining or lost nodes
     bool refused = false;  // the group's last move just failed, so other groups go first
     bool resting = false;  // the group's leadership was transferred recently
+    // The groups of a pool are balanced only against each other. In pools other than 0, they are
+    // also balanced over the shards of the nodes.
+    uint32_t pool = 0;
 };
 
 struct View {

@@ -185,6 +185,38 @@ TEST(Placement, ManyLeadsMoveAtATime) {
     EXPECT_EQ(std::ranges::count(moves, NodeId(2), &Move::to), kTransfersMax / 2);
 }
 
+void settle(View& view) {
+    while (const auto move = next_move(view))
+        make(view, *move);
+}
+
+TEST(Placement, EachPoolIsEvenByItself) {
+    View view = view_of(2, {{1}, {1}, {2}, {2}});
+    for (Group& g : view.groups)
+        g.wanted = 1;
+    EXPECT_EQ(step(view), "");
+    view.groups[0].pool = view.groups[1].pool = 1;
+    view.groups[2].pool = view.groups[3].pool = 2;
+    settle(view);
+    EXPECT_NE(view.groups[0].leader, view.groups[1].leader);
+    EXPECT_NE(view.groups[2].leader, view.groups[3].leader);
+}
+
+TEST(Placement, EachShardLeadsOneGroupOfAPool) {
+    View view = view_of(3, std::vector<std::vector<uint64_t>>(9, {1, 2, 3}));
+    for (Node& node : view.nodes)
+        node.shards = 3;
+    for (Group& g : view.groups) {
+        g.pool = 1;
+        g.leader = NodeId(1 + g.id.value % 3);  // each node leads three groups on one shard
+    }
+    settle(view);
+    std::set<std::pair<NodeId, uint64_t>> leading;
+    for (const Group& g : view.groups)
+        leading.emplace(g.leader, g.id.value % 3);
+    EXPECT_EQ(leading.size(), 9u);
+}
+
 View drawn(Prng& prng) {
     std::vector<uint64_t> nodes(prng.between(7, 12));
     for (size_t i = 0; i < nodes.size(); ++i)

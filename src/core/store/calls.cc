@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 
 #include "core/store/command.h"
 
@@ -81,7 +82,28 @@ const CallRow* find_call(int64_t number) {
     return &kRows[static_cast<size_t>(number)];
 }
 
-int64_t timer_call_of(Facet facet) { return kTimerCalls[std::to_underlying(facet)]; }
+int64_t timer_call_of(Facet facet) { return kTimerCalls[row_index_of(facet)]; }
+
+std::string keyspace_name(Facet facet) {
+    std::string name(row_of(facet).keyspace);
+    return is_bulk(facet) ? name + std::to_string(bulk_number_of(facet) + 1) : name;
+}
+
+Facet facet_of(std::string_view keyspace) {
+    if (!keyspace.starts_with('@')) return Facet::None;
+    const size_t dot = keyspace.find('.');
+    const std::string_view stem = dot == keyspace.npos ? keyspace : keyspace.substr(0, dot + 1);
+    const auto* row = std::ranges::find(kFacetRows, stem, &FacetRow::keyspace);
+    if (row == kFacetRows.end()) return Facet::None;
+    if (!is_bulk(row->facet)) return row->facet;
+    const std::string_view digits = keyspace.substr(stem.size());
+    size_t number = 0;
+    const bool is_number =
+        !digits.starts_with('0') &&
+        std::from_chars(digits.begin(), digits.end(), number).ptr == digits.end();
+    if (!is_number || number < 1 || number > kBulkGroupsMax) return Facet::None;
+    return bulk_group(row->facet, number - 1);
+}
 
 Command facet_call(Facet facet, int64_t number, std::vector<Bytes> values) {
     return {.op = Op::Call,

@@ -5,34 +5,50 @@
 // 2. The keyspace has one group and evicts nothing. Users' operations on all keys skip it.
 // 3. The facet keeps its data in one collection of Type::Internal, at kFacetKey. Only @limits
 //    has ordinary keys instead, which CL.THROTTLE writes for the rate limits of the proxy.
+// 4. A row with the flag kBulk stands for many numbered keyspaces, such as @topics.1 and @topics.2.
+//    Each has its own value of Facet (docs/internals/adr/0059-a-group-for-each-core.md).
 #pragma once
 
 #include <array>
 #include <cstdint>
+#include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/bytes.h"
+#include "core/store/limits.def"
 
 namespace asterias::kv {
 
 class Run;
 
-enum class Facet : uint8_t {
+enum class FacetRowIndex : uint8_t {
     None,
 #define FACET(id, ...) id,
 #include "core/store/facets.def"
 #undef FACET
 };
+// Each row has a range of values, and its enumerator is the first of them. Transactions lock facets
+// in the order of these values, so all versions must sort them alike.
+enum class Facet : uint16_t {
+    None,
+#define FACET(id, ...) id = std::to_underlying(FacetRowIndex::id) * kBulkGroupsMax,
+#include "core/store/facets.def"
+#undef FACET
+};
+// Topics and files each use at least this many groups, and exactly this many before Level::Packs.
+inline constexpr size_t kBulkGroupsLeast = 8;
 
 struct FacetRow {
     enum Flag : uint8_t {
         kNotBackedUp = 1,
-        kBulk = 2,            // the group has large values, and yields to other groups
+        kBulk = 2,            // numbered groups with large values, which yield to other groups
         kHoldsContent = 4,    // the bytes count against the feature's --bytes-max
         kWatchedByNodes = 8,  // the subscribers are nodes, so the client metric omits them
     };
     Facet facet;
-    std::string_view keyspace;  // no other keyspace has a name with '@'
+    // No other keyspace has a name with '@'. With kBulk, a number from 1 completes the name.
+    std::string_view keyspace;
     // The name of the call that the leader runs with the ID of an expired lease, or empty.
     std::string_view timer_call;
     // The first keyspace of this keyspace's unit, or None if it stands alone. The keyspaces of a
@@ -51,19 +67,27 @@ inline constexpr auto kFacetRows = [] {
 #undef FACET
     });
 }();
-constexpr const FacetRow& row_of(Facet facet) { return kFacetRows[static_cast<size_t>(facet)]; }
+constexpr size_t row_index_of(Facet facet) { return std::to_underlying(facet) / kBulkGroupsMax; }
+constexpr const FacetRow& row_of(Facet facet) { return kFacetRows[row_index_of(facet)]; }
 constexpr bool has_flag(Facet facet, FacetRow::Flag flag) { return row_of(facet).flags & flag; }
-// True for the groups that hold the partitions of topics.
-constexpr bool is_log(Facet facet) { return facet >= Facet::Log1 && facet <= Facet::Log8; }
-// True for the groups that hold the chunks of files.
-constexpr bool is_chunks(Facet facet) { return facet >= Facet::Chunks1 && facet <= Facet::Chunks8; }
 constexpr bool is_bulk(Facet facet) { return has_flag(facet, FacetRow::kBulk); }
-// Returns the facet that owns the keyspace, or Facet::None for an ordinary keyspace.
-constexpr Facet facet_of(std::string_view keyspace) {
-    for (const FacetRow& row : kFacetRows)
-        if (row.keyspace == keyspace) return row.facet;
-    return Facet::None;
+// Returns Facet::Log or Facet::Chunks for any group of these rows, and otherwise `facet` itself.
+constexpr Facet kind_of(Facet facet) { return row_of(facet).facet; }
+// True for the groups that hold the partitions of topics.
+constexpr bool is_log(Facet facet) { return kind_of(facet) == Facet::Log; }
+// True for the groups that hold the chunks of files.
+constexpr bool is_chunks(Facet facet) { return kind_of(facet) == Facet::Chunks; }
+
+// The numbers of groups begin at 0. Requires: `kind` is Facet::Log or Facet::Chunks, and `number`
+// is below kBulkGroupsMax.
+constexpr Facet bulk_group(Facet kind, size_t number) {
+    return static_cast<Facet>(std::to_underlying(kind) + number);
 }
+constexpr size_t bulk_number_of(Facet group) { return std::to_underlying(group) % kBulkGroupsMax; }
+
+std::string keyspace_name(Facet facet);
+// Returns the facet that owns the keyspace, or Facet::None for an ordinary keyspace.
+Facet facet_of(std::string_view keyspace);
 
 // The database numbers within a facet's keyspace.
 inline constexpr uint16_t kFacetDatabase = 0, kLeaseDatabase = 1, kBellDatabase = 2;

@@ -37,6 +37,7 @@ private:
     Files& files_;
     const uint64_t version_;
     const std::vector<file::Extent> extents_;
+    const kv::Striping striping_;
     uint64_t left_ = 0, unasked_ = 0;
     size_t extent_ = 0;
     uint64_t offset_ = 0;  // of the next byte to request, within extents_[extent_]
@@ -48,7 +49,10 @@ private:
 };
 
 Download::Stream::Stream(Files& files, const file::Object& object, Range range)
-    : files_(files), version_(object.entry.version), extents_(object.manifest.extents) {
+    : files_(files),
+      version_(object.entry.version),
+      extents_(object.manifest.extents),
+      striping_(object.striping) {
     files_.figures.downloads.add(1);
     offset_ = std::min(range.offset, object.entry.bytes);
     left_ = std::min(range.bytes, object.entry.bytes - offset_);
@@ -90,6 +94,7 @@ void Download::Stream::ask_ahead() {
         const file::Extent& extent = extents_[extent_];
         Piece piece{.place = {extent.blob, offset_ / chunk::kChunkBytes},
                     .offset = offset_ % chunk::kChunkBytes};
+        piece.place.groups = striping_.groups_of(extent.blob);
         piece.chunk_bytes = std::min(chunk::kChunkBytes, extent.bytes - (offset_ - piece.offset));
         piece.bytes = std::min(piece.chunk_bytes - piece.offset, unasked_);
         offset_ += piece.bytes;

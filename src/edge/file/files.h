@@ -50,6 +50,7 @@ public:
     void send(kv::Command command, Manner manner, Replied replied,
               std::move_only_function<bool()> is_wanted = nullptr);
     port::Shard& shard() const { return gateway_.shard; }
+    size_t group_count() const { return gateway_.bulk_group_count(kv::Facet::Chunks); }
     // Returns true if a stream that holds `chunks` chunks may take one more.
     bool has_room(size_t chunks) const;
 

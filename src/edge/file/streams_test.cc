@@ -96,6 +96,17 @@ TEST_F(FileStreams, EverySizeAndRangeComesBack) {
     }
 }
 
+TEST_F(FileStreams, AnObjectIsReadFromTheGroupsThatItWasWrittenTo) {
+    const std::string content = pattern(12 * kChunkBytes);
+    put(content).value();
+    groups.ask(file::OpenBlob{12}).value();
+    EXPECT_TRUE(get().value() == content);
+    EXPECT_EQ(groups.tables(chunk::group(11)), "");
+    put(content).value();
+    EXPECT_TRUE(get().value() == content);
+    EXPECT_EQ(groups.tables(chunk::group(11)), "cs");
+}
+
 TEST_F(FileStreams, ARangeCrossesPartsOfAnySize) {
     file::CompleteMultipart completion{path, groups.ask(file::BeginMultipart{path})->count};
     std::string whole;

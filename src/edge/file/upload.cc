@@ -55,6 +55,7 @@ private:
     Goal goal_ = Goal::Room;
     Done done_;
     uint64_t bytes_ = 0, blob_ = 0, next_index_ = 0;
+    size_t groups_ = 0;  // of the blob
     size_t under_way_ = 0;
     bool is_opening_ = false, is_committed_ = false;
     std::optional<file::Failure> failure_;
@@ -121,18 +122,19 @@ void Upload::Stream::advance() {
 // Opens a blob. If the reply is lost, the unused blob is deleted when its lease expires.
 void Upload::Stream::open() {
     if (std::exchange(is_opening_, true)) return;
-    files_.send(file::command_of(file::OpenBlob()), Files::Manner::Patient,
+    files_.send(file::command_of(file::OpenBlob{files_.group_count()}), Files::Manner::Patient,
                 [self = anchor_.weak(), &files = files_](const kv::Reply& reply) {
-                    const auto opened = file::read<file::Count>(reply);
+                    const auto opened = file::read<file::Opened>(reply);
                     Stream* stream = self.get();
                     if (!stream) {
                         if (opened)
-                            files.send(file::command_of(file::AbandonBlob{opened->count}),
+                            files.send(file::command_of(file::AbandonBlob{opened->blob}),
                                        Files::Manner::Patient, [](const kv::Reply&) {});
                         return;
                     }
                     if (opened) {
-                        stream->blob_ = opened->count;
+                        stream->blob_ = opened->blob;
+                        stream->groups_ = opened->striping.groups_of(opened->blob);
                         stream->renewal_.start(kBlobRenewal, [stream] { stream->renew(); });
                     } else {
                         stream->fail(reply);
@@ -153,7 +155,7 @@ void Upload::Stream::renew() {
 }
 
 void Upload::Stream::send_chunk() {
-    const chunk::Place place{blob_, next_index_++};
+    const chunk::Place place{blob_, next_index_++, groups_};
     ++under_way_;
     ++files_.held_chunks;
     files_.send(

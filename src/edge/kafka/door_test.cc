@@ -146,11 +146,17 @@ struct KafkaCodeTest : KafkaDoorTest {
         return big_endian(value.size(), 2) + value;
     }
 
-    Code code_at(size_t offset, const std::string& request, const kv::Reply& reply) {
-        store.script = [reply](const kv::Command&) { return reply; };
+    using Script = std::function<kv::Reply(const kv::Command&)>;
+    static Script always(const kv::Reply& reply) {
+        return [reply](const kv::Command&) { return reply; };
+    }
+
+    Code code_at(size_t offset, const std::string& request, const Script& script) {
+        store.script = script;
         return static_cast<Code>(from_big_endian(response_to(request).substr(offset, 2)));
     }
-    Code of_produce(const kv::Reply& reply) {
+    Code of_produce(const kv::Reply& reply) { return of_produce(always(reply)); }
+    Code of_produce(const Script& script) {
         const records::BuildOptions numbered{.producer = {1, 0}, .base_sequence = 0};
         const std::string batch =
             records::build(std::vector(1, records::Record()), numbered).bytes.str();
@@ -158,10 +164,11 @@ struct KafkaCodeTest : KafkaDoorTest {
             big_endian(1, 4) + big_endian(0, 4) + big_endian(batch.size(), 4) + batch;
         const std::string topics = big_endian(1, 4) + text("t") + partitions;
         return code_at(23, request_of(kProduce, big_endian(1, 2) + big_endian(0, 4) + topics),
-                       reply);
+                       script);
     }
     Code of_heartbeat(const kv::Reply& reply) {
-        return code_at(8, request_of(kHeartbeat, text("g") + big_endian(1, 4) + text("m")), reply);
+        return code_at(8, request_of(kHeartbeat, text("g") + big_endian(1, 4) + text("m")),
+                       always(reply));
     }
 };
 
@@ -174,7 +181,7 @@ TEST_F(KafkaCodeTest, ClientsTryAgainWhileAKeyspaceIsBeingRestored) {
 TEST_F(KafkaCodeTest, AConsumerAsksTheSameNodeForItsOffsetsAgain) {
     std::string request = request_of(kOffsetFetch, text("g") + big_endian(UINT32_MAX, 4));
     request[7] = 2;  // the first version with a code for the whole request
-    EXPECT_EQ(code_at(12, request, kv::Reply::error("TRYAGAIN the leader has changed")),
+    EXPECT_EQ(code_at(12, request, always(kv::Reply::error("TRYAGAIN the leader has changed"))),
               Code::CoordinatorLoadInProgress);
 }
 
@@ -205,6 +212,20 @@ TEST_F(KafkaCodeTest, ALargeCommitWhoseSecondPartIsInDoubtFailsForAllPartitions)
 TEST_F(KafkaCodeTest, ALowSequenceNumberIsNoSuccessAtALeaderOfAnEarlierVersion) {
     const topic::Positions answer{{topic::Position{topic::Refusal::EarlierSequence}}};
     EXPECT_EQ(of_produce(kv::Reply::bulk(members::encode(answer))), Code::OutOfOrderSequenceNumber);
+}
+
+TEST_F(KafkaCodeTest, APartitionIsUnknownOnlyIfTheListNamesNoOtherGroup) {
+    const kv::Reply unknown = kv::Reply::bulk(
+        members::encode(topic::Positions{{topic::Position{topic::Refusal::UnknownPartition}}}));
+    topic::Listing listing{1, {{"t", 1, 1}}, false, {kv::Striping()}};
+    const auto script = [&](const kv::Command& command) {
+        return kv::is_log(command.facet) ? unknown : kv::Reply::bulk(members::encode(listing));
+    };
+    EXPECT_EQ(of_produce(script), Code::UnknownTopicOrPartition);
+    kv::Striping& striping = listing.stripings[0];
+    for (size_t groups = 9; topic::group_of("t", striping, 0) == topic::group_of("t", {}, 0);)
+        striping.steps = {{0, groups++}};
+    EXPECT_EQ(of_produce(script), Code::NotLeaderOrFollower);
 }
 
 TEST_F(KafkaCodeTest, TheLogHasTheTextOfAnUnexpectedError) {

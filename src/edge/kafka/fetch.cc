@@ -16,7 +16,7 @@ struct Resting {
 
     Wait wait;
     const Instant read_at;
-    std::map<std::pair<Bytes, int32_t>, topic::Position> positions;
+    std::map<std::tuple<Bytes, int32_t, kv::Facet>, topic::Position> positions;
 };
 
 namespace {
@@ -89,7 +89,7 @@ bool resume(const Resting& resting, const FetchTerms& terms, Instant now, Slots&
         return false;
     std::set<const topic::Position*> named;
     for (Slot& slot : slots.all) {
-        const auto known = resting.positions.find({slot.topic, slot.index});
+        const auto known = resting.positions.find({slot.topic, slot.index, slot.group});
         if (known == resting.positions.end() || !named.insert(&known->second).second ||
             !is_at_end(slot, known->second, terms))
             return false;
@@ -105,7 +105,7 @@ bool rest(Resting& resting, const FetchTerms& terms, const Slots& slots) {
     for (const Slot& slot : slots.all) {
         if (!is_at_end(slot, slot.position, terms)) return false;
         if (name != slot.topic) name = Bytes::copy(slot.topic.view());
-        resting.positions.insert_or_assign({name, slot.index}, slot.position);
+        resting.positions.insert_or_assign({name, slot.index, slot.group}, slot.position);
     }
     return true;
 }
@@ -201,10 +201,12 @@ port::Task<> serve_fetch(Exchange& exchange) {
         co_return;
     }
     slots.check(exchange, resp::CommandId::TopicRead, users::kRead);
+    co_await slots.locate(exchange);
     std::shared_ptr<Resting> resting = std::move(exchange.line->resting);
     const bool is_resumed = resting && resume(*resting, terms, exchange.now(), slots);
     if (!is_resumed) resting = std::make_shared<Resting>(exchange);
     co_await gather(exchange, terms, slots, resting->wait, is_resumed);
+    co_await slots.confirm_unknown(exchange);
     if (rest(*resting, terms, slots)) exchange.line->resting = std::move(resting);
     // The user may have lost a right during the wait.
     if (exchange.line->user->restrictions())

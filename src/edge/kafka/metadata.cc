@@ -130,12 +130,13 @@ void write_brokers(Exchange& exchange, const std::vector<Broker>& brokers) {
 
 void write_topics(Exchange& exchange, const std::vector<Broker>& brokers,
                   const std::vector<Described>& all, bool shows_operations) {
-    std::array<int32_t, topic::kLogGroups> leaders{};
-    for (size_t i = 0; i < leaders.size(); ++i)
-        leaders[i] =
-            Brokers::serving(brokers,
-                             edge::topics_of(exchange.parts.gateway).leader_of(topic::log_group(i)))
-                .id;
+    const edge::Topics& topics = edge::topics_of(exchange.parts.gateway);
+    std::map<kv::Facet, int32_t> leaders;
+    const auto leader_of = [&](kv::Facet group) {
+        const auto [known, is_new] = leaders.try_emplace(group);
+        if (is_new) known->second = Brokers::serving(brokers, topics.leader_of(group)).id;
+        return known->second;
+    };
     kafka::Writer& out = exchange.out.count(all.size());
     for (const Described& one : all) {
         const bool fits = out.size() < kMetadataBytesMax;
@@ -144,7 +145,7 @@ void write_topics(Exchange& exchange, const std::vector<Broker>& brokers,
         if (exchange.version >= 1) out.boolean(false);
         out.count(partitions);
         for (int32_t index = 0; index < partitions; ++index) {
-            const int32_t leader = leaders[topic::number_of(topic::group_of(one.name, index))];
+            const int32_t leader = leader_of(one.topic->group_of(index));
             out.code(Code::None).i32(index).i32(leader);
             if (exchange.version >= 7) out.i32(-1);
             out.count(1).i32(leader).count(1).i32(leader);

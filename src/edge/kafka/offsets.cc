@@ -8,13 +8,14 @@ namespace {
 constexpr int64_t kLatest = -1, kEarliest = -2;
 // A look-up by time may decompress a batch, and the reply of a write has to be small.
 constexpr size_t kSoughtMax = 64;
+constexpr size_t kSharesOfRound = 16;  // the commands that one request has under way
 
 // `call` is a topic::Look or a topic::Trim without items. The references outlive the task.
 template <typename Call>
 port::Task<> run_on_slots(Exchange& exchange, std::vector<Share> shares, Call call) {
-    for (size_t first = 0; first < shares.size(); first += topic::kLogGroups) {
+    for (size_t first = 0; first < shares.size(); first += kSharesOfRound) {
         const auto round =
-            std::span(shares).subspan(first, std::min(topic::kLogGroups, shares.size() - first));
+            std::span(shares).subspan(first, std::min(kSharesOfRound, shares.size() - first));
         std::vector<kv::Command> commands;
         for (const Share& share : round) {
             call.items.clear();
@@ -55,11 +56,13 @@ port::Task<> serve_list_offsets(Exchange& exchange) {
     const bool may_read = exchange.allows(resp::CommandId::TopicRead, users::kAny, std::nullopt);
     slots.check(exchange, may_read ? resp::CommandId::TopicRead : resp::CommandId::TopicInfo,
                 users::kRead);
+    co_await slots.locate(exchange);
     const topic::Look look{.reads_committed = reads_committed};
     for (auto shares = slots.shares(kSoughtMax); !shares.empty();) {
         co_await run_on_slots(exchange, std::exchange(shares, {}), look);
         if (!exchange.line->is_gone) shares = slots.shares(kSoughtMax, SIZE_MAX, is_unfinished);
     }
+    co_await slots.confirm_unknown(exchange);
 
     kafka::Writer& out = exchange.out;
     if (version >= 2) out.i32(0);
@@ -82,7 +85,9 @@ port::Task<> serve_delete_records(Exchange& exchange) {
     });
     if (!in.ok()) co_return;
     slots.check(exchange, resp::CommandId::TopicTrim, users::kWrite);
+    co_await slots.locate(exchange);
     co_await run_on_slots(exchange, slots.shares(kSoughtMax), topic::Trim{});
+    co_await slots.confirm_unknown(exchange);
     kafka::Writer& out = exchange.out.i32(0);
     slots.write(out, [&](const Slot& slot) {
         out.i64(slot.fault ? -1 : slot.position.start).code(slot.fault.code);

@@ -166,11 +166,13 @@ port::Task<> serve_produce(Exchange& exchange) {
     if (!in.ok()) co_return;
     slots.check(exchange, resp::CommandId::TopicAppend, users::kWrite);
     co_await check_batches(exchange, transaction, slots);
+    co_await slots.locate(exchange);
 
     std::vector<Share> shares = slots.shares(kAppendedMax, kAppendBytes);
     co_await append_batches(exchange, std::move(shares), true);
     note_failures(exchange, slots);
     if (std::ranges::any_of(slots.all, has_gap)) co_await settle_gaps(exchange, slots);
+    co_await slots.confirm_unknown(exchange);
 
     count_batches(exchange.parts, slots);
     if (acks != 0) co_return write_produced(exchange, slots);

@@ -1,6 +1,32 @@
 #include "edge/kafka/slots.h"
 
+#include "edge/kafka/listing.h"
+
 namespace asterias::edge_kafka {
+namespace {
+
+// Asks the list of topics for the groups of these slots. The exchange must outlive the task.
+port::Task<> look_up_groups(Exchange& exchange, std::vector<Slot*> slots) {
+    std::vector<std::string> names;
+    for (const Slot* slot : slots)
+        if (names.empty() || names.back() != slot->topic.view()) names.push_back(slot->topic.str());
+    const auto found = co_await ask_topics<std::vector<edge::TopicPtr>>(
+        exchange.parts, [&](auto& topics, auto done) { topics.look_up(names, std::move(done)); });
+    if (!found)
+        co_return Share{.slots = slots}.refuse({Code::NotLeaderOrFollower, found.error().context});
+    for (size_t at = 0; Slot * slot : slots) {
+        if (names[at] != slot->topic.view()) ++at;
+        const edge::TopicPtr& topic = (*found)[at];
+        if (!topic || slot->index >= topic->partitions)
+            slot->take({topic::Refusal::UnknownPartition});
+        else if (!slot->fault)
+            slot->group = topic->group_of(slot->index);
+        else if (slot->group != topic->group_of(slot->index))
+            slot->fault = {Code::NotLeaderOrFollower, "the partition is in another group"};
+    }
+}
+
+}  // namespace
 
 void Slot::take(const topic::Position& answer) {
     position = answer;
@@ -56,15 +82,40 @@ void Slots::check(Exchange& exchange, resp::CommandId command, users::Access acc
     }
 }
 
+port::Task<> Slots::locate(Exchange& exchange) {
+    const edge::Topics& list = edge::topics_of(exchange.parts.gateway);
+    std::vector<Slot*> unlocated;
+    size_t next = 0;
+    for (const auto& [name, count] : topics_) {
+        const auto striping = list.likely_striping(name.view());
+        for (Slot& slot : std::span(all).subspan(std::exchange(next, next + count), count)) {
+            if (slot.fault) continue;
+            if (striping)
+                slot.group = topic::group_of(name.view(), *striping, slot.index);
+            else
+                unlocated.push_back(&slot);
+        }
+    }
+    if (!unlocated.empty()) co_await look_up_groups(exchange, std::move(unlocated));
+}
+
+port::Task<> Slots::confirm_unknown(Exchange& exchange) {
+    std::vector<Slot*> refused;
+    for (Slot& slot : all)
+        if (slot.group != kv::Facet::None &&
+            slot.position.refusal == topic::Refusal::UnknownPartition)
+            refused.push_back(&slot);
+    if (!refused.empty()) co_await look_up_groups(exchange, std::move(refused));
+}
+
 std::vector<Share> Slots::shares(size_t slots_max, size_t bytes_max,
                                  const std::function<bool(const Slot&)>& wanted) {
     std::vector<Share> divided;
     std::map<kv::Facet, size_t> open;
     for (Slot& slot : all) {
         if (wanted ? !wanted(slot) : bool(slot.fault)) continue;
-        const kv::Facet group = topic::group_of(slot.topic.view(), slot.index);
-        const auto [place, is_new] = open.try_emplace(group, divided.size());
-        if (is_new) divided.push_back({group});
+        const auto [place, is_new] = open.try_emplace(slot.group, divided.size());
+        if (is_new) divided.push_back({slot.group});
         Share& share = divided[place->second];
         share.slots.push_back(&slot);
         share.bytes += slot.bytes;

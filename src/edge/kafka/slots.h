@@ -10,8 +10,9 @@ namespace asterias::edge_kafka {
 struct Slot {
     Bytes topic{};
     int32_t index = 0;
-    int64_t at = 0;    // the offset or the time that is asked for
-    size_t bytes = 0;  // the size of `batches`, or its limit in a fetch
+    kv::Facet group{};  // set by Slots::locate()
+    int64_t at = 0;     // the offset or the time that is asked for
+    size_t bytes = 0;   // the size of `batches`, or its limit in a fetch
     records::Valid batches{};
     std::optional<Numbering> numbering{};  // of the batch of an idempotent producer
     std::vector<topic::Aborted> aborted{};
@@ -41,6 +42,12 @@ public:
     // Refuses the slots that the user may not use, and those of names that no topic can have.
     // It refuses all if the door has no room for them.
     void check(Exchange& exchange, resp::CommandId command, users::Access access);
+    // Finds the group of each slot without a fault. The exchange must outlive the task.
+    port::Task<> locate(Exchange& exchange);
+    // Call this after the groups have answered. locate() may have used an outdated guess, so a slot
+    // whose group did not know it gets NotLeaderOrFollower if the list of topics names another
+    // group. The exchange must outlive the task.
+    port::Task<> confirm_unknown(Exchange& exchange);
     // Divides the slots that `wanted` chooses, or else those without a fault. A share ends when it
     // has reached either limit.
     std::vector<Share> shares(size_t slots_max, size_t bytes_max = SIZE_MAX,

@@ -34,6 +34,7 @@ public:
 
     explicit Store(edge::Gateway& gateway) : gateway_(gateway) {}
 
+    edge::Gateway& gateway() const { return gateway_; }
     // Commands with the same stream and group take effect in order.
     execute::StreamId new_stream();
     port::Task<kv::Reply> run(kv::Command command, execute::StreamId stream);

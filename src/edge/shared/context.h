@@ -51,6 +51,8 @@ struct Context {
         const auto is_ap = [this](const Bytes& key) { return is_of_ap(key.view()); };
         return command.facet == kv::Facet::None && std::ranges::any_of(command.keys, is_ap);
     }
+    // Returns over how many groups new topics (kv::Facet::Log) or new files (Chunks) are spread.
+    size_t bulk_group_count(kv::Facet kind) const;
     size_t argument_bytes_max() const {
         return std::max(options.key_bytes_max, options.value_bytes_max);
     }

@@ -3,6 +3,7 @@
 #include "edge/shared/caller.h"
 #include "edge/shared/users/permits.h"
 #include "proto/resp/errors.h"
+#include "service/feed/channel.h"
 
 namespace asterias::edge {
 namespace {
@@ -23,6 +24,10 @@ std::variant<const resp::CommandSpec*, resp::CommandRefused> resolve_in_call(
 }
 
 }  // namespace
+
+size_t Context::bulk_group_count(kv::Facet kind) const {
+    return about.feed ? about.feed->layout().bulk_group_count(kind) : kv::kBulkGroupsLeast;
+}
 
 Metrics::Metrics(Registry& registry)
     : commands(registry.counter("asterias_resp_commands_total", "Commands received from clients.")),

@@ -129,14 +129,15 @@ void TopicChange::trim(const Cursor& targets) {
         finish(bulk_of(topic_commands::text_of(first)));
     };
     // Each Raft group trims on its own, so after a failure only some partitions may be trimmed.
-    topics_.trim(order, [next = then(take)](Result<std::vector<topic::Position>> all) mutable {
-        if (!all)
-            all.error().context =
-                "UNKNOWN some partitions may have been trimmed; send the command again. One group "
-                "has answered: " +
-                all.error().context;
-        next(std::move(all));
-    });
+    topics_.trim(
+        {topic_}, order, [next = then(take)](Result<std::vector<topic::Position>> all) mutable {
+            if (!all)
+                all.error().context =
+                    "UNKNOWN some partitions may have been trimmed; send the command again. "
+                    "One group has answered: " +
+                    all.error().context;
+            next(std::move(all));
+        });
 }
 
 void TopicChange::commit(const Cursor& offsets, kv::Reply reply) {

@@ -1,5 +1,6 @@
 // TOPIC.READ. Each attempt looks up the partitions' ends, and fetches from some that have records.
-// A blocking read subscribes to the topic in all log groups, because partitions may be added.
+// A blocking read subscribes to the topic in its log groups. It also subscribes in the first groups
+// of the cluster, because leaders of version 0.2 add partitions there without a notification.
 #include "base/hash.h"
 #include "edge/shared/gateway.h"
 #include "edge/topic/steps.h"
@@ -57,6 +58,9 @@ private:
     bool takes_one() const override { return false; }
     void call() override { is_resting_ ? try_to_read() : void(is_called_ = true); }
 
+    bool add_bell(kv::Facet group);
+    bool add_bells(const topic::Topic& topic);
+    void follow_new_groups();
     void try_to_read();
     void look_at_ends();
     bool follow_start(int32_t partition, const topic::Position& at);
@@ -82,11 +86,39 @@ TopicRead::TopicRead(Client& client, topic_commands::Request request, size_t byt
     : TopicSteps(client, std::move(request), bytes), node_(client.gateway), timer_(node_.shard) {
     if (!request_.wait_ms) return;
     client.wait = this;
-    for (size_t group = 0; group < topic::kLogGroups; ++group)
-        bells_.push_back({.database = kv::kBellDatabase,
-                          .type = kv::Type::Stream,  // so that an event wakes all readers
-                          .key = Bytes::copy(topic::bell_of(request_.name)),
-                          .facet = topic::log_group(group)});
+    for (size_t group = 0; group < kv::kBulkGroupsLeast; ++group)
+        add_bell(topic::log_group(group));
+    if (const TopicPtr known = topics_.cached(request_.name)) add_bells(*known);
+}
+
+// Returns false if bells_ has this group already.
+bool TopicRead::add_bell(kv::Facet group) {
+    if (std::ranges::count(bells_, group, &Awaited::facet) > 0) return false;
+    bells_.push_back({.database = kv::kBellDatabase,
+                      .type = kv::Type::Stream,  // so that an event wakes all readers
+                      .key = Bytes::copy(topic::bell_of(request_.name)),
+                      .facet = group});
+    return true;
+}
+
+// Returns true if the topic uses a group that bells_ did not have.
+bool TopicRead::add_bells(const topic::Topic& topic) {
+    bool has_added = false;
+    if (!topic.striping.steps.empty())
+        for (const auto& [group, first] : topic.groups())
+            has_added |= add_bell(group);
+    return has_added;
+}
+
+// The read tries once more afterwards, because the topic may have changed before it subscribed.
+void TopicRead::follow_new_groups() {
+    if (!ticket_) return;
+    const std::vector<Awaited> before = bells_;
+    if (!add_bells(*topic_)) return;
+    node_.waiters.remove(before, ticket_);
+    ticket_ = node_.waiters.add(bells_, *this);
+    if (waits_) node_.waiters.watch(bells_);
+    is_called_ = true;
 }
 
 void TopicRead::begin() {
@@ -127,6 +159,7 @@ void TopicRead::try_to_read() {
 
 // A partition that is added during the wait is read from its beginning.
 void TopicRead::look_at_ends() {
+    follow_new_groups();
     const topic_commands::Place place = cursor_.empty() ? request_.place : topic_commands::Place();
     look(place, [this, place](const Positions& positions) {
         for (const auto& [partition, at] : positions) {
@@ -186,7 +219,8 @@ void TopicRead::fetch(const Positions& positions) {
             {{topic_->name, partition},
              cursor_.at(partition),
              std::min(count * kRecordBytesGuess, kReadBytesGoal / shares.size())});
-    topics_.fetch(question, then([this, shares](const std::vector<topic::Fetched::Item>& all) {
+    topics_.fetch({topic_}, question,
+                  then([this, shares](const std::vector<topic::Fetched::Item>& all) {
                       const Cursor before = cursor_;
                       for (size_t i = 0; i < shares.size() && reply_bytes_ < kReadBytesGoal; ++i)
                           if (const auto taken = collect(shares[i], all[i]); !taken)

@@ -140,7 +140,7 @@ Result<kv::Command> TopicRoutes::append_of(Part& part, const kv::ClientRequest& 
     if (record.timestamp < 0) record.timestamp = gateway_.shard.clock().wall().millis();
     const topic::Partition to{part.topic->name, *partition};
     const topic::Append append{{{to, records::build({&record, 1})}}, true};
-    return topic::command_of(topic::group_of(to), append);
+    return topic::command_of(part.topic->group_of(*partition), append);
 }
 
 Result<> TopicRoutes::route(Held& held) {

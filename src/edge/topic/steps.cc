@@ -34,17 +34,19 @@ void TopicSteps::look(const topic_commands::Place& place, std::function<void(Pos
     topic::Look question{.reads_committed = request_.reads_committed};
     for (int32_t i = first; i < (request_.partition ? first + 1 : topic_->partitions); ++i)
         question.items.push_back({{topic_->name, i}, place.time()});
-    topics_.look(question, then([this, first, next](const std::vector<topic::Position>& found) {
-                     Positions positions;
-                     for (int32_t i = first; const topic::Position& one : found) {
-                         // Read the list again, because the topic may have been deleted meanwhile.
-                         if (one.refusal != topic::Refusal::None)
-                             return find_topic(
-                                 [this, i] { refuse(topic::lost_partition({topic_->name, i})); });
-                         positions[i++] = one;
-                     }
-                     next(std::move(positions));
-                 }));
+    topics_.look(
+        {topic_}, question, then([this, first, next](const std::vector<topic::Position>& found) {
+            Positions positions;
+            for (int32_t i = first; const topic::Position& one : found) {
+                // Read the list again, because the topic may have been deleted meanwhile.
+                if (one.refusal != topic::Refusal::None)
+                    return find_topic([this, i] {
+                        refuse(topic::lost_partition({topic_->name, i}, topic_->group_of(i)));
+                    });
+                positions[i++] = one;
+            }
+            next(std::move(positions));
+        }));
 }
 
 void TopicSteps::read_offsets(const std::vector<std::string>& groups,

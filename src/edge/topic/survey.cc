@@ -78,7 +78,7 @@ void TopicSurvey::add_topics() {
         for (int32_t i = 0; i < one->partitions; ++i)
             question.items.push_back({{one->name, i}});
     }
-    topics_.look(question, then([this](const std::vector<topic::Position>& found) {
+    topics_.look(listed_, question, then([this](const std::vector<topic::Position>& found) {
                      for (std::span rest = found; !rest.empty();) {
                          const topic::Topic& one = *listed_[rows_.items.size()];
                          const auto count = static_cast<size_t>(one.partitions);
@@ -99,7 +99,7 @@ void TopicSurvey::describe() {
     std::vector<topic::Position> all;
     for (const auto& [partition, at] : positions_) {
         all.push_back(at);
-        const NodeId leader = topics_.leader_of(topic::group_of(topic_->name, partition));
+        const NodeId leader = topics_.leader_of(topic_->group_of(partition));
         rows_.items.push_back(Fields()
                                   .add("partition", partition)
                                   .add("leader", leader ? count_of(leader.value) : kv::Reply::nil())

@@ -1,7 +1,5 @@
 #include "edge/topic/topics.h"
 
-#include <array>
-
 #include "base/text.h"
 #include "edge/shared/gateway.h"
 #include "facet/consumer/calls.h"
@@ -86,21 +84,24 @@ void Topics::run(std::vector<kv::Command> commands, Done<std::vector<kv::Reply>>
 }
 
 template <typename Answer, typename Call, typename Item>
-void Topics::ask_groups(const Call& call, Done<std::vector<Item>> done) {
-    std::array<std::vector<size_t>, topic::kLogGroups> of_group;
-    for (size_t i = 0; i < call.items.size(); ++i)
-        of_group[topic::number_of(topic::group_of(call.items[i].partition))].push_back(i);
+void Topics::ask_groups(const std::vector<TopicPtr>& topics, const Call& call,
+                        Done<std::vector<Item>> done) {
+    std::map<kv::Facet, std::vector<size_t>> of_group;
+    for (size_t i = 0; i < call.items.size(); ++i) {
+        const auto& [name, index] = call.items[i].partition;
+        of_group[named_in(topics, name)->group_of(index)].push_back(i);
+    }
     std::vector<kv::Command> commands;
     std::vector<size_t> order;
     Call part = call;
-    for (size_t group = 0; group < topic::kLogGroups; ++group) {
-        for (std::span<const size_t> rest = of_group[group]; !rest.empty();) {
+    for (const auto& [group, items] : of_group) {
+        for (std::span<const size_t> rest = items; !rest.empty();) {
             part.items.clear();
             for (const size_t i : rest.first(std::min(rest.size(), topic::kCallPartitionsMax))) {
                 part.items.push_back(call.items[i]);
                 order.push_back(i);
             }
-            commands.push_back(topic::command_of(topic::log_group(group), part));
+            commands.push_back(topic::command_of(group, part));
             rest = rest.subspan(part.items.size());
         }
     }
@@ -119,16 +120,19 @@ void Topics::ask_groups(const Call& call, Done<std::vector<Item>> done) {
         [merge, then = std::move(done)](auto replies) mutable { then(merge(std::move(replies))); });
 }
 
-void Topics::look(const topic::Look& look, Done<std::vector<topic::Position>> done) {
-    ask_groups<topic::Positions, topic::Look, topic::Position>(look, std::move(done));
+void Topics::look(const std::vector<TopicPtr>& topics, const topic::Look& look,
+                  Done<std::vector<topic::Position>> done) {
+    ask_groups<topic::Positions, topic::Look, topic::Position>(topics, look, std::move(done));
 }
 
-void Topics::trim(const topic::Trim& trim, Done<std::vector<topic::Position>> done) {
-    ask_groups<topic::Positions, topic::Trim, topic::Position>(trim, std::move(done));
+void Topics::trim(const std::vector<TopicPtr>& topics, const topic::Trim& trim,
+                  Done<std::vector<topic::Position>> done) {
+    ask_groups<topic::Positions, topic::Trim, topic::Position>(topics, trim, std::move(done));
 }
 
-void Topics::fetch(const topic::Fetch& fetch, Done<std::vector<topic::Fetched::Item>> done) {
-    ask_groups<topic::Fetched, topic::Fetch, topic::Fetched::Item>(fetch, std::move(done));
+void Topics::fetch(const std::vector<TopicPtr>& topics, const topic::Fetch& fetch,
+                   Done<std::vector<topic::Fetched::Item>> done) {
+    ask_groups<topic::Fetched, topic::Fetch, topic::Fetched::Item>(topics, fetch, std::move(done));
 }
 
 NodeId Topics::leader_of(kv::Facet group) const {
@@ -139,6 +143,13 @@ NodeId Topics::leader_of(kv::Facet group) const {
 TopicPtr Topics::cached(std::string_view name) const {
     const auto found = cache_.find(name);
     return found == cache_.end() ? nullptr : found->second;
+}
+
+// Until a cluster has more than the first groups, no topic has a striping.
+std::optional<kv::Striping> Topics::likely_striping(std::string_view name) const {
+    if (const auto found = cache_.find(name); found != cache_.end()) return found->second->striping;
+    if (gateway_.bulk_group_count(kv::Facet::Log) == kv::kBulkGroupsLeast) return kv::Striping();
+    return std::nullopt;
 }
 
 void Topics::forget() {
@@ -293,6 +304,9 @@ void Topics::commit(std::unique_ptr<Changing> changing, const TopicPtr& before) 
     auto after = changing->decide(before);
     if (!after) return changing->done(std::unexpected(after.error()));
     if (!before && !*after) return remove_unlisted(std::move(changing));
+    if (const int32_t present = before ? before->partitions : 0;
+        *after && (*after)->partitions > present)
+        (*after)->striping.widen(present, gateway_.bulk_group_count(kv::Facet::Log));
     const topic::Change wanted{before ? std::optional(*before) : std::nullopt, std::move(*after)};
     const TopicPtr result = wanted.after ? std::make_shared<topic::Topic>(*wanted.after) : before;
     if (changing->mode == Mode::Trial || wanted.before == wanted.after)
@@ -310,7 +324,7 @@ void Topics::commit(std::unique_ptr<Changing> changing, const TopicPtr& before) 
 void Topics::remove_unlisted(std::unique_ptr<Changing> changing) {
     std::vector<kv::Facet> groups;
     std::vector<kv::Command> questions;
-    for (size_t i = 0; i < topic::kLogGroups; ++i)
+    for (size_t i = 0; i < gateway_.bulk_group_count(kv::Facet::Log); ++i)
         if (gateway_.about.feed && gateway_.about.feed->leader_of(topic::log_group(i)))
             questions.push_back(topic::command_of(groups.emplace_back(topic::log_group(i)),
                                                   topic::List{changing->name, 1}));

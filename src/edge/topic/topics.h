@@ -30,6 +30,9 @@ public:
     // Returns null if the topic is not cached, although it may exist. The cache is cleared shortly
     // after each change of the list.
     TopicPtr cached(std::string_view name) const;
+    // Returns the striping of a topic if it can be guessed without a request. The guess may be out
+    // of date. A wrong group does nothing, and refuses with UnknownPartition.
+    std::optional<kv::Striping> likely_striping(std::string_view name) const;
     // Asks the leader of the list. The result has the order of `names`, with null for a topic that
     // does not exist.
     void look_up(std::vector<std::string> names, Done<std::vector<TopicPtr>> done);
@@ -53,12 +56,16 @@ public:
 
     // Runs the commands concurrently, within the budgets. Fails if any reply is an error.
     void run(std::vector<kv::Command> commands, Done<std::vector<kv::Reply>> done);
+    // In the next three, `topics` has the topics of all items, and is sorted by name.
     // Reads the position of each item from the group that holds its partition.
-    void look(const topic::Look& look, Done<std::vector<topic::Position>> done);
+    void look(const std::vector<TopicPtr>& topics, const topic::Look& look,
+              Done<std::vector<topic::Position>> done);
     // Trims each item's partition in the group that holds it, and returns the new positions.
-    void trim(const topic::Trim& trim, Done<std::vector<topic::Position>> done);
+    void trim(const std::vector<TopicPtr>& topics, const topic::Trim& trim,
+              Done<std::vector<topic::Position>> done);
     // Fetches each item from its group. The limit on total bytes applies to each group separately.
-    void fetch(const topic::Fetch& fetch, Done<std::vector<topic::Fetched::Item>> done);
+    void fetch(const std::vector<TopicPtr>& topics, const topic::Fetch& fetch,
+               Done<std::vector<topic::Fetched::Item>> done);
 
 private:
     struct Changing;
@@ -75,7 +82,8 @@ private:
     void remove_unlisted(std::unique_ptr<Changing> changing);
     void apply(std::unique_ptr<Changing> changing, kv::Command command, TopicPtr result);
     template <typename Answer, typename Call, typename Item>
-    void ask_groups(const Call& call, Done<std::vector<Item>> done);
+    void ask_groups(const std::vector<TopicPtr>& topics, const Call& call,
+                    Done<std::vector<Item>> done);
 
     Context& gateway_;
     std::optional<feed::Subscription> bell_;

@@ -8,8 +8,6 @@
 namespace asterias::chunk {
 namespace {
 
-static_assert(group(kGroups - 1) == kv::Facet::Chunks8);
-
 // The checksum also covers the chunk's address, to detect a chunk stored under a wrong key.
 uint32_t checksum_of(Place place, std::string_view content) {
     return crc32c(content, crc32c(members::encode(place).view()));
@@ -18,7 +16,7 @@ uint32_t checksum_of(Place place, std::string_view content) {
 }  // namespace
 
 size_t group_number(Place place) {
-    return (stable_hash(members::encode(Place{place.blob}).view()) + place.index) % kGroups;
+    return (stable_hash(members::encode(Place{place.blob}).view()) + place.index) % place.groups;
 }
 
 Bytes seal(Place place, BytesBuilder content) {

@@ -1,4 +1,4 @@
-// facet/chunk/calls.h: the calls on the chunk groups @files.1 to @files.8
+// facet/chunk/calls.h: the calls on the chunk groups @files.1, @files.2 and so on
 // (docs/internals/adr/0050-files.md). Protocols use edge::Upload and edge::Download instead.
 // 1. A blob is cut into chunks of kChunkBytes, of which only the last may be shorter.
 // 2. A chunk is written once. A repeated Put changes nothing.
@@ -12,7 +12,6 @@ namespace asterias::chunk {
 
 inline constexpr size_t kChunkBytes = 1024 * 1024;
 inline constexpr size_t kChecksumBytes = 4;
-inline constexpr size_t kGroups = 8;
 inline constexpr size_t kDroppedMax = 256;  // the most blobs, and chunks, that one Drop deletes
 
 enum class Call : int16_t {
@@ -23,13 +22,13 @@ enum class Call : int16_t {
 
 struct Place {
     uint64_t blob = 0, index = 0;
+    // The number of groups over which the blob is spread. @files records it, and it is not sent.
+    size_t groups = kv::kBulkGroupsLeast;
     WIRE_FIELDS(blob, index)
 };
 
-// Requires: number < kGroups.
-constexpr kv::Facet group(size_t number) {
-    return static_cast<kv::Facet>(static_cast<size_t>(kv::Facet::Chunks1) + number);
-}
+// Requires: number < kv::kBulkGroupsMax.
+constexpr kv::Facet group(size_t number) { return kv::bulk_group(kv::Facet::Chunks, number); }
 // Returns the group that stores a chunk. Consecutive chunks go to consecutive groups.
 size_t group_number(Place place);
 constexpr uint64_t chunks_in(uint64_t bytes) { return (bytes + kChunkBytes - 1) / kChunkBytes; }

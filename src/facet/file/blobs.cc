@@ -21,12 +21,19 @@ void close_blob(Store& store, uint64_t blob) {
 
 }  // namespace
 
-Outcome<Count> open_blob(Store& store, const OpenBlob&) {
+kv::Striping striping_of(Store& store) {
+    return store.get_as<kv::Striping>(key_of(Table::Striping)).value_or(kv::Striping());
+}
+
+Outcome<Opened> open_blob(Store& store, const OpenBlob& call) {
+    if (call.groups > kv::kBulkGroupsMax) return refuse(Refusal::Invalid);
     const uint64_t blob = store.new_id(), era = store.run().context.era;
     store.put_as(key_of(Table::Open, blob), Open{era});
     kv::begin_lease(store.run(), key_of(Table::Open, blob), kBlobLeaseMs, era);
     if (store.head.totals.open_blobs++ == 0) store.head.open_from = blob;
-    return Count{blob};
+    kv::Striping striping = striping_of(store);
+    if (striping.widen(blob, call.groups)) store.put_as(key_of(Table::Striping), striping);
+    return Opened{.blob = blob, .striping = std::move(striping)};
 }
 
 Outcome<Nothing> abandon_blob(Store& store, const AbandonBlob& call) {

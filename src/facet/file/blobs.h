@@ -5,10 +5,12 @@
 
 namespace asterias::file {
 
-Outcome<Count> open_blob(Store& store, const OpenBlob& call);
+Outcome<Opened> open_blob(Store& store, const OpenBlob& call);
 Outcome<Nothing> abandon_blob(Store& store, const AbandonBlob& call);
 Outcome<Nothing> forget_garbage(Store& store, const ForgetGarbage& call);
 
+// Returns the numbers of groups of all blobs.
+kv::Striping striping_of(Store& store);
 // Returns the record of a blob that a commit has sealed and that is not yet garbage.
 std::optional<Held> held(Store& store, uint64_t blob);
 // Gives an open blob its first reference, unless the extent is empty. Refusals: Expired, Invalid.

@@ -9,6 +9,7 @@
 
 #include <expected>
 
+#include "core/collection/striping.h"
 #include "core/store/calls.h"
 #include "facet/file/limits.def"
 
@@ -152,7 +153,8 @@ struct Manifest {
 struct Object {
     Entry entry{};
     Manifest manifest{};
-    WIRE_FIELDS(entry, manifest)
+    kv::Striping striping{};  // by blob; set by Stat if the object has extents
+    WIRE_FIELDS(entry, manifest, striping)
 };
 // Each field that is set must hold for the object that the call replaces, removes or copies.
 struct Condition {

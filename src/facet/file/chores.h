@@ -14,11 +14,19 @@ inline constexpr std::string_view kChoresBell = "chores";
 inline constexpr size_t kGarbagePage = 256;
 inline constexpr size_t kArrivalsPage = 128;
 
-// Opens a new blob with a lease of kBlobLeaseMs. The answer's `count` is the ID of the blob.
+struct Opened {
+    uint64_t blob = 0;
+    bool unused = false;      // version 0.2 has this member
+    kv::Striping striping{};  // by blob
+    WIRE_FIELDS(blob, unused, striping)
+};
+// Opens a new blob with a lease of kBlobLeaseMs. The blob is spread over `groups` groups, or over
+// more if the previous blob was.
 struct OpenBlob {
     static constexpr Call kCall = Call::OpenBlob;
-    using Answer = Count;
-    WIRE_FIELDS()
+    using Answer = Opened;
+    uint64_t groups = kv::kBulkGroupsLeast;
+    WIRE_FIELDS(groups)
 };
 // Turns an open blob into garbage. Does nothing if the blob is not open.
 struct AbandonBlob {
@@ -50,7 +58,8 @@ struct Chores {
     uint64_t horizon = 0;            // no blob with a lower ID accepts further chunks
     Outbox outbox{};                 // its queue name is empty if there is no outbox
     std::vector<Bytes> messages{};   // the first messages of the outbox
-    WIRE_FIELDS(totals, garbage, horizon, outbox, messages)
+    kv::Striping striping{};         // by blob
+    WIRE_FIELDS(totals, garbage, horizon, outbox, messages, striping)
 };
 struct ReadChores {
     static constexpr Call kCall = Call::ReadChores;

@@ -14,6 +14,7 @@ using kv::Reply;
 
 Outcome<Chores> read_chores(Store& store, const ReadChores& call) {
     Chores chores{store.head.totals, oldest_garbage(store, kGarbagePage), horizon(store)};
+    if (!chores.garbage.empty()) chores.striping = striping_of(store);
     for (const Outbox& outbox : outboxes(store, call.after_queue, 1)) {
         chores.outbox = outbox;
         for (uint64_t at = outbox.first; at < std::min(outbox.end, outbox.first + kArrivalsPage);

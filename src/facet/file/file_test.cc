@@ -59,8 +59,19 @@ TEST_F(Objects, ALateChunkIsRefusedWithAndWithoutAnOlderUpload) {
     ask(AbandonBlob{older.blob}).value();
     collect();
     EXPECT_FALSE(takes_chunk(abandoned.blob) || takes_chunk(older.blob));
-    for (size_t group = 0; group < chunk::kGroups; ++group)
+    for (size_t group = 0; group < kv::kBulkGroupsLeast; ++group)
         EXPECT_EQ(tables(chunk::group(group)), "");
+}
+
+TEST_F(Objects, ABlobKeepsItsGroupsAndLaterBlobsNeverGetFewer) {
+    std::vector<std::pair<uint64_t, size_t>> blobs;
+    for (const auto [asked, given] : {std::pair(8, 8), {12, 12}, {9, 12}, {40, 40}})
+        blobs.emplace_back(ask(OpenBlob{static_cast<uint64_t>(asked)}).value().blob, given);
+    put("k", "content");
+    const kv::Striping striping = ask(Stat{{"b", "k"}}).value().striping;
+    for (const auto& [blob, groups] : blobs)
+        EXPECT_EQ(striping.groups_of(blob), groups);
+    EXPECT_EQ(refusal(OpenBlob{kv::kBulkGroupsMax + 1}), Refusal::Invalid);
 }
 
 TEST_F(Objects, ADeletedObjectKeepsItsChunksForReadersAndCopies) {

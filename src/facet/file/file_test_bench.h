@@ -25,7 +25,8 @@ struct Bench {
 
     // Writes the content as an open blob with one chunk.
     Extent write(std::string_view content) {
-        const chunk::Place place{ask(OpenBlob()).value().count};
+        const Opened opened = ask(OpenBlob()).value();
+        const chunk::Place place{opened.blob, 0, opened.striping.groups_of(opened.blob)};
         BytesBuilder bytes;
         bytes.append(content);
         run(chunk::put(place, chunk::seal(place, std::move(bytes))));
@@ -58,7 +59,7 @@ struct Bench {
                 drop.blobs.push_back(garbage.extent.blob);
                 forget.numbers.push_back(garbage.number);
             }
-            for (size_t group = 0; group < chunk::kGroups; ++group)
+            for (size_t group = 0; group < kv::kBulkGroupsLeast; ++group)
                 while (std::cmp_less(run(chunk::drop(group, drop)).integer, drop.blobs.size())) {
                 }
             ask(forget).value();
@@ -68,7 +69,7 @@ struct Bench {
     std::string tables(kv::Facet facet = kv::Facet::Files) { return stores[facet].tables(); }
     uint64_t chunks() {
         uint64_t count = 0;
-        for (size_t group = 0; group < chunk::kGroups; ++group)
+        for (size_t group = 0; group < kv::kBulkGroupsLeast; ++group)
             count += static_cast<uint64_t>(std::ranges::count(tables(chunk::group(group)), 'c'));
         return count;
     }

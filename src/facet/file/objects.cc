@@ -147,7 +147,8 @@ void end_grace(Store& store, uint64_t version) {
 Outcome<Object> stat_object(Store& store, const Stat& call) {
     TRY(store.bucket(call.path.bucket));
     const auto name = TRY(find_if(store, call.path, {.is_present = true}));
-    return Object{entry_of(*name, call.path.key), manifest_of(store, *name)};
+    return Object{entry_of(*name, call.path.key), manifest_of(store, *name),
+                  name->has_blobs ? striping_of(store) : kv::Striping()};
 }
 
 // A refusal discards the blob, so that an earlier attempt still in flight cannot succeed later.

@@ -17,6 +17,7 @@ enum class Table : char {
     Open = 'o',        // by blob
     Part = 'p',        // by upload ID and part number
     Outbox = 'q',      // by queue
+    Striping = 's',    // a single record
     Upload = 'u',      // by upload ID
 };
 using kv::key_of;

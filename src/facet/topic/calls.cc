@@ -7,14 +7,22 @@
 #include "facet/topic/log.h"
 
 namespace asterias::topic {
-namespace {
 
-static_assert(log_group(kLogGroups - 1) == kv::Facet::Log8);
+// Partitions that were added after the cluster had grown go to the new groups first.
+kv::Facet group_of(std::string_view topic, const kv::Striping& striping, int32_t index) {
+    const auto [from, groups] = striping.step_of(static_cast<uint64_t>(index));
+    const uint64_t old_groups = from == 0 ? 0 : std::min(striping.groups_of(from - 1), groups);
+    const uint64_t new_groups = groups - old_groups;
+    const uint64_t turn = (static_cast<uint64_t>(index) - from) % groups;
+    const uint64_t place = stable_hash(topic) + turn;
+    return log_group(turn < new_groups ? old_groups + place % new_groups : place % old_groups);
+}
 
-}  // namespace
-
-kv::Facet group_of(std::string_view topic, int32_t index) {
-    return log_group((stable_hash(topic) + static_cast<uint64_t>(index)) % kLogGroups);
+std::map<kv::Facet, int32_t> Topic::groups() const {
+    std::map<kv::Facet, int32_t> all;
+    for (int32_t index = 0; index < partitions; ++index)
+        all.try_emplace(group_of(index), index);
+    return all;
 }
 
 std::string_view describe(Refusal refusal) {
@@ -50,16 +58,19 @@ std::string_view describe(Refusal refusal) {
 
 kv::Command command_of(const Change& change) {
     const Topic& topic = change.after ? *change.after : change.before.value();
+    Change whole = change;
+    if (change.before) whole.striping_before = change.before->striping;
+    if (change.after) whole.striping_after = change.after->striping;
     kv::Command all{.op = kv::Op::Batch};
-    all.batch.push_back(kv::typed_call(kv::Facet::Topics, Call::ChangeList, change));
+    all.batch.push_back(kv::typed_call(kv::Facet::Topics, Call::ChangeList, whole));
     Definition definition{.name = topic.name,
                           .id = topic.id,
                           .partitions = change.after ? topic.partitions : 0,
-                          .policy = policy_of(topic.settings)};
-    for (int32_t index = 0; index < std::min<int32_t>(topic.partitions, kLogGroups); ++index) {
-        const kv::Facet group = group_of(topic.name, index);
-        definition.group = number_of(group);
-        definition.must_exist = change.before && change.after && index < change.before->partitions;
+                          .policy = policy_of(topic.settings),
+                          .striping = topic.striping};
+    for (const auto& [group, first] : topic.groups()) {
+        definition.group = kv::bulk_number_of(group);
+        definition.must_exist = change.before && change.after && first < change.before->partitions;
         all.batch.push_back(kv::typed_call(group, Call::Define, definition));
     }
     return all;
@@ -74,10 +85,9 @@ kv::Command deletion_of_unlisted(const std::string& name, const std::vector<kv::
     return all;
 }
 
-std::string lost_partition(const Partition& partition) {
+std::string lost_partition(const Partition& partition, kv::Facet group) {
     return "NOTFOUND the topic '" + partition.topic + "' has lost its partition " +
-           std::to_string(partition.index) + ", because the keyspace " +
-           std::string(kv::row_of(group_of(partition)).keyspace) +
+           std::to_string(partition.index) + ", because the keyspace " + kv::keyspace_name(group) +
            " was dropped or is not restored yet. If no restore is running, copy the "
            "records of the other partitions, and then delete the topic and create it again";
 }
@@ -87,6 +97,11 @@ std::optional<std::string> error_in(const kv::Reply& reply) {
     for (const kv::Reply& item : reply.items)
         if (item.kind == kv::Reply::Kind::Error) return item.text.str();
     return std::nullopt;
+}
+
+void Listing::after_decoding() {
+    for (size_t i = 0; i < std::min(stripings.size(), topics.size()); ++i)
+        topics[i].striping = std::move(stripings[i]);
 }
 
 kv::Command command_of(const List& list) {

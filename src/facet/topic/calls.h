@@ -1,15 +1,18 @@
 // facet/topic/calls.h: the requests that gateways send for topics, and their replies
 // (docs/internals/adr/0048-topics.md).
-// 1. The keyspace @topics holds the list of topics. Each partition is stored in one of eight log
-//    groups, which group_of() selects.
+// 1. The keyspace @topics holds the list of topics. Each partition is stored in one log group,
+//    which group_of() derives from the name and the striping of its topic.
 // 2. A call to a log group may address any number of its partitions. The reply has one item per
 //    partition, in the same order. Refusing one partition does not affect the others.
 // 3. command_of() builds the command, and kv::answer_in() decodes its reply.
 // 4. A group sends a topic's notification (bell_of()) when the end or the stable offset of one of
-//    its partitions moves, and when the topic is deleted.
+//    its partitions moves, and when the topic is deleted or gets more partitions.
 // Threading: pure functions.
 #pragma once
 
+#include <map>
+
+#include "core/collection/striping.h"
 #include "core/store/calls.h"
 #include "facet/topic/limits.def"
 #include "facet/topic/settings.h"
@@ -32,18 +35,10 @@ struct Partition {
     WIRE_FIELDS(topic, index)
 };
 
-inline constexpr size_t kLogGroups = 8;
-// Requires: number < kLogGroups.
-constexpr kv::Facet log_group(size_t number) {
-    return static_cast<kv::Facet>(static_cast<size_t>(kv::Facet::Log1) + number);
-}
-constexpr size_t number_of(kv::Facet group) {
-    return static_cast<size_t>(group) - static_cast<size_t>(kv::Facet::Log1);
-}
-kv::Facet group_of(std::string_view topic, int32_t index);
-inline kv::Facet group_of(const Partition& partition) {
-    return group_of(partition.topic, partition.index);
-}
+// Requires: number < kv::kBulkGroupsMax.
+constexpr kv::Facet log_group(size_t number) { return kv::bulk_group(kv::Facet::Log, number); }
+// Requires: index >= 0.
+kv::Facet group_of(std::string_view topic, const kv::Striping& striping, int32_t index);
 // Returns the key on which each of a topic's Raft groups notifies readers, in kv::kBellDatabase.
 inline std::string bell_of(std::string_view topic) { return std::string("t").append(topic); }
 // The notification key in kv::Facet::Topics that signals every change to the list of topics.
@@ -80,16 +75,26 @@ struct Topic {
     int64_t created_ms = 0;
     std::string source{};  // the keyspace whose changes the topic records, or empty
     std::string owner{};   // the user whose permissions are used to read `source`
+    // The striping by partition. Version 0.2 cannot skip a member of a nested struct, so each
+    // record that contains topics encodes their stripings at its own end.
+    kv::Striping striping{};
+
+    kv::Facet group_of(int32_t index) const { return topic::group_of(name, striping, index); }
+    // Returns each group that has partitions of this topic, with the first of them.
+    std::map<kv::Facet, int32_t> groups() const;
+
     bool operator==(const Topic&) const = default;
     WIRE_FIELDS(name, id, partitions, settings, created_ms, source, owner)
 };
 
 // Creates (no `before`), deletes (no `after`), grows or configures a topic. The name and the ID
-// cannot change, and the number of partitions cannot shrink.
+// cannot change, the number of partitions cannot shrink, and only new partitions get a new
+// striping.
 struct Change {
     std::optional<Topic> before{}, after{};
-    std::string unlisted{};  // set only by deletion_of_unlisted()
-    WIRE_FIELDS(before, after, unlisted)
+    std::string unlisted{};                            // set only by deletion_of_unlisted()
+    kv::Striping striping_before{}, striping_after{};  // set only by command_of()
+    WIRE_FIELDS(before, after, unlisted, striping_before, striping_after)
 };
 // The error when `before` does not match the list. The caller must reread the list and retry.
 inline constexpr std::string_view kChangedMeanwhile =
@@ -100,7 +105,7 @@ kv::Command command_of(const Change& change);
 // a conflicting Change, the command is refused if the list contains `name`.
 kv::Command deletion_of_unlisted(const std::string& name, const std::vector<kv::Facet>& groups);
 // Returns the error for a partition whose Raft group does not know the topic.
-std::string lost_partition(const Partition& partition);
+std::string lost_partition(const Partition& partition, kv::Facet group);
 // Returns the error in the reply to a Change, or nullopt if the change succeeded.
 std::optional<std::string> error_in(const kv::Reply& reply);
 
@@ -116,7 +121,10 @@ struct Listing {
     uint64_t version = 0;  // changes with every update of the list, even a drop or a restore
     std::vector<Topic> topics{};
     bool has_more = false;
-    WIRE_FIELDS(version, topics, has_more)
+    std::vector<kv::Striping> stripings{};  // one for each topic
+    WIRE_FIELDS(version, topics, has_more, stripings)
+    // Moves the stripings into their topics.
+    void after_decoding();
 };
 kv::Command command_of(const List& list);
 

@@ -16,7 +16,8 @@ constexpr std::string_view kTooManyTopics =
 Reply bad_call() { return Reply::error(kv::kSyntaxError); }
 
 bool is_possible(const Change& change) {
-    const auto& [before, after, unlisted] = change;
+    const std::optional<Topic>& before = change.before;
+    const std::optional<Topic>& after = change.after;
     if (!after) return before.has_value();
     if (!check_name(after->name) || after->id == 0 || after->partitions < 1 ||
         after->partitions > kTopicPartitionsMax)
@@ -25,18 +26,22 @@ bool is_possible(const Change& change) {
                        before->partitions <= after->partitions);
 }
 
-Reply change_list(Logs& logs, const Change& change) {
+Reply change_list(Logs& logs, Change change) {
     Store& store = logs.store;
+    if (change.before) change.before->striping = change.striping_before;
+    if (change.after) change.after->striping = change.striping_after;
     if (check_name(change.unlisted))
         return store.get(key_of(Table::Name, change.unlisted)) ? Reply::error(kChangedMeanwhile)
                                                                : Reply::ok();
     if (!is_possible(change)) return bad_call();
     const std::string& name = (change.after ? change.after : change.before)->name;
     const std::string key = key_of(Table::Name, name);
-    if (store.get_as<Topic>(key) != change.before) return Reply::error(kChangedMeanwhile);
+    const auto listed = store.get_as<Listed>(key);
+    if (listed ? listed->topic != change.before : change.before.has_value())
+        return Reply::error(kChangedMeanwhile);
     if (!change.before && store.head.topics++ >= kTopicsMax) return Reply::error(kTooManyTopics);
     if (change.after) {
-        store.put(key, members::encode(*change.after));
+        store.put(key, members::encode(Listed{*change.after}));
     } else {
         store.remove(key);
         store.remove(key_of(Table::Cursor, name));
@@ -49,7 +54,7 @@ Reply change_list(Logs& logs, const Change& change) {
 
 // The topic list and the partition groups share this code. Only the list has a version in its head.
 Topic topic_in(const Bytes& stored, const StoreHead& head) {
-    if (head.version != 0) return members::decode<Topic>(stored).value();
+    if (head.version != 0) return members::decode<Listed>(stored).value().topic;
     const Definition known = members::decode<Definition>(stored).value();
     return {known.name, known.id};
 }
@@ -58,15 +63,17 @@ Listing read_list(Logs& logs, const List& list) {
     const auto page = logs.store.page_from(key_of(Table::Name), key_of(Table::Name, list.from),
                                            std::min<uint64_t>(list.count, kListedMax));
     Listing listing{.version = logs.store.head.version, .has_more = page.has_more};
-    for (const kv::Pair& pair : page.items)
+    for (const kv::Pair& pair : page.items) {
         listing.topics.push_back(topic_in(pair.value, logs.store.head));
+        listing.stripings.push_back(listing.topics.back().striping);
+    }
     return listing;
 }
 
 template <typename Visit>
 void for_each_log(Store& store, const Definition& topic, Visit visit) {
     for (int32_t index = 0; index < topic.partitions; ++index)
-        if (number_of(group_of(topic.name, index)) == topic.group) {
+        if (topic.holds(index)) {
             Log log(store, topic, index);
             visit(log, index);
         }
@@ -100,9 +107,11 @@ Reply define(Logs& logs, Definition wanted) {
     Store& store = logs.store;
     auto old = store.get_as<Definition>(key_of(Table::Name, wanted.name));
     if (wanted.must_exist && (!old || old->id != wanted.id)) {
-        const uint64_t first = wanted.group - number_of(group_of(wanted.name, 0));
+        int32_t first = 0;
+        while (first < wanted.partitions && !wanted.holds(first))
+            ++first;
         return kv::error_of(
-            lost_partition({wanted.name, static_cast<int32_t>(first % kLogGroups)}));
+            lost_partition({wanted.name, first}, group_of(wanted.name, wanted.striping, first)));
     }
     if (old && (old->id != wanted.id || wanted.partitions <= 0))
         delete_topic(store, *std::exchange(old, std::nullopt));
@@ -111,6 +120,8 @@ Reply define(Logs& logs, Definition wanted) {
         old ? old->earlier_producer
             : store.get_as<Number>(key_of(Table::Deleted, wanted.name)).value_or(Number{-1}).number;
     store.put(key_of(Table::Name, wanted.name), members::encode(wanted));
+    // A reader that waits has to learn of new partitions, which may lie in other groups.
+    if (old && old->partitions < wanted.partitions) kv::ring(store.run(), bell_of(wanted.name));
     if (old || store.head.jumped > 0)
         for_each_log(store, wanted, [&](Log& log, int32_t index) {
             if (!old || index >= old->partitions) log.head.jumped = store.head.jumped;

@@ -156,9 +156,7 @@ const Definition* Logs::topic(const std::string& name) {
 
 Log* Logs::find(const Partition& partition) {
     const Definition* known = topic(partition.topic);
-    if (!known || partition.index < 0 || partition.index >= known->partitions ||
-        number_of(group_of(partition)) != known->group)
-        return nullptr;
+    if (!known || !known->holds(partition.index)) return nullptr;
     return &logs_.try_emplace(partition, store, *known, partition.index).first->second;
 }
 

@@ -12,7 +12,7 @@ namespace asterias::topic {
 enum class Table : char {
     Cursor = 'c',   // topic name -> position in the source's change feed (only in the list)
     Deleted = 'd',  // topic name -> the highest producer ID that the deleted topic had seen
-    Name = 'n',     // topic name -> a Topic in the list, or a Definition in a log group
+    Name = 'n',     // topic name -> a Listed in the list, or a Definition in a log group
     Small = 'p',    // topic ID, partition and Part -> see Part
     Batch = 'z',    // topic ID, partition and last offset -> the batch
 };
@@ -53,6 +53,12 @@ struct StoreHead {
     WIRE_FIELDS(version, topics, jumped, floor)
 };
 
+// A topic as the list stores it.
+struct Listed {
+    Topic topic{};
+    WIRE_FIELDS(topic, topic.striping)
+};
+
 // A topic as a log group stores it, and the argument of Call::Define. A definition with no
 // partitions deletes the topic.
 struct Definition {
@@ -64,7 +70,14 @@ struct Definition {
     // Producers with IDs up to this one may have written to a deleted topic of the same name.
     int64_t earlier_producer = -1;
     bool must_exist = false;  // the call is refused unless the group has the topic already
-    WIRE_FIELDS(name, id, partitions, group, policy, earlier_producer, must_exist)
+    kv::Striping striping{};
+
+    // Returns true if the topic has this partition, and this group stores it.
+    bool holds(int32_t index) const {
+        return index >= 0 && index < partitions &&
+               kv::bulk_number_of(group_of(name, striping, index)) == group;
+    }
+    WIRE_FIELDS(name, id, partitions, group, policy, earlier_producer, must_exist, striping)
 };
 
 // The first argument of Call::Append. The remaining arguments are the batches.

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "base/hash.h"
 #include "facet/topic/producers.h"
 #include "facet/topic/topic_test_bench.h"
 
@@ -63,6 +64,38 @@ TEST(TopicList, ChangesOnlyFromWhatTheCallerHasSeen) {
     EXPECT_NE(page.version, before.version);
 }
 
+TEST(TopicGroups, ATopicWithoutAStripingKeepsTheGroupsOfTheFirstFormat) {
+    for (const char* name : {"t", "orders", "a.b-c"})
+        for (int32_t index = 0; index < 20; ++index)
+            EXPECT_EQ(group_of(name, {}, index), log_group((stable_hash(name) + index) % 8));
+}
+
+TEST(TopicGroups, AddedPartitionsTakeTheNewGroupsAndTheOthersStay) {
+    Bench bench;
+    const Topic first{.name = "t", .id = 1, .partitions = 8};
+    Topic grown{.name = "t", .id = 1, .partitions = 20};
+    grown.striping.widen(8, 20);
+    ASSERT_FALSE(bench.change({{}, first}));
+    bench.append({keyed("k", "v")});
+    ASSERT_FALSE(bench.change({first, grown}));
+    EXPECT_EQ(bench.shown(), "0:k=v");
+    EXPECT_EQ(grown.groups().size(), 20u);
+    for (const auto& [group, own] : grown.groups())
+        for (int32_t index = 0; index < grown.partitions; ++index) {
+            const kv::Reply reply = bench.run(command_of(group, Look{{{{"t", index}}}}));
+            EXPECT_EQ(kv::answer_in<Positions>(reply).value().partitions.at(0).refusal,
+                      index == own ? Refusal::None : Refusal::UnknownPartition);
+        }
+    EXPECT_EQ(kv::answer_in<Listing>(bench.run(command_of(List()))).value().topics.at(0), grown);
+    EXPECT_FALSE(bench.change({grown, {}}));
+}
+
+TEST(TopicGroups, AChangeTouchesOnlyTheListAndTheGroupsOfItsTopic) {
+    Topic topic{.name = "t", .id = 1, .partitions = 3};
+    topic.striping.widen(0, kv::kBulkGroupsMax);
+    EXPECT_EQ(command_of(Change{{}, topic}).batch.size(), 4u);
+}
+
 TEST_F(PlainTopic, ADeletedTopicLeavesNothingAndItsProducersGoOn) {
     send(bench, {4, 0}, 0);
     bench.change({bench.topic, {}});
@@ -80,7 +113,7 @@ TEST_F(PlainTopic, AGroupThatHasLostItsPartitionsRefusesAChangeButNotTheDeletion
     bench.stores.erase(bench.group);
     Topic grown = *bench.topic;
     grown.partitions = 9;
-    EXPECT_EQ(bench.change({bench.topic, grown}), lost_partition(bench.own));
+    EXPECT_EQ(bench.change({bench.topic, grown}), lost_partition(bench.own, bench.group));
     EXPECT_EQ(bench.look().refusal, Refusal::UnknownPartition);
     EXPECT_EQ(bench.change({grown, {}}), std::nullopt);
 }

@@ -12,7 +12,7 @@ struct Bench {
     std::map<kv::Facet, kv::Store> stores;
     int64_t now_ms = 1'000'000;
     const Partition own{"t", 0};
-    const kv::Facet group = group_of(own);
+    const kv::Facet group = group_of(own.topic, {}, own.index);
     std::optional<Topic> topic;
     uint64_t last_id = 0;
 

@@ -21,10 +21,13 @@ std::vector<kv::Pair> cursors_in(topic::Store& store) {
 
 Sources list_sources(topic::Store& store, const ReadSources&) {
     Sources found;
-    for (const kv::Pair& pair : cursors_in(store))
-        if (auto listed =
-                store.get_as<topic::Topic>(topic::key_of(Table::Name, pair.key.view().substr(1))))
-            found.all.push_back({std::move(*listed), pair.value.str()});
+    for (const kv::Pair& pair : cursors_in(store)) {
+        const auto listed =
+            store.get_as<topic::Listed>(topic::key_of(Table::Name, pair.key.view().substr(1)));
+        if (!listed) continue;
+        found.all.push_back({listed->topic, pair.value.str()});
+        found.stripings.push_back(listed->topic.striping);
+    }
     return found;
 }
 
@@ -42,6 +45,11 @@ kv::Reply move_source(topic::Store& store, const MoveSource& move) {
 }
 
 }  // namespace
+
+void Sources::after_decoding() {
+    for (size_t i = 0; i < std::min(stripings.size(), all.size()); ++i)
+        all[i].topic.striping = std::move(stripings[i]);
+}
 
 kv::Command read_sources() {
     return kv::typed_call(kv::Facet::Topics, Call::ReadSources, ReadSources());

@@ -16,7 +16,10 @@ struct Source {
 };
 struct Sources {
     std::vector<Source> all{};
-    WIRE_FIELDS(all)
+    std::vector<kv::Striping> stripings{};  // one for each source
+    WIRE_FIELDS(all, stripings)
+    // Moves the stripings into their topics.
+    void after_decoding();
 };
 // Decode the reply with kv::answer_in<Sources>().
 kv::Command read_sources();

@@ -44,7 +44,7 @@ Result<GroupId> ClusterAccess::group_named(const std::string& keyspace) const {
 
 GroupId ClusterAccess::group_of(kv::Facet facet) const {
     const CataloguePtr known = catalogue();
-    const catalogue::Keyspace* own = known->find(kv::row_of(facet).keyspace);
+    const catalogue::Keyspace* own = known->find(kv::keyspace_name(facet));
     return own ? own->group() : GroupId();
 }
 

@@ -85,6 +85,7 @@ void ClusterServices::start() {
     scope.spawn("node.mover", mover_.run());
     scope.spawn("node.ring_keeper", ring_keeper_.run());
     scope.spawn("node.sizer", sizer_.run());
+    scope.spawn("node.bulk_groups", keyspaces_.add_bulk_groups());
     scope.spawn("node.gossip", gossip_.run());
     scope.spawn("node.locator", locator_.run());
     scope.spawn("node.surveyor", surveyor_.run());
@@ -97,7 +98,8 @@ void ClusterServices::start() {
                                         .peer = address_of(options.peer_address),
                                         .door = address_of(options.door_address),
                                         .zone = options.zone,
-                                        .life = life_of(access_.identity().incarnation)}));
+                                        .life = life_of(access_.identity().incarnation),
+                                        .shards = static_cast<uint32_t>(access_.shards().size())}));
 }
 
 void ClusterServices::tune(BalanceOptions balance) {

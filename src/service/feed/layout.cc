@@ -2,10 +2,15 @@
 
 #include <algorithm>
 
+#include "core/catalogue/units.h"
+
 namespace asterias::feed {
 
 Layout::Layout(router::Catalogue routes, const catalogue::Catalogue& known)
-    : routes_(std::move(routes)), next_(known.next) {
+    : routes_(std::move(routes)),
+      next_(known.next),
+      log_groups_(catalogue::bulk_group_count(known, kv::Facet::Log)),
+      chunk_groups_(catalogue::bulk_group_count(known, kv::Facet::Chunks)) {
     using enum catalogue::Tenure;
     for (const router::Keyspace& owner : routes_.keyspaces)
         parts_[owner.id];

@@ -47,6 +47,10 @@ public:
     GroupId group_of(KeyspaceId part) const;
     // Of its keyspace.
     std::string name_of(KeyspaceId part) const;
+    // As catalogue::bulk_group_count().
+    size_t bulk_group_count(kv::Facet kind) const {
+        return kind == kv::Facet::Log ? log_groups_ : chunk_groups_;
+    }
     // Only a newer catalogue can have it.
     bool is_future(KeyspaceId part) const { return part >= next_; }
     bool has_same_parts(const Layout& other) const {
@@ -61,6 +65,7 @@ private:
     std::map<KeyspaceId, std::vector<Part>> parts_;  // by owner, ascending
     std::map<KeyspaceId, KeyspaceId> owners_;        // by part
     KeyspaceId next_;
+    size_t log_groups_ = kv::kBulkGroupsLeast, chunk_groups_ = kv::kBulkGroupsLeast;
 };
 
 }  // namespace asterias::feed

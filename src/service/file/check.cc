@@ -38,7 +38,7 @@ public:
 private:
     port::Task<Result<kv::Reply>> ask(kv::Command command) {
         if (pace_ && !pace_()) co_return fail(Errc::Cancelled, "the check was cancelled");
-        const std::string keyspace(kv::row_of(command.facet).keyspace);
+        const std::string keyspace = kv::keyspace_name(command.facet);
         auto reply = co_await access_.ask_facet(std::move(command));
         if (reply || reply.error().code == Errc::Closed) co_return reply;
         co_return fail(Errc::Unavailable, keyspace + " answers " + reply.error().context);
@@ -65,7 +65,7 @@ private:
 
     port::Task<Result<>> check_file(file::Stat stat) {
         const auto object = CO_TRY(co_await ask_files(stat));
-        const bool is_whole = CO_TRY(co_await has_all_chunks(object.manifest.extents));
+        const bool is_whole = CO_TRY(co_await has_all_chunks(object));
         if (is_whole) co_return Result<>();
         const auto again = CO_TRY(co_await ask_files(stat));
         if (again.entry.version == object.entry.version && broken_++ < kBrokenFilesNamed)
@@ -73,12 +73,13 @@ private:
         co_return Result<>();
     }
 
-    port::Task<Result<bool>> has_all_chunks(std::vector<file::Extent> extents) {
-        for (const file::Extent& extent : extents) {
+    port::Task<Result<bool>> has_all_chunks(file::Object object) {
+        for (const file::Extent& extent : object.manifest.extents) {
+            const size_t groups = object.striping.groups_of(extent.blob);
             uint64_t bytes = 0;
-            for (uint64_t i = 0; i < std::min(chunk::chunks_in(extent.bytes), chunk::kGroups);
-                 ++i) {
-                const kv::Reply reply = CO_TRY(co_await ask(chunk::weigh({extent.blob, i})));
+            for (uint64_t i = 0; i < std::min(chunk::chunks_in(extent.bytes), groups); ++i) {
+                const kv::Reply reply =
+                    CO_TRY(co_await ask(chunk::weigh({extent.blob, i, groups})));
                 if (reply.kind == kv::Reply::Kind::Bulk)
                     co_return fail(Errc::Unavailable, "a node runs an earlier version");
                 bytes += static_cast<uint64_t>(reply.integer);

@@ -1,6 +1,5 @@
 // Reports orphaned chunks, and garbage collection or notifications that are overdue.
 #include "base/text.h"
-#include "facet/chunk/calls.h"
 #include "facet/file/calls.h"
 #include "service/cluster/access.h"
 #include "service/file/check.h"
@@ -13,11 +12,10 @@ constexpr int64_t kGarbageLateMs = 300'000, kArrivalLateMs = 60'000;
 // Without @files, the chunks belong to no file, and no collector will ever delete them.
 Findings find_orphaned_chunks(ClusterAccess& access) {
     const CataloguePtr known = access.catalogue();
-    for (size_t number = 0; number < chunk::kGroups; ++number)
-        if (const auto* own = known->find(kv::row_of(chunk::group(number)).keyspace);
-            own && own->state == catalogue::State::Serving)
+    for (const catalogue::Keyspace& own : known->keyspaces)
+        if (kv::is_chunks(own.facet()) && own.state == catalogue::State::Serving)
             return {{Finding(
-                FindingCode::FileChunksOrphaned, access.self(), own->group(), own->name,
+                FindingCode::FileChunksOrphaned, access.self(), own.group(), own.name,
                 "the keyspace @files is missing, so no file can reach these chunks",
                 "These chunks may be the only remaining data of the files, and only the lost "
                 "@files could make them readable. A backup cannot restore @files alone: it "
@@ -42,7 +40,7 @@ port::Task<Result<Findings>> find_file_problems(ClusterAccess& access) {
             FindingCode::FileCleanupLate,
             "the chunks of deleted files have waited for more than 5 minutes, and still use disk "
             "space",
-            "The garbage collector needs all the keyspaces @files.1 to @files.8. Fix what asterias "
+            "The garbage collector needs all the keyspaces @files.N. Fix what asterias "
             "why reports about these keyspaces. If it reports nothing, the collector is still busy "
             "with a large deletion.");
     if (waited_ms(survey.arrival_since_ms) > kArrivalLateMs)

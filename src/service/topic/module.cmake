@@ -1,1 +1,1 @@
-module(COLD DEPS base facet/topic facet/consumer service/cluster)
+module(COLD DEPS base core/catalogue facet/topic facet/consumer service/cluster)

@@ -2,6 +2,7 @@
 #include <set>
 
 #include "base/text.h"
+#include "core/catalogue/units.h"
 #include "facet/consumer/calls.h"
 #include "facet/topic/calls.h"
 #include "service/cluster/access.h"
@@ -37,7 +38,7 @@ public:
     explicit TopicSurveyor(ClusterAccess& access) : access_(access) {}
 
     port::Task<Result<>> read_topics(std::string prefix);
-    port::Task<Result<>> read_partitions(kv::Facet group);
+    port::Task<Result<>> read_partitions();
     port::Task<Result<>> read_groups();
     TopicSurvey take();
     // Returns the topics that have partitions but are unlisted, or none if a leader is missing.
@@ -46,6 +47,7 @@ public:
 private:
     struct Surveyed {
         uint64_t id;
+        kv::Striping striping;
         std::vector<topic::Position> partitions;
     };
 
@@ -54,6 +56,7 @@ private:
     port::Task<Result<Answer>> ask(kv::Command command);
     Result<> count(size_t items);
     port::Task<Result<std::set<std::string>>> names_in(kv::Facet keyspace);
+    port::Task<Result<>> look_in(kv::Facet group, std::vector<topic::Look> looks);
     port::Task<Result<>> read_lags(consumer::GroupView group);
 
     ClusterAccess& access_;
@@ -68,8 +71,7 @@ port::Task<Result<Answer>> TopicSurveyor::ask(kv::Command command) {
     if (!access_.group_of(command.facet)) co_return Answer();
     if (access_.lacks_leader(command.facet))
         co_return fail(Errc::Unavailable, "CLUSTERDOWN the keyspace " +
-                                              std::string(kv::row_of(command.facet).keyspace) +
-                                              " has no leader");
+                                              kv::keyspace_name(command.facet) + " has no leader");
     const kv::Reply reply = CO_TRY(co_await access_.ask_facet(std::move(command)));
     auto answer = kv::answer_in<Answer>(reply);
     if (!answer) co_return fail(Errc::Unavailable, reply.text.str());
@@ -90,7 +92,7 @@ port::Task<Result<>> TopicSurveyor::read_topics(std::string prefix) {
             if (!one.name.starts_with(prefix)) co_return Result<>();
             const auto partitions = static_cast<size_t>(one.partitions);
             CO_TRY(count(partitions));
-            topics_[one.name] = {one.id, std::vector<topic::Position>(partitions)};
+            topics_[one.name] = {one.id, one.striping, std::vector<topic::Position>(partitions)};
             if (!one.source.empty()) ++uses_["topic-sources-max"];
             next.from = one.name + '\0';
         }
@@ -98,16 +100,27 @@ port::Task<Result<>> TopicSurveyor::read_topics(std::string prefix) {
     }
 }
 
-port::Task<Result<>> TopicSurveyor::read_partitions(kv::Facet group) {
-    std::vector<topic::Look> looks;
+port::Task<Result<>> TopicSurveyor::read_partitions() {
+    std::map<kv::Facet, std::vector<topic::Look>> of_group;
     for (const auto& [name, one] : topics_) {
         for (int32_t index = 0; index < std::ssize(one.partitions); ++index) {
-            if (topic::group_of(name, index) != group) continue;
+            auto& looks = of_group[topic::group_of(name, one.striping, index)];
             if (looks.empty() || looks.back().items.size() == topic::kCallPartitionsMax)
                 looks.emplace_back();
             looks.back().items.push_back({{name, index}});
         }
     }
+    std::vector<port::Task<Result<>>> readings;
+    readings.reserve(of_group.size());
+    for (auto& [group, looks] : of_group)
+        readings.push_back(look_in(group, std::move(looks)));
+    const auto results = co_await access_.run_all(std::move(readings));
+    for (const Result<>& result : results)
+        if (!result) co_return result;
+    co_return Result<>();
+}
+
+port::Task<Result<>> TopicSurveyor::look_in(kv::Facet group, std::vector<topic::Look> looks) {
     for (const topic::Look& look : looks) {
         const auto found = CO_TRY(co_await ask<topic::Positions>(topic::command_of(group, look)));
         for (size_t i = 0; i < found.partitions.size(); ++i) {
@@ -168,8 +181,14 @@ port::Task<Result<std::set<std::string>>> TopicSurveyor::names_in(kv::Facet keys
 
 port::Task<std::set<std::string>> TopicSurveyor::find_unlisted() {
     std::set<std::string> names;
-    for (size_t group = 0; group < topic::kLogGroups; ++group)
-        if (auto held = co_await names_in(topic::log_group(group))) names.merge(*held);
+    std::vector<port::Task<Result<std::set<std::string>>>> readings;
+    const size_t groups = catalogue::bulk_group_count(*access_.catalogue(), kv::Facet::Log);
+    readings.reserve(groups);
+    for (size_t group = 0; group < groups; ++group)
+        readings.push_back(names_in(topic::log_group(group)));
+    auto all = co_await access_.run_all(std::move(readings));
+    for (auto& held : all)
+        if (held) names.merge(*held);
     const auto listed = co_await names_in(kv::Facet::Topics);
     std::erase_if(names, [&listed](const auto& name) { return !listed || listed->contains(name); });
     co_return names;
@@ -248,8 +267,7 @@ port::Task<Result<TopicSurvey>> survey_topics(ClusterAccess& access, std::string
                                               bool with_groups = true) {
     TopicSurveyor surveyor(access);
     CO_TRY(co_await surveyor.read_topics(std::move(prefix)));
-    for (size_t group = 0; group < topic::kLogGroups; ++group)
-        CO_TRY(co_await surveyor.read_partitions(topic::log_group(group)));
+    CO_TRY(co_await surveyor.read_partitions());
     if (with_groups) {
         CO_TRY(co_await surveyor.read_groups());
     }

@@ -2,6 +2,8 @@
 // It runs while this node leads @files. It is harmless if two nodes both believe that they lead.
 #include "edge/shared/worker.h"
 
+#include <map>
+
 #include "edge/file/collector/chore.h"
 #include "facet/chunk/calls.h"
 #include "facet/queue/orders.h"
@@ -11,7 +13,7 @@ namespace {
 
 static_assert(file::kGarbagePage <= chunk::kDroppedMax);
 
-// Deletes the chunks of the oldest garbage blobs in all groups, then forgets the emptied blobs.
+// Deletes the chunks of the oldest garbage blobs in their groups, then forgets the emptied blobs.
 class Sweep final : public Chore {
 public:
     explicit Sweep(edge::Context& gateway)
@@ -21,29 +23,32 @@ public:
               "Files, parts and abandoned uploads whose chunks this node has deleted.")) {}
 
 private:
-    static bool may_lie_in(const file::Extent& extent, size_t group) {
-        const size_t first = chunk::group_number({extent.blob, 0});
-        const size_t index = (group + chunk::kGroups - first) % chunk::kGroups;
-        return extent.bytes == 0 || index < chunk::chunks_in(extent.bytes);
+    // Returns for each group the indexes of the blobs that may have chunks there.
+    static std::map<size_t, std::vector<size_t>> by_group(const file::Chores& chores) {
+        std::map<size_t, std::vector<size_t>> places;
+        for (size_t i = 0; i < chores.garbage.size(); ++i) {
+            const auto [blob, bytes] = chores.garbage[i].extent;
+            const size_t groups = chores.striping.groups_of(blob);
+            const size_t used = bytes == 0 ? groups : std::min(chunk::chunks_in(bytes), groups);
+            for (uint64_t index = 0; index < used; ++index)
+                places[chunk::group_number({blob, index, groups})].push_back(i);
+        }
+        return places;
     }
 
     void work(file::Chores chores) override {
         if (chores.garbage.empty()) return end_round(Next::Rest);
+        const auto groups = by_group(chores);
         garbage_ = std::move(chores.garbage);
         is_left_.assign(garbage_.size(), false);
         has_failed_ = false;
-        for (size_t group = 0; group < chunk::kGroups; ++group) {
+        owed_ = groups.size();
+        for (const auto& [group, places] : groups) {
             chunk::Drop drop{.horizon = chores.horizon};
-            std::vector<size_t> places;
-            for (size_t i = 0; i < garbage_.size(); ++i) {
-                if (!may_lie_in(garbage_[i].extent, group)) continue;
+            for (const size_t i : places)
                 drop.blobs.push_back(garbage_[i].extent.blob);
-                places.push_back(i);
-            }
-            if (places.empty()) continue;
-            ++owed_;
             send(chunk::drop(group, drop),
-                 [this, places](const kv::Reply& reply) { on_dropped(places, reply); });
+                 [this, own = places](const kv::Reply& reply) { on_dropped(own, reply); });
         }
     }
 

@@ -102,7 +102,7 @@ port::Task<Coded<KnownTopics>> learn_topics(Exchange& exchange, KnownTopics topi
     const auto found = co_await ask_topics<std::vector<edge::TopicPtr>>(exchange.parts, look_up);
     if (!found) co_return std::unexpected(Code::CoordinatorLoadInProgress);
     for (const edge::TopicPtr& topic : *found)
-        if (topic) topics[topic->name] = {topic->id, topic->partitions};
+        if (topic) topics[topic->name] = {topic->id, topic->partitions, topic->striping};
     co_return topics;
 }
 

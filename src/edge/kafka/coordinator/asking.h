@@ -5,6 +5,7 @@
 
 #include "edge/kafka/exchange.h"
 #include "facet/consumer/calls.h"
+#include "facet/topic/calls.h"
 
 namespace asterias::edge_kafka {
 
@@ -49,6 +50,7 @@ kafka::Writer& begin_response(Exchange& exchange, int16_t throttle_from = 0);
 struct KnownTopic {
     uint64_t id = 0;
     int32_t partitions = 0;
+    kv::Striping striping{};
 
     bool has(int32_t index) const { return index >= 0 && index < partitions; }
 };

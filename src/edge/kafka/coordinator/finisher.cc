@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "edge/shared/worker.h"
+#include "edge/topic/topics.h"
 #include "port/scope.h"
 
 namespace asterias::edge_kafka {
@@ -14,19 +15,73 @@ constexpr size_t kSilencesKeptMost = 1024;  // silent transactions examined at o
 
 bool is_failure(const kv::Reply& reply) { return reply.kind == kv::Reply::Kind::Error; }
 
+bool has_unknown_partition(const kv::Reply& reply) {
+    const auto answer = kv::answer_in<topic::Positions>(reply);
+    return !answer || std::ranges::count(answer->partitions, topic::Refusal::UnknownPartition,
+                                         &topic::Position::refusal) > 0;
+}
+
+std::optional<Stripings> likely_stripings(Store& store, const consumer::Decision& decision) {
+    Stripings stripings;
+    for (const consumer::Partition& one : decision.partitions) {
+        auto likely = edge::topics_of(store.gateway()).likely_striping(one.topic);
+        if (!likely) return std::nullopt;
+        stripings[one.topic] = std::move(*likely);
+    }
+    return stripings;
+}
+
+// Asks the list of topics. A deleted topic gets the empty striping. References outlive the task.
+port::Task<std::optional<Stripings>> listed_stripings(Store& store, execute::StreamId stream,
+                                                      const consumer::Decision& decision) {
+    Stripings stripings;
+    std::vector<kv::Command> questions;
+    for (const consumer::Partition& one : decision.partitions)
+        if (stripings.try_emplace(one.topic).second)
+            questions.push_back(topic::command_of(topic::List{one.topic, 1}));
+    const auto replies = co_await store.run_all(std::move(questions), stream);
+    for (const kv::Reply& reply : replies) {
+        const auto page = kv::answer_in<topic::Listing>(reply);
+        if (!page) co_return std::nullopt;
+        for (const topic::Topic& listed : page->topics)
+            stripings[listed.name] = listed.striping;
+    }
+    co_return stripings;
+}
+
+std::vector<kv::Command> markers_of(const consumer::Decision& decision,
+                                    const Stripings& stripings) {
+    const records::Producer producer{decision.producer.id, decision.producer.epoch};
+    std::vector<kv::Command> markers;
+    for (auto& [group, partitions] : by_log_group(decision.partitions, stripings))
+        markers.push_back(topic::command_of(
+            group, topic::End{std::move(partitions), producer, decision.number, decision.commits}));
+    return markers;
+}
+
+// Returns true if each partition has its marker or is deleted. A wrong group answers like the group
+// of a deleted partition, so that answer counts only if the list of topics has named the group.
+// References outlive the task.
+port::Task<bool> write_markers(Store& store, execute::StreamId stream,
+                               const consumer::Decision& decision) {
+    if (const auto likely = likely_stripings(store, decision)) {
+        const auto replies = co_await store.run_all(markers_of(decision, *likely), stream);
+        if (std::ranges::any_of(replies, is_failure)) co_return false;
+        if (std::ranges::none_of(replies, has_unknown_partition)) co_return true;
+    }
+    const auto listed = co_await listed_stripings(store, stream, decision);
+    if (!listed) co_return false;
+    const auto replies = co_await store.run_all(markers_of(decision, *listed), stream);
+    co_return std::ranges::none_of(replies, is_failure);
+}
+
 // Writes the commit or abort markers, then completes the transaction. `store` outlives the task.
 port::Task<bool> mark_and_complete(Store& store, execute::StreamId stream,
                                    consumer::Decision decision) {
-    const records::Producer producer{decision.producer.id, decision.producer.epoch};
-    std::vector<kv::Command> markers;
-    for (auto& [group, partitions] : by_log_group(decision.partitions))
-        markers.push_back(topic::command_of(
-            group, topic::End{std::move(partitions), producer, decision.number, decision.commits}));
-    const auto replies = co_await store.run_all(std::move(markers), stream);
-    if (std::ranges::any_of(replies, is_failure) && !MUTANT(kafka_complete_without_markers))
-        co_return false;
+    const bool is_marked = co_await write_markers(store, stream, decision);
+    if (!is_marked && !MUTANT(kafka_complete_without_markers)) co_return false;
     kv::Command complete = consumer::command_of(
-        consumer::Complete{decision.transactional_id, producer.id, decision.number});
+        consumer::Complete{decision.transactional_id, decision.producer.id, decision.number});
     const kv::Reply reply = co_await store.run(std::move(complete), stream);
     co_return !is_failure(reply);
 }
@@ -34,15 +89,16 @@ port::Task<bool> mark_and_complete(Store& store, execute::StreamId stream,
 // Aborts an open transaction that the coordinator does not know. The coordinator learns of a
 // transaction before the partitions do, and forgets it last. So an unknown transaction is lost, or
 // has just ended, in which case End changes nothing. The store must outlive the task.
-port::Task<> abort_if_lost(Store& store, execute::StreamId stream, topic::Open open) {
+port::Task<> abort_if_lost(Store& store, execute::StreamId stream, kv::Facet group,
+                           topic::Open open) {
     kv::Command question = consumer::command_of(consumer::ReadDecided{open.transactional_id});
     const kv::Reply reply = co_await store.run(std::move(question), stream);
     const auto known = consumer::result_of<consumer::ReadDecided>(reply);
     if (!known ||
         (known->unfinished_producer == open.producer.id && known->unfinished_number == open.number))
         co_return;
-    kv::Command end = topic::command_of(topic::group_of(open.partitions[0]),
-                                        topic::End{open.partitions, open.producer, open.number});
+    kv::Command end =
+        topic::command_of(group, topic::End{open.partitions, open.producer, open.number});
     co_await store.run(std::move(end), stream);
 }
 
@@ -55,7 +111,8 @@ public:
         if (!gateway_.about.feed) return;
         using Kind = feed::Filter::Kind;
         subscribe(kv::Facet::Consumers, {Kind::Key, Bytes::literal(consumer::kDecidedBell)});
-        for (size_t group = 0; group < topic::kLogGroups; ++group)
+        // A subscription sends nothing until its keyspace exists.
+        for (size_t group = 0; group < kv::kBulkGroupsMax; ++group)
             subscribe(topic::log_group(group), {Kind::Prefix, Bytes::literal(topic::kSilenceBell)});
     }
 
@@ -91,32 +148,40 @@ private:
         bells_.emplace_back(*gateway_.about.feed, feed::Selection{.filter = filter, .facet = facet},
                             static_cast<feed::Listener&>(*this));
     }
+    kv::Facet facet_of(KeyspaceId part) const {
+        for (const feed::Subscription& bell : bells_)
+            if (!bell.parts().empty() && bell.parts().front().id == part)
+                return bell.selection().facet;
+        return kv::Facet::None;
+    }
     bool has_coordinator() const {
         return gateway_.about.feed->leader_of(kv::Facet::Consumers).has_value();
     }
 
     // Notifications repeat until the work is done, so a missed one only causes a delay.
-    void on_event(KeyspaceId, const feed::Event& event) override {
+    void on_event(KeyspaceId part, const feed::Event& event) override {
         if (!event.names_key()) return;
         if (event.key.view().starts_with(topic::kSilenceBell))
-            return on_silence(event.key.suffix(topic::kSilenceBell.size()));
+            return on_silence(facet_of(part), event.key.suffix(topic::kSilenceBell.size()));
         is_called_ = true;
         if (!std::exchange(is_finishing_, true)) scope_.spawn("kafka.finisher", finish_all());
     }
 
     // Sends nothing while @consumers is missing: a request would create it and block its restore.
-    void on_silence(const Bytes& told) {
+    void on_silence(kv::Facet group, const Bytes& told) {
         const auto open = members::decode<topic::Open>(told);
-        if (!open || open->partitions.size() != 1 || open->transactional_id.empty()) return;
+        if (!kv::is_log(group) || !open || open->partitions.size() != 1 ||
+            open->transactional_id.empty())
+            return;
         if (!has_coordinator()) {
             stranded_ = {open->partitions[0].topic, gateway_.now()};
         } else if (silences_.size() < kSilencesKeptMost && silences_.insert(told).second) {
-            scope_.spawn("kafka.silence", examine(told, *open));
+            scope_.spawn("kafka.silence", examine(group, told, *open));
         }
     }
 
-    port::Task<> examine(Bytes told, topic::Open open) {
-        co_await abort_if_lost(store_, store_.new_stream(), std::move(open));
+    port::Task<> examine(kv::Facet group, Bytes told, topic::Open open) {
+        co_await abort_if_lost(store_, store_.new_stream(), group, std::move(open));
         silences_.erase(told);
     }
 
@@ -149,10 +214,11 @@ private:
 }  // namespace
 
 std::map<kv::Facet, std::vector<topic::Partition>> by_log_group(
-    const std::vector<consumer::Partition>& partitions) {
+    const std::vector<consumer::Partition>& partitions, const Stripings& stripings) {
     std::map<kv::Facet, std::vector<topic::Partition>> groups;
     for (const consumer::Partition& one : partitions)
-        groups[topic::group_of(one.topic, one.index)].push_back({one.topic, one.index});
+        groups[topic::group_of(one.topic, stripings.at(one.topic), one.index)].push_back(
+            {one.topic, one.index});
     return groups;
 }
 

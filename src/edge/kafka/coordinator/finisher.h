@@ -14,8 +14,10 @@
 
 namespace asterias::edge_kafka {
 
+using Stripings = std::map<std::string, kv::Striping>;  // by the name of the topic
+// Requires: `stripings` has the topics of all partitions.
 std::map<kv::Facet, std::vector<topic::Partition>> by_log_group(
-    const std::vector<consumer::Partition>& partitions);
+    const std::vector<consumer::Partition>& partitions, const Stripings& stripings);
 
 // Returns true if the ID has no decided transaction left. The store must outlive the task.
 port::Task<bool> finish_transaction(Store& store, execute::StreamId stream,

@@ -68,12 +68,12 @@ Code code_of_opening(topic::Refusal refusal) {
 }
 
 // Tells the coordinator before the partitions, so that no partition has an untracked transaction.
-port::Task<Code> open_partitions(Exchange& exchange, consumer::Extend extend) {
+port::Task<Code> open_partitions(Exchange& exchange, consumer::Extend extend, Stripings stripings) {
     const auto numbered = co_await ask_as_writer(exchange, extend);
     if (!numbered) co_return numbered.error();
     const records::Producer producer{extend.writer.producer.id, extend.writer.producer.epoch};
     std::vector<kv::Command> openings;
-    for (auto& [group, partitions] : by_log_group(extend.partitions))
+    for (auto& [group, partitions] : by_log_group(extend.partitions, stripings))
         openings.push_back(
             topic::command_of(group, topic::Open{std::move(partitions), producer, numbered->number,
                                                  extend.writer.transactional_id}));
@@ -101,8 +101,10 @@ port::Task<Code> add_partitions(Exchange& exchange, consumer::Writer writer,
     const auto known = co_await learn_topics(exchange, request.names());
     if (!known) co_return known.error();
     std::set<consumer::Partition> partitions;
+    Stripings stripings;
     bool is_whole = true;
     for (auto& [name, items] : request.topics) {
+        stripings[name] = known->at(name).striping;
         const bool may_write = exchange.permits(resp::CommandId::TopicAppend, users::kWrite, name);
         for (Added& item : items) {
             if (!may_write)
@@ -119,7 +121,7 @@ port::Task<Code> add_partitions(Exchange& exchange, consumer::Writer writer,
         co_return coordinator_code(exchange,
                                    consumer::reply_of(consumer::Refusal::TransactionTooLarge));
     consumer::Extend extend{std::move(writer), {partitions.begin(), partitions.end()}};
-    co_return co_await open_partitions(exchange, std::move(extend));
+    co_return co_await open_partitions(exchange, std::move(extend), std::move(stripings));
 }
 
 }  // namespace

@@ -136,8 +136,8 @@ void Pump::append(const Records& all, const std::string& next, std::function<voi
         static_cast<size_t>(topic::policy_of(topic_.settings).batch_bytes_max);
     std::map<kv::Facet, topic::Append> appends;
     for (const auto& [partition, records] : all)
-        add_batches(appends[topic::group_of(topic_.name, partition)], {topic_.name, partition},
-                    records, batch_bytes_max);
+        add_batches(appends[topic_.group_of(partition)], {topic_.name, partition}, records,
+                    batch_bytes_max);
     kv::Command whole{.op = kv::Op::Batch};
     whole.batch.push_back(topic_commands::command_of({topic_.name, topic_.id, cursor_, next}));
     for (auto& [group, append] : appends) {

@@ -195,6 +195,7 @@ port::Task<ClusterView> Surveyor::survey() {
     for (const catalogue::Member& member : out.catalogue->nodes) {
         const auto it = reports.find(member.node);
         out.view.nodes.push_back(node_of(member, it == reports.end() ? nullptr : &it->second, out));
+        out.view.nodes.back().shards = member.shards;
     }
     for (const catalogue::Keyspace& k : out.catalogue->keyspaces)
         for (const catalogue::RingCopy& copy : k.ring.copies)
@@ -207,6 +208,10 @@ port::Task<ClusterView> Surveyor::survey() {
         out.view.groups.push_back({led[group].report, group, keyspace ? keyspace->name : "system",
                                    wanted_copies(*out.catalogue, group),
                                    is_pinned(*out.catalogue, group), !serves});
+        // An idle group is no load, so the groups of topics, and those of files, each form a pool.
+        if (const kv::Facet facet = keyspace ? keyspace->facet() : kv::Facet::None;
+            kv::is_bulk(facet))
+            out.view.groups.back().pool = std::to_underlying(kv::kind_of(facet));
     }
     co_return out;
 }

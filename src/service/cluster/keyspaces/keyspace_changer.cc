@@ -21,6 +21,7 @@ using catalogue::State;
 
 // After this time, the reply says that the change is still in progress.
 constexpr Duration kKeyspaceAnswerTime = seconds(3);
+constexpr Duration kBulkGroupsRetry = seconds(1), kBulkGroupsRest = seconds(3600);
 
 bool is_settled(const Catalogue& known, const catalogue::Keyspace& k) {
     return k.state == State::Serving && is_divided_as_wanted(known, k);
@@ -231,27 +232,54 @@ Result<Catalogue> KeyspaceChanger::wished(const KeyspaceChange& change,
             std::to_string(wish.copies) + " replicas need as many nodes, but only " +
                 std::to_string(nodes.size()) + " of " + std::to_string(all) +
                 " are connected. Start the others, or ask for fewer replicas with --copies");
-    wish.members = catalogue::choose(now, nodes, wish.copies);
+    wish.members = catalogue::choose(now, nodes, wish.copies, facet);
     Catalogue next = TRY(catalogue::with(now, wish));
     in(next, next.find(change.name)->id).settings.terms = terms_of(change, {});
     TRY(set_mode(next, change.name, change.mode, nodes));
+    if (kv::is_bulk(facet))
+        next = with_bulk_groups(std::move(next), kv::kind_of(facet), access_.births(now));
     // Leases need an era (the epoch of fencing tokens), so start the first one if there is none.
     if (facet == kv::Facet::None || era_of(next) != 0) return next;
     return with_next_era(next, access_.wall().millis());
 }
 
 void KeyspaceChanger::create_for(kv::Facet facet) {
-    if (!access_.catalogue()->find(kv::row_of(facet).keyspace) && creating_.insert(facet).second)
-        access_.scope().spawn("node.facet_keyspace", create_in_background(facet));
+    const CataloguePtr known = access_.catalogue();
+    if (known->find(kv::keyspace_name(facet))) return;
+    // One change of the catalogue creates all groups of a large cluster, so one task is enough.
+    const kv::Facet kind = kv::kind_of(facet);
+    const bool creates_all =
+        kv::is_bulk(facet) && bulk_group_count(*known, kind) > kv::kBulkGroupsLeast;
+    if (const kv::Facet task = creates_all ? kind : facet; creating_.insert(task).second)
+        access_.scope().spawn("node.facet_keyspace", create_in_background(facet, task));
 }
 
-port::Task<> KeyspaceChanger::create_in_background(kv::Facet facet) {
+port::Task<> KeyspaceChanger::create_in_background(kv::Facet facet, kv::Facet task) {
     KeyspaceChange change;
-    change.name = kv::row_of(facet).keyspace;
+    change.name = kv::keyspace_name(facet);
+    if (kv::is_bulk(facet))
+        if (const auto wish = wish_for_bulk_group(*access_.catalogue(), facet); wish.copies_chosen)
+            change.copies = wish.copies;
     const auto made = co_await apply(std::move(change));
     // On failure, either another node created the keyspace first, or waiting commands will retry.
     if (!made) co_await access_.pause(milliseconds(200));
-    creating_.erase(facet);
+    creating_.erase(task);
+}
+
+port::Task<> KeyspaceChanger::add_bulk_groups() {
+    while (!access_.closing()) {
+        const CataloguePtr known = access_.catalogue();
+        Duration pause = kBulkGroupsRest;
+        for (const kv::Facet kind : {kv::Facet::Log, kv::Facet::Chunks}) {
+            if (missing_bulk_groups(*known, kind).empty()) continue;
+            pause = kBulkGroupsRetry;
+            const auto add = [this, kind](const Catalogue& now) -> Result<Catalogue> {
+                return with_bulk_groups(now, kind, access_.births(now));
+            };
+            if (co_await access_.leads_system()) (void)co_await access_.change_catalogue(add);
+        }
+        co_await access_.pause(pause, known->generation);
+    }
 }
 
 port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::apply(KeyspaceChange change) {

@@ -56,6 +56,9 @@ public:
     port::Task<Result<admin::KeyspacePlan>> plan(KeyspaceChange change);
     // Creates a facet's built-in keyspace (such as @locks) in the background, unless it exists.
     void create_for(kv::Facet facet);
+    // Creates further groups for topics and files whenever the cluster has more cores than groups.
+    // Only the leader of the system group does so. Runs until the node closes.
+    port::Task<> add_bulk_groups();
     // Ends all leases and fencing tokens after a restore, and returns the new era (token epoch).
     // The backup may come from another cluster, so the era is later than `saved_era` and any era
     // begun by this time. The revisions of `keyspace`, or of all keyspaces if it is empty, jump
@@ -67,7 +70,8 @@ private:
                                         const catalogue::Catalogue& now) const;
     port::Task<Result<admin::KeyspaceProgress>> await_end(KeyspaceChange change, KeyspaceId id,
                                                           uint64_t generation);
-    port::Task<> create_in_background(kv::Facet facet);
+    // `task` is the entry in creating_.
+    port::Task<> create_in_background(kv::Facet facet, kv::Facet task);
 
     ClusterAccess& access_;
     ReplicaChanger& replicas_;

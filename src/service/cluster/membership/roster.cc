@@ -189,6 +189,7 @@ Result<Catalogue> Roster::with_own_entry(const Catalogue& now) const {
     member.door = own_.door;
     member.zone = own_.zone;
     member.life = own_.life;
+    if (now.level >= kv::Level::Packs) member.shards = own_.shards;
     if (member == *entry) return now;
     // This node takes the address even if the catalogue still lists another moved node there.
     Catalogue moved = now;

@@ -580,7 +580,9 @@ port::Task<> ReplicaSet::create(GroupId group, ReplicaId self) {
 
 // One initial member campaigns without waiting for its timeout, and retries until the others exist.
 port::Task<> ReplicaSet::open_first_election(GroupId group) {
-    const auto births = births_of(context_.identity.founding, catalogue_.durable(), group);
+    auto births = births_of(context_.identity.founding, catalogue_.durable(), group);
+    std::erase_if(births, [this](const auto& birth) { return suspects_.contains(birth.node); });
+    if (births.empty()) co_return;
     if (births[group.value % births.size()].node != context_.identity.node) co_return;
     for (int attempt = 1; attempt <= kFirstElections && !context_.closing; ++attempt) {
         const auto it = replicas_.find(group);
