@@ -144,6 +144,14 @@ constexpr const char* kExplored[] = {
     "raft_vote_counted_twice",
 };
 
+// The simulator has no packs, so the tests of the real engine find these (./dev soak mutants).
+constexpr const char* kInPacks[] = {
+    "engine_manifest_before_pack_sync",
+    "engine_pack_freed_before_durable",
+    "engine_pack_freed_under_view",
+    "engine_pack_swap_unchecked",
+};
+
 }  // namespace
 
 void list_mutants() {
@@ -151,6 +159,8 @@ void list_mutants() {
         std::printf("%-38s asterias-sim          %s\n", planted.name, planted.scenario);
     for (const char* name : kExplored)
         std::printf("%-38s raft-explore\n", name);
+    for (const char* name : kInPacks)
+        std::printf("%-38s test_engine_rocks\n", name);
     for (const lab::PlantedBug& bug : lab::planted_bugs())
         std::printf("%-38s asterias lab          %s\n", bug.name, bug.experiment);
 }

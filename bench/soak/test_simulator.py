@@ -99,13 +99,16 @@ SWEEPS = [
         ),
     ),
     pytest.param(
-        {"output": [ROOT / "build/mutants/asterias-sim", "--mutants"]},
+        {
+            "packs": [ROOT / "build/mutants/test_engine_rocks", "--gtest_filter=PlantedBugs*"],
+            "output": [ROOT / "build/mutants/asterias-sim", "--mutants"],
+        },
         summary,
         marks=pytest.mark.soak(
             "mutants",
             packages="",
-            build="mutants/asterias-sim",
-            shows="The checkers of the simulator catch every planted bug.",
+            build="mutants/asterias-sim mutants/test_engine_rocks",
+            shows="The checkers of the simulator and the tests of packs catch every planted bug.",
         ),
     ),
     pytest.param(

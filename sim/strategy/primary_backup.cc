@@ -1,6 +1,6 @@
 #include "sim/strategy/primary_backup.h"
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "edge/resp/door.h"
 #include "edge/shared/gateway.h"
 #include "facet/all/evaluate.h"

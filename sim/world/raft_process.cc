@@ -4,7 +4,7 @@
 #include <set>
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "base/mutant.h"
 #include "core/catalogue/boundary.h"
 #include "core/store/indexes/key_counter.h"

@@ -3,7 +3,7 @@
 #include <array>
 #include <cstring>
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "port/sync.h"
 #include "service/rpc/frame.h"
 #include "wire/fields.h"

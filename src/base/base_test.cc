@@ -4,11 +4,12 @@
 #include "base/awake.h"
 #include "base/backoff.h"
 #include "base/big_endian.h"
+#include "base/byte_window.h"
 #include "base/bytes.h"
 #include "base/chain.h"
 #include "base/check.h"
-#include "base/crc32c.h"
-#include "base/crc32c_combine.h"
+#include "base/checksum/crc32c.h"
+#include "base/checksum/crc32c_combine.h"
 #include "base/glob.h"
 #include "base/metrics.h"
 #include "base/prng.h"
@@ -70,10 +71,34 @@ TEST(Chain, RandomAppendsAndConsumesEqualAString) {
     }
 }
 
+TEST(ByteWindow, HoldsWhatPassesInItsDelayWithinItsBounds) {
+    ByteWindow window(8000);
+    Instant now;
+    EXPECT_EQ(window.bytes(), 1000u);
+    window.passed(6000, now += 2 * ByteWindow::kDelay);
+    EXPECT_EQ(window.bytes(), 3000u);
+    window.passed(50'000, now += ByteWindow::kDelay);
+    EXPECT_EQ(window.bytes(), 8000u);
+    window.passed(8000, now += seconds(10));
+    EXPECT_EQ(window.bytes(), 1000u);
+}
+
 TEST(Crc32c, KnownVectors) {  // RFC 3720 B.4
     EXPECT_EQ(crc32c(std::string(32, '\0')), 0x8A9136AAu);
     EXPECT_EQ(crc32c("123456789"), 0xE3069283u);
     EXPECT_EQ(crc32c("56789", crc32c("1234")), crc32c("123456789"));
+}
+
+TEST(Crc32c, OfALongTextIsThatOfItsShortPieces) {
+    Prng prng(1);
+    std::string text;
+    uint32_t crc = 7;
+    while (text.size() < 10'000) {
+        const std::string piece(prng.between(1, 40), static_cast<char>(prng.next()));
+        text += piece;
+        crc = crc32c(piece, crc);
+        ASSERT_EQ(crc32c(text, 7), crc) << text.size();
+    }
 }
 
 TEST(Crc32c, CombinesTheChecksumsOfTwoTexts) {

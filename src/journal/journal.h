@@ -48,6 +48,8 @@ struct Options {
     uint64_t retained_bytes_max = uint64_t{4} << 30;  // status says so above it
     // Of the file system, to stay available; nothing: port::default_reserve().
     std::optional<uint64_t> reserve_bytes{};
+    size_t spare_segments_max = 1;  // freed files that are kept for reuse
+    bool is_bulk = false;           // see port::File::mark_as_bulk()
 
     uint64_t segment_bytes_min() const { return std::min(segment_bytes, first_segment_bytes); }
 };
@@ -147,8 +149,6 @@ public:
         // records included. An eighth of a segment is left out of it, for what never waits: votes,
         // purges, installs, resets. The node ends (Shard::fatal) only when that is used up, too.
         uint64_t bytes_left = 0;
-        // The next segment is late: soon every write waits for it. Bulk writers hold back.
-        bool awaits_segment = false;
         bool over_retained = false;  // bytes > Options::retained_bytes_max
     };
     virtual Usage usage() const = 0;

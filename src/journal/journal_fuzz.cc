@@ -5,7 +5,7 @@
 #include <cstring>
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "journal/record.h"
 #include "journal/replay.h"
 #include "wire/reader.h"

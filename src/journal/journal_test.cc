@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "journal/journal_test_node.h"
 
 namespace asterias::journal::journal_test {

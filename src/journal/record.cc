@@ -5,7 +5,7 @@
 #include <cstdio>
 #include <cstring>
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "base/mutant.h"
 
 namespace asterias::journal {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "base/prng.h"
 #include "journal/batch.h"
 #include "journal/replay.h"

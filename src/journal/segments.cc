@@ -26,9 +26,12 @@ port::Task<SpareSegments::Prepared> SpareSegments::create(uint64_t sequence) {
 }
 
 port::Task<Result<void>> SpareSegments::finish(port::File& file, uint64_t sequence, bool sized) {
+    if (options_.is_bulk) file.mark_as_bulk();
     // A header must never outlive the size that it promises.
-    if (!sized)
-        if (auto filled = co_await file.preallocate(attempt_.bytes); !filled) co_return filled;
+    if (!sized) {
+        auto filling = zeroes_ ? file.preallocate(attempt_.bytes) : file.reserve(attempt_.bytes);
+        if (auto filled = co_await std::move(filling); !filled) co_return filled;
+    }
     // The header is durable before any record is written: from then on whoever finds a record of
     // this segment without a header has found damage.
     std::vector<Bytes> header;

@@ -45,14 +45,15 @@ public:
     port::Task<Result<OpenSegment>> prepare(uint64_t sequence);
     // The least size that the segment will have, for staging records before it is ready.
     uint64_t promise_bytes(uint64_t sequence);
-    // Deletes all spare files but one. Deletions need not be durable: a file that comes back is
-    // found to be spare again.
+    // Chooses whether new files are filled with zeros, which makes small syncs quicker.
+    void set_zeroing(bool zeroes) { zeroes_ = zeroes; }
+    // Deletes the spare files beyond Options::spare_segments_max. Deletions need not be durable: a
+    // file that comes back is found to be spare again.
     port::Task<Result<void>> trim();
-    bool surplus() const { return spare_.size() > kKeep; }
+    bool surplus() const { return spare_.size() > options_.spare_segments_max; }
     std::string path(uint64_t sequence) const;
 
 private:
-    static constexpr size_t kKeep = 1;
     using Prepared = Result<std::unique_ptr<port::File>>;
     uint64_t planned_bytes(uint64_t sequence) const;
     // The size of the youngest spare file that can become this segment, or else the least size.
@@ -71,6 +72,7 @@ private:
     const uint64_t life_, first_;
     std::vector<SegmentFile> spare_;
     uint64_t largest_found_ = 0;
+    bool zeroes_ = true;
     SegmentFile attempt_;                    // the number and size that try_prepare() got last
     std::map<uint64_t, uint64_t> promised_;  // bytes, by the number of a segment that is not ready
     uint64_t failed_ = 0;  // the file of this name could not be made ready and must go

@@ -3,13 +3,16 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "base/mutant.h"
 
 namespace asterias::journal {
 namespace {
 
 std::string shard_label(port::Shard& shard) { return "shard=\"" + to_string(shard.id()) + "\""; }
+
+// A sync of a batch this large hardly notices that the file system must also note new blocks.
+constexpr uint64_t kLargeBatchBytes = uint64_t{128} * 1024;
 
 }  // namespace
 
@@ -245,12 +248,15 @@ port::Task<> Writer::write_out() {
         }
         durable_ = {begin.segment, begin.offset + flying_.part_bytes(part)};
         last_sync_ = shard_.disk().last_sync().value_or(shard_.clock().now() - from);
+        if (options_.is_bulk) continue;  // its time includes the wait for other writes
         const auto micros = static_cast<uint64_t>(last_sync_ / microseconds(1));
         metrics_.sync.record_micros(micros);
         metrics_.sync_seconds.record_micros(micros);
     }
     metrics_.batches.add();
     metrics_.bytes.add(flying_.bytes());
+    usual_batch_bytes_ = (7 * usual_batch_bytes_ + flying_.bytes()) / 8;
+    spares_.set_zeroing(usual_batch_bytes_ < kLargeBatchBytes);
     look_after_bytes_ = std::max(look_after_bytes_, flying_.bytes()) - flying_.bytes();
     settle();
     flying_.clear();
@@ -363,9 +369,11 @@ void Writer::fail_node(const std::string& why) {
 
 void Writer::update_gauges() {
     const Usage now = usage();
-    metrics_.segments.set(static_cast<int64_t>(now.segments));
-    metrics_.segment_bytes.set(static_cast<int64_t>(now.bytes));
-    metrics_.over_retained.set(now.over_retained);
+    // The two journals of a shard share their gauges, so each adds its own change.
+    metrics_.segments.add(static_cast<int64_t>(now.segments - shown_.segments));
+    metrics_.segment_bytes.add(static_cast<int64_t>(now.bytes - shown_.bytes));
+    if (now.over_retained || shown_.over_retained) metrics_.over_retained.set(now.over_retained);
+    shown_ = now;
 }
 
 Journal::Usage Writer::usage() const {
@@ -377,7 +385,6 @@ Journal::Usage Writer::usage() const {
     usage.last_sync = last_sync_;
     usage.no_space = no_space();
     usage.bytes_left = bytes_left();
-    usage.awaits_segment = preparing_ && ready_.empty() && usage.bytes_left < current_.bytes / 2;
     usage.over_retained = usage.bytes > options_.retained_bytes_max;
     return usage;
 }

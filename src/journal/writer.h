@@ -141,6 +141,8 @@ private:
     Position sliced_at_;  // of an entry whose last slice is to come
     uint64_t sliced_bytes_ = 0;
     Duration last_sync_{};
+    uint64_t usual_batch_bytes_ = 0;
+    Usage shown_;  // by the gauges
 
     // Ahead.
     SpareSegments spares_;

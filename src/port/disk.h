@@ -37,6 +37,10 @@ public:
     virtual Task<Result<uint64_t>> size() = 0;  // in bytes
     // Written (zeroes where nothing was) and synced up to `bytes`: overwrites change no metadata.
     virtual Task<Result<void>> preallocate(uint64_t bytes) = 0;
+    // Like preallocate(), but may write no zeros. The first sync of each block then takes longer.
+    virtual Task<Result<void>> reserve(uint64_t bytes) { return preallocate(bytes); }
+    // From now on, the writes of other files do not wait for the writes of this file.
+    virtual void mark_as_bulk() {}
 };
 
 // Read: reading only. Write: reading and writing of a file that is there. Create: of a new one.

@@ -71,6 +71,16 @@ Engine::TryGet Engine::try_get_part(std::string_view key, const Take& take) {
     return found;
 }
 
+Engine::TryGet Engine::try_get_bytes(std::string_view key, ByteRange part) {
+    return try_get_part(key, [part](std::string_view value) {
+        return Bytes::copy(part.of(Bytes::literal(value)).view());
+    });
+}
+
+Result<std::optional<Bytes>> EngineSnapshot::get_bytes(std::string_view key, ByteRange part) {
+    return TRY(get(key)).transform([part](const Bytes& value) { return part.of(value).compact(); });
+}
+
 Task<Result<Engine::Heads>> Engine::heads(Shard& shard, std::vector<Bytes> keys, size_t bytes) {
     Heads found;
     for (const Bytes& key : keys) {

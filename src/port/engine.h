@@ -25,6 +25,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/byte_range.h"
 #include "base/bytes.h"
 #include "base/result.h"
 #include "port/shard.h"
@@ -49,6 +50,7 @@ public:
     void del_range(Bytes from, Bytes to) {
         ops_.push_back({Kind::DeleteRange, std::move(from), std::move(to)});
     }
+    void set_value(size_t op, Bytes value) { ops_[op].value = std::move(value); }
     // All of `other`, behind what is here.
     void append(EngineBatch other) {
         ops_.insert(ops_.end(), std::move_iterator(other.ops_.begin()),
@@ -96,6 +98,8 @@ class EngineSnapshot {
 public:
     virtual ~EngineSnapshot() = default;
     virtual Result<std::optional<Bytes>> get(std::string_view key) = 0;
+    // Returns a part of the value. An engine may then read only that part from its files.
+    virtual Result<std::optional<Bytes>> get_bytes(std::string_view key, ByteRange part);
     // Pairs with from <= key < to, ascending, up to `limit`. An empty `to` means no upper bound.
     // To go on behind a limit, ask again from the last key and a zero byte. Blocks: run it where
     // blocking is allowed.
@@ -184,6 +188,8 @@ public:
     virtual void request_flush() = 0;
     // True if it gets more than it can store, and will soon stall. Bulk writers then hold back.
     virtual bool is_behind() const { return false; }
+    // Allows the engine to write files that the last release cannot read.
+    virtual void release_formats() {}
 
     using TryGet = std::variant<Bytes, Absent, WouldBlock, Error>;
     // From memory only; never blocks.
@@ -192,6 +198,8 @@ public:
     // all of it, and copies what it wants. For large values of which little is needed.
     using Take = std::function<Bytes(std::string_view)>;
     virtual TryGet try_get_part(std::string_view key, const Take& take);
+    // As EngineSnapshot::get_bytes(), from memory only.
+    virtual TryGet try_get_bytes(std::string_view key, ByteRange part);
     // May go to disk, off the shard; resumes on `shard`. `key` is owned by the call.
     virtual Task<Result<std::optional<Bytes>>> get(Shard& shard, Bytes key) = 0;
     // The first `bytes` of the newest value of each key, in the order of `keys`; nullopt for an

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <cstring>
+#include <vector>
 
 #include "base/bytes.h"
 
@@ -10,7 +11,17 @@ namespace asterias::wire {
 
 class Writer {
 public:
+    // Large bytes that belong at an offset of the output, and that were not copied there.
+    struct Link {
+        size_t offset;
+        Bytes bytes;
+    };
+    static constexpr size_t kLinkBytes = size_t{16} * 1024;
+
     explicit Writer(size_t capacity = 64) : out_(capacity) {}
+    // From now on, bytes() adds a large Bytes to `links`, which outlives the writing.
+    void link_into(std::vector<Link>& links) { links_ = &links; }
+    size_t linked_bytes() const { return linked_bytes_; }
 
     Writer& u8(uint8_t v) { return fixed(v); }
     Writer& u16(uint16_t v) { return fixed(v); }
@@ -29,7 +40,11 @@ public:
         out_.append(text);
         return *this;
     }
-    Writer& bytes(const Bytes& b) { return bytes(b.view()); }
+    Writer& bytes(const Bytes& b) {
+        if (b.size() < kLinkBytes || !links_) return bytes(b.view());
+        link(b);
+        return *this;
+    }
     Writer& raw(std::string_view text) {
         out_.append(text);
         return *this;
@@ -49,7 +64,11 @@ private:
         std::memcpy(out_.extend(sizeof v), &v, sizeof v);
         return *this;
     }
+    void link(const Bytes& bytes);
+
     BytesBuilder out_;
+    std::vector<Link>* links_ = nullptr;
+    size_t linked_bytes_ = 0;
 };
 
 }  // namespace asterias::wire

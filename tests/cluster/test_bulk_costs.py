@@ -6,6 +6,7 @@ import confluent_kafka
 import pytest
 from _kafka import PATIENCE, Wire, read_all, servers
 from _resp import pipeline
+from _tap import poll
 from _usage import MIB, allocated_bytes, written_bytes
 
 PARTITIONS = 16
@@ -13,7 +14,7 @@ VALUE_BYTES = 256 * 1024
 TOTAL_BYTES = 128 * MIB
 FIRST_SEGMENTS_BYTES = (8 + 16 + 32) * MIB  # a journal deletes them when it has grown
 WRITES_MAX = 2.5
-KEYS = [f"key:{number}" for number in range(100)]
+KEYS = [f"key:{number}" for number in range(1000)]
 # With these sizes, the values are enough to fill the cache, and to cause flushes and compactions.
 SMALL = ["--cache", "32MiB", "--memtable-mib", "2", "--log-retained-bytes-max", "1MiB"]
 
@@ -57,13 +58,12 @@ def test_batches_are_written_about_twice_and_survive_a_kill(node):
 
 
 def test_batches_evict_no_key_from_the_cache_of_its_leader(node):
-    def hits_of_reading() -> float:
-        before = node.metric("asterias_leader_cache_hits_total")
-        assert pipeline(client, *(["GET", key] for key in KEYS)) == len(KEYS) * [b"value"]
-        return node.metric("asterias_leader_cache_hits_total") - before
+    def hits() -> float:
+        return node.metric("asterias_leader_cache_hits_total")
 
     with node.resp_client(PATIENCE) as client:
         pipeline(client, *(["SET", key, "value"] for key in KEYS))
-        assert hits_of_reading() >= len(KEYS)
         produce(node)
-        assert hits_of_reading() >= len(KEYS)
+        before = hits()
+        assert pipeline(client, *(["GET", key] for key in KEYS)) == len(KEYS) * [b"value"]
+    poll(lambda: hits() >= before + len(KEYS), PATIENCE, "a hit for each key")

@@ -1,4 +1,5 @@
 """The directories and the backup that ea56268 wrote have the content of every facet."""
+import pathlib
 import random
 
 import _amqp
@@ -9,6 +10,7 @@ from _cli import asterias
 from _kafka import read_all, servers
 from _locks import fields, surely
 from _released import FOLDER, Released, unpack_backups
+from _tap import poll
 from paho.mqtt import subscribe
 
 ARCHIVE = FOLDER / "ea56268.tar.xz"
@@ -20,7 +22,22 @@ def noise(size):
     return (random.Random(size).randbytes(1021) * (1 + size // 1021))[:size]
 
 
-@pytest.fixture(params=["directories", "backup"])
+def holds(node, pattern):
+    return any(pathlib.Path(node.data).glob(pattern))
+
+
+def move_to_packs(cluster):
+    """The large values move after the upgrade is finalized, and the logs at the next start."""
+    surely(cluster.nodes[1], "FILE.PUT", "photos/early", noise(2 * _s3.MIB))
+    asterias(cluster.nodes[1], "verify", "@files")
+    assert not any(holds(one, "**/*.pack") or holds(one, "*-bulk") for one in cluster.nodes)
+    cluster.finalize()
+    poll(lambda: all(holds(one, "**/*.pack") for one in cluster.nodes), 60, "the first packs")
+    cluster.restart(*cluster.nodes)
+    assert all(holds(one, "journal-*-bulk") for one in cluster.nodes)
+
+
+@pytest.fixture(params=["directories", "finalized", "backup"])
 def node(request, start_cluster, tmp_path):
     if request.param == "backup":
         (restored,) = start_cluster(nodes=1, **dict.fromkeys(DOORS, True)).nodes
@@ -33,6 +50,8 @@ def node(request, start_cluster, tmp_path):
         one.options = [*one.options, "--command-timeout", "60s"]
     cluster.nodes[0].join = cluster.nodes[1]  # all have new addresses
     with cluster:
+        if request.param == "finalized":
+            move_to_packs(cluster)
         yield cluster.nodes[1]
         cluster.expect_alive()
 

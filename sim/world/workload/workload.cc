@@ -4,7 +4,7 @@
 #include <map>
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "sim/world/workload/transactions.h"
 #include "wire/errors/kinds.h"
 

@@ -292,6 +292,7 @@ Result<std::unique_ptr<port::Listener>> Gateways::listen(ShardId shard,
                                                          std::function<size_t()> spare) {
     runtime::Listening how{parts_.tls, acceptor.connections_max, std::move(acceptor.refuse)};
     how.offers_http2 = acceptor.offers_http2;
+    how.of_clients = true;
     if (acceptor.connections_max == 0)
         how.connections_now_max = [spare = std::move(spare), closing = parts_.limits.closing] {
             return spare() + closing;
@@ -301,7 +302,6 @@ Result<std::unique_ptr<port::Listener>> Gateways::listen(ShardId shard,
     if (acceptor.is_never_encrypted) how.tls = nullptr;
     if (acceptor.is_never_encrypted || (only_tls && !acceptor.encrypted))
         return parts_.runtime.listen(shard, address, std::move(how), std::move(acceptor.accept));
-    how.of_clients = true;
     how.plain = [accept = std::make_shared<port::AcceptHandler>(std::move(acceptor.accept))](
                     std::unique_ptr<port::Connection> c) { (*accept)(std::move(c)); };
     if (!acceptor.encrypted) {

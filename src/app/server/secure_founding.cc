@@ -5,7 +5,7 @@
 
 #include "app/admin/secure/options.h"
 #include "app/config/contradictions.h"
-#include "app/server/key_files.h"
+#include "app/server/keys/key_files.h"
 #include "core/trust/trust.h"
 #include "core/users/section.h"
 #include "runtime/epoll/system.h"

@@ -13,8 +13,9 @@
 #include "app/server/cut_links.h"
 #include "app/server/gateways.h"
 #include "app/server/hopeless.h"
-#include "app/server/keyring.h"
+#include "app/server/keys/keyring.h"
 #include "app/server/machine/disk_size.h"
+#include "app/server/packed_values.h"
 #include "app/server/parameters.h"
 #include "app/server/protection.h"
 #include "app/server/restart.h"
@@ -118,7 +119,12 @@ public:
             rocks.block_cache_bytes = cache - cache / 2;
             rocks.compacts = !options_.salvage;
             rocks.on_damage = [this](const Error& error) { end_damaged(error); };
-            if (wanted != node::EngineWanted::Main) rocks = engine::for_bulk(std::move(rocks));
+            rocks.gate = &runtime_.disk_gate();
+            if (wanted != node::EngineWanted::Main) {
+                rocks = engine::for_bulk(std::move(rocks));
+                rocks.packs = {.stream_of = pack_stream_of,
+                               .writers = static_cast<uint32_t>(runtime_.shard_count())};
+            }
             if (wanted == node::EngineWanted::Bulk) return engine::open_rocks(rocks);
             runtime_.unwatched(ShardId(0), [&] { opened = engine::open_rocks(rocks); });
             return opened;

@@ -113,7 +113,9 @@ std::vector<Facet> missing_bulk_groups(const Catalogue& catalogue, Facet kind) {
 
 Wish wish_for_bulk_group(const Catalogue& catalogue, Facet group) {
     const Keyspace* first = catalogue.find(kv::keyspace_name(kv::kind_of(group)));
-    const bool is_chosen = first && first->copies_chosen && !first->pinned;
+    // A lower count is not inherited, because a restore would apply it to groups that had more.
+    const bool is_chosen =
+        first && first->copies_chosen && !first->pinned && first->copies >= kUsualCopies;
     return {.name = kv::keyspace_name(group),
             .copies = std::min(is_chosen ? first->copies : kUsualCopies, active_nodes(catalogue)),
             .copies_chosen = is_chosen};

@@ -38,6 +38,11 @@ std::optional<Bytes> FacetStore::get(std::string_view key) {
     return run_.elements.get(element_key(prefix_, key));
 }
 
+std::optional<Bytes> FacetStore::get_bytes(std::string_view key, ByteRange part) {
+    if (!exists()) return std::nullopt;
+    return run_.elements.get_bytes(element_key(prefix_, key), part);
+}
+
 std::vector<Pair> FacetStore::range(std::string_view from, std::string_view to, size_t limit,
                                     Direction direction) {
     if (!exists() || from >= to || limit == 0) return {};

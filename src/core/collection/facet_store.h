@@ -23,6 +23,7 @@ public:
     void expect(uint64_t bytes) { run_.elements.expect(bytes); }
 
     std::optional<Bytes> get(std::string_view key);
+    std::optional<Bytes> get_bytes(std::string_view key, ByteRange part);
     template <typename Value>
     std::optional<Value> get_as(std::string_view key) {
         return get(key).transform(

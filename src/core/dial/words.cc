@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/ascii.h"
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "base/text.h"
 #include "wire/reader.h"
 #include "wire/writer.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "base/mutant.h"
 #include "core/catalogue/nodes.h"
 #include "core/recovery/realign.h"

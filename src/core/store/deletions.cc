@@ -1,7 +1,7 @@
 #include "core/store/deletions.h"
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 
 namespace asterias::kv {
 

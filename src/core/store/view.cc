@@ -12,6 +12,15 @@ Bytes next_key(const Bytes& key) {
     return next.take();
 }
 
+std::optional<Bytes> View::get_bytes(const Bytes& key, ByteRange part) {
+    return get(key).transform([part](const Bytes& value) { return part.of(value); });
+}
+
+std::optional<Bytes> Layer::get_bytes(const Bytes& key, ByteRange part) {
+    const bool is_unchanged = changes_.empty() && removed_.empty();
+    return is_unchanged ? under_.get_bytes(key, part) : View::get_bytes(key, part);
+}
+
 std::optional<Bytes> Layer::get(const Bytes& key) {
     const auto it = changes_.find(key);
     if (it != changes_.end()) return it->second.empty() ? std::nullopt : std::optional(it->second);

@@ -9,6 +9,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/byte_range.h"
 #include "base/bytes.h"
 
 namespace asterias::kv {
@@ -33,6 +34,8 @@ public:
     virtual ~View() = default;
     // The value at an engine key; nullopt if there is none.
     virtual std::optional<Bytes> get(const Bytes& key) = 0;
+    // Returns a part of that value, and may read only that part from the disk.
+    virtual std::optional<Bytes> get_bytes(const Bytes& key, ByteRange part);
     // Pairs with from <= key < to, at most `limit`: the first ones, ascending, or the last ones,
     // descending.
     virtual std::vector<Pair> range(const Bytes& from, const Bytes& to, size_t limit,
@@ -95,6 +98,7 @@ public:
     explicit Layer(View& under) : under_(under) {}
 
     std::optional<Bytes> get(const Bytes& key) override;
+    std::optional<Bytes> get_bytes(const Bytes& key, ByteRange part) override;
     std::vector<Pair> range(const Bytes& from, const Bytes& to, size_t limit,
                             Direction direction) override;
     void expect(uint64_t bytes) override { under_.expect(bytes); }

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "base/mutant.h"
 #include "edge/shared/gateway.h"
 #include "wire/errors/kinds.h"

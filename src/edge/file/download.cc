@@ -103,7 +103,7 @@ void Download::Stream::ask_ahead() {
         pieces_.push_back(piece);
         ++files_.held_chunks;
         files_.send(
-            chunk::get(piece.place), Files::Manner::Bulk,
+            chunk::get(piece.place, {piece.offset, piece.bytes}), Files::Manner::Bulk,
             [self = anchor_.weak(), number](const kv::Reply& reply) {
                 if (self.get()) self.get()->on_chunk(number, reply);
             },
@@ -115,9 +115,9 @@ void Download::Stream::on_chunk(uint64_t number, const kv::Reply& reply) {
     Piece& piece = pieces_[number - delivered_];
     if (reply.kind == kv::Reply::Kind::Error) {
         piece.content = std::unexpected(file::failure_in(reply));
-    } else if (const auto content = chunk::unseal(piece.place, reply.text);
-               content && content->size() == piece.chunk_bytes) {
-        piece.content = content->slice(piece.offset, piece.bytes);
+    } else if (auto content = chunk::content_in(reply, piece.place, piece.chunk_bytes,
+                                                {piece.offset, piece.bytes})) {
+        piece.content = std::move(*content);
     } else {
         piece.content = std::unexpected(file::failure_of(file::Refusal::Damaged));
         files_.figures.damaged.add();

@@ -30,6 +30,8 @@ constexpr size_t kRestingSlotsMax = 4096;
 // A fetch that has some records, but fewer than its minimum, rereads at most at this interval.
 constexpr Duration kGatherTime = milliseconds(20);
 constexpr Duration kBudgetLook = milliseconds(2);
+// Each group returns at least one batch, so this bounds the memory of a fetch.
+constexpr size_t kReadsOfRound = 16;
 
 size_t size_in(kafka::Reader& in) { return static_cast<size_t>(std::max(in.i32(), 0)); }
 
@@ -60,8 +62,8 @@ void take_fetched(const Share& share, const kv::Reply& reply) {
 }
 
 // Sends one read per Share (partitions of one group) in parallel. References outlive the task.
-port::Task<> read_shares(Exchange& exchange, const FetchTerms& terms,
-                         std::vector<const Share*> shares) {
+port::Task<> read_round(Exchange& exchange, const FetchTerms& terms,
+                        std::span<const Share* const> shares) {
     Parts& parts = exchange.parts;
     while (parts.store.is_busy())
         co_await port::sleep(parts.gateway.shard, kBudgetLook);
@@ -76,6 +78,35 @@ port::Task<> read_shares(Exchange& exchange, const FetchTerms& terms,
     const std::vector<kv::Reply> replies = co_await exchange.run_all(std::move(commands));
     for (size_t i = 0; i < shares.size(); ++i)
         take_fetched(*shares[i], replies[i]);
+}
+
+// Reads only the offsets of the partitions. References outlive the task.
+port::Task<> look_at(Exchange& exchange, std::span<const Share* const> shares) {
+    std::vector<kv::Command> commands;
+    for (const Share* share : shares) {
+        topic::Look look;
+        for (const Slot* slot : share->slots)
+            look.items.push_back({slot->partition(), -1});
+        commands.push_back(command_of(share->group, look));
+    }
+    const std::vector<kv::Reply> replies = co_await exchange.run_all(std::move(commands));
+    for (size_t i = 0; i < shares.size(); ++i)
+        shares[i]->take(replies[i]);
+}
+
+// Reads no more records once the response is full. References outlive the task.
+port::Task<> read_shares(Exchange& exchange, const FetchTerms& terms,
+                         std::vector<const Share*> shares) {
+    std::span<const Share* const> rest = shares;
+    for (size_t bytes = 0; !rest.empty() && bytes <= terms.bytes_max;) {
+        const auto round = rest.first(std::min(rest.size(), kReadsOfRound));
+        rest = rest.subspan(round.size());
+        co_await read_round(exchange, terms, round);
+        for (const Share* share : round)
+            for (const Slot* slot : share->slots)
+                bytes += slot->batches.bytes.size();
+    }
+    if (!rest.empty()) co_await look_at(exchange, rest);
 }
 
 bool is_at_end(const Slot& slot, const topic::Position& position, const FetchTerms& terms) {

@@ -1,7 +1,10 @@
 // edge/kafka/parts.h: the state that the connections of one Kafka door share, and their limits.
 #pragma once
 
+#include <map>
+
 #include "edge/kafka/brokers.h"
+#include "edge/kafka/intake.h"
 #include "edge/kafka/limits.def"
 #include "edge/kafka/store.h"
 #include "edge/shared/users/logins.h"
@@ -33,6 +36,7 @@ struct Parts {
     const edge::Logins logins;
     edge::WrongPasswordLog wrong_passwords;
     Store store{gateway};
+    std::map<kv::Facet, Intake> intakes;  // by group, so that a stalled group delays no other
     Bells bells{gateway};
     Brokers brokers{gateway, options, bells};
     // The bytes held by unanswered requests, and by responses that clients have not read.

@@ -1,4 +1,7 @@
 // Produce. Regardless of `acks`, a batch is acknowledged once a quorum has it on disk.
+#include <list>
+#include <map>
+
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
 #include "edge/kafka/slots.h"
@@ -10,7 +13,7 @@ namespace {
 // Limits on one append command. Its reply must be small enough to store for deduplicating retries.
 constexpr size_t kAppendedMax = 64, kAppendBytes = 1024 * 1024;
 // All connections together validate about this many bytes in one turn of the event loop.
-constexpr size_t kCheckedBytesOfTurn = 4 * 1024 * 1024;
+constexpr size_t kCheckedBytesOfTurn = 1024 * 1024;
 constexpr Duration kEarlierLook = milliseconds(5);
 
 Fault fault_of_batch(const Error& error) {
@@ -77,6 +80,20 @@ void note_failures(Exchange& exchange, const Slots& slots) {
             line.refusals.add(slot.partition(), *slot.numbering, exchange.number);
         else if (!line.refusals.empty())
             line.refusals.forget(slot.partition(), *slot.numbering);
+    }
+}
+
+// All requests enter the groups in the same order, so no two wait for each other. The references
+// must outlive the task.
+port::Task<> enter(Parts& parts, const std::vector<Share>& shares,
+                   std::list<Intake::Ticket>& tickets) {
+    std::map<kv::Facet, size_t> bytes_by_group;
+    for (const Share& share : shares)
+        bytes_by_group[share.group] += share.bytes;
+    for (const auto& [group, bytes] : bytes_by_group) {
+        const auto intake =
+            parts.intakes.try_emplace(group, parts.gateway.shard, kAppendingBytesMax);
+        co_await tickets.emplace_back(intake.first->second, bytes).wait();
     }
 }
 
@@ -169,7 +186,11 @@ port::Task<> serve_produce(Exchange& exchange) {
     co_await slots.locate(exchange);
 
     std::vector<Share> shares = slots.shares(kAppendedMax, kAppendBytes);
+    std::list<Intake::Ticket> tickets;
+    const bool is_alone = exchange.line->answered + 1 == exchange.number;
+    if (!is_alone || exchange.bytes > kSmallBytes) co_await enter(exchange.parts, shares, tickets);
     co_await append_batches(exchange, std::move(shares), true);
+    tickets.clear();
     note_failures(exchange, slots);
     if (std::ranges::any_of(slots.all, has_gap)) co_await settle_gaps(exchange, slots);
     co_await slots.confirm_unknown(exchange);

@@ -88,9 +88,10 @@ port::Task<> Slots::locate(Exchange& exchange) {
     size_t next = 0;
     for (const auto& [name, count] : topics_) {
         const auto striping = list.likely_striping(name.view());
+        const edge::TopicPtr known = list.cached(name.view());
         for (Slot& slot : std::span(all).subspan(std::exchange(next, next + count), count)) {
             if (slot.fault) continue;
-            if (striping)
+            if (striping && (!known || slot.index < known->partitions))
                 slot.group = topic::group_of(name.view(), *striping, slot.index);
             else
                 unlocated.push_back(&slot);

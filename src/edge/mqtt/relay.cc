@@ -1,6 +1,6 @@
 #include "edge/mqtt/relay.h"
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 
 namespace asterias::edge_mqtt {
 namespace {

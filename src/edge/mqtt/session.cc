@@ -1,6 +1,6 @@
 #include "edge/mqtt/session.h"
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "base/mutant.h"
 #include "edge/mqtt/connection.h"
 #include "edge/shared/gateway.h"

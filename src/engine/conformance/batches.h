@@ -16,6 +16,12 @@ inline port::EngineBatch put(std::string_view key, std::string_view value) {
     return batch;
 }
 
+// Writes the batch as a replica usually does.
+inline Result<port::EngineSeq> write_aside(port::Engine& engine, port::EngineBatch batch) {
+    port::EngineBatch refused;
+    return engine.begin_write(std::move(batch))->finish(refused);
+}
+
 template <typename T>
 std::optional<Errc> error_of(const Result<T>& result) {
     return result ? std::nullopt : std::optional(result.error().code);

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "engine/conformance/batches.h"
 #include "engine/conformance/conformance.h"
 #include "engine/conformance/model.h"
 
@@ -117,7 +118,7 @@ private:
     void write(EngineBatch batch) {
         ++outcome_.steps;
         for (int i = 0; ok() && i < kBulkPatience; ++i) {
-            const auto seq = engine_->write(batch);
+            const auto seq = write_aside(*engine_, batch);
             if (seq) return apply_step(state_, {std::nullopt, std::move(batch), *seq});
             if (seq.error().code != Errc::NoSpace) return wrong(seq.error().describe());
             subject_.pause();

@@ -2,6 +2,7 @@
 
 #include <functional>
 
+#include "engine/conformance/batches.h"
 #include "engine/conformance/model.h"
 #include "engine/conformance/test_shard.h"
 
@@ -182,7 +183,7 @@ bool Sequence::open() {
 
 std::optional<Errc> Sequence::write(EngineBatch batch) {
     const EngineSeq before = engine_->written();
-    auto result = engine_->write(batch);
+    auto result = prng_.chance(0.6) ? write_aside(*engine_, batch) : engine_->write(batch);
     if (!result) {
         expect(engine_->written() == before, "a refused write gets no Seq");
         return result.error().code;
@@ -407,6 +408,10 @@ void Sequence::check_view(const View& view) {
     auto it = view.state.find(key);
     expect(it == view.state.end() ? !*value : *value && (*value)->view() == it->second,
            "a snapshot answers with another value of " + key);
+    const ByteRange part{prng_.below(50), prng_.below(50)};
+    const auto bytes = view.snapshot->get_bytes(key, part);
+    expect(bytes && *bytes == value->transform([&](const Bytes& whole) { return part.of(whole); }),
+           "a snapshot answers with a wrong part of " + key);
     if (view.state != model_.now()) saw(Seen::SnapshotOutlivedChanges);
 }
 

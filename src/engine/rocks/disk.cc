@@ -3,6 +3,7 @@
 
 #include <rocksdb/file_system.h>
 
+#include "base/mutant.h"
 #include "engine/rocks/disk_internal.h"
 #include "engine/rocks/manifest_guard.h"
 #include "engine/rocks/rocks_internal.h"
@@ -31,10 +32,11 @@ IOStatus final_error(IOStatus status) {
     return status;
 }
 
-enum class FileKind : unsigned char { Table, Manifest, Other };
+enum class FileKind : unsigned char { Table, Pack, Manifest, Other };
 
 FileKind kind_of(const std::string& name) {
     if (name.ends_with(".sst")) return FileKind::Table;
+    if (name.ends_with(kPackSuffix)) return FileKind::Pack;
     return name.find("/MANIFEST-") != std::string::npos ? FileKind::Manifest : FileKind::Other;
 }
 
@@ -133,7 +135,9 @@ private:
     // compaction has written goes whole.
     template <typename Attempt>
     IOStatus changed(Attempt attempt) {
-        return told(change(*disk_, lack_ == Lack::GiveUp ? lack_ : Lack::Fail, attempt));
+        auto status = told(change(*disk_, lack_ == Lack::GiveUp ? lack_ : Lack::Fail, attempt));
+        if (!status.ok() && kind_ == FileKind::Pack) disk_->fail();
+        return status;
     }
     template <typename Attempt>
     IOStatus appended(const Slice& data, Attempt attempt) {
@@ -141,8 +145,12 @@ private:
             looked_at_ = size_ + data.size();
             if (!disk_->has_room_to_compact(kLookBytes)) return given_up(*disk_);
         }
+        if (kind_ == FileKind::Manifest && disk_->before_manifest &&
+            !MUTANT(engine_manifest_before_pack_sync))
+            if (auto synced = told(disk_->before_manifest()); !synced.ok()) return synced;
         auto status = told(change(*disk_, lack_, attempt));
         if (status.ok()) size_ += data.size();
+        if (!status.ok() && kind_ == FileKind::Pack && !is_no_space(status)) disk_->fail();
         return status;
     }
     IOStatus told(IOStatus status) const {
@@ -265,6 +273,7 @@ public:
 private:
     Lack lack_for(const std::string& name, FileKind kind) const {
         if (kind == FileKind::Table && disk_->is_compaction(name)) return Lack::GiveUp;
+        if (kind == FileKind::Pack) return Lack::Fail;
         if (kind != FileKind::Other) return Lack::Wait;
         return name.ends_with(kInstallSuffix) ? Lack::Fail : Lack::DropBallast;
     }

@@ -67,6 +67,8 @@ public:
 
     // Rings when a table was written or deletions are to be looked after.
     Bell bell;
+    // Runs before each record of the manifest is written. It is set before the database opens.
+    std::function<rocksdb::IOStatus()> before_manifest;
 
     std::optional<uint64_t> available() const { return space_.available(); }
     const Ballast& ballast() const { return space_.ballast; }

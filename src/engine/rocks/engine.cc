@@ -13,11 +13,12 @@
 #include "base/check.h"
 #include "engine/rocks/backlog_internal.h"
 #include "engine/rocks/disk_internal.h"
+#include "engine/rocks/gated_files_internal.h"
+#include "engine/rocks/packs/engine_internal.h"
 #include "engine/rocks/rocks_internal.h"
 #include "engine/rocks/space_internal.h"
 #include "engine/rocks/table_files_internal.h"
 #include "engine/rocks/worker.h"
-#include "engine/rocks/yielding_files_internal.h"
 #include "port/disk.h"
 
 namespace asterias::engine {
@@ -83,6 +84,12 @@ SequenceNumber first_sequence(const rocksdb::WriteBatch& batch) {
     return sequence;
 }
 
+// A range tombstone slows reads down, so a range of one key is deleted as that key.
+bool is_one_key(const EngineBatch::Op& range) {
+    const std::string_view from = range.key.view(), to = range.value.view();
+    return to.size() == from.size() + 1 && to.back() == '\0' && to.starts_with(from);
+}
+
 void fill(rocksdb::WriteBatch& rows, const EngineBatch& batch) {
     Status status;
     for (const auto& op : batch.ops()) {
@@ -96,7 +103,10 @@ void fill(rocksdb::WriteBatch& rows, const EngineBatch& batch) {
             case EngineBatch::Kind::DeleteRange:
                 CHECK(!op.value.empty(), "a deleted range has an upper bound");
                 // An empty range would take a sequence number that no memtable holds.
-                if (op.key < op.value) status = rows.DeleteRange(slice(op.key), slice(op.value));
+                if (is_one_key(op))
+                    status = rows.Delete(slice(op.key));
+                else if (op.key < op.value)
+                    status = rows.DeleteRange(slice(op.key), slice(op.value));
                 break;
         }
         CHECK(status.ok(), "a batch in memory takes what fits in memory");
@@ -144,7 +154,8 @@ private:
 
 // The file system as RocksDB sees it: over the real one, or that of a test.
 struct Environment {
-    std::unique_ptr<rocksdb::Env> tables, disk, yielding;  // each over the one before
+    std::unique_ptr<rocksdb::Env> tables, disk, gated;  // each over the one before
+    std::unique_ptr<packs::Files> packs;
 };
 
 class RocksEngine final : public port::Engine {
@@ -183,7 +194,7 @@ public:
 
     Result<EngineSeq> write(const EngineBatch& batch) override;
     std::unique_ptr<port::PendingWrite> begin_write(EngineBatch batch) override {
-        return write_on(writer_, *this, std::move(batch));
+        return write_on(writer_, std::move(batch), std::bind_front(&RocksEngine::write, this));
     }
     EngineSeq durable() const override {
         return EngineSeq(health_->flushed.load(std::memory_order_acquire) - base_);
@@ -216,6 +227,10 @@ public:
                        Work work) override;
     port::CacheUse cache_use() const override;
     Result<std::unique_ptr<port::Staging>> stage(std::vector<port::Span> spans) override;
+
+    packs::Tables for_packs() {
+        return {*this, *db_, std::bind_front(&RocksEngine::begin_compaction, this)};
+    }
 
 private:
     // Work for other threads, and who waits for it.
@@ -253,6 +268,7 @@ private:
     bool tables_fit() const;
     void open_table(const rocksdb::LiveFileMetaData& table);
     void compact_soon(std::string_view from, std::string_view to);
+    bool begin_compaction(std::string from, std::string to);
     std::optional<Error> refusal() const;
     Result<void> flush_all(bool may_stall_writers) const;
     Result<void> flush_unless_full();
@@ -285,8 +301,10 @@ private:
     Workers readers_;
     Workers writer_{1};
     Workers flusher_;
-    Workers install_flusher_;  // never behind a flush that waits for compactions
-    Workers installer_;        // one thread: installs come one after another
+    Workers install_flusher_;                 // never behind a flush that waits for compactions
+    Workers installer_;                       // one thread: installs come one after another
+    std::atomic<bool> is_compacting_{false};  // for begin_compaction()
+    Workers compactor_{1};
     Reclaimer reclaimer_;
 };
 
@@ -372,6 +390,19 @@ void RocksEngine::compact_soon(std::string_view from, std::string_view to) {
             rocksdb::experimental::SuggestCompactRange(db_.get(), &lower, &upper)
                 .PermitUncheckedError();
     });
+}
+
+bool RocksEngine::begin_compaction(std::string from, std::string to) {
+    if (is_compacting_.exchange(true)) return false;
+    compactor_.run([this, first = std::move(from), end = std::move(to)] {
+        const rocksdb::Slice lower = slice(first), upper = slice(end);
+        rocksdb::CompactRangeOptions how;
+        how.exclusive_manual_compaction = false;
+        how.canceled = &closing_;
+        if (!refusal()) db_->CompactRange(how, &lower, &upper).PermitUncheckedError();
+        is_compacting_ = false;
+    });
+    return true;
 }
 
 std::optional<Status> RocksEngine::look_up(std::string_view key, rocksdb::PinnableSlice& value) {
@@ -760,10 +791,16 @@ Result<std::unique_ptr<port::Engine>> try_open(const RocksOptions& options,
     env.tables = make_table_env(internal.env ? internal.env : rocksdb::Env::Default(),
                                 !internal.env, options.log);
     env.disk = make_disk_env(env.tables.get(), health->disk);
-    if (options.is_bulk) env.yielding = make_yielding_env(env.disk.get());
+    if (options.gate) env.gated = make_gated_env(env.disk.get(), *options.gate);
+    rocksdb::Env& top = *(env.gated ? env.gated : env.disk);
+    if (options.packs.stream_of) {
+        env.packs = std::make_unique<packs::Files>(
+            *top.GetFileSystem(), options.directory, health->disk,
+            internal.punch ? internal.punch : packs::punch_hole, options.open_files_max / 4);
+        health->disk->before_manifest = std::bind_front(&packs::Files::sync, env.packs.get());
+    }
     auto cache = make_cache(options.block_cache_bytes);
-    rocksdb::Options how =
-        make_options(options, (env.yielding ? env.yielding : env.disk).get(), cache);
+    rocksdb::Options how = make_options(options, &top, cache);
     sizes.apply_to(how);
     // Each compaction from level 0 rewrites all of the next level, and seldom shrinks bulk data.
     if (options.is_bulk)
@@ -780,9 +817,18 @@ Result<std::unique_ptr<port::Engine>> try_open(const RocksOptions& options,
         return std::unexpected(std::move(error));
     }
     remove_install_files(*how.env, options.directory);
-    return std::make_unique<RocksEngine>(options.directory, std::move(env), std::move(how),
-                                         std::move(cache), std::move(health), std::move(db),
-                                         options, internal.reclaim_pause);
+    packs::Files* const files = env.packs.get();
+    auto engine = std::make_unique<RocksEngine>(options.directory, std::move(env), std::move(how),
+                                                std::move(cache), std::move(health), std::move(db),
+                                                options, internal.reclaim_pause);
+    if (!files) return engine;
+    packs::Tables tables = engine->for_packs();
+    return packs::open(std::move(engine), std::move(tables), *files,
+                       {.rule = options.packs,
+                        .pack_bytes = 4 * sizes.write_buffer_bytes,
+                        .reserve_bytes = reserve_of(options),
+                        .pause = options.compacts ? 5 * internal.reclaim_pause : Duration(),
+                        .log = options.log});
 }
 
 }  // namespace

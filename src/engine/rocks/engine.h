@@ -12,12 +12,24 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/log.h"
 #include "base/result.h"
+#include "port/disk_gate.h"
 #include "port/engine.h"
 
 namespace asterias::engine {
+
+// Says which values lie in packs, which are append-only files beside the tables (packs/README.md).
+struct PackRule {
+    // Returns a name for the key, or nothing if its value stays in the tables. Values with the same
+    // name share packs. A caller should delete such a key before it writes the key again, or else
+    // the old value keeps its space for up to a day.
+    std::function<std::string_view(std::string_view key)> stream_of{};
+    size_t value_bytes_min = 1024;
+    uint32_t writers = 1;  // threads
+};
 
 // Memory: at most write_buffer_bytes * write_buffers_max + block_cache_bytes, and about 20 KiB per
 // open file. All of it is taken when it is first used, so that an empty node stays small.
@@ -35,8 +47,10 @@ struct RocksOptions {
     // Without compactions a damaged table hurts nobody but who reads it; but tables become more and
     // more, and reads slower.
     bool compacts = true;
-    bool is_bulk = false;    // see for_bulk()
-    std::optional<Log> log;  // warnings and errors of RocksDB; its sink is thread-safe
+    bool is_bulk = false;            // see for_bulk()
+    PackRule packs{};                // an engine that has ever had a rule needs one at each start
+    port::DiskGate* gate = nullptr;  // outlives the engine
+    std::optional<Log> log;          // warnings and errors of RocksDB; its sink is thread-safe
     // A compaction read a damaged table (Corrupt, naming the file): writes fail from now on, and
     // would again after a restart. Called from a thread of the engine, which waits for it; it ends
     // the process, or must not call the engine.

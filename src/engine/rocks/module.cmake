@@ -1,4 +1,4 @@
-module(DEPS base port
+module(DEPS base port wire
        HEAVY RocksDB::rocksdb Threads::Threads
        TEST_DEPS engine/conformance
        TEST_HEAVY RocksDB::rocksdb)

@@ -177,8 +177,7 @@ rocksdb::Options make_options(const RocksOptions& options, rocksdb::Env* env,
         o.compression_per_level.clear();
         // The threads of an Env serve all databases of the process.
         env->IncBackgroundThreadsIfNeeded(o.max_background_jobs, rocksdb::Env::LOW);
-        // Flushes and deletions of tables share this pool, and those of a bulk engine may rest.
-        env->IncBackgroundThreadsIfNeeded(2 * o.max_background_jobs, rocksdb::Env::HIGH);
+        env->IncBackgroundThreadsIfNeeded(o.max_background_jobs, rocksdb::Env::HIGH);
     }
     o.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table_options(std::move(cache))));
     return o;

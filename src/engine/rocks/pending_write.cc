@@ -34,13 +34,14 @@ private:
 
 }  // namespace
 
-std::unique_ptr<port::PendingWrite> write_on(Workers& thread, port::Engine& engine,
-                                             port::EngineBatch batch) {
+std::unique_ptr<port::PendingWrite> write_on(Workers& threads, port::EngineBatch batch,
+                                             Write write) {
     std::promise<BackgroundWrite::Outcome> outcome;
     auto pending = std::make_unique<BackgroundWrite>(outcome.get_future());
-    thread.run([&engine, batch = std::move(batch), outcome = std::move(outcome)]() mutable {
+    threads.run([write = std::move(write), batch = std::move(batch),
+                 outcome = std::move(outcome)]() mutable {
         batch.keep_last_writes();
-        auto written = engine.write(batch);
+        auto written = write(batch);
         const bool refused = !written;
         outcome.set_value({std::move(written), refused ? std::move(batch) : port::EngineBatch()});
     });

@@ -22,6 +22,8 @@ constexpr size_t kSuggestedMost = 8;  // tables at a time: each suggestion looks
 // Spans are gathered for so many looks before their remains are judged. Each round but the
 // first moves the deletions down one level.
 constexpr uint32_t kRemainsLooks = 25, kRemainsRoundsMax = 8;
+// Retention deletes all the time, and every few small flushes cost a compaction.
+constexpr uint32_t kLooksBetweenFlushes = 50;
 // For a running compaction to end, before tables are deleted. After that the next look tries again.
 constexpr Duration kCompactionPatience = seconds(1);
 
@@ -121,9 +123,13 @@ bool Reclaimer::look() {
     const bool much = emptied_.has_later(parts_.durable()) &&
                       property(parts_.db, rocksdb::DB::Properties::kLiveSstFilesSize) > kMuchBytes;
     if ((getting_back_ || much) && deleted_ > parts_.durable()) {
-        parts_.request_flush();
+        if (getting_back_ || looks_to_flush_ == 0) {
+            parts_.request_flush();
+            looks_to_flush_ = kLooksBetweenFlushes;
+        }
         busy = true;
     }
+    if (looks_to_flush_ > 0) --looks_to_flush_;
     if (parts_.disk.gave_up()) {
         rests_ = 1U << std::min(failures_++, 5U);
     } else if (rests_ == 0 &&

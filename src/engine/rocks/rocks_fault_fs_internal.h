@@ -51,12 +51,21 @@ public:
     std::map<std::string, std::string> files();
     void put(const std::string& name, std::string content);
     void remove(const std::string& name);
+    // Fills a range with zeros, durably. Returns false after forbid_holes().
+    bool punch(const std::string& name, uint64_t offset, uint64_t bytes);
+    void forbid_holes();
+    // The bytes that were ever written to packs, and read from them.
+    struct Traffic {
+        uint64_t written = 0, read = 0;
+    };
+    Traffic pack_traffic();
 
     struct Inode {
         std::string data;
         size_t synced = 0;
         bool table = false;
         bool manifest = false;
+        bool pack = false;
     };
     using InodePtr = std::shared_ptr<Inode>;
 
@@ -144,7 +153,8 @@ private:
     std::function<void()> observer_;
     uint64_t calls_left_ = 0;  // until then_; 0: never
     Mode then_ = Mode::Dead;
-    bool holding_ = false;
+    bool holding_ = false, has_holes_ = true;
+    Traffic pack_traffic_;
     uint64_t free_ = kPlenty;
     double free_chance_ = 1;
     std::map<std::string, InodePtr> names_;

@@ -224,6 +224,7 @@ void FaultFs::put(const std::string& name, std::string content) {
     inode->synced = content.size();
     inode->data = std::move(content);
     inode->table = name.ends_with(".sst");
+    inode->pack = name.ends_with(".pack");
     inode->manifest = name.find("/MANIFEST-") != std::string::npos;
     names_[name] = std::move(inode);
 }
@@ -231,6 +232,26 @@ void FaultFs::put(const std::string& name, std::string content) {
 void FaultFs::remove(const std::string& name) {
     std::lock_guard lock(mutex_);
     names_.erase(name);
+}
+
+bool FaultFs::punch(const std::string& name, uint64_t offset, uint64_t bytes) {
+    std::lock_guard lock(mutex_);
+    const auto file = names_.find(name);
+    if (!may_change(false).ok() || !has_holes_ || file == names_.end()) return false;
+    std::string& data = file->second->data;
+    if (offset < data.size())
+        std::memset(data.data() + offset, 0, std::min(bytes, data.size() - offset));
+    return true;
+}
+
+void FaultFs::forbid_holes() {
+    std::lock_guard lock(mutex_);
+    has_holes_ = false;
+}
+
+FaultFs::Traffic FaultFs::pack_traffic() {
+    std::lock_guard lock(mutex_);
+    return pack_traffic_;
 }
 
 IOStatus FaultFs::may_change(bool allocates) {
@@ -257,6 +278,7 @@ IOStatus FaultFs::append(Inode& inode, size_t at, std::string_view data) {
         return status;
     }
     inode.data.append(data);
+    if (inode.pack) pack_traffic_.written += data.size();
     return status;
 }
 
@@ -299,6 +321,7 @@ IOStatus FaultFs::read(const Inode& inode, uint64_t offset, size_t count, Slice*
     const size_t bytes = std::min(count, size - from);
     std::memcpy(scratch, inode.data.data() + from, bytes);
     *out = Slice(scratch, bytes);
+    if (inode.pack) pack_traffic_.read += bytes;
     return IOStatus::OK();
 }
 
@@ -352,6 +375,7 @@ IOStatus FaultFs::NewWritableFile(const std::string& name, Files,
     if (!status.ok()) return status;
     auto inode = std::make_shared<Inode>();
     inode->table = name.ends_with(".sst");
+    inode->pack = name.ends_with(".pack");
     inode->manifest = name.find("/MANIFEST-") != std::string::npos;
     rename_to(name, inode);
     *file = std::make_unique<MemWritable>(*this, std::move(inode));

@@ -35,6 +35,8 @@ struct RocksInternal {
     // after every flush that request_flush() started. From any thread, with locks held: must not
     // call the engine.
     std::function<void()> news;
+    // Makes a hole in a file. If this is empty, the real file system is asked.
+    std::function<bool(const std::string& path, uint64_t offset, uint64_t bytes)> punch{};
 };
 
 Result<std::unique_ptr<port::Engine>> open_rocks_with(const RocksOptions& options,
@@ -72,9 +74,10 @@ std::unique_ptr<port::EngineSnapshot> make_snapshot(
     rocksdb::DB& db, const std::atomic<rocksdb::SequenceNumber>& flushed);
 
 class Workers;
-// As Engine::begin_write().
-std::unique_ptr<port::PendingWrite> write_on(Workers& thread, port::Engine& engine,
-                                             port::EngineBatch batch);
+// As Engine::begin_write(), with `write` as Engine::write().
+using Write = std::function<Result<port::EngineSeq>(const port::EngineBatch&)>;
+std::unique_ptr<port::PendingWrite> write_on(Workers& threads, port::EngineBatch batch,
+                                             Write write);
 
 // Is called with a range in which a scan gave up, because too many of its rows are deleted.
 using Littered = std::function<void(std::string_view from, std::string_view to)>;
@@ -83,7 +86,7 @@ port::Engine::TryScan scan_memory(rocksdb::DB& db, std::string_view from, std::s
                                   const port::ScanLimit& limit, port::Direction direction,
                                   const Littered& littered);
 
-inline constexpr std::string_view kInstallSuffix = ".install";
+inline constexpr std::string_view kInstallSuffix = ".install", kPackSuffix = ".pack";
 
 // Leftovers of installs that a crash cut short.
 void remove_install_files(rocksdb::Env& env, const std::string& directory);

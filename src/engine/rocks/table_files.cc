@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "engine/rocks/rocks_internal.h"
 #include "engine/rocks/table_files_internal.h"
 
 namespace asterias::engine {
@@ -122,8 +123,8 @@ public:
                                  std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                  IODebugContext* debug) override {
         if (NoWait::holds()) return NoWait::refuse();
-        const int fd =
-            real_ && name.ends_with(".sst") ? ::open(name.c_str(), O_RDONLY | O_CLOEXEC) : -1;
+        const bool is_ours = name.ends_with(".sst") || name.ends_with(kPackSuffix);
+        const int fd = real_ && is_ours ? ::open(name.c_str(), O_RDONLY | O_CLOEXEC) : -1;
         // The other way has the right words for what is wrong.
         if (fd < 0) return FileSystemWrapper::NewRandomAccessFile(name, options, file, debug);
         const QuickReads quick = quick_reads_of(fd);

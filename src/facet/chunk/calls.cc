@@ -1,6 +1,6 @@
 #include "facet/chunk/calls.h"
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "base/hash.h"
 #include "core/store/command.h"
 #include "facet/chunk/inventory.h"
@@ -42,8 +42,22 @@ kv::Command put(Place place, Bytes stored) {
     return command;
 }
 
-kv::Command get(Place place) {
-    return kv::typed_call(group(group_number(place)), Call::Get, place);
+// A large part is read as the whole chunk, whose checksum the gateway can then verify.
+kv::Command get(Place place, ByteRange part) {
+    const bool is_small = part.bytes <= kChunkBytes / 2;
+    return kv::typed_call(group(group_number(place)), Call::Get,
+                          Wanted{place.blob, place.index, part.offset, is_small ? part.bytes : 0});
+}
+
+// The reply is the chunk in its stored form, nil, or a list of the content's size and the part.
+std::optional<Bytes> content_in(const kv::Reply& reply, Place place, size_t chunk_bytes,
+                                ByteRange part) {
+    if (reply.items.size() == 2 && std::cmp_equal(reply.items[0].integer, chunk_bytes) &&
+        reply.items[1].text.size() == part.bytes)
+        return reply.items[1].text;
+    const auto content = unseal(place, reply.text);
+    if (!content || content->size() != chunk_bytes) return std::nullopt;
+    return part.of(*content);
 }
 
 kv::Command drop(size_t number, const Drop& drop) {

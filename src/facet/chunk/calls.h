@@ -6,6 +6,7 @@
 // Threading: pure functions.
 #pragma once
 
+#include "base/byte_range.h"
 #include "core/store/calls.h"
 
 namespace asterias::chunk {
@@ -40,8 +41,17 @@ std::optional<Bytes> unseal(Place place, const Bytes& stored);
 
 // Stores a chunk. The reply is OK, or nil if the blob accepts no more chunks.
 kv::Command put(Place place, Bytes stored);
-// Reads a chunk. The reply is the chunk in its stored form, or nil.
-kv::Command get(Place place);
+// The argument of a Get. Earlier releases know only its Place, and always send the whole chunk.
+struct Wanted {
+    uint64_t blob = 0, index = 0;
+    uint64_t offset = 0, bytes = 0;  // of a part of the content; 0 bytes stand for all
+    WIRE_FIELDS(blob, index, offset, bytes)
+};
+// Reads a chunk, or a part of it. content_in() reads the reply.
+kv::Command get(Place place, ByteRange part = {});
+// Returns the part that get() has asked for, or nullopt if the chunk is missing or damaged.
+std::optional<Bytes> content_in(const kv::Reply& reply, Place place, size_t chunk_bytes,
+                                ByteRange part);
 
 // Deletes the chunks of blobs. The reply counts the leading blobs that have no chunk left here.
 struct Drop {

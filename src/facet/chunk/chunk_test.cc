@@ -38,6 +38,20 @@ TEST(Chunks, AChunkIsWrittenOnceAndHasALimit) {
     EXPECT_EQ(usage_of(store).bytes, 5u);
 }
 
+TEST(Chunks, ASmallPartIsSentAloneUnlessTheLeaderIsOfAnEarlierRelease) {
+    kv::Store store;
+    store.run(put({7, 0}, sealed({7, 0}, "content")));
+    const ByteRange part{3, 3};
+    const kv::Reply alone = store.run(get({7, 0}, part)), whole = store.run(get({7, 0}));
+    EXPECT_FALSE(shown(alone).contains("con"));
+    for (const kv::Reply& reply : {alone, whole}) {
+        EXPECT_EQ(content_in(reply, {7, 0}, 7, part), Bytes::literal("ten"));
+        EXPECT_FALSE(content_in(reply, {7, 0}, 8, part)) << "the file expects a longer chunk";
+    }
+    EXPECT_FALSE(content_in(store.run(get({7, 1}, part)), {7, 1}, 7, part));
+    EXPECT_EQ(members::decode<Place>(get({7, 2}, part).values[0]).value().index, 2u);
+}
+
 TEST(Chunks, ADropDoesBoundedWorkAndSparesOtherBlobs) {
     kv::Store store;
     for (const uint64_t blob : {1u, 2u, 3u})

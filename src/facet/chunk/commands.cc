@@ -10,8 +10,6 @@ namespace {
 
 using kv::key_of, kv::Reply;
 
-enum class Table : char { Chunk = 'c', Dropped = 'd', Size = 's' };
-
 struct Size {
     uint64_t bytes = 0;
     WIRE_FIELDS(bytes)
@@ -46,9 +44,20 @@ Reply put_chunk(Store& store, const Place& place) {
     return Reply::ok();
 }
 
-Reply get_chunk(Store& store, const Place& place) {
-    auto stored = store.get(key_of(Table::Chunk, place.blob, place.index));
-    return stored ? Reply::bulk(std::move(*stored)) : Reply::nil();
+Reply get_chunk(Store& store, const Wanted& wanted) {
+    const std::string key = key_of(Table::Chunk, wanted.blob, wanted.index);
+    const auto size = wanted.bytes > 0
+                          ? store.get_as<Size>(key_of(Table::Size, wanted.blob, wanted.index))
+                          : std::nullopt;
+    if (!size || wanted.bytes >= size->bytes) {
+        auto stored = store.get(key);
+        return stored ? Reply::bulk(std::move(*stored)) : Reply::nil();
+    }
+    auto part = store.get_bytes(key, ByteRange{wanted.offset, wanted.bytes}.within(size->bytes));
+    if (!part) return Reply::nil();
+    Reply reply = Reply::list();
+    reply.items = {Reply::number(static_cast<int64_t>(size->bytes)), Reply::bulk(std::move(*part))};
+    return reply;
 }
 
 // Blobs with IDs below `horizon` accept no chunks anyway, so their tombstones can be deleted.

@@ -6,6 +6,9 @@
 
 namespace asterias::chunk {
 
+// The first byte of a key, after the prefix of the collection.
+enum class Table : char { Chunk = 'c', Dropped = 'd', Size = 's' };
+
 // The reply is the number of bytes that the group of this chunk has of the whole blob. A leader of
 // version 0.2 answers as to measure().
 kv::Command weigh(Place place);

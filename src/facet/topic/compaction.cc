@@ -1,7 +1,7 @@
 #include "facet/topic/compaction.h"
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "base/hash.h"
 
 namespace asterias::topic {

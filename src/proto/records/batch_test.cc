@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 
 namespace asterias::records {
 namespace {

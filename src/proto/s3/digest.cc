@@ -8,7 +8,7 @@
 
 #include "base/big_endian.h"
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "base/hash.h"
 #include "proto/http/message.h"
 

@@ -109,6 +109,7 @@ private:
         const bool may_be_refused = plain && !how_.plain_refusal.empty();
         if (may_be_refused && how_.tls->closed()) return socket.refuse(how_.plain_refusal);
         if (plain && how_.of_clients) net_.add_plain_client(socket, may_be_refused);
+        if (how_.of_clients) socket.mark_as_client();
         ++net_.shard().counts().accepts;
         plain ? how_.plain(socket.admit(count_)) : accept_(socket.admit(count_));
     }
@@ -230,6 +231,21 @@ EpollNet::~EpollNet() {
         socket->destroy();
     }
     CHECK(open_ == 0, "connections are closed before their runtime");
+}
+
+// The work that the bytes cause may come later in the turn, so their number is bounded, too.
+void EpollNet::serve_streams() {
+    constexpr Duration kTimeOfTurn = microseconds(700);
+    constexpr uint64_t kBytesOfTurn = uint64_t{1024} * 1024;
+    if (streams_.empty()) return;
+    const Instant end = monotonic_now() + kTimeOfTurn;
+    const uint64_t bytes_max = shard_.counts().received_bytes + kBytesOfTurn;
+    do {
+        Pollable* const socket = shard_.poller().find(streams_.front());
+        streams_.pop_front();
+        if (socket) static_cast<Socket*>(socket)->take_turn();
+    } while (!streams_.empty() && shard_.counts().received_bytes < bytes_max &&
+             monotonic_now() < end);
 }
 
 void EpollNet::flush() {

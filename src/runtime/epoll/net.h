@@ -1,6 +1,7 @@
 // runtime/epoll/net.h: the sockets of one shard: who listens, who connects, who has output to send.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <mutex>
 #include <unordered_map>
@@ -51,7 +52,9 @@ public:
 
     // The turn end: one write for each connection with output.
     void flush();
-    bool has_unsent() const { return !dirty_.empty(); }
+    // Lets the busy connections receive in turn, until the turn of the loop has had its share.
+    void serve_streams();
+    bool has_work() const { return !dirty_.empty() || !streams_.empty(); }
 
     // As in Runtime.
     void end_plain_clients();
@@ -66,6 +69,7 @@ public:
     void opened() { gauge_.set(static_cast<int64_t>(++open_)); }
     void closed() { gauge_.set(static_cast<int64_t>(--open_)); }
     void add_dirty(Socket& socket) { dirty_.push_back(&socket); }
+    void add_stream(Token socket) { streams_.push_back(socket); }
     void forget_dirty(Socket& socket);
     void add_lingering(Socket& socket) { lingering_.push_back(&socket); }
     void forget_lingering(Socket& socket) { std::erase(lingering_, &socket); }
@@ -94,6 +98,7 @@ private:
     SharedChunk chunk_;
     size_t open_ = 0;
     std::vector<Socket*> dirty_, flushing_;
+    std::deque<Token> streams_;
     std::vector<Socket*> lingering_;  // owned: their handles are gone
     std::vector<Socket*> handshaking_;
     std::unordered_map<Socket*, bool> plain_clients_;  // and whether the gauge counts them

@@ -90,11 +90,12 @@ public:
             from_ = 0;
         }
     }
-    // Room behind what is there, so that up to `wanted` bytes lie in one piece. Grows by doubling
+    // Room behind what is there, so that up to `wanted` bytes lie in one piece. Grows by a factor
     // rather than to `wanted` at once: a length field alone must not buy memory.
     std::span<uint8_t> room(size_t wanted, size_t step) {
-        const size_t target =
-            std::min(std::max(wanted, size() + step / 4), std::max(2 * size(), step));
+        constexpr size_t kEarlyBytes = size_t{2} * 1024 * 1024;
+        const size_t allowed = std::max({2 * size(), std::min(32 * size(), kEarlyBytes), step});
+        const size_t target = std::min(wanted > size() ? wanted : size() + step / 4, allowed);
         if (buffer_.capacity() - from_ < target) {
             if (buffer_.capacity() >= target && buffer_.rewind(from_)) {
                 from_ = 0;

@@ -8,8 +8,9 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "runtime/epoll/disk.h"
+#include "runtime/epoll/disk/disk.h"
 #include "runtime/epoll/net.h"
+#include "runtime/epoll/priority.h"
 #include "runtime/epoll/shard.h"
 #include "runtime/epoll/tls/tls.h"
 #include "runtime/epoll/workers.h"
@@ -62,8 +63,9 @@ public:
     explicit Watchdog(Common& common) : common_(common) {
         for (const auto& shard : common.shards) {
             watched_.push_back({shard.get(), "a turn", StallWatch(shard->turn_flag())});
-            watched_.push_back({shard.get(), "a sync on the disk thread",
-                                StallWatch(shard->epoll_disk().sync_flag())});
+            for (const bool is_bulk : {false, true})
+                watched_.push_back({shard.get(), "a sync on the disk thread",
+                                    StallWatch(shard->epoll_disk().sync_flag(is_bulk))});
         }
         thread_ = start_helper([this] { run(); });
     }
@@ -161,6 +163,8 @@ port::Shard& Runtime::shard(ShardId id) {
 
 size_t Runtime::shard_count() const { return impl_->common.shards.size(); }
 
+port::DiskGate& Runtime::disk_gate() { return impl_->common.gate; }
+
 Result<void> Runtime::on_signal(std::move_only_function<void(int)> handler) {
     CHECK(!impl_->signals && !impl_->ran, "signals are claimed once, before run()");
     const sigset_t set = stop_signals();
@@ -197,6 +201,7 @@ void Runtime::run(std::function<void(port::Shard&)> start) {
     const Watchdog watchdog(impl_->common);
     const auto run_shard = [&start](EpollShard& shard) {
         shard.post([&start, &shard] { start(shard); });
+        prefer_latency();
         shard.loop();
     };
     std::vector<std::thread> threads;

@@ -18,6 +18,7 @@
 #include "base/metrics.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "port/disk_gate.h"
 #include "port/net.h"
 #include "port/shard.h"
 
@@ -123,6 +124,7 @@ public:
 
     port::Shard& shard(ShardId id);
     size_t shard_count() const;
+    port::DiskGate& disk_gate();
 
     // SIGTERM, SIGINT and SIGHUP are delivered to `handler` on shard 0 from now on, instead of
     // ending the process. Call it before run() and before starting other threads, at most once.

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "runtime/epoll/disk.h"
+#include "runtime/epoll/disk/disk.h"
 #include "runtime/epoll/net.h"
 
 namespace asterias::runtime {
@@ -124,7 +124,7 @@ uint64_t EpollShard::next() {
 
 // For how long the loop may sleep; announces the sleep to deliver().
 Duration EpollShard::idle_time() {
-    if (!posted_.empty() || !again_.empty() || net_->has_unsent()) return Duration::zero();
+    if (!posted_.empty() || !again_.empty() || net_->has_work()) return Duration::zero();
     Duration timeout(-1);
     if (const auto deadline = timers_.next_deadline(); deadline) {
         // The turn may have taken a while: its now() is not the time to count from.
@@ -153,6 +153,7 @@ void EpollShard::turn(size_t ready) {
     for (const Token token : again_running_)
         if (Pollable* owner = poller_.find(token)) owner->on_ready(0);
     again_running_.clear();
+    net_->serve_streams();
     drain_inbox();
     timers_.run_due(now_);
     run_posted();

@@ -1,6 +1,7 @@
 // runtime/epoll/shard.h: one event loop: the turns that port/shard.h promises, over epoll.
-// A turn: what epoll reported, what asked to be called again, what other threads delivered, timers
-// that are due, posted callbacks until none are left; then hooks, one write per connection, hooks.
+// A turn: what epoll reported, what asked to be called again, a share of the busy connections, what
+// other threads delivered, timers that are due, posted callbacks until none are left; then hooks,
+// one write per connection, hooks.
 #pragma once
 
 #include <array>
@@ -14,6 +15,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "port/shard.h"
+#include "runtime/epoll/disk/disk_gate.h"
 #include "runtime/epoll/load_meter.h"
 #include "runtime/epoll/poller.h"
 #include "runtime/epoll/runtime.h"
@@ -33,6 +35,7 @@ struct Common {
     const RuntimeOptions options;
     Registry& registry;
     const Log log;
+    Gate gate;
     Workers blocking;
     Workers resolving;  // a name server that is silent must not hold up the disk
     std::unique_ptr<ListenTable> listens;

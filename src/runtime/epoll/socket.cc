@@ -13,8 +13,10 @@
 namespace asterias::runtime {
 namespace {
 constexpr size_t kPiecesPerSend = 64;
-constexpr size_t kMostPerReceive = 1024 * 1024;  // of a long message; others have their turn, too
-constexpr size_t kQuietRemainder = 4096;         // buffer for the rest of a message, to begin with
+constexpr size_t kMostPerReceive = 256 * 1024;  // of a long message; others have their turn, too
+constexpr size_t kQuietRemainder = 4096;        // buffer for the rest of a message, to begin with
+constexpr size_t kStreamBytes = 32 * 1024;      // of a message that has arrived in part
+constexpr size_t kLongReceiveBytes = 8 * 1024;
 constexpr int kLastReceivesMost = 8;
 
 // Whoever lost its power says no goodbye. A silent connection is probed after as long as Redis'
@@ -178,7 +180,7 @@ void Socket::advance() {
     if (may_call() && !failure_ && !paused_ && std::exchange(show_again_, false) &&
         rest_.size() >= std::max<size_t>(wanted_, 1))
         present(rest_.bytes(), false);
-    if (may_call() && !failure_ && !paused_ && readable_ && !end_seen_) receive();
+    if (may_call() && !failure_ && !paused_ && readable_ && !end_seen_) receive_in_turn();
     if (std::exchange(send_failed_, false)) receive_last_words();
     if (may_call() && failure_) report_closed();
 }
@@ -193,6 +195,27 @@ void Socket::receive_last_words() {
         more_raw_ = waiting > 0;
         receive();
     }
+}
+
+// A connection that streams waits in a queue, so that it delays no connection with short messages.
+void Socket::receive_in_turn() {
+    const bool streams = is_of_client_ && (long_receive_ || rest_.size() >= kStreamBytes);
+    if (turn_ == Turn::Awaited) return;
+    if (turn_ == Turn::Taken || !streams) return receive();
+    turn_ = Turn::Awaited;
+    net_.add_stream(token_);
+}
+
+void Socket::take_turn() {
+    turn_ = Turn::Taken;
+    busy_ = true;
+    advance();
+    turn_ = Turn::None;
+    // Its next receive may still fit into this turn of the loop.
+    if (may_call() && !failure_ && !paused_ && readable_ && !end_seen_ && full_receive_)
+        receive_in_turn();
+    busy_ = false;
+    if (doomed_) delete this;
 }
 
 void Socket::receive() {
@@ -233,6 +256,7 @@ bool Socket::received(ssize_t n, size_t room) {
     if (n > 0) {
         counts.received_bytes += static_cast<size_t>(n);
         full_receive_ = static_cast<size_t>(n) == room;
+        long_receive_ = full_receive_ || static_cast<size_t>(n) >= kLongReceiveBytes;
         // A short receive emptied the queue; whatever comes later is a new event. Only an end of
         // file that was announced together with the data has no event of its own.
         readable_ = full_receive_ || hangup_ || (tls_ && (more_raw_ || tls_->pending()));

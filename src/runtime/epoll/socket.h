@@ -41,6 +41,8 @@ public:
     void give_up_handshake(std::string why);
     // Bytes came from the other side, read or not.
     bool spoke() const { return spoke_ || readable_; }
+    // Only a client's connection waits for its turn to stream. A node's link never does.
+    void mark_as_client() { is_of_client_ = true; }
     std::unique_ptr<port::Connection> admit(Count count);
     void refuse(std::string_view text);
     // As much as leaves at once; what has come is thrown away, since it would make a reset of the
@@ -49,6 +51,8 @@ public:
 
     // For EpollNet: one writev of what is collected.
     void flush();
+    // For EpollNet: a connection that has called add_stream() may receive now.
+    void take_turn();
     // For EpollNet: the shard is going away.
     void destroy() { delete this; }
     // Outside of on_ready: the handler hears of it in the next turn.
@@ -81,6 +85,7 @@ private:
     void on_ready(uint32_t events) override;
     void call_again();
     void advance();
+    void receive_in_turn();
     void receive();
     void receive_into_rest();
     void keep(const Bytes& rest);
@@ -126,9 +131,12 @@ private:
     bool above_high_ = false;
     bool drained_ = false;       // on_drained is due
     bool full_receive_ = false;  // the last receive filled its buffer: a busy stream
-    bool busy_ = false;          // inside on_ready, which then does the deletion
-    bool doomed_ = false;        // to be deleted at the end of on_ready
-    bool lingers_ = false;       // released while its output was on the way
+    bool long_receive_ = false;  // the last receive brought more than a few requests
+    bool is_of_client_ = false;
+    enum class Turn : unsigned char { None, Awaited, Taken } turn_ = Turn::None;
+    bool busy_ = false;     // inside on_ready, which then does the deletion
+    bool doomed_ = false;   // to be deleted at the end of on_ready
+    bool lingers_ = false;  // released while its output was on the way
     bool output_ends_ = false, output_ended_ = false;
     std::optional<size_t> drain_mark_;
     size_t wanted_ = 0;

@@ -2,7 +2,7 @@
 // in order and whole on each connection, and after healing everybody hears everybody again.
 #include <gtest/gtest.h>
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "runtime/sim/test_support.h"
 
 namespace asterias::sim {

@@ -1,7 +1,7 @@
 // service/agent/agent_test_bench.h: whole agents in the simulator, for tests and the fuzzer.
 #pragma once
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "runtime/sim/world.h"
 #include "service/agent/overlay.h"
 #include "wire/json/json.h"

@@ -15,6 +15,7 @@ enum MessageKind : uint8_t {
     kReadIndexReply = 10,
 };
 
+constexpr size_t kSharedBytes = size_t{64} * 1024;  // a shorter entry never shares a read buffer
 constexpr uint64_t kHasStream = uint64_t{1} << 32;  // beside the remaining time
 
 struct BodyWriter {
@@ -77,7 +78,7 @@ raft::AppendRequest read_append(wire::Reader& in) {
         e.crc = in.u32();
         // The entry outlives the frame it came in: it must not keep a whole read buffer alive.
         const Bytes payload = in.bytes();
-        e.payload = Bytes::copy(payload.view());
+        e.payload = payload.size() < kSharedBytes ? Bytes::copy(payload.view()) : payload.compact();
         m.entries.push_back(std::move(e));
     }
     return m;
@@ -86,11 +87,11 @@ raft::AppendRequest read_append(wire::Reader& in) {
 
 void write_message(wire::Writer& out, GroupId group, const raft::Message& message) {
     out.varint(group.value);
-    const size_t head = out.size();
+    const size_t head = out.size(), linked = out.linked_bytes();
     out.u8(0).u32(0);
     out.varint(message.from.value).varint(message.to.value).varint(message.term.value);
     const uint8_t kind = std::visit(BodyWriter{out}, message.body);
-    const auto length = static_cast<uint32_t>(out.size() - head - 5);
+    const auto length = static_cast<uint32_t>(out.size() - head - 5 + out.linked_bytes() - linked);
     out.patch(head, {reinterpret_cast<const char*>(&kind), 1});
     out.patch(head + 1, {reinterpret_cast<const char*>(&length), 4});
 }

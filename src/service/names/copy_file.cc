@@ -1,6 +1,6 @@
 #include "service/names/copy_file.h"
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 

@@ -174,20 +174,24 @@ TEST(Trouble, AFollowerTakesNoMoreThanItMayHoldWhileItsEngineIsFull) {
     EXPECT_EQ(last(), taken + 1);
 }
 
-TEST(Trouble, ABulkFollowerHoldsLittleWhileItsEngineIsBehind) {
+TEST(Trouble, ABulkFollowerAcknowledgesLateWhileItsEngineIsBehind) {
     Bench b(3);
+    b.peers_vote = false;
     b.become_bulk();
     b.engine->behind = true;
-    const auto is_taken = [&](uint64_t index) {
-        append(b, index - 1, {entry(index, effect("k", std::string(900'000, 'x')))}, index - 1);
-        return b.replica->status().raft.last.value == index;
+    const auto is_acknowledged = [&](uint64_t index) {
+        return std::ranges::any_of(b.sent, [&](const Bench::Sent& sent) {
+            const auto* reply = std::get_if<raft::AppendReply>(&sent.message.body);
+            return reply && reply->match.value == index;
+        });
     };
-    uint64_t next = 1;
-    while (next < 20 && is_taken(next))
-        ++next;
-    EXPECT_LT(next, 10u);
-    b.engine->behind = false;
-    EXPECT_TRUE(is_taken(next));
+    uint64_t last = 0;
+    do {
+        append(b, last, {entry(last + 1, effect("k", std::string(900'000, 'x')))}, last);
+    } while (is_acknowledged(++last) && last < 20);
+    EXPECT_LT(last, 10u);
+    b.run_for(milliseconds(500));
+    EXPECT_TRUE(is_acknowledged(last)) << "the delay is bounded";
 }
 
 TEST(Trouble, AFollowerTakesNoMoreThanFitsAndGoesOnByItself) {  // replica_full_follower_takes

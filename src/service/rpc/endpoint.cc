@@ -15,6 +15,8 @@ namespace {
 constexpr size_t kStrangerFrameBytesMax = 1024 * 1024 + 64 * 1024;  // a Call may name a key
 // Of a long frame more is asked for before it is whole, because its bytes are signs of life.
 constexpr size_t kProgressBytes = 64 * 1024;
+// A frame up to this size gets its whole buffer early, so that its bytes are not copied again.
+constexpr size_t kUsualFrameBytes = kBodyBytesGoal + kBodyBytesGoal / 4;
 constexpr size_t kRefusalBytesMax = 500;  // of what a peer says, that much goes to the log
 constexpr Duration kRefusalNotesInterval = seconds(10);
 
@@ -76,7 +78,9 @@ public:
                 break;
             }
             if (auto* more = std::get_if<NeedMore>(&*frame)) {
-                const size_t soon = std::max(2 * (available.size() - at), kProgressBytes);
+                const size_t have = available.size() - at;
+                const size_t soon =
+                    std::max({2 * have, std::min(32 * have, kUsualFrameBytes), kProgressBytes});
                 if (peer_.node || more->wanted <= kStrangerFrameBytesMax)
                     return {at, std::min(more->wanted, soon)};
                 owner_.bad_frames_.add();
@@ -649,50 +653,57 @@ bool Endpoint::takes_output(const Link& link) const {
     return !link.dead_ && link.connection_->unsent() <= most;
 }
 
-bool Endpoint::write(Link& link, FrameType type, Bytes frame) {
-    if (!takes_output(link)) {
-        refused_frames_.add();
-        return false;
-    }
-    put(link, type, std::move(frame));
-    return true;
-}
-
-void Endpoint::put(Link& link, FrameType type, Bytes frame) {
-    CHECK(frame.size() <= kFrameBytesMax, "whoever makes a frame keeps it below the limit");
-    const Verdict v = judge({true, link.peer_, type, frame.size()});
+void Endpoint::put(Link& link, FrameType type, std::span<const Bytes> pieces) {
+    size_t bytes = 0;
+    for (const Bytes& piece : pieces)
+        bytes += piece.size();
+    CHECK(bytes <= kFrameBytesMax, "whoever makes a frame keeps it below the limit");
+    const Verdict v = judge({true, link.peer_, type, bytes});
     if (v.kind == Verdict::Kind::Drop) return;  // lost on the way, as far as the sender knows
     frames_out_.add();
-    bytes_out_.add(frame.size());
-    link.connection_->out().append(frame);
+    bytes_out_.add(bytes);
+    for (const Bytes& piece : pieces)
+        link.connection_->out().append(piece);
     link.sent();
 }
 
-bool Endpoint::send(NodeId to, Lane lane, FrameType type, Bytes frame) {
-    const auto it = outgoing_.find({to, lane});
-    if (it == outgoing_.end() || !it->second->link) {
-        if (lane == Lane::Bulk && addresses_.contains(to)) keep_lane(to, lane);
-        refused_frames_.add();
-        return false;
-    }
-    return write(*it->second->link, type, std::move(frame));
+bool Endpoint::has_bulk_lane(NodeId to) {
+    if (addresses_.contains(to)) keep_lane(to, Lane::Bulk);
+    return connected(to, Lane::Bulk);
 }
 
-bool Endpoint::send(NodeId to, Lane lane, FrameType type, std::vector<Bytes> frames) {
+// Returns null, and counts the frames as refused, if no connection takes them.
+Endpoint::Link* Endpoint::link_for(NodeId to, Lane lane, size_t frames) {
+    if (lane == Lane::Bulk) has_bulk_lane(to);
     const auto it = outgoing_.find({to, lane});
-    if (it == outgoing_.end() || !it->second->link || !takes_output(*it->second->link)) {
-        refused_frames_.add(frames.size());
-        return false;
-    }
-    for (auto& frame : frames)
-        put(*it->second->link, type, std::move(frame));
+    if (it != outgoing_.end() && it->second->link && takes_output(*it->second->link))
+        return it->second->link;
+    refused_frames_.add(frames);
+    return nullptr;
+}
+
+bool Endpoint::send(NodeId to, Lane lane, FrameType type, const Bytes& frame) {
+    Link* const link = link_for(to, lane, 1);
+    if (link) put(*link, type, std::span(&frame, 1));
+    return link != nullptr;
+}
+
+bool Endpoint::send(NodeId to, Lane lane, FrameType type, std::span<LinkedFrame> frames) {
+    Link* const link = link_for(to, lane, frames.size());
+    if (!link) return false;
+    for (LinkedFrame& frame : frames)
+        put(*link, type, frame.finish(header(type)));
     return true;
 }
 
-bool Endpoint::reply(LinkId link, FrameType type, Bytes frame) {
+bool Endpoint::reply(LinkId link, FrameType type, std::span<const Bytes> pieces) {
     const auto it = links_.find(link);
     if (it == links_.end()) return false;
-    if (write(*it->second, type, std::move(frame))) return true;
+    if (takes_output(*it->second)) {
+        put(*it->second, type, pieces);
+        return true;
+    }
+    refused_frames_.add();
     it->second->die(
         {Errc::Limit, "the other side does not read its answers (rpc-unsent-bytes-max)"});
     return false;

@@ -30,6 +30,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -168,16 +169,21 @@ public:
     NodeId relayed_through(NodeId to) const;  // 0: there is none
 
     // False: no connection now, or its output is full; the frame is gone.
-    bool send(NodeId to, Lane lane, FrameType type, Bytes frame);
+    bool send(NodeId to, Lane lane, FrameType type, const Bytes& frame);
     // All of them or none: no frame of a later send gets between or ahead of them.
-    bool send(NodeId to, Lane lane, FrameType type, std::vector<Bytes> frames);
+    bool send(NodeId to, Lane lane, FrameType type, std::span<LinkedFrame> frames);
     // For an answer on the connection that a frame came in on. One that finds no room ends the
     // connection, so that whoever waits for it learns that it will not come.
-    bool reply(LinkId link, FrameType type, Bytes frame);
+    bool reply(LinkId link, FrameType type, const Bytes& frame) {
+        return reply(link, type, std::span(&frame, 1));
+    }
+    bool reply(LinkId link, FrameType type, std::span<const Bytes> pieces);
     // Whoever answers what comes in on this connection asks first: half of the room is kept for
     // the answers to what was accepted before.
     bool has_room(LinkId link) const;  // true also when it is gone: an answer goes nowhere then
     bool connected(NodeId to, Lane lane) const;
+    // Returns whether the lane Bulk is connected. The first call begins to connect it.
+    bool has_bulk_lane(NodeId to);
     // The protocol that frames on this lane must keep to, or 0 if the lane is not connected.
     uint64_t protocol(NodeId to, Lane lane) const;
     Header header(FrameType type, uint64_t request = 0, uint32_t remaining_ms = 0) const;
@@ -210,8 +216,8 @@ private:
     void note_apart(NodeId node, Lane lane, const Error& why);
     port::Task<Result<std::unique_ptr<port::Connection>>> dial(NodeId node);
     bool takes_output(const Link& link) const;
-    bool write(Link& link, FrameType type, Bytes frame);
-    void put(Link& link, FrameType type, Bytes frame);
+    Link* link_for(NodeId to, Lane lane, size_t frames);
+    void put(Link& link, FrameType type, std::span<const Bytes> pieces);
     Verdict judge(const Passage& passage);
 
     port::Shard& shard_;

@@ -2,24 +2,18 @@
 
 #include <cstring>
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "wire/reader.h"
 
 namespace asterias::rpc {
 namespace {
 constexpr size_t kPrefixBytes = 12;  // length, its checksum, the checksum of the rest
-}
 
-FrameBuilder::FrameBuilder(size_t body_bytes) : out_(kHeaderBytes + body_bytes) {
-    static constexpr char kBlank[kHeaderBytes] = {};
-    out_.raw({kBlank, kHeaderBytes});
-}
-
-Bytes FrameBuilder::finish(const Header& h) {
+// Fills in the header of a frame whose body is `out` with these links.
+Bytes seal(wire::Writer& out, const Header& h, const std::vector<wire::Writer::Link>& links) {
     char head[kHeaderBytes];
     auto put = [&head](size_t at, auto v) { std::memcpy(head + at, &v, sizeof v); };
-    const std::string_view body = out_.view().substr(kHeaderBytes);
-    put(0, static_cast<uint32_t>(out_.size() - kPrefixBytes));
+    put(0, static_cast<uint32_t>(out.size() + out.linked_bytes() - kPrefixBytes));
     put(4, crc32c({head, 4}));
     put(12, kFormat);
     put(14, static_cast<uint16_t>(h.type));
@@ -28,9 +22,37 @@ Bytes FrameBuilder::finish(const Header& h) {
     put(28, h.remaining_ms);
     put(32, h.request);
     put(40, h.trace);
-    put(8, crc32c(body, crc32c({head + kPrefixBytes, kHeaderBytes - kPrefixBytes})));
-    out_.patch(0, {head, kHeaderBytes});
-    return out_.take();
+    uint32_t crc = crc32c({head + kPrefixBytes, kHeaderBytes - kPrefixBytes});
+    size_t at = kHeaderBytes;
+    for (const auto& [offset, bytes] : links) {
+        crc = crc32c(bytes.view(), crc32c(out.view().substr(at, offset - at), crc));
+        at = offset;
+    }
+    put(8, crc32c(out.view().substr(at), crc));
+    out.patch(0, {head, kHeaderBytes});
+    return out.take();
+}
+
+}  // namespace
+
+FrameBuilder::FrameBuilder(size_t body_bytes) : out_(kHeaderBytes + body_bytes) {
+    static constexpr char kBlank[kHeaderBytes] = {};
+    out_.raw({kBlank, kHeaderBytes});
+}
+
+Bytes FrameBuilder::finish(const Header& header) { return seal(out_, header, {}); }
+
+std::vector<Bytes> LinkedFrame::finish(const Header& header) {
+    const Bytes own = seal(own_.body(), header, links_);
+    std::vector<Bytes> pieces;
+    size_t at = 0;
+    for (auto& [offset, bytes] : links_) {
+        pieces.push_back(own.slice(at, offset - at));
+        pieces.push_back(std::move(bytes));
+        at = offset;
+    }
+    pieces.push_back(own.suffix(at));
+    return pieces;
 }
 
 Result<std::variant<Frame, NeedMore>> read_frame(const Bytes& data, size_t& used) {

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <variant>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/ids.h"
@@ -40,8 +41,8 @@ enum class FrameType : uint16_t {
 };
 inline constexpr uint16_t kLastFrameType = 12;
 
-// Heartbeats never wait behind commands, commands never behind snapshots. Relay: commands to a node
-// that is only reached through another one.
+// Heartbeats never wait behind commands, and commands never behind snapshots or the traffic of
+// topics and files. Relay: commands to a node that is only reached through another one.
 enum class Lane : uint8_t { Heartbeat = 0, Normal = 1, Bulk = 2, Relay = 3 };
 inline constexpr size_t kLanes = 4;
 
@@ -64,6 +65,24 @@ public:
 
 private:
     wire::Writer out_;
+};
+
+// Builds a frame that refers to the large values of its body, and does not copy them.
+class LinkedFrame {
+public:
+    explicit LinkedFrame(size_t body_bytes = 256) : own_(body_bytes) {}
+    // Take the writer anew after this object was moved.
+    wire::Writer& body() {
+        own_.body().link_into(links_);
+        return own_.body();
+    }
+    size_t body_bytes() { return own_.body_bytes() + own_.body().linked_bytes(); }
+    // Returns the pieces of the frame, in order.
+    std::vector<Bytes> finish(const Header& header);
+
+private:
+    FrameBuilder own_;
+    std::vector<wire::Writer::Link> links_;
 };
 
 struct Frame {

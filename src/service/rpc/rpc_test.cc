@@ -1,7 +1,7 @@
 // Frames, calls and endpoints; the endpoints over the simulated network.
 #include <gtest/gtest.h>
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "runtime/sim/test_support.h"
 #include "service/rpc/call.h"
 #include "service/rpc/rpc_test_station.h"
@@ -18,6 +18,21 @@ Bytes sample_frame(std::string_view body = "the body") {
     FrameBuilder b;
     b.body().raw(body);
     return b.finish({FrameType::Raft, ClusterId(5), Incarnation(1), 77, 9, 10});
+}
+
+TEST(Frame, LinksLargeValuesAndHasTheSameBytes) {
+    const Bytes large = Bytes::copy(std::string(wire::Writer::kLinkBytes, 'x'));
+    FrameBuilder copied;
+    LinkedFrame linked;
+    for (wire::Writer* body : {&copied.body(), &linked.body()})
+        body->varint(5).bytes(large).bytes(large).bytes(Bytes::literal("short"));
+    EXPECT_EQ(linked.body_bytes(), copied.body_bytes());
+    const std::vector<Bytes> pieces = linked.finish({FrameType::Raft});
+    std::string joined;
+    for (const Bytes& piece : pieces)
+        joined += piece.view();
+    EXPECT_EQ(joined, copied.finish({FrameType::Raft}).view());
+    EXPECT_EQ(pieces.at(1).data(), large.data());
 }
 
 TEST(Frame, WhatIsWrittenIsRead) {

@@ -9,7 +9,7 @@
 #include <zstd.h>
 
 #include "base/check.h"
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 

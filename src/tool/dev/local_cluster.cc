@@ -27,7 +27,7 @@
 #include "client/client.h"
 #include "client/console/version.h"
 #include "client/http_exchange.h"
-#include "runtime/epoll/disk.h"
+#include "runtime/epoll/disk/disk.h"
 #include "service/node/identity/keyspaces.h"
 #include "service/node/identity/store.h"
 

@@ -1,6 +1,6 @@
 #include "tool/uplink/uplink.h"
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "client/console/version.h"
 #include "port/co_try.h"
 #include "runtime/epoll/shard.h"

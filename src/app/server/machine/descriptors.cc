@@ -14,7 +14,8 @@ uint64_t descriptors_allowed() {
 ConnectionLimits connection_limits(const config::Settings& settings) {
     const size_t shards = settings.shards;
     const rlim_t wanted = 32768 * std::max<size_t>(shards, 2);
-    constexpr size_t kFilesMost = 2048;
+    constexpr size_t kEngineFiles = 2048, kJournalFilesOfShard = 8;
+    const size_t files_max = kEngineFiles + kJournalFilesOfShard * shards;
     rlimit files{};
     ::getrlimit(RLIMIT_NOFILE, &files);
     if (files.rlim_cur < wanted) {
@@ -23,7 +24,7 @@ ConnectionLimits connection_limits(const config::Settings& settings) {
         ::getrlimit(RLIMIT_NOFILE, &files);
     }
     const auto all = static_cast<size_t>(std::min(files.rlim_cur, wanted));
-    const size_t each = (all - std::min(all / 2, kFilesMost)) / shards;
+    const size_t each = (all - std::min(all / 2, files_max)) / shards;
     const size_t handshakes = std::min(settings.tls_handshakes_max, each / 8 + 1);
     // A node without TLS keeps none free for them. If it is secured while it runs, they share.
     const size_t kept = settings.tls_cert.empty() && !settings.secure ? 1 : handshakes;

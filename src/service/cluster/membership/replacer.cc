@@ -136,6 +136,7 @@ port::Task<Result<Joined>> Replacer::give_place(JoinRequest request) {
                            " (--host, --peer-port), or without --replace as a new node.");
     const auto said = CO_TRY(co_await last_start_of(node));
     // Remove the lost directory's replicas first, so that no group relies on its data or its votes.
+    const auto first_unseen = access_.catalogue()->next;
     CO_TRY(co_await roster_.vacate(node));
     const Incarnation last = std::max({said, store_.last_start(node), before_life(place->life)});
     // A new node that retries, because too few nodes recorded its offer, gets the same offer.
@@ -148,6 +149,9 @@ port::Task<Result<Joined>> Replacer::give_place(JoinRequest request) {
         co_return fail(Errc::Unavailable, noted.error().context);
     const auto stored = co_await access_.change_catalogue(
         [&](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
+            // The lost directory may be a founder of that keyspace. The next attempt removes it.
+            if (now.next != first_unseen)
+                return fail(Errc::Unavailable, "a keyspace was created meanwhile");
             return trust::enrolled(TRY(with_new_life(now, request, life_of(before))), node,
                                    request.applicant, access_.wall());
         });

@@ -2,7 +2,7 @@
 // comes back the same, and everything that follows from a founding record can be asked of it.
 #include <cstdlib>
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "service/node/identity/identity.h"
 #include "wire/writer.h"
 

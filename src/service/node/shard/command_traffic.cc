@@ -1,5 +1,6 @@
 #include "service/node/shard/command_traffic.h"
 
+#include "core/store/facet.h"
 #include "service/node/shard/node_shard.h"
 
 namespace asterias::node {
@@ -26,10 +27,9 @@ bool CommandTraffic::forward(NodeId to, const replica::ForwardHead& head,
         return told ? c.stream.value % UINT64_MAX + 1 : 0;
     };
     if (to != context_.identity.node) {
-        const auto header = context_.endpoint.header(rpc::FrameType::Forward);
-        std::vector<Bytes> frames;
+        std::vector<rpc::LinkedFrame> frames;
         for (size_t i = 0; i < commands.size();) {
-            rpc::FrameBuilder b((commands.size() - i) * 64);
+            rpc::LinkedFrame& b = frames.emplace_back((commands.size() - i) * 64);
             replica::write_head(b.body(), head);
             for (; i < commands.size() && b.body_bytes() < rpc::kBodyBytesGoal; ++i) {
                 const auto& c = commands[i];
@@ -38,12 +38,11 @@ bool CommandTraffic::forward(NodeId to, const replica::ForwardHead& head,
                 if (head.epoch == replica::kNearEpoch)
                     replica::write_freshness(b.body(), c.freshness);
             }
-            frames.push_back(b.finish(header));
         }
         // One way at a time (endpoint.h): when it ends, the router begins a new epoch.
         const bool around = peers_.is_relayed(to);
-        const auto lane = around ? rpc::Lane::Relay : rpc::Lane::Normal;
-        if (context_.endpoint.send(to, lane, rpc::FrameType::Forward, std::move(frames))) {
+        const auto lane = around ? rpc::Lane::Relay : lane_of(head.group);
+        if (context_.endpoint.send(to, lane, rpc::FrameType::Forward, frames)) {
             if (around) relayed_commands_.add(commands.size());
             return true;
         }
@@ -66,6 +65,12 @@ bool CommandTraffic::forward(NodeId to, const replica::ForwardHead& head,
     }
     deliver(head.group, std::move(requests));
     return true;
+}
+
+// Answers return on the connection of their commands.
+rpc::Lane CommandTraffic::lane_of(GroupId group) const {
+    const catalogue::Keyspace* keyspace = catalogue_.known()->of(group);
+    return keyspace && kv::is_bulk(keyspace->facet()) ? rpc::Lane::Bulk : rpc::Lane::Normal;
 }
 
 void CommandTraffic::receive_commands(const rpc::Peer& from, const Bytes& body) {
@@ -148,7 +153,7 @@ void CommandTraffic::flush() {
                 continue;
             }
             for (size_t i = 0; i < answers.size();) {
-                rpc::FrameBuilder b((answers.size() - i) * 24);
+                rpc::LinkedFrame b((answers.size() - i) * 24);
                 b.body().varint(group.value);
                 for (; i < answers.size() && b.body_bytes() < rpc::kBodyBytesGoal; ++i)
                     replica::write_answered(b.body(), answers[i]);

@@ -49,6 +49,7 @@ private:
         replica::Answer answer;
     };
 
+    rpc::Lane lane_of(GroupId group) const;
     void hand_to_siblings();
     void deliver(GroupId group, std::vector<replica::Incoming> requests);
     void submit_here(GroupId group, std::vector<replica::Incoming> requests);

@@ -1,3 +1,4 @@
 module(DEPS base wire port core/raft core/store core/catalogue journal service/rpc service/replica
             service/router service/pubsub service/feed core/feed core/recovery core/trust
-            core/liveness core/transaction service/node/identity service/transaction service/ap)
+            core/liveness core/transaction service/node/identity service/transaction service/ap
+       TEST_DEPS runtime/sim)

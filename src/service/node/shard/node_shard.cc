@@ -88,7 +88,7 @@ NodeShard::~NodeShard() {
 }
 
 port::Task<Result<void>> NodeShard::open() {
-    auto recovered = co_await replicas_.open_journal();
+    auto recovered = co_await replicas_.open_journals();
     if (!recovered) co_return std::unexpected(recovered.error());
     // The hook is added before the first replica can ask for a turn end.
     shard_.add_turn_hook(port::TurnPhase::Work, *this);
@@ -241,6 +241,7 @@ void NodeShard::on_peer_down(const rpc::Peer& peer, bool outgoing) {
         router_.on_peer_down(peer.node);
         feed_.channel().on_peer_down(peer.node);
     }
+    if (outgoing && peer.lane == rpc::Lane::Bulk) router_.on_peer_down(peer.node);
     if (!outgoing && peer.lane == rpc::Lane::Normal) messages_.source_down(peer);
     for (const auto& member : context_.shards) {
         const auto tell_replicas = [s = member.get(), node = peer.node] {

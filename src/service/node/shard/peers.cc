@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/recovery/record.h"
+#include "core/store/facet.h"
 #include "service/node/identity/store.h"
 
 namespace asterias::node {
@@ -20,12 +21,15 @@ void Peers::follow_catalogue() {
         const catalogue::Member* member = catalogue_.known()->find(entry.first);
         return !member || member->peer != entry.second.listed;
     });
+    const bool has_bulk = std::ranges::any_of(
+        catalogue_.known()->keyspaces, [](const auto& one) { return kv::is_bulk(one.facet()); });
     std::vector<NodeId> nodes;
     for (const catalogue::Member& member : catalogue_.known()->nodes) {
         nodes.push_back(member.node);
         if (member.node == context_.identity.node) continue;
         contacts_.try_emplace(member.node, Contact{.since = shard_.clock().wall()});
         context_.endpoint.add_peer(member.node, locate(member));
+        if (has_bulk) context_.endpoint.has_bulk_lane(member.node);  // before the first command
     }
     context_.router.set_nodes(std::move(nodes));
     std::erase_if(contacts_, [this](const auto& entry) {
@@ -141,7 +145,8 @@ void Peers::on_relay_up(NodeId node) {
     context_.log.info("node " + to_string(node) + " is reached through node " +
                       to_string(relayed_[node]));
     // Commands that went the direct way may be lost, so the router begins a new epoch.
-    if (contacts_[node].connected) context_.router.on_peer_down(node);
+    if (contacts_[node].connected || context_.endpoint.connected(node, rpc::Lane::Bulk))
+        context_.router.on_peer_down(node);
 }
 
 void Peers::on_relay_down(NodeId node) {

@@ -10,23 +10,33 @@ void RaftTraffic::send(NodeId to, GroupId group, const raft::Message& message) {
             if (member.node != context_.identity.node) send(member.node, group, message);
         return;
     }
-    // Votes and heartbeats decide who leads: they never wait behind entries.
-    const bool bulky = std::holds_alternative<raft::AppendRequest>(message.body) ||
-                       std::holds_alternative<raft::AppendReply>(message.body);
-    const auto lane = bulky ? rpc::Lane::Normal : rpc::Lane::Heartbeat;
-    auto& builder = out_.try_emplace({to, lane}).first->second;
-    replica::write_message(builder.body(), group, message);
-    if (builder.body_bytes() >= rpc::kBodyBytesGoal) {
-        context_.endpoint.send(to, lane, rpc::FrameType::Raft,
-                               builder.finish(context_.endpoint.header(rpc::FrameType::Raft)));
+    const rpc::Lane lane = lane_of(to, group, message);
+    rpc::LinkedFrame& frame = out_.try_emplace({to, lane}).first->second;
+    replica::write_message(frame.body(), group, message);
+    // A large entry ends its frame, so that the receiver can keep the frame in place of a copy.
+    if (frame.body_bytes() >= rpc::kBodyBytesGoal / 4) {
+        context_.endpoint.send(to, lane, rpc::FrameType::Raft, std::span(&frame, 1));
         out_.erase({to, lane});
     }
 }
 
+// Votes and heartbeats decide who leads, so they never wait behind entries. The entries of a group
+// change their lane seldom, because they may then arrive out of order and be sent again.
+rpc::Lane RaftTraffic::lane_of(NodeId to, GroupId group, const raft::Message& message) {
+    if (std::holds_alternative<raft::AppendReply>(message.body)) return rpc::Lane::Normal;
+    const auto* append = std::get_if<raft::AppendRequest>(&message.body);
+    if (!append) return rpc::Lane::Heartbeat;
+    size_t bytes = 0;
+    for (const wire::Entry& entry : append->entries)
+        bytes += entry.payload.size();
+    const bool is_bulk =
+        replicas_.is_bulk(group) || floods_.add(group, bytes, shard_.clock().now());
+    return is_bulk && context_.endpoint.has_bulk_lane(to) ? rpc::Lane::Bulk : rpc::Lane::Normal;
+}
+
 void RaftTraffic::flush() {
-    for (auto& [key, builder] : out_)
-        context_.endpoint.send(key.first, key.second, rpc::FrameType::Raft,
-                               builder.finish(context_.endpoint.header(rpc::FrameType::Raft)));
+    for (auto& [key, frame] : out_)
+        context_.endpoint.send(key.first, key.second, rpc::FrameType::Raft, std::span(&frame, 1));
     out_.clear();
 }
 
@@ -65,10 +75,10 @@ void RaftTraffic::deliver(NodeId from, const raft::Message& message, GroupId gro
 }
 
 bool RaftTraffic::send_snapshot(NodeId to, const replica::SnapshotMessage& message) {
-    rpc::FrameBuilder b;
-    replica::write_snapshot(b.body(), message);
+    rpc::LinkedFrame frame;
+    replica::write_snapshot(frame.body(), message);
     return context_.endpoint.send(to, rpc::Lane::Bulk, rpc::FrameType::Snapshot,
-                                  b.finish(context_.endpoint.header(rpc::FrameType::Snapshot)));
+                                  std::span(&frame, 1));
 }
 
 void RaftTraffic::send_snapshot_reply(NodeId to, const replica::SnapshotReply& reply) {

@@ -5,6 +5,7 @@
 
 #include <map>
 
+#include "service/node/shard/floods.h"
 #include "service/node/shard/replica_set.h"
 
 namespace asterias::node {
@@ -26,13 +27,15 @@ public:
     void receive_snapshot_reply(const Bytes& body);
 
 private:
+    rpc::Lane lane_of(NodeId to, GroupId group, const raft::Message& message);
     void deliver(NodeId from, const raft::Message& message, GroupId group);
 
     ShardContext& context_;
     port::Shard& shard_;
     const CatalogueFollower& catalogue_;
     ReplicaSet& replicas_;
-    std::map<std::pair<NodeId, rpc::Lane>, rpc::FrameBuilder> out_;  // of this turn
+    std::map<std::pair<NodeId, rpc::Lane>, rpc::LinkedFrame> out_;  // of this turn
+    Floods floods_;
 };
 
 }  // namespace asterias::node

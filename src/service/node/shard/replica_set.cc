@@ -2,13 +2,11 @@
 
 #include <algorithm>
 
-#include "base/backoff.h"
 #include "base/mutant.h"
 #include "core/store/facet.h"
-#include "port/disk_pace.h"
+#include "port/sync.h"
 #include "service/node/shard/limits.def"
 #include "service/node/shard/node_shard.h"
-#include "service/node/shard/reshard.h"
 #include "service/replica/apply/state.h"
 
 namespace asterias::node {
@@ -24,16 +22,10 @@ constexpr uint64_t kBulkCompactEntries = 2;
 // Bulk groups get a smaller buffer and a longer timeout, since they are many and often stall.
 constexpr size_t kBulkUnwrittenBytesMax = size_t{8} * 1024 * 1024;
 constexpr Duration kBulkStallPatience = seconds(10);
-// If a journal sync takes this long, the table writes of bulk groups are throttled.
-constexpr Duration kDelayedSync = milliseconds(3);
-// With less journal space, throttling is off, since all groups would wait for the next segment.
-constexpr uint64_t kJournalRoomLeast = uint64_t{4} * 1024 * 1024;
-
-// Excludes the metadata groups of files and topics, which serve the same clients as bulk groups.
-bool is_neighbour_of_bulk(const catalogue::Keyspace* keyspace) {
-    const kv::Facet facet = keyspace ? keyspace->facet() : kv::Facet::None;
-    return kv::row_of(facet).unit == kv::Facet::None || kv::is_bulk(facet);
-}
+// A bulk group has this much under way to a follower, which may keep all of it in memory.
+constexpr size_t kBulkInflightBytesMax = size_t{4} * 1024 * 1024;
+// The cache of the bulk groups on a shard. It serves consumers that keep up with their producers.
+constexpr uint64_t kBulkCacheBytesMax = uint64_t{8} * 1024 * 1024;
 
 // The low bits of a large replica id number the node's data directory, so large node ids skip them.
 ReplicaId first_replica(NodeId node) {
@@ -52,42 +44,34 @@ ReplicaSet::ReplicaSet(ShardContext& context, const CatalogueFollower& catalogue
       shard_(context.shard),
       catalogue_(catalogue),
       host_(host),
+      journals_({shard_, context.options, context.identity, context.registry, context.log},
+                std::bind_front(&ReplicaSet::on_persisted, this)),
       sending_(context.options.snapshots_sending_max),
       receiving_(context.options.snapshots_receiving_max),
       leader_cache_(context.options.leader_cache_bytes / shard_.shard_count(), context.registry),
+      bulk_cache_(std::min(context.options.leader_cache_bytes, kBulkCacheBytesMax),
+                  context.registry),
       bulk_window_(kBulkWindowBytes),
       held_(context.identity.held),
-      persisted_changed_(shard_),
-      flush_pace_(context.options.journal_flush_bytes, context.options.compact_entries) {}
+      flush_pace_(context.options.journal_flush_bytes, context.options.compact_entries),
+      bulk_flush_pace_(context.options.journal_flush_bytes, kBulkCompactEntries) {}
 
-port::Task<Result<journal::Recovered>> ReplicaSet::open_journal() {
-    const journal::Options options =
-        journal_options(context_.options, context_.identity, shard_.id().value);
-    if (auto made = co_await shard_.disk().create_directories(options.directory); !made)
-        co_return std::unexpected(made.error());
-    auto opened = co_await journal::open(shard_, options, context_.registry, context_.log);
-    if (!opened) co_return std::unexpected(opened.error());
-    journal_ = std::move(opened->journal);
-    journal_->set_observer(*this);
-    co_return std::move(opened->recovered);
-}
-
-port::Task<Result<void>> ReplicaSet::open_replicas(journal::Recovered recovered) {
+port::Task<Result<void>> ReplicaSet::open_replicas(Logs logs) {
     std::map<GroupId, ReplicaId> found;
-    for (const auto& [group, log] : recovered.groups)
+    for (const auto& [group, log] : logs)
         found[group] = log.vote.self;
     if (auto whole = co_await write_first_votes(std::move(found)); !whole) co_return whole;
     for (GroupId group : groups_with_rings(catalogue_.durable())) {
         if (!context_.is_home_of(group)) continue;
-        auto done = co_await open_group(group, std::move(recovered.groups[group]));
+        auto done = co_await open_group(group, std::move(logs[group]));
         if (!done) co_return done;
-        recovered.groups.erase(group);
+        logs.erase(group);
     }
-    co_return co_await erase_dropped(recovered);
+    co_return co_await erase_dropped(logs);
 }
 
 port::Task<Result<void>> ReplicaSet::write_first_votes(std::map<GroupId, ReplicaId> found) {
-    const journal::BatchId batch = journal_->current_batch();
+    OpenJournal& journal = *journals_.find(JournalKind::Main);
     bool written = false;
     for (GroupId group : groups_with_rings(catalogue_.durable())) {
         if (!context_.is_home_of(group)) continue;
@@ -102,16 +86,17 @@ port::Task<Result<void>> ReplicaSet::write_first_votes(std::map<GroupId, Replica
         if (context_.identity.born || behind)
             co_return fail(
                 Errc::Corrupt,
-                journal_options(context_.options, context_.identity, shard_.id().value).directory +
+                context_.options.directory + "/" +
+                    journal_name(shard_.id().value, context_.identity.journal_set,
+                                 journal_kind_for(group)) +
                     ": the votes and log entries of group " + to_string(group) +
                     " are missing, because the journal was emptied or lost files. The node must "
                     "not take part without them. Put the files back, or replace the directory "
                     "(docs/operate/recover.md, A directory is damaged)");
-        journal_->set_vote(group, {{}, {}, founding_replica(group)});
+        journal->set_vote(group, {{}, {}, founding_replica(group)});
         written = true;
     }
-    while (written && persisted_ < batch)
-        co_await persisted_changed_.wait();
+    if (written) co_await journal.synced();
     co_return Result<void>{};
 }
 
@@ -133,6 +118,7 @@ raft::Config ReplicaSet::config_of(GroupId group, ReplicaId self) const {
     config.election_timeout_max = context_.options.election_timeout_max;
     config.heartbeat_interval = context_.options.heartbeat_interval;
     config.quiesce_after = context_.options.quiet_after;
+    if (in_bulk_.contains(group)) config.inflight_bytes_max = kBulkInflightBytesMax;
     // A replica that was added later learns the membership from the log or a snapshot.
     if (self != founding_replica(group)) return config;
     for (const auto& birth : births_of(context_.identity.founding, catalogue_.durable(), group))
@@ -142,8 +128,13 @@ raft::Config ReplicaSet::config_of(GroupId group, ReplicaId self) const {
 }
 
 replica::Parts ReplicaSet::parts(GroupId group) {
-    replica::Parts parts{shard_,       engine_of(group), *journal_, host_, context_.registry,
-                         context_.log, leader_cache_};
+    replica::Parts parts{shard_,
+                         engine_of(group),
+                         *journals_.of(group),
+                         host_,
+                         context_.registry,
+                         context_.log,
+                         in_bulk_.contains(group) ? bulk_cache_ : leader_cache_};
     parts.compact_entries = context_.options.compact_entries;
     parts.queue_max = context_.options.replica_queue_max;
     parts.queue_bytes_max = context_.options.replica_queue_bytes_max;
@@ -162,6 +153,8 @@ replica::Parts ReplicaSet::parts(GroupId group) {
         parts.unwritten_bytes_max = std::min(parts.unwritten_bytes_max, kBulkUnwrittenBytesMax);
         parts.compact_entries = std::min(parts.compact_entries, kBulkCompactEntries);
         parts.stall_patience = kBulkStallPatience;
+    } else if (group != kSystemGroup) {
+        parts.neighbours = &neighbours_;
     }
     return parts;
 }
@@ -180,6 +173,13 @@ port::Task<T> ReplicaSet::ask_node(std::function<void(std::function<void(T)>)> a
     co_return co_await done;
 }
 
+// Returns the journal in which the log of the group belongs. It may still be in the main journal.
+JournalKind ReplicaSet::journal_kind_for(GroupId group) const {
+    const catalogue::Keyspace* keyspace = catalogue_.durable().of(group);
+    const bool is_bulk = keyspace && kv::is_bulk(keyspace->facet());
+    return is_bulk && has_released_packs() ? JournalKind::Bulk : JournalKind::Main;
+}
+
 // A group stays in the engine that has its state. For a new group, the keyspace picks the engine.
 port::Task<Result<void>> ReplicaSet::choose_engine(GroupId group) {
     const catalogue::Keyspace* keyspace = catalogue_.durable().of(group);
@@ -193,6 +193,7 @@ port::Task<Result<void>> ReplicaSet::choose_engine(GroupId group) {
         if (!opened) co_return std::unexpected(opened.error());
         context_.bulk_engine = *opened;
     }
+    if (has_released_packs()) context_.bulk_engine->release_formats();
     in_bulk_.insert(group);
     co_return Result<void>{};
 }
@@ -228,9 +229,11 @@ port::Task<Result<void>> ReplicaSet::open_group(GroupId group, journal::Recovere
     }
     if (*removed >= self && !MUTANT(replica_old_life_revived)) {
         // The replica was removed, but a crash may have left its log in the journal.
-        if (!recovered.entries.empty()) journal_->remove(group);
+        if (!recovered.entries.empty()) journals_.of(group)->remove(group);
         co_return Result<void>{};
     }
+    if (journal_kind_for(group) == JournalKind::Bulk)
+        co_await journals_.use_bulk(group, &recovered);
     co_return co_await open_replica(group, config_of(group, self), std::move(recovered));
 }
 
@@ -240,7 +243,7 @@ port::Task<Result<void>> ReplicaSet::open_replica(GroupId group, raft::Config co
     if (seed && seed->node == context_.identity.node && seed->replica == config.self) {
         auto refounded = co_await replica::Replica::refound(
             parts(group), catalogue::keyspace_of(group), *seed, std::move(recovered),
-            std::bind_front(&ReplicaSet::wait_for_journal, this), context_.scope);
+            std::bind_front(&OpenJournal::synced, &journals_.of(group)), context_.scope);
         // Damage, and an entry that cannot be applied, stop only this group.
         if (!refounded && refounded.error().code != Errc::Corrupt &&
             refounded.error().code != Errc::Conflict)
@@ -264,8 +267,8 @@ port::Task<Result<void>> ReplicaSet::open_replica(GroupId group, raft::Config co
 }
 
 // Erases dropped keyspaces that are still in the journal because a crash interrupted the deletion.
-port::Task<Result<void>> ReplicaSet::erase_dropped(journal::Recovered& left) {
-    for (auto& [group, recovered] : left.groups) {
+port::Task<Result<void>> ReplicaSet::erase_dropped(const Logs& left) {
+    for (const auto& [group, recovered] : left) {
         const ReplicaId self = recovered.vote.self;
         if (!context_.is_home_of(group) || !self) continue;
         if (catalogue::keyspace_of(group) >= catalogue_.durable().next)
@@ -278,7 +281,7 @@ port::Task<Result<void>> ReplicaSet::erase_dropped(journal::Recovered& left) {
         const auto removed = co_await replica::load_removed(context_.engine, shard_, group);
         if (removed && *removed >= self) {
             // A crash may have left the log in the journal, where it would otherwise stay forever.
-            if (!recovered.entries.empty()) journal_->remove(group);
+            if (!recovered.entries.empty()) journals_.of(group)->remove(group);
             continue;
         }
         // It is no longer known which engine held the group, so erase it from both.
@@ -291,7 +294,7 @@ port::Task<Result<void>> ReplicaSet::erase_dropped(journal::Recovered& left) {
 port::Task<> ReplicaSet::close() {
     for (auto& [group, replica] : replicas_)
         co_await replica->close();
-    if (journal_) co_await journal_->close();
+    co_await journals_.close();
 }
 
 void ReplicaSet::run_woken() {
@@ -309,7 +312,7 @@ void ReplicaSet::run_woken() {
 
 void ReplicaSet::tick() {
     const Instant now = shard_.clock().now();
-    if (const bool full = journal_->usage().no_space; std::exchange(was_full_, full) != full)
+    if (const bool full = journals_.usage().no_space; std::exchange(was_full_, full) != full)
         rouse_all();
     ticks_.end_rests(now);
     for (auto next = ticks_.awake().begin(); next != ticks_.awake().end();) {
@@ -323,6 +326,7 @@ void ReplicaSet::tick() {
         if (replica->may_rest(TickPlan::kRest)) ticks_.rest(group, now);
     }
     leader_cache_.tick();
+    bulk_cache_.tick();
     if (now >= next_catalogue_look_ || !changing_.empty()) follow_catalogue();
 }
 
@@ -347,41 +351,30 @@ void ReplicaSet::follow(const liveness::Verdict& verdict) {
 }
 
 void ReplicaSet::pace_flushes() {
-    const uint64_t bytes = journal_->usage().bytes;
-    const Instant now = shard_.clock().now();
-    if (!flush_pace_.over(bytes) || now < next_flush_look_) return;
-    next_flush_look_ = now + kLookPauseEach * std::ssize(replicas_);
-    std::vector<replica::Status> groups;
-    for (const auto& [group, replica] : replicas_)
-        groups.push_back(replica->status());
-    if (!flush_pace_.due(bytes, groups)) return;
-    for (const replica::Status& group : groups)
-        if (flush_pace_.helps(group)) engine_of(group.group).request_flush();
+    if (shard_.clock().now() < next_flush_look_) return;
+    pace_flushes(JournalKind::Main, flush_pace_);
+    if (journals_.find(JournalKind::Bulk)) pace_flushes(JournalKind::Bulk, bulk_flush_pace_);
 }
 
-void ReplicaSet::on_persisted(journal::BatchId through) {
-    persisted_ = through;
-    persisted_changed_.notify();
+void ReplicaSet::pace_flushes(JournalKind kind, FlushPace& pace) {
+    const uint64_t bytes = (*journals_.find(kind))->usage().bytes;
+    if (!pace.over(bytes)) return;
+    next_flush_look_ = shard_.clock().now() + kLookPauseEach * std::ssize(replicas_);
+    std::vector<replica::Status> groups;
+    for (const auto& [group, replica] : replicas_)
+        if (journals_.kind_of(group) == kind) groups.push_back(replica->status());
+    if (!pace.due(bytes, groups)) return;
+    for (const replica::Status& group : groups)
+        if (pace.helps(group)) engine_of(group.group).request_flush();
+}
+
+void ReplicaSet::on_persisted(JournalKind kind, journal::BatchId through) {
     // A replica that was woken but has not run yet may also have staged journal writes.
     for (const replica::Replica* replica : woken_)
         ticks_.rouse(replica->group());
-    bool has_bulk = false, has_other = false, has_neighbour = false;
-    for (const GroupId group : ticks_.awake()) {
-        if (replica::Replica* replica = find(group)) replica->on_persisted(through);
-        if (in_bulk_.contains(group)) {
-            has_bulk = true;
-        } else if (!in_bulk_.empty() && group != kSystemGroup) {
-            has_other = true;
-            has_neighbour = has_neighbour || is_neighbour_of_bulk(catalogue_.durable().of(group));
-        }
-    }
-    if (has_other) {
-        const auto usage = journal_->usage();
-        bulk_window_.note_shared_sync(usage.last_sync, shard_.clock().now());
-        if (has_bulk && has_neighbour && usage.last_sync >= kDelayedSync &&
-            usage.bytes_left >= kJournalRoomLeast)
-            port::DiskPace::report_delayed_sync();
-    }
+    for (const GroupId group : ticks_.awake())
+        if (replica::Replica* replica = find(group); replica && journals_.kind_of(group) == kind)
+            replica->on_persisted(through);
     // The Work phase of this turn is over, so request another turn to run the woken replicas.
     if (!woken_.empty()) shard_.post([] {});
 }
@@ -419,7 +412,7 @@ void ReplicaSet::report(ShardStatus& status, Listed listed) const {
         unopened.stopped = true;
         unopened.stopped_why = why;
     }
-    if (journal_) status.journal = journal_->usage();
+    status.journal = journals_.usage();
 }
 
 void ReplicaSet::report(recovery::Holdings& holdings) {
@@ -484,15 +477,10 @@ port::Task<> ReplicaSet::refound(std::unique_ptr<replica::Replica> replica,
     changing_.erase(group);
 }
 
-// Waits until the current journal batch is durable. Requires: the batch is not empty.
-port::Task<> ReplicaSet::wait_for_journal() {
-    for (const journal::BatchId batch = journal_->current_batch(); persisted_ < batch;)
-        co_await port::sleep(shard_, kSoon);
-}
-
 // Runs for each new catalogue, at each tick while replicas change, and otherwise periodically.
 void ReplicaSet::follow_catalogue() {
     if (context_.closing || catalogue_.durable().generation == 1) return;
+    if (context_.bulk_engine && has_released_packs()) context_.bulk_engine->release_formats();
     const bool is_settled = !follow_seeds() && changing_.empty() && unopened_.empty();
     std::vector<GroupId> listed = groups_with_rings(catalogue_.durable());
     std::ranges::sort(listed);
@@ -549,12 +537,10 @@ port::Task<Result<void>> ReplicaSet::record_and_open(GroupId group, ReplicaId se
                              context_.options.election_timeout_max);  // the leader will retry
         co_return done;
     }
-    auto recovered = replica::Replica::born(*journal_, group, self);
-    const journal::BatchId batch = journal_->current_batch();
-    for (Backoff backoff(kSoon, context_.options.tick); persisted_ < batch;) {
-        if (context_.closing) co_return fail(Errc::Closed, "the node is stopping");
-        co_await port::sleep(shard_, backoff.next());
-    }
+    if (journal_kind_for(group) == JournalKind::Bulk) co_await journals_.use_bulk(group, nullptr);
+    auto recovered = replica::Replica::born(*journals_.of(group), group, self);
+    co_await journals_.of(group).synced();
+    if (context_.closing) co_return fail(Errc::Closed, "the node is stopping");
     if (auto noted = co_await note_held(group, self); !noted) {
         co_await port::sleep(shard_,
                              context_.options.election_timeout_max);  // the leader will retry

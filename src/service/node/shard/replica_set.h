@@ -1,4 +1,4 @@
-// service/node/shard/replica_set.h: the replicas that live on one shard, and their journal.
+// service/node/shard/replica_set.h: the replicas that live on one shard, and their journals.
 // 1. A replica is created when the catalogue founds its group here, or with the first message to a
 //    number that was never here.
 // 2. A replica is destroyed when its removal is committed, or its keyspace is dropped (rules 19,
@@ -12,27 +12,27 @@
 #include <vector>
 
 #include "core/liveness/detector.h"
-#include "journal/journal.h"
-#include "port/sync.h"
 #include "service/node/shard/catalogue_follower.h"
 #include "service/node/shard/flush_pace.h"
+#include "service/node/shard/journals.h"
 #include "service/node/shard/status.h"
 #include "service/node/shard/tick_plan.h"
 #include "service/replica/cache/overlay.h"
 #include "service/replica/driver/bulk_window.h"
+#include "service/replica/driver/neighbours.h"
 
 namespace asterias::node {
 
-class ReplicaSet final : journal::Observer {
+class ReplicaSet {
 public:
     using Replicas = std::map<GroupId, std::unique_ptr<replica::Replica>>;
 
     // The arguments outlive the set.
     ReplicaSet(ShardContext& context, const CatalogueFollower& catalogue, replica::Host& host);
 
-    // Returns what the journal holds, for open_replicas().
-    port::Task<Result<journal::Recovered>> open_journal();
-    port::Task<Result<void>> open_replicas(journal::Recovered recovered);
+    // Returns what the journals hold, for open_replicas().
+    port::Task<Result<Logs>> open_journals() { return journals_.open(); }
+    port::Task<Result<void>> open_replicas(Logs logs);
     port::Task<> close();
 
     const Replicas& all() const { return replicas_; }
@@ -45,6 +45,7 @@ public:
     port::Engine& engine_of(GroupId group) const {
         return in_bulk_.contains(group) ? *context_.bulk_engine : context_.engine;
     }
+    bool is_bulk(GroupId group) const { return in_bulk_.contains(group); }
     // Whether the replica of that group is being created or destroyed.
     bool changing(GroupId group) const { return changing_.contains(group); }
     void report(ShardStatus& status, Listed listed) const;
@@ -74,7 +75,8 @@ public:
     void follow_catalogue();
 
 private:
-    void on_persisted(journal::BatchId through) override;
+    void on_persisted(JournalKind kind, journal::BatchId through);
+    void pace_flushes(JournalKind kind, FlushPace& pace);
 
     // Writes the first vote of every founding group, or refuses: see Identity::born.
     port::Task<Result<void>> write_first_votes(std::map<GroupId, ReplicaId> found);
@@ -82,11 +84,13 @@ private:
     port::Task<Result<void>> open_replica(GroupId group, raft::Config config,
                                           journal::RecoveredGroup recovered);
     // The caller awaits the task, so `left` outlives it.
-    port::Task<Result<void>> erase_dropped(journal::Recovered& left);
+    port::Task<Result<void>> erase_dropped(const Logs& left);
     ReplicaId founding_replica(GroupId group) const;
     raft::Config config_of(GroupId group, ReplicaId self) const;
     replica::Parts parts(GroupId group);
     port::Task<Result<void>> choose_engine(GroupId group);
+    bool has_released_packs() const { return catalogue_.durable().level >= kv::Level::Packs; }
+    JournalKind journal_kind_for(GroupId group) const;
     port::Task<Result<ReplicaId>> load_removed(GroupId group);
     // `ask` runs on shard 0, and calls its argument once with the result.
     template <typename T>
@@ -98,7 +102,6 @@ private:
     // False: all seeds of this shard are in place.
     bool follow_seeds();
     port::Task<> refound(std::unique_ptr<replica::Replica> replica, journal::RecoveredGroup log);
-    port::Task<> wait_for_journal();
 
     bool may_create(GroupId group, ReplicaId replica) const;
     port::Task<> create(GroupId group, ReplicaId self);
@@ -113,10 +116,12 @@ private:
     port::Shard& shard_;
     const CatalogueFollower& catalogue_;
     replica::Host& host_;
-    std::unique_ptr<journal::Journal> journal_;
+    Journals journals_;
     replica::SnapshotSlots sending_, receiving_;
-    replica::OverlayMemory leader_cache_;
+    // Bulk groups have a cache of their own, so that their values evict no keys.
+    replica::OverlayMemory leader_cache_, bulk_cache_;
     replica::BulkWindow bulk_window_;
+    replica::Neighbours neighbours_;
     std::set<GroupId> in_bulk_;  // the groups of the bulk engine
     Replicas replicas_;
     std::map<GroupId, ReplicaId> held_;        // as the identity file has it durably
@@ -126,12 +131,10 @@ private:
     recovery::Record recoveries_;
     uint64_t recoveries_generation_ = 0;
     std::vector<replica::Replica*> woken_;
-    journal::BatchId persisted_;
-    port::Signal persisted_changed_;
-    FlushPace flush_pace_;
+    FlushPace flush_pace_, bulk_flush_pace_;
     Instant next_flush_look_, next_catalogue_look_;
     TickPlan ticks_;
-    bool was_full_ = false;  // the journal, at the last tick
+    bool was_full_ = false;  // a journal, at the last tick
     std::map<NodeId, raft::PeerSilent> suspects_;
 };
 

@@ -4,13 +4,11 @@
 // switches to that set in one step, and the other set is deleted. A crash leaves one whole set.
 #pragma once
 
-#include "journal/journal.h"
+#include "port/shard.h"
 #include "service/node/identity/identity.h"
 #include "service/node/shard/options.h"
 
 namespace asterias::node {
-
-journal::Options journal_options(const Options& options, const Identity& identity, uint64_t shard);
 
 // Before any journal is open. Returns the identity that it has stored. Errors: those of
 // journal::open(), and NoSpace. The directory then still starts with the old number.

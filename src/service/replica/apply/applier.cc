@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "core/catalogue/changes.h"
 #include "port/sync.h"
+#include "service/replica/driver/neighbours.h"
 
 namespace asterias::replica {
 namespace {
@@ -72,7 +73,9 @@ bool Applier::tick(bool needs_all) {
     // Background work begins only when the engine has everything.
     needs_all =
         needs_all || (!is_witness() && (collector_.is_due(group_.now()) || indexes_.wants_walk()));
-    const bool collects = unwritten_.batch.ops().size() >= kBusyWrites && !needs_all;
+    const bool is_busy = unwritten_.batch.ops().size() >= kBusyWrites ||
+                         (group_.parts.bulk_window && unwritten_.bytes < group_.parts.engine_bytes);
+    const bool collects = is_busy && !needs_all;
     if (!engine_stalled_ && group_.now() < next_engine_write_ + (collects ? kBusyTime : Duration()))
         return false;
     if (!needs_all && !engine_stalled_) {
@@ -174,10 +177,11 @@ void Applier::apply_committed() {
         return;
     const LogIndex before = applied_.index;
     const size_t bytes_before = slice_.bytes;
+    const size_t bytes_max = group_.has_neighbour() ? Neighbours::kStepBytes : kSliceBytes;
     try {
         // A poisonous entry stops this group, not the node.
         CheckTrap trap;
-        while (!to_apply_.empty() && slice_.entries < kSliceEntries && slice_.bytes < kSliceBytes &&
+        while (!to_apply_.empty() && slice_.entries < kSliceEntries && slice_.bytes < bytes_max &&
                !is_held()) {
             const wire::Entry& entry = to_apply_.front();
             if (quarantine_.holds(entry.index)) return;

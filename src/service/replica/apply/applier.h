@@ -100,8 +100,8 @@ public:
         return engine_stalled_ && unwritten_.bytes >= group_.parts.unwritten_bytes_max;
     }
 
-    // It is a bulk group, and waits because the engine is behind.
-    bool is_yielding() const;
+    // Committed entries wait until the engine has written earlier ones.
+    bool waits_for_engine() const { return !to_apply_.empty() && is_ahead_of_engine(); }
 
     // In between nothing is applied or written.
     void begin_install();
@@ -111,6 +111,8 @@ public:
 private:
     struct Unwritten;
 
+    // It is a bulk group, and waits because the engine is behind.
+    bool is_yielding() const;
     void yield_to_others(size_t applied_bytes);
     void apply_entry(const wire::Entry& entry);
     void apply_effects(const wire::Entry& entry);

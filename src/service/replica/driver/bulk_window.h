@@ -1,11 +1,8 @@
 // service/replica/driver/bulk_window.h: bounds the bytes that the bulk groups of a shard have
-// proposed and not yet committed. The writes of all other groups wait behind these bytes: on the
-// connections, in the journal's syncs and in the turns of the loop.
-// 1. A group may propose while fewer than `bytes_max` are under way. One entry may pass the bound.
-// 2. Groups that wait take turns.
+// proposed and not yet committed. Each further entry of these groups waits behind those bytes.
+// 1. A group may propose while the window has room. One entry may pass the bound.
+// 2. Groups that wait take turns. A group with only small commands does not wait.
 // 3. The bytes of a group that commits nothing for kStuckAfter count only against that group.
-// 4. If other groups have waited for a slow sync, all bulk groups pause. A window's worth of bytes
-//    commits between two pauses, so a disk that is always slow starves nobody.
 // Threading: one shard.
 #pragma once
 
@@ -14,6 +11,7 @@
 #include <map>
 #include <utility>
 
+#include "base/byte_window.h"
 #include "base/ids.h"
 #include "base/time.h"
 
@@ -21,33 +19,29 @@ namespace asterias::replica {
 
 class BulkWindow {
 public:
-    static constexpr Duration kStuckAfter = milliseconds(200);
-    static constexpr Duration kSlowSync = milliseconds(10), kPauseMax = milliseconds(250);
-    static constexpr int kPauseSyncs = 4;
+    static constexpr Duration kStuckAfter = milliseconds(500);
+    static constexpr size_t kSmallBytes = size_t{32} * 1024;
 
-    explicit BulkWindow(size_t bytes_max) : bytes_max_(bytes_max) {}
+    explicit BulkWindow(size_t bytes_max) : window_(bytes_max) {}
 
     // The group has so many bytes under way now.
     void note(GroupId group, size_t bytes, Instant now) {
         if (bytes == 0 && !shares_.contains(group)) return;
         Share& share = shares_.try_emplace(group, Share{bytes, now}).first->second;
         if (bytes < share.bytes) {
-            committed_ += share.bytes - bytes;
+            window_.passed(share.bytes - bytes, now);
             share.advanced = now;
         }
         share.bytes = bytes;
         if (bytes == 0) shares_.erase(group);
     }
-    // A sync of the journal has taken so long while a group that is not bulk was at work.
-    void note_shared_sync(Duration sync, Instant now) {
-        if (sync < kSlowSync || committed_ < bytes_max_) return;
-        committed_ = 0;
-        paused_until_ = std::max(paused_until_, now + std::min(kPauseSyncs * sync, kPauseMax));
-    }
-    // False: the group waits for its turn, or for its own commits.
-    bool admits(GroupId group, Instant now) {
-        if (const auto own = shares_.find(group);
-            own != shares_.end() && own->second.bytes >= bytes_max_) {
+    // `queued_bytes` are those of the commands that the group has to evaluate. Returns false if the
+    // group must wait for its turn, or for its own commits.
+    bool admits(GroupId group, size_t queued_bytes, Instant now) {
+        const auto own = shares_.find(group);
+        const size_t own_bytes = own == shares_.end() ? 0 : own->second.bytes;
+        if (own_bytes + queued_bytes <= kSmallBytes) return true;
+        if (own_bytes >= window_.bytes()) {
             leave(group);
             return false;
         }
@@ -64,11 +58,11 @@ public:
     }
     // The group whose turn it is, or 0.
     GroupId next(Instant now) const {
-        if (waiting_.empty() || now < paused_until_) return {};
+        if (waiting_.empty()) return {};
         size_t bytes = 0;
         for (const auto& [group, share] : shares_)
             if (now - share.advanced < kStuckAfter) bytes += share.bytes;
-        return bytes < bytes_max_ ? waiting_.front() : GroupId();
+        return bytes < window_.bytes() ? waiting_.front() : GroupId();
     }
 
 private:
@@ -76,11 +70,9 @@ private:
         size_t bytes;
         Instant advanced;
     };
-    const size_t bytes_max_;
+    ByteWindow window_;
     std::map<GroupId, Share> shares_;
     std::deque<GroupId> waiting_;
-    size_t committed_ = 0;  // since the last pause began
-    Instant paused_until_;
 };
 
 }  // namespace asterias::replica

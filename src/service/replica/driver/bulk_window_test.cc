@@ -6,47 +6,43 @@ namespace asterias::replica::bulk_window_test {
 namespace {
 
 constexpr GroupId kFirst{3}, kSecond{4}, kThird{5};
+constexpr size_t kWindow = size_t{1024} * 1024;  // as long as little commits
 const Instant kStart = Instant() + seconds(1);
 
 TEST(BulkWindow, GroupsThatWaitTakeTurns) {
-    BulkWindow window(100);
-    ASSERT_TRUE(window.admits(kFirst, kStart));
-    window.note(kFirst, 100, kStart);
-    EXPECT_FALSE(window.admits(kSecond, kStart));
-    EXPECT_FALSE(window.admits(kThird, kStart));
+    BulkWindow window(8 * kWindow);
+    ASSERT_TRUE(window.admits(kFirst, kWindow, kStart));
+    window.note(kFirst, kWindow, kStart);
+    EXPECT_FALSE(window.admits(kSecond, kWindow, kStart));
+    EXPECT_FALSE(window.admits(kThird, kWindow, kStart));
     EXPECT_EQ(window.next(kStart), GroupId());
 
     window.note(kFirst, 0, kStart);
-    EXPECT_FALSE(window.admits(kFirst, kStart)) << "the others have waited longer";
-    EXPECT_TRUE(window.admits(kSecond, kStart));
+    EXPECT_FALSE(window.admits(kFirst, kWindow, kStart)) << "the others have waited longer";
+    EXPECT_TRUE(window.admits(kSecond, kWindow, kStart));
     EXPECT_EQ(window.next(kStart), kThird);
     window.leave(kThird);
     EXPECT_EQ(window.next(kStart), kFirst);
 }
 
 TEST(BulkWindow, AGroupThatCommitsNothingHoldsUpOnlyItself) {
-    BulkWindow window(100);
-    window.note(kFirst, 150, kStart);
+    BulkWindow window(8 * kWindow);
+    window.note(kFirst, 3 * kWindow, kStart);
     const Instant later = kStart + BulkWindow::kStuckAfter;
-    EXPECT_FALSE(window.admits(kFirst, later));
-    EXPECT_TRUE(window.admits(kSecond, later));
+    EXPECT_FALSE(window.admits(kFirst, kWindow, later));
+    EXPECT_TRUE(window.admits(kSecond, kWindow, later));
 
-    window.note(kFirst, 120, later);
-    EXPECT_FALSE(window.admits(kSecond, later)) << "the first group advances again";
+    window.note(kFirst, 2 * kWindow, later);
+    EXPECT_FALSE(window.admits(kSecond, kWindow, later)) << "the first group advances again";
 }
 
-TEST(BulkWindow, ASlowSyncOfOtherGroupsPausesItOnceForEachWindow) {
-    BulkWindow window(100);
-    window.note(kFirst, 100, kStart);
-    window.note(kFirst, 0, kStart);
-    window.note_shared_sync(milliseconds(2), kStart);
-    EXPECT_TRUE(window.admits(kFirst, kStart)) << "the sync was quick";
-
-    window.note_shared_sync(seconds(5), kStart);
-    EXPECT_FALSE(window.admits(kFirst, kStart));
-    const Instant later = kStart + BulkWindow::kPauseMax;
-    window.note_shared_sync(seconds(5), later);
-    EXPECT_TRUE(window.admits(kFirst, later)) << "nothing has committed since the pause";
+TEST(BulkWindow, AGroupWithSmallCommandsDoesNotWait) {
+    BulkWindow window(8 * kWindow);
+    window.note(kFirst, kWindow, kStart);
+    EXPECT_FALSE(window.admits(kSecond, kWindow, kStart));
+    EXPECT_TRUE(window.admits(kThird, 100, kStart));
+    window.note(kThird, BulkWindow::kSmallBytes, kStart);
+    EXPECT_FALSE(window.admits(kThird, 100, kStart)) << "many small commands are a flood, too";
 }
 
 }  // namespace

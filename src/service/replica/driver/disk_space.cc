@@ -11,7 +11,6 @@ namespace {
 
 // More than the head of an entry and of its records.
 constexpr uint64_t kEntryMargin = 4096;
-constexpr uint64_t kYieldingBytesMax = 4 * 1024 * 1024;  // that a follower takes and does not apply
 constexpr Duration kQuorumPatience = seconds(1);
 
 }  // namespace
@@ -83,10 +82,6 @@ bool DiskSpace::follower_has_space(const raft::Message& message, const LogSizes&
     const bool waits = applier_.is_blocked() && log.bytes_behind(applier_.applied().index) >
                                                     group_.parts.unwritten_bytes_max;
     if (waits) return false;
-    if (group_.parts.bulk_window && group_.parts.journal.usage().awaits_segment) return false;
-    // Else only the leader's own engine would slow the producers down.
-    if (applier_.is_yielding() && log.bytes_behind(applier_.applied().index) > kYieldingBytesMax)
-        return false;
     return !journal_full_ || group_.parts.journal.fits(append->entries);
 }
 

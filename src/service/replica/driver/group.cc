@@ -1,5 +1,7 @@
 #include "service/replica/driver/group.h"
 
+#include "service/replica/driver/neighbours.h"
+
 namespace asterias::replica {
 
 Group::Group(const Parts& ports, KeyspaceId held, raft::Config chosen, port::Scope& tasks,
@@ -10,6 +12,10 @@ Group::Group(const Parts& ports, KeyspaceId held, raft::Config chosen, port::Sco
       log(ports.log.named("replica")),
       scope(tasks),
       halted_(std::move(halted)) {}
+
+bool Group::has_neighbour() const {
+    return parts.neighbours && parts.neighbours->has_neighbour(keyspace, now());
+}
 
 Counter& Group::counter(const char* name, const char* help) const {
     return parts.registry.counter(name, help, "group=\"" + to_string(id()) + "\"");

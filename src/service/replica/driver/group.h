@@ -19,6 +19,8 @@ public:
 
     GroupId id() const { return config.group; }
     Instant now() const { return parts.shard.clock().now(); }
+    // Returns true if the group should work in small steps (neighbours.h).
+    bool has_neighbour() const;
     // A metric with the label of this group.
     Counter& counter(const char* name, const char* help) const;
 
@@ -59,6 +61,7 @@ public:
     // As of the last output of the core.
     bool leading = false;
     Term term_seen;
+    uint64_t unsynced_bytes = 0;  // of its entries in the journal
     // As the catalogue had them at the last tick.
     dial::Mode mode = dial::Mode::Cp;
     dial::Terms terms;

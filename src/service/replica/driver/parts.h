@@ -22,6 +22,7 @@
 namespace asterias::replica {
 
 class BulkWindow;
+class Neighbours;
 class OverlayMemory;
 class Replica;
 struct Lane;
@@ -153,6 +154,8 @@ struct Parts {
     SnapshotSlots* receiving = nullptr;
     // Shared by the shard's groups in the bulk engine, and nullptr for any other group.
     BulkWindow* bulk_window = nullptr;
+    // Shared by the shard's other groups, except the system group.
+    Neighbours* neighbours = nullptr;
     // An engine that accepts no writes for this long is treated as full rather than busy.
     Duration stall_patience = milliseconds(1000);
     std::string directory{};  // for the files of Poison, or empty to keep none

@@ -126,6 +126,7 @@ void Replica::tick() {
     const bool full = space_->journal_full();
     stored_log_->compact(full ? std::nullopt : new_copies_->kept(), full);
     stored_log_->unload();
+    stored_log_->acknowledge();
     outgoing_->tick(stored_log_->sizes().bytes());
     installer_->watch_snapshot();
     if (applier_->tick(evaluator_->removals().is_due())) evaluator_->removals().search();
@@ -181,6 +182,7 @@ void Replica::run() {
     if (group_->stopped()) return;
     applier_->begin_turn();
     applier_->apply_committed();
+    if (group_->parts.bulk_window) stored_log_->acknowledge();
     drain();
     if (group_->mode == dial::Mode::Async && !group_->stopped() && group_->leading)
         failovers_.on_lead(applier_->applied().commit_time);

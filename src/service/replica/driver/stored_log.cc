@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "service/replica/driver/neighbours.h"
 
 namespace asterias::replica {
 namespace {
@@ -15,6 +16,10 @@ constexpr Duration kFlushInterval = seconds(1);
 constexpr uint64_t kWitnessKeeps = 16;
 constexpr uint64_t kStepsWhileFull = 50;  // for one at other times
 constexpr size_t kLogReadBytes = 1024 * 1024;
+// A follower in a bulk group acknowledges late while its engine lacks this much. The delay is
+// bounded, because its vote in an election waits behind the entries.
+constexpr uint64_t kUnappliedBytesMax = uint64_t{4} * 1024 * 1024;
+constexpr Duration kAcknowledgementDelayMax = milliseconds(400);
 constexpr Duration kLogReadAgain = milliseconds(100);
 }  // namespace
 
@@ -30,19 +35,38 @@ void StoredLog::persist(const raft::Output& output) {
             group_.id(), {output.hard_state->term, output.hard_state->vote, group_.config.self});
     if (!output.append.empty()) group_.parts.journal.append(group_.id(), output.append);
     log_sizes_.append(output.append);
-    persisting_.emplace_back(group_.parts.journal.current_batch(), output.persist_id);
+    uint64_t bytes = 0;
+    for (const wire::Entry& entry : output.append)
+        bytes += entry.payload.size();
+    if (bytes > 0 && group_.parts.neighbours)
+        group_.parts.neighbours->note_write(group_.keyspace, group_.now());
+    group_.unsynced_bytes += bytes;
+    persisting_.push_back({group_.parts.journal.current_batch(), output.persist_id, bytes});
 }
 
 void StoredLog::on_persisted(journal::BatchId through) {
     persisted_ = through;
     persisted_changed_.notify();
-    if (group_.stopped()) return;
+    acknowledge();
+}
+
+// Else only the leader's own engine would slow the producers down.
+bool StoredLog::is_ahead_of_engine() const {
+    return group_.parts.bulk_window && !group_.leading && applier_.waits_for_engine() &&
+           log_sizes_.bytes_behind(applier_.applied().index) > kUnappliedBytesMax &&
+           group_.now() - acknowledged_at_ < kAcknowledgementDelayMax;
+}
+
+void StoredLog::acknowledge() {
+    if (persisting_.empty() || group_.stopped() || is_ahead_of_engine()) return;
     raft::PersistId persisted;
-    while (!persisting_.empty() && persisting_.front().first <= through) {
-        persisted = persisting_.front().second;
+    while (!persisting_.empty() && persisting_.front().batch <= persisted_) {
+        persisted = persisting_.front().id;
+        group_.unsynced_bytes -= persisting_.front().bytes;
         persisting_.pop_front();
     }
     if (!persisted) return;
+    acknowledged_at_ = group_.now();
     group_.core->step({group_.now(), raft::Persisted{persisted}});
     group_.wake();
 }

@@ -20,6 +20,8 @@ public:
 
     void persist(const raft::Output& output);
     void on_persisted(journal::BatchId through);
+    // Tells the core what is durable, unless the replica should let its leader wait.
+    void acknowledge();
     bool is_writing() const { return !persisting_.empty(); }
     // Entries after `kept` are retained regardless of the size limits, but not across a restart.
     void compact(std::optional<LogIndex> kept, bool disk_full);
@@ -37,6 +39,7 @@ public:
     LogIndex dropped() const { return dropped_; }
 
 private:
+    bool is_ahead_of_engine() const;
     LogIndex compactable();
     bool is_worth_a_step(LogIndex through, bool disk_full) const;
     port::Task<> read_entries(raft::EntriesWanted wanted);
@@ -44,7 +47,12 @@ private:
 
     Group& group_;
     Applier& applier_;
-    std::deque<std::pair<journal::BatchId, raft::PersistId>> persisting_;
+    struct Persisting {
+        journal::BatchId batch;
+        raft::PersistId id;
+        uint64_t bytes;
+    };
+    std::deque<Persisting> persisting_;
     journal::BatchId persisted_;
     port::Signal persisted_changed_;
     // The log starts after `compacted_`. After a restart it starts after `purged_`, never earlier.
@@ -52,7 +60,7 @@ private:
     LogIndex unreadable_;  // the journal is damaged at this entry
     LogIndex dropped_;     // a witness dropped entries up to here that a replica may still lack
     LogSizes log_sizes_;
-    Instant next_flush_request_;
+    Instant next_flush_request_, acknowledged_at_;
     Counter& entries_read_ = group_.parts.registry.counter(
         "asterias_journal_entries_read_total",
         "Log entries read from the journal for lagging replicas on other nodes.");

@@ -12,6 +12,7 @@
 #include "facet/script/call.h"
 #include "service/execute/execute.h"
 #include "service/replica/driver/bulk_window.h"
+#include "service/replica/driver/neighbours.h"
 #include "service/replica/leader/costs.h"
 #include "service/replica/leader/deadline_index.h"
 #include "service/replica/leader/named.h"
@@ -231,15 +232,15 @@ bool Evaluator::may_evaluate() {
     if (answers_.proposed_bytes() > group_.config.uncommitted_bytes_max / 2) return false;
     if (answers_.reply_bytes() > group_.parts.held_replies_max) return false;
     if (full_at_ && answers_.proposed_bytes() >= full_at_) return false;
+    if (group_.unsynced_bytes >= Neighbours::kStepBytes && group_.has_neighbour()) return false;
     if ((applier_.is_stalled() || applier_.is_uncovered()) && !applier_.catch_up()) {
         if (!space_.full() || applier_.is_writing()) return false;
         applier_.cover_unwritten();
     }
     BulkWindow* const window = group_.parts.bulk_window;
     if (!window) return true;
-    if (group_.parts.journal.usage().awaits_segment) return false;
     window->note(group_.id(), answers_.proposed_bytes(), group_.now());
-    waits_for_window_ = !window->admits(group_.id(), group_.now());
+    waits_for_window_ = !window->admits(group_.id(), queue_.bytes(), group_.now());
     return !waits_for_window_;
 }
 
@@ -290,9 +291,12 @@ void Evaluator::evaluate_queue() {
     log_removals(round);
     const bool swept = !round.effects.writes.empty();
     Step step = Step::Done;
-    while (!queue_.empty() && !waits_for_disk && round.bytes < kEntryBytesMax &&
+    const bool is_brief = group_.has_neighbour();
+    const size_t bytes_max = is_brief ? round.bytes + Neighbours::kStepBytes : kEntryBytesMax;
+    const uint64_t work_max = round.work + kRoundWorkMax / Neighbours::kWorkDivisor;
+    while (!queue_.empty() && !waits_for_disk && round.bytes < bytes_max &&
            round.commands + 1 < kv::kRevisionsMax && !replies_full() &&
-           round.work < kRoundWorkMax) {
+           round.work < kRoundWorkMax && (!is_brief || round.work < work_max)) {
         step = take_head(round);
         if (step == Step::GoesOn || step == Step::Waits) break;
         lookups_.advance();

@@ -57,6 +57,7 @@ public:
     void decline(const Incoming& request, Answer::Kind kind);
 
     size_t size() const { return queue_.size() + lanes_.commands(); }
+    size_t bytes() const { return queue_bytes_; }
     // The following require that the head was admitted.
     bool is_blocked() const { return lanes_.block(queue_.front()); }
     bool depends_on_lane() { return lanes_.lane_for(queue_.front()) != nullptr; }

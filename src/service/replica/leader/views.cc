@@ -98,6 +98,17 @@ std::optional<Bytes> LiveView::get(const Bytes& key) {
     return std::move(*value);
 }
 
+std::optional<Bytes> LiveView::get_bytes(const Bytes& key, ByteRange part) {
+    if (is_new(key) || overlay_.find(key)) return View::get_bytes(key, part);
+    expect(kReadWork);
+    auto got = engine_.try_get_bytes(key.view(), part);
+    if (std::holds_alternative<port::Absent>(got)) return std::nullopt;
+    auto* value = std::get_if<Bytes>(&got);
+    if (!value) throw kv::MustWait{};
+    expect(value->size());
+    return std::move(*value);
+}
+
 std::vector<port::KeyValue> LiveView::scan(const Pages::Reading& reading, port::ScanLimit limit) {
     expect(4 * kReadWork);
     const bool up = reading.direction == kv::Direction::Up;
@@ -121,6 +132,13 @@ std::optional<Bytes> FrozenView::get(const Bytes& key) {
         frozen_.pages.put({&write, 1}, {});
         frozen_.has_grown = true;
     }
+    return std::move(*got);
+}
+
+std::optional<Bytes> FrozenView::get_bytes(const Bytes& key, ByteRange part) {
+    if (is_new(key) || frozen_.pages.find(key.view())) return View::get_bytes(key, part);
+    auto got = engine_.get_bytes(key.view(), part);
+    if (!got) throw Damaged{got.error()};
     return std::move(*got);
 }
 

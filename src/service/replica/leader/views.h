@@ -67,6 +67,7 @@ public:
           engine_(engine) {}
 
     std::optional<Bytes> get(const Bytes& key) override;
+    std::optional<Bytes> get_bytes(const Bytes& key, ByteRange part) override;
     void expect(uint64_t bytes) override;
     uint64_t work() const { return work_; }  // as Round::work counts it
 
@@ -90,6 +91,7 @@ public:
         Error error;
     };
     std::optional<Bytes> get(const Bytes& key) override;
+    std::optional<Bytes> get_bytes(const Bytes& key, ByteRange part) override;
 
 private:
     port::ScanLimit scan_limit(const Pages::Reading& reading) const override;

@@ -11,7 +11,8 @@ constexpr size_t kValueBytes = 2000;
 
 // A leader whose peer is played here: it has no log at first, and takes in so many bytes a step.
 struct Leading : Bench {
-    Leading(uint64_t retained, uint64_t node) : Bench(3), peer(node) {
+    Leading(uint64_t retained, uint64_t node, bool is_bulk = false) : Bench(3), peer(node) {
+        if (is_bulk) bulk_window.emplace(1024 * 1024);
         log_retained_bytes_max = retained;
         compact_entries = 10;
         away = {peer};
@@ -143,11 +144,10 @@ TEST(NewCopies, ARateThatIsSetBindsBulkGroupsToo) {
     EXPECT_EQ(copy_rate_of(std::nullopt, true), 0u);
     EXPECT_EQ(copy_rate_of(std::nullopt, false), uint64_t{32} << 20);
     for (const auto rate : {std::optional<uint64_t>(), std::optional<uint64_t>(20'000)}) {
-        Leading b(50'000, 4);
+        Leading b(50'000, 4, true);
         b.balance_rate = rate;
-        b.become_bulk();
-        b.elect();
         b.write_alone(200);
+        ASSERT_GT(b.replica->status().raft.first, LogIndex(1));
         b.add_learner();
         for (int step = 0; step < 200; ++step)
             b.step(0, 1'000'000);

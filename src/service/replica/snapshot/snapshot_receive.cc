@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
-#include "base/crc32c.h"
-#include "base/crc32c_combine.h"
+#include "base/checksum/crc32c.h"
+#include "base/checksum/crc32c_combine.h"
 
 namespace asterias::replica {
 namespace {

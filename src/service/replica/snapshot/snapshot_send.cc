@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "base/crc32c.h"
-#include "base/crc32c_combine.h"
+#include "base/checksum/crc32c.h"
+#include "base/checksum/crc32c_combine.h"
 #include "service/replica/apply/state.h"
 
 namespace asterias::replica {

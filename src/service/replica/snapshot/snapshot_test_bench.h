@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/crc32c.h"
+#include "base/checksum/crc32c.h"
 #include "service/replica/replica_test_bench.h"
 
 namespace asterias::replica {

@@ -1,0 +1,61 @@
+// engine/rocks/packs/format.h: the rows that describe packs (docs/internals/formats/packs.md). A
+// pack itself is only its values, one after another. Pure.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/result.h"
+#include "port/engine.h"
+
+namespace asterias::engine::packs {
+
+// All keys from kOwnKeys on belong to the packs, and no caller sees them.
+inline constexpr std::string_view kOwnKeys = "\xff\xff";
+inline constexpr std::string_view kMarkKey = "\xff\xffm", kMigrationKey = "\xff\xffo";
+
+inline constexpr size_t kMarkBytes = 16;
+// A value has one checksum for each block of this size, so that a part can be read alone.
+inline constexpr size_t kBlockBytes = size_t{64} * 1024;
+inline constexpr size_t kValueBytesMax = 256 * kBlockBytes;
+inline constexpr size_t kPointerBytesMax = kMarkBytes + 30 + 4 * (kValueBytesMax / kBlockBytes);
+
+struct Extent {
+    uint64_t pack = 0, offset = 0, bytes = 0;
+
+    uint64_t end() const { return offset + bytes; }
+    bool operator==(const Extent&) const = default;
+};
+
+// What a table holds in place of a value that lies in a pack.
+struct Pointer {
+    Extent extent;
+    Bytes checksums;
+
+    // Requires: `blocks` are whole blocks of the value, and begin with block number `first`.
+    bool matches(size_t first, std::string_view blocks) const;
+};
+
+// A pointer begins with `mark`, which is random for each engine, so that no client can forge one.
+inline bool is_pointer(std::string_view mark, std::string_view stored) {
+    return stored.starts_with(mark);
+}
+Bytes encode_pointer(std::string_view mark, Extent extent, std::string_view value);
+// Requires: is_pointer(). Errors: Corrupt.
+Result<Pointer> decode_pointer(const Bytes& stored);
+
+// A contents row lists the keys of values that were appended to a pack together.
+struct Listed {
+    std::string key;
+    Extent extent;
+};
+std::string contents_key(uint64_t pack, uint64_t offset);
+Bytes encode_contents(std::span<const port::KeyValue> values);
+// Errors: Corrupt.
+Result<std::vector<Listed>> decode_contents(const port::KeyValue& row);
+
+}  // namespace asterias::engine::packs

@@ -1,0 +1,296 @@
+#include <algorithm>
+#include <random>
+
+#include "base/mutant.h"
+#include "engine/rocks/packs/store_internal.h"
+#include "engine/rocks/rocks_internal.h"
+
+namespace asterias::engine::packs {
+namespace {
+
+using port::EngineBatch;
+using port::KeyValue;
+
+// Each deletion holds a snapshot. Beyond this many, the collector checks all packs instead.
+constexpr size_t kDeletionsMax = 16'384;
+// The journal keeps each value until a flush, so one is requested after this many packs.
+constexpr uint64_t kPacksOfFlush = 2;
+// Values that were moved are long-lived, so they share packs. No rule names this stream.
+const std::string kMovedStream;
+
+std::string random_mark() {
+    std::random_device random;
+    std::string mark(kMarkBytes, '\0');
+    std::ranges::generate(mark, [&] { return static_cast<char>(random()); });
+    return mark;
+}
+
+bool deletes(const EngineBatch::Op& op, const Bytes& key) {
+    return op.kind == EngineBatch::Kind::DeleteRange && op.key <= key && key < op.value;
+}
+
+}  // namespace
+
+Store::Pin::Pin(Store& store) : store_(store) {
+    const std::lock_guard lock(store.mutex_);
+    place_ = store.pins_.emplace(store.tables.engine.written(), UINT64_MAX);
+}
+
+void Store::Pin::leave_out_later_packs() {
+    const std::lock_guard lock(store_.mutex_);
+    place_->second = store_.last_pack_;
+}
+
+Store::Pin::~Pin() {
+    const std::lock_guard lock(store_.mutex_);
+    store_.pins_.erase(place_);
+}
+
+Result<std::unique_ptr<Store>> Store::open(Tables tables, Files& files, Options options) {
+    std::unique_ptr<Store> store(new Store(std::move(tables), files, std::move(options)));
+    const auto rows = store->tables.engine.snapshot();
+    const auto mark = TRY(rows->get(kMarkKey));
+    store->mark_ = mark ? mark->str() : random_mark();
+    store->has_stored_mark_ = mark.has_value();
+    for (const auto& [pack, size] : TRY(files.list())) {
+        store->packs_[pack] = {.settled = size, .live_bytes = size, .is_doubted = true};
+        store->last_pack_ = pack;
+        store->has_packs_ = true;
+    }
+    // The number of a pack whose file is missing is not used again.
+    const auto last =
+        TRY(rows->scan_down(contents_key(0, 0), contents_key(UINT64_MAX, 0), {.entries = 1}));
+    for (const KeyValue& row : last)
+        for (const Listed& listed : TRY(decode_contents(row)))
+            store->last_pack_ = std::max(store->last_pack_, listed.extent.pack);
+    return store;
+}
+
+void Store::begin() {
+    if (!has_begun_.exchange(true)) bell.ring();
+}
+
+bool Store::is_for_pack(const Bytes& key, const Bytes& value) const {
+    return value.size() >= options.rule.value_bytes_min && value.size() <= kValueBytesMax &&
+           !options.rule.stream_of(key.view()).empty();
+}
+
+Result<Bytes> Store::value_of(const Bytes& stored, ByteRange part) const {
+    if (!is_pointer(stored.view())) return part.of(stored);
+    return files.read(TRY(decode_pointer(stored)), part);
+}
+
+// --- appending -----------------------------------------------------------------------------------
+
+Result<Store::Appended> Store::append(Files::WriterPtr writer, std::span<const KeyValue> values,
+                                      bool is_staged) {
+    if (!writer) {
+        std::unique_lock lock(mutex_);
+        const uint64_t pack = ++last_pack_;
+        lock.unlock();
+        writer = TRY(files.create(pack));
+        lock.lock();
+        packs_[pack] = {.is_open = true, .is_staged = is_staged};
+        has_packs_ = true;
+    }
+    Appended appended{.writer = writer};
+    const uint64_t first = writer->size;
+    for (const auto& [key, value] : values) {
+        const Extent extent{writer->pack, first + appended.bytes, value.size()};
+        appended.pointers.push_back(encode_pointer(mark_, extent, value.view()));
+        appended.bytes += value.size();
+    }
+    if (auto written = files.append(writer, values); !written) {
+        const std::lock_guard lock(mutex_);
+        Pack& pack = packs_.at(writer->pack);
+        pack.settled = writer->size;
+        pack.is_doubted = true;
+        pack.is_open = false;
+        pack.is_staged &= first > 0;
+        bell.ring();
+        return std::unexpected(std::move(written.error()));
+    }
+    appended.rows.put(Bytes::copy(contents_key(writer->pack, first)), encode_contents(values));
+    if (!has_stored_mark_) appended.rows.put(Bytes::literal(kMarkKey), Bytes::copy(mark_));
+    return appended;
+}
+
+Files::WriterPtr Store::settle(Appended appended, uint64_t dead_bytes) {
+    if (dead_bytes > 0) bell.ring();
+    const std::lock_guard lock(mutex_);
+    Pack& pack = packs_.at(appended.writer->pack);
+    pack.settled = appended.writer->size;
+    pack.values += appended.pointers.size();
+    pack.live_bytes += appended.bytes;
+    pack.deleted_bytes += dead_bytes;
+    pack.is_open = pack.settled < options.pack_bytes;
+    return pack.is_open ? std::move(appended.writer) : nullptr;
+}
+
+Result<Store::Appended> Store::append_to(const std::string& stream,
+                                         std::span<const KeyValue> values) {
+    std::unique_lock lock(mutex_);
+    auto open = open_.extract(stream);
+    lock.unlock();
+    return append(open ? std::move(open.mapped()) : nullptr, values, false);
+}
+
+void Store::settle_in(const std::string& stream, Appended appended, uint64_t dead_bytes) {
+    if (unflushed_bytes_ += appended.bytes;
+        unflushed_bytes_ >= kPacksOfFlush * options.pack_bytes) {
+        unflushed_bytes_ = 0;
+        tables.engine.request_flush();
+    }
+    const Files::WriterPtr writer = settle(std::move(appended), dead_bytes);
+    const std::lock_guard lock(mutex_);
+    if (writer && !open_.emplace(stream, writer).second) packs_.at(writer->pack).is_open = false;
+}
+
+// --- writing -------------------------------------------------------------------------------------
+
+Result<port::EngineSeq> Store::write_rows(const EngineBatch& rows) {
+    Deletion deletion;
+    for (const EngineBatch::Op& op : rows.ops()) {
+        if (op.kind == EngineBatch::Kind::DeleteRange)
+            deletion.spans.push_back({Bytes::copy(op.key.view()), Bytes::copy(op.value.view())});
+        if (op.kind == EngineBatch::Kind::Delete && !options.rule.stream_of(op.key.view()).empty())
+            deletion.spans.push_back(
+                {Bytes::copy(op.key.view()), Bytes::copy(op.key.str() + '\0')});
+    }
+    const std::shared_lock no_swap(swap_);
+    if (!deletion.spans.empty() && has_packs_)
+        deletion.before = std::make_unique<rocksdb::ManagedSnapshot>(&tables.db);
+    auto written = tables.engine.write(rows);
+    if (written && deletion.before) note(std::move(deletion));
+    return written;
+}
+
+Result<port::EngineSeq> Store::write(const EngineBatch& batch, bool may_append) {
+    const Disk& disk = files.disk();
+    if (!may_append || !has_begun_ || disk.failed() || disk.full()) return write_rows(batch);
+    const auto& ops = batch.ops();
+    std::vector<KeyValue> values;
+    std::vector<size_t> places;  // of the values in `ops`
+    std::vector<const EngineBatch::Op*> later_ranges;
+    for (size_t i = ops.size(); i-- > 0;) {
+        const EngineBatch::Op& op = ops[i];
+        if (op.kind == EngineBatch::Kind::DeleteRange) later_ranges.push_back(&op);
+        if (op.kind != EngineBatch::Kind::Put || !is_for_pack(op.key, op.value) ||
+            std::ranges::any_of(later_ranges, [&](auto* range) { return deletes(*range, op.key); }))
+            continue;
+        values.push_back({op.key, op.value});
+        places.push_back(i);
+    }
+    if (values.empty()) return write_rows(batch);
+    std::ranges::reverse(values);
+    const std::string stream(options.rule.stream_of(values.front().key.view()));
+    auto appended = append_to(stream, values);
+    if (!appended) return write_rows(batch);
+
+    EngineBatch rows = batch;
+    for (size_t i = 0; i < places.size(); ++i)
+        rows.set_value(places[places.size() - 1 - i], appended->pointers[i]);
+    rows.append(std::move(appended->rows));
+    auto written = write_rows(rows);
+    if (written) has_stored_mark_ = true;
+    const uint64_t dead_bytes = written ? 0 : appended->bytes;
+    settle_in(stream, std::move(*appended), dead_bytes);
+    return written;
+}
+
+Result<void> Store::move(std::span<const KeyValue> stored) {
+    std::vector<KeyValue> values;
+    for (const auto& [key, before] : stored)
+        values.push_back({key, TRY(value_of(before, {}))});
+    Appended appended = TRY(append_to(kMovedStream, values));
+    uint64_t moved_bytes = 0;
+    const auto swap = [&]() -> Result<void> {
+        const std::unique_lock no_writes(swap_);
+        if (installs_ > 0) return fail(Errc::Unavailable, "engine: a snapshot is being installed");
+        const auto now = tables.engine.snapshot();
+        for (size_t i = 0; i < stored.size(); ++i) {
+            const bool is_unchanged = TRY(now->get(stored[i].key.view())) == stored[i].value;
+            if (!is_unchanged && !MUTANT(engine_pack_swap_unchecked)) continue;
+            appended.rows.put(stored[i].key, appended.pointers[i]);
+            moved_bytes += values[i].value.size();
+        }
+        TRY(tables.engine.write(appended.rows));
+        has_stored_mark_ = true;
+        return {};
+    };
+    Result<void> swapped = swap();
+    const uint64_t dead_bytes = appended.bytes - (swapped ? moved_bytes : 0);
+    settle_in(kMovedStream, std::move(appended), dead_bytes);
+    return swapped;
+}
+
+// --- installs ------------------------------------------------------------------------------------
+
+Store::Deletion Store::begin_install(std::vector<port::Span> spans) {
+    const std::unique_lock no_swap(swap_);
+    ++installs_;
+    return {std::make_unique<rocksdb::ManagedSnapshot>(&tables.db), std::move(spans)};
+}
+
+void Store::end_install(Deletion replaced) {
+    if (!replaced.spans.empty()) note(std::move(replaced));
+    const std::unique_lock no_swap(swap_);
+    --installs_;
+}
+
+void Store::release(const std::set<uint64_t>& packs, bool are_installed) {
+    const std::lock_guard lock(mutex_);
+    for (const uint64_t number : packs) {
+        Pack& pack = packs_.at(number);
+        pack.is_staged = pack.is_open = false;
+        if (!are_installed) pack.deleted_bytes = pack.live_bytes;
+    }
+    bell.ring();
+}
+
+// --- for the collector ---------------------------------------------------------------------------
+
+void Store::note(Deletion deletion) {
+    if (options.pause == Duration::zero()) return;
+    std::unique_lock lock(mutex_);
+    const bool has_room = deletions_.size() < kDeletionsMax;
+    if (has_room) deletions_.push_back(std::move(deletion));
+    lock.unlock();
+    if (!has_room) doubt_all();
+    bell.ring();
+}
+
+std::deque<Store::Deletion> Store::take_deletions() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(deletions_, {});
+}
+
+void Store::with_packs(const std::function<void(std::map<uint64_t, Pack>&)>& visit) {
+    const std::lock_guard lock(mutex_);
+    visit(packs_);
+}
+
+void Store::doubt_all() {
+    const std::lock_guard lock(mutex_);
+    for (auto& [number, pack] : packs_)
+        pack.is_doubted = true;
+}
+
+void Store::close(uint64_t pack) {
+    Files::WriterPtr closed;  // after the lock is released
+    const std::lock_guard lock(mutex_);
+    const auto open =
+        std::ranges::find(open_, pack, [](const auto& stream) { return stream.second->pack; });
+    if (open == open_.end()) return;
+    closed = std::move(open->second);
+    open_.erase(open);
+    packs_.at(pack).is_open = false;
+}
+
+bool Store::is_pinned(uint64_t pack, port::EngineSeq seq) {
+    const std::lock_guard lock(mutex_);
+    return std::any_of(pins_.begin(), pins_.lower_bound(seq),
+                       [pack](const auto& pin) { return pack <= pin.second; });
+}
+
+}  // namespace asterias::engine::packs

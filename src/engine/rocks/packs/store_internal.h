@@ -1,0 +1,141 @@
+// engine/rocks/packs/store_internal.h: writes values into packs, and remembers where garbage may
+// be. What it remembers is only a hint: the Collector looks up each key before it frees anything.
+// 1. A pointer and the contents row that lists it are written together, or the row first.
+// 2. Below Pack::settled, every append has written its pointers, or never will.
+// Threading: any thread. Writes that append block.
+#pragma once
+
+#include <atomic>
+#include <deque>
+#include <shared_mutex>
+
+#include <rocksdb/db.h>
+#include <rocksdb/snapshot.h>
+
+#include "engine/rocks/engine.h"
+#include "engine/rocks/packs/files_internal.h"
+
+namespace asterias::engine::packs {
+
+// The engine below the packs, which holds the pointers and all other rows.
+struct Tables {
+    port::Engine& engine;
+    rocksdb::DB& db;
+    // Begins to compact the range. Returns false, and does nothing, while an earlier call runs.
+    std::function<bool(std::string from, std::string to)> compact;
+};
+
+struct Options {
+    PackRule rule;
+    uint64_t pack_bytes;     // a pack is closed at this size
+    uint64_t reserve_bytes;  // a staging leaves this much of the disk available
+    Duration pause;          // between two rounds of the collector, or 0 for no collector
+    std::optional<Log> log;
+};
+
+class Store {
+public:
+    struct Pack {
+        uint64_t settled = 0;
+        uint64_t values = 0, live_bytes = 0;  // as of the last check, and what was added since
+        uint64_t deleted_bytes = 0;           // of the values that were deleted since that check
+        uint64_t garbage_bytes = 0;           // dead at that check, but too scattered to be freed
+        uint64_t checked_round = 0;           // of the collector
+        bool is_doubted = false;              // it may have garbage that these numbers lack
+        bool is_open = false;                 // more values may be appended
+        bool is_staged = false;               // its pointers are not installed yet
+    };
+    // Ranges of keys that were deleted, and the state just before that.
+    struct Deletion {
+        std::unique_ptr<rocksdb::ManagedSnapshot> before;
+        std::vector<port::Span> spans;
+    };
+    // Values that are in a pack, and whose rows are still to be written.
+    struct Appended {
+        Files::WriterPtr writer;
+        std::vector<Bytes> pointers;
+        port::EngineBatch rows;  // to be written with the pointers
+        uint64_t bytes = 0;
+    };
+    // Keeps all that a snapshot may read from being freed. It is made before that snapshot.
+    class Pin {
+    public:
+        explicit Pin(Store& store);
+        ~Pin();
+        Pin(const Pin&) = delete;
+        Pin& operator=(const Pin&) = delete;
+        // Call this once the snapshot exists. Packs that are created later can then be freed.
+        void leave_out_later_packs();
+
+    private:
+        Store& store_;
+        std::multimap<port::EngineSeq, uint64_t>::iterator place_;
+    };
+
+    // Errors: those of a read.
+    static Result<std::unique_ptr<Store>> open(Tables tables, Files& files, Options options);
+
+    // From now on, values go into packs.
+    void begin();
+    bool has_begun() const { return has_begun_; }
+    bool is_for_pack(const Bytes& key, const Bytes& value) const;
+    bool is_pointer(std::string_view stored) const { return packs::is_pointer(mark_, stored); }
+    // Returns a part of the value for which a table holds `stored`.
+    Result<Bytes> value_of(const Bytes& stored, ByteRange part) const;
+
+    // As Engine::write(). Values for which a pack has no space stay in the tables.
+    Result<port::EngineSeq> write(const port::EngineBatch& batch, bool may_append);
+    // Moves values into a pack. Each of `stored` stays as it is if its key has changed meanwhile.
+    // Errors: those of reads and writes; Unavailable during an install.
+    Result<void> move(std::span<const port::KeyValue> stored);
+
+    // These three are for a staging, which keeps its writer, and names its packs to release().
+    Result<Appended> append(Files::WriterPtr writer, std::span<const port::KeyValue> values,
+                            bool is_staged);
+    // Returns the writer if its pack takes more. `dead_bytes` of the values have no pointer.
+    Files::WriterPtr settle(Appended appended, uint64_t dead_bytes);
+    void release(const std::set<uint64_t>& packs, bool are_installed);
+    // No value moves between these two calls.
+    Deletion begin_install(std::vector<port::Span> spans);
+    void end_install(Deletion replaced);
+
+    // The following are for the Collector.
+    std::deque<Deletion> take_deletions();
+    // Calls `visit` with all packs by their numbers, under the lock.
+    void with_packs(const std::function<void(std::map<uint64_t, Pack>&)>& visit);
+    void doubt_all();
+    // Nothing more is appended to the pack, unless an append is under way.
+    void close(uint64_t pack);
+    // Returns true if a snapshot that is older than `seq` may read the pack.
+    bool is_pinned(uint64_t pack, port::EngineSeq seq);
+
+    const Tables tables;
+    Files& files;
+    const Options options;
+    Bell bell;  // rings when there is something to collect
+
+private:
+    Store(Tables below, Files& pack_files, Options chosen)
+        : tables(std::move(below)), files(pack_files), options(std::move(chosen)) {}
+
+    Result<Appended> append_to(const std::string& stream, std::span<const port::KeyValue> values);
+    void settle_in(const std::string& stream, Appended appended, uint64_t dead_bytes);
+    Result<port::EngineSeq> write_rows(const port::EngineBatch& rows);
+    void note(Deletion deletion);
+
+    std::string mark_;
+    std::atomic<bool> has_begun_{false}, has_stored_mark_{false}, has_packs_{false};
+    std::atomic<uint64_t> unflushed_bytes_{0};
+    // Writes share this lock. A move holds it while it compares and replaces its pointers.
+    std::shared_mutex swap_;
+    uint32_t installs_ = 0;  // under swap_
+
+    std::mutex mutex_;
+    std::map<uint64_t, Pack> packs_;
+    uint64_t last_pack_ = 0;
+    std::map<std::string, Files::WriterPtr> open_;  // by stream; absent while one is in use
+    std::deque<Deletion> deletions_;
+    std::multimap<port::EngineSeq, uint64_t> pins_;  // with the last pack that each may read
+};
+
+}  // namespace asterias::engine::packs

@@ -1,0 +1,23 @@
+// port/disk_gate.h: keeps the queue of a node's disk short (docs/internals/adr/0058-bulk-data.md).
+// A sync waits for all that the device was given before it, and no priority of the kernel changes
+// that. So long writes wait here, and reach the device one piece at a time. Small writes do not.
+// Threading: any thread that may block. A shard never uses the gate.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+
+namespace asterias::port {
+
+class DiskGate {
+public:
+    // Returns the number of bytes that a writer should collect for one pass().
+    virtual size_t piece_bytes() const = 0;
+    // Waits for the writer's turn, and calls `write`, which returns when the device has the bytes.
+    virtual void pass(size_t bytes, const std::function<void()>& write) = 0;
+
+protected:
+    ~DiskGate() = default;
+};
+
+}  // namespace asterias::port

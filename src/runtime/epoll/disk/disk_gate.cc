@@ -1,0 +1,55 @@
+#include "runtime/epoll/disk/disk_gate.h"
+
+#include <algorithm>
+
+#include "runtime/epoll/priority.h"
+#include "runtime/epoll/system.h"
+
+namespace asterias::runtime {
+namespace {
+
+// Small syncs are expected for this long after the last one.
+constexpr Duration kUrgentTime = seconds(1);
+
+double seconds_in(Duration time) { return std::chrono::duration<double>(time).count(); }
+
+}  // namespace
+
+// A device that takes long for even the smallest piece gets a longer goal, or else it would idle.
+size_t PieceSize::bytes(bool is_urgent) const {
+    const Duration goal = std::max(is_urgent ? kShortGoal : kLongGoal, 2 * quickest_);
+    return std::clamp(static_cast<size_t>(bytes_per_second_ * seconds_in(goal)), kLeast, kMost);
+}
+
+void PieceSize::record(size_t bytes, Duration took) {
+    took = std::max<Duration>(took, microseconds(10));
+    // A piece of the least size shows the latency of the device. A larger one only bounds it.
+    if (took < quickest_ || bytes <= 2 * kLeast)
+        quickest_ = std::min(took, quickest_ + quickest_ / 16);
+    // The average is over the time for a byte, so that one slow piece counts for much.
+    const double cost = seconds_in(took) / static_cast<double>(bytes);
+    bytes_per_second_ = 1 / (0.875 / bytes_per_second_ + 0.125 * cost);
+}
+
+size_t Gate::piece_bytes() const {
+    const Instant last = small_sync_at_.load(std::memory_order_relaxed);
+    const std::lock_guard lock(mutex_);
+    return size_.bytes(monotonic_now() - last < kUrgentTime);
+}
+
+void Gate::pass(size_t bytes, const std::function<void()>& write) {
+    prefer_throughput();
+    std::unique_lock lock(mutex_);
+    const uint64_t ticket = next_ticket_++;
+    turn_ended_.wait(lock, [&] { return served_ticket_ == ticket; });
+    lock.unlock();
+    const Instant began = monotonic_now();
+    write();
+    const Duration took = monotonic_now() - began;
+    lock.lock();
+    if (bytes >= PieceSize::kLeast / 2) size_.record(bytes, took);
+    ++served_ticket_;
+    turn_ended_.notify_all();
+}
+
+}  // namespace asterias::runtime

@@ -1,0 +1,60 @@
+#include "runtime/epoll/disk/disk_gate.h"
+
+#include <thread>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+namespace asterias::runtime::disk_gate_test {
+namespace {
+
+// Returns the time of a piece, once the size has settled on a device with these properties.
+Duration settled_time(Duration latency, double bytes_per_second, bool is_urgent) {
+    PieceSize size;
+    Duration took{};
+    for (int i = 0; i < 500; ++i) {
+        const size_t bytes = size.bytes(is_urgent);
+        took = latency + Duration(std::lround(1e9 * static_cast<double>(bytes) / bytes_per_second));
+        size.record(bytes, took);
+    }
+    return took;
+}
+
+TEST(PieceSize, APieceTakesAboutItsGoal) {
+    for (const double rate : {500e6, 1500e6}) {
+        EXPECT_GT(settled_time(microseconds(100), rate, true), PieceSize::kShortGoal * 9 / 10);
+        EXPECT_LT(settled_time(microseconds(100), rate, true), PieceSize::kShortGoal * 11 / 10);
+    }
+    EXPECT_GT(settled_time(microseconds(100), 100e6, false), PieceSize::kLongGoal * 9 / 10);
+}
+
+TEST(PieceSize, APieceOfASlowDeviceStaysShort) {
+    EXPECT_LT(settled_time(microseconds(100), 100e6, true), milliseconds(6));
+}
+
+TEST(PieceSize, ADeviceWithALongLatencyIsBusyMuchOfTheTime) {
+    EXPECT_GT(settled_time(milliseconds(8), 150e6, true), milliseconds(12));
+}
+
+TEST(Gate, LetsOneWriterPassAtATime) {
+    Gate gate;
+    int inside = 0, most = 0, passed = 0;
+    {
+        std::vector<std::jthread> writers;
+        for (int i = 0; i < 4; ++i)
+            writers.emplace_back([&] {
+                for (int piece = 0; piece < 200; ++piece)
+                    gate.pass(1, [&] {
+                        most = std::max(most, ++inside);
+                        std::this_thread::yield();
+                        --inside;
+                        ++passed;
+                    });
+            });
+    }
+    EXPECT_EQ(most, 1);
+    EXPECT_EQ(passed, 800);
+}
+
+}  // namespace
+}  // namespace asterias::runtime::disk_gate_test
