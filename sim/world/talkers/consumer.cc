@@ -32,7 +32,9 @@ void Consumer::take(const resp::Value& page) {
     asks_ = false;
     if (has_failed_) return;
     if (page.is_error()) {
-        has_failed_ = !errors::is(page.text.view(), errors::ClusterDown);
+        // A request without a cursor may have begun before the history was turned on.
+        const bool began_early = cursor_.empty() && errors::is(page.text.view(), errors::Compacted);
+        has_failed_ = !began_early && !errors::is(page.text.view(), errors::ClusterDown);
         if (has_failed_) breaches_.push_back("a consumer of the feed receives " + page.describe());
         return hang_up();
     }
