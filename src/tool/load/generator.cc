@@ -217,7 +217,8 @@ void Generator::ask(Link& link, uint64_t now) {
 
 // What is due goes to the links in turn, as far as they have room.
 void Generator::offer(uint64_t now) {
-    const auto due = static_cast<uint64_t>(static_cast<double>(now - begin_) / 1e9 * options_.rate);
+    const auto due =
+        static_cast<uint64_t>(static_cast<double>(now - begin_) / 1e9 * options_.rate) + 1;
     for (size_t without_room = 0; offered_ < due && without_room < links_.size();) {
         Link& link = *links_[next_link_++ % links_.size()];
         const bool room =
