@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <ranges>
+#include <tuple>
 
 #include "base/mutant.h"
 #include "engine/rocks/packs/collector_internal.h"
@@ -113,7 +114,7 @@ bool Collector::check_due() {
     if (round_ % kRoundsOfCheck != 0 && !is_short_of_space()) due.clear();
     for (const uint64_t pack : due) {
         if (is_stopping_ || store_.files.disk().full()) return true;
-        (void)check(pack);
+        std::ignore = check(pack);
         trace_deletions();
     }
     // A crash leaves its garbage in the newest packs.
@@ -282,7 +283,7 @@ bool Collector::rewrite_sparse() {
         const Result<void> moved = move(*live);
         if (!moved) report(moved.error());
         if (!moved && moved.error().code == Errc::Corrupt) unreadable_.insert(pack);
-        (void)check(pack);
+        std::ignore = check(pack);
         if (!moved) break;
         trace_deletions();
         free_settled();

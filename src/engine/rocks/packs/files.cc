@@ -60,7 +60,7 @@ Result<Files::WriterPtr> Files::create(uint64_t pack) {
     writer->pack = pack;
     const IOStatus status = system_.NewWritableFile(path_of(pack), {}, &writer->file, nullptr);
     if (!status.ok()) return std::unexpected(to_error(status, "new pack"));
-    (void)reader_of(pack);  // a shard cannot open the file itself
+    std::ignore = reader_of(pack);  // a shard cannot open the file itself
     const std::lock_guard lock(mutex_);
     has_new_names_ = true;
     return writer;
@@ -121,7 +121,7 @@ Result<Files::ReaderPtr> Files::reader_of(uint64_t pack) {
     if (status.IsPathNotFound())
         return fail(Errc::Corrupt, "engine: " + path_of(pack) + " is missing");
     if (!status.ok()) return std::unexpected(to_error(status, "read of a pack"));
-    const ReaderPtr file = std::move(opened);
+    ReaderPtr file = std::move(opened);
     ReaderPtr closed;  // after the lock is released
     lock.lock();
     if (readers_.size() >= readers_max_) {
