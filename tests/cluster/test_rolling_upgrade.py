@@ -134,7 +134,8 @@ def expect_refused(node, text):
     node.start()
     node.process.wait(30)
     node.kill()
-    assert text in last_lines(node.log(), 2)
+    # The log has its own thread, so its lines may follow the final error.
+    assert text in last_lines(node.log(), 8)
 
 
 def no_way_back(cluster):
