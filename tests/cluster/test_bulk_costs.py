@@ -67,3 +67,8 @@ def test_batches_evict_no_key_from_the_cache_of_its_leader(node):
         before = hits()
         assert pipeline(client, *(["GET", key] for key in KEYS)) == len(KEYS) * [b"value"]
     poll(lambda: hits() >= before + len(KEYS), PATIENCE, "a hit for each key")
+
+
+def test_the_automatic_rate_of_the_balancer_is_shown_as_a_number(node):
+    with node.resp_client(PATIENCE) as client:
+        assert int(client.call("CONFIG", "GET", "balance-rate")[1]) == 32 * MIB

@@ -36,6 +36,9 @@ bool is_fixed(std::string_view name) {
     return std::ranges::any_of(kFixed, [name](const Fixed& f) { return equal(f.name, name); });
 }
 
+// Clients parse balance-rate as a number, so "auto" is shown as its rate for keyspaces of keys.
+constexpr uint64_t kAutomaticRate = uint64_t{32} * 1024 * 1024;
+
 // As Redis writes values: bytes as a number, yes and no.
 std::string shown(const Row& row, const Settings& settings) {
     const std::string text = get(row, settings);
@@ -47,7 +50,7 @@ std::string shown(const Row& row, const Settings& settings) {
             if constexpr (std::is_same_v<At, uint64_t& (*)(Settings&)>)
                 return std::to_string(at(fields));
             else if constexpr (std::is_same_v<At, std::optional<uint64_t>& (*)(Settings&)>)
-                return at(fields) ? std::to_string(*at(fields)) : text;
+                return std::to_string(at(fields).value_or(kAutomaticRate));
             else
                 return text;
         },
