@@ -657,7 +657,7 @@ void Endpoint::put(Link& link, FrameType type, std::span<const Bytes> pieces) {
     size_t bytes = 0;
     for (const Bytes& piece : pieces)
         bytes += piece.size();
-    CHECK(bytes <= kFrameBytesMax, "whoever makes a frame keeps it below the limit");
+    CHECK(bytes <= kFrameBytesMax, "the sender keeps each frame below the limit");
     const Verdict v = judge({true, link.peer_, type, bytes});
     if (v.kind == Verdict::Kind::Drop) return;  // lost on the way, as far as the sender knows
     frames_out_.add();
