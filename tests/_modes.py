@@ -51,8 +51,10 @@ def as_evidence(reply: list[Any]) -> dict[str, Any]:
 
 
 def with_evidence(client: Resp, *words: object) -> tuple[Any, dict[str, Any]]:
+    """The evidence is empty if the command was refused together with its pipeline."""
     reply, evidence = pipeline(client, words, ("ASTERIAS.EVIDENCE",))
-    return reply, as_evidence(evidence)
+    is_refused = isinstance(reply, Error) and isinstance(evidence, Error)
+    return reply, {} if is_refused else as_evidence(evidence)
 
 
 def patiently(client: Resp, *words: object) -> tuple[Any, dict[str, Any]]:
