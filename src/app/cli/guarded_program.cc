@@ -1,6 +1,7 @@
 #include "app/cli/guarded_program.h"
 
 #include <algorithm>
+#include <array>
 #include <cstdio>
 #include <cstring>
 #include <fcntl.h>
@@ -23,8 +24,9 @@ constexpr int kGuardianLookMs = 50;
 constexpr Duration kKillPatience = seconds(1);
 
 // The parent has threads, so this calls only what is safe behind fork().
-[[noreturn]] void guard(pid_t group, Duration deadline, int deadlines) {
+[[noreturn]] void guard(pid_t group, Duration deadline, int deadlines, int to_program) {
     ::setsid();
+    std::ignore = ::write(to_program, "", 1);
     ::dup2(deadlines, STDIN_FILENO);
     ::closefrom(STDIN_FILENO + 1);
     for (pollfd input{STDIN_FILENO, POLLIN, 0};;) {
@@ -35,6 +37,13 @@ constexpr Duration kKillPatience = seconds(1);
     }
     ::kill(-group, SIGKILL);
     ::_exit(0);
+}
+
+// Returns false if the parent has ended without a guardian. It is safe behind fork().
+bool await_guardian(const std::array<int, 2>& gate) {
+    ::close(gate[1]);
+    char byte = 0;
+    return TEMP_FAILURE_RETRY(::read(gate[0], &byte, 1)) == 1;
 }
 
 // Runs `action` while no signal can interrupt this thread.
@@ -81,23 +90,27 @@ GuardedProgram::GuardedProgram(const std::vector<std::string>& command,
     const Launch launch(command, std::move(variables));
     // Orphans of the program come to this process, which then sees when the group is empty.
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-    const pid_t parent = ::getpid(), child = ::fork();
+    // The program waits for its guardian, so that it can start no process that is not guarded.
+    std::array gate{-1, -1};
+    const pid_t parent = ::getpid(), child = ::pipe2(gate.data(), O_CLOEXEC) == 0 ? ::fork() : -1;
     if (child >= 0) ::setpgid(child, 0);
-    if (child == 0) launch.become(parent);
+    if (child == 0) await_guardian(gate) ? launch.become(parent) : ::_exit(kNotExecutable);
     group_ = std::max(child, 0);
-    if (group_) start_guardian();
+    if (group_) start_guardian(gate[1]);
+    const int error = errno;
+    std::ranges::for_each(gate, ::close);
     if (guardian_ > 0) return;
-    std::fprintf(stderr, "%s%s\n", launch.failure.c_str(), std::strerror(errno));
+    std::fprintf(stderr, "%s%s\n", launch.failure.c_str(), std::strerror(error));
     signal(SIGKILL);
     exit_code_ = kNotExecutable;
 }
 
-void GuardedProgram::start_guardian() {
+void GuardedProgram::start_guardian(int to_program) {
     int ends[2];
     if (::pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) return;
     without_signals([&] {
         guardian_ = ::fork();
-        if (guardian_ == 0) guard(group_, deadline_, ends[0]);
+        if (guardian_ == 0) guard(group_, deadline_, ends[0], to_program);
     });
     ::close(ends[0]);
     to_guardian_ = ends[1];

@@ -39,7 +39,7 @@ public:
     bool has_processes() const;
 
 private:
-    void start_guardian();
+    void start_guardian(int to_program);
     void on_stop(int number);
 
     pid_t group_ = 0, guardian_ = 0;
