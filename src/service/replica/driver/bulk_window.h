@@ -3,6 +3,7 @@
 // 1. A group may propose while the window has room. One entry may pass the bound.
 // 2. Groups that wait take turns. A group with only small commands does not wait.
 // 3. The bytes of a group that commits nothing for kStuckAfter count only against that group.
+// 4. While a new replica is filled, a flood also has a limit on its rate (flood_limit.h).
 // Threading: one shard.
 #pragma once
 
@@ -14,6 +15,7 @@
 #include "base/byte_window.h"
 #include "base/ids.h"
 #include "base/time.h"
+#include "service/replica/driver/flood_limit.h"
 
 namespace asterias::replica {
 
@@ -27,14 +29,17 @@ public:
     // The group has so many bytes under way now.
     void note(GroupId group, size_t bytes, Instant now) {
         if (bytes == 0 && !shares_.contains(group)) return;
-        Share& share = shares_.try_emplace(group, Share{bytes, now}).first->second;
-        if (bytes < share.bytes) {
-            window_.passed(share.bytes - bytes, now);
+        Share& share = shares_.try_emplace(group, Share{0, now}).first->second;
+        const size_t before = std::exchange(share.bytes, bytes), kept = std::min(before, bytes);
+        if (bytes < before) {
+            window_.passed(before - bytes, now);
             share.advanced = now;
         }
-        share.bytes = bytes;
         if (bytes == 0) shares_.erase(group);
+        limit_.note(bytes - kept, before - kept, advancing_bytes(now), now);
     }
+    // A group of this shard is filling a new replica.
+    void note_copy(Instant now) { limit_.note_copy(now); }
     // `queued_bytes` are those of the commands that the group has to evaluate. Returns false if the
     // group must wait for its turn, or for its own commits.
     bool admits(GroupId group, size_t queued_bytes, Instant now) {
@@ -58,11 +63,8 @@ public:
     }
     // The group whose turn it is, or 0.
     GroupId next(Instant now) const {
-        if (waiting_.empty()) return {};
-        size_t bytes = 0;
-        for (const auto& [group, share] : shares_)
-            if (now - share.advanced < kStuckAfter) bytes += share.bytes;
-        return bytes < window_.bytes() ? waiting_.front() : GroupId();
+        if (waiting_.empty() || !limit_.admits(now)) return {};
+        return advancing_bytes(now) < window_.bytes() ? waiting_.front() : GroupId();
     }
 
 private:
@@ -70,7 +72,15 @@ private:
         size_t bytes;
         Instant advanced;
     };
+    size_t advancing_bytes(Instant now) const {
+        size_t bytes = 0;
+        for (const auto& [group, share] : shares_)
+            if (now - share.advanced < kStuckAfter) bytes += share.bytes;
+        return bytes;
+    }
+
     ByteWindow window_;
+    FloodLimit limit_;
     std::map<GroupId, Share> shares_;
     std::deque<GroupId> waiting_;
 };

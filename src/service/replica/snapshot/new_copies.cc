@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "service/replica/driver/bulk_window.h"
+
 namespace asterias::replica {
 namespace {
 
@@ -10,6 +12,8 @@ namespace {
 constexpr Duration kGainTime = seconds(3);
 // After so long a round of commands is evaluated, however far the copy is behind.
 constexpr Duration kWritersWaitMax = milliseconds(300);
+// A flood yields to a copy that has advanced this recently. A snapshot may wait so long for a slot.
+constexpr Duration kYieldTime = seconds(15);
 
 }  // namespace
 
@@ -77,6 +81,11 @@ void NewCopies::pace(Copy& copy, const raft::Status::Peer& peer) {
     const bool has_snapshot = sending != snapshots_.senders().end();
     const bool advances = peer.recently_heard && now - copy.advanced < kGainTime &&
                           !(has_snapshot && sending->second->awaits_peer());
+    // A copy with a rate limit is meant to be slow, and a permanent learner always lags a little.
+    if (group_.parts.bulk_window && !copy_rate_of(group_.parts.host.copy_rate(), true) &&
+        (has_snapshot || group_.core->membership().promote == peer.member.replica) &&
+        peer.recently_heard && now - copy.advanced < kYieldTime)
+        group_.parts.bulk_window->note_copy(now);
     bool is_slow = lag > kPacedLogs * group_.parts.log_retained_bytes_max;
     if (has_snapshot) {
         // The lag grows during any snapshot, so the learner's gain is measured from its end.

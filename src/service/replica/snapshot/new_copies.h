@@ -8,6 +8,7 @@
 // 3. A replica that is stalled, or installs its snapshot, throttles nothing. No log is kept for it
 //    once its snapshot is abandoned, or after SnapshotPace::give_up_after if it receives none.
 // 4. A voter never throttles writes. If its lag grows after a snapshot, it becomes a normal peer.
+// 5. While a learner of a bulk group is filled, all bulk groups of the shard halve a flood.
 // Threading: one shard.
 #pragma once
 

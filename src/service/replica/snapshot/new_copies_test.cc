@@ -155,6 +155,22 @@ TEST(NewCopies, ARateThatIsSetBindsBulkGroupsToo) {
     }
 }
 
+// At the low rate, each piece has one value.
+TEST(NewCopies, PiecesGrowWhenALowRateIsRaised) {
+    Leading b(50'000, 4);
+    b.balance_rate = 1000;
+    b.write_alone(200);
+    b.add_learner();
+    for (int step = 0; step < 200; ++step)
+        b.step(0, 1'000'000);
+    ASSERT_GT(b.snapshots.size(), 1u);
+    b.balance_rate = 0;
+    for (int step = 0; step < 200; ++step)
+        b.step(0, 1'000'000);
+    EXPECT_EQ(b.installs, 1u);
+    EXPECT_LT(b.snapshots.size(), 70u) << "there are 100 values";
+}
+
 TEST(NewCopies, TheLagOfALongSnapshotSlowsNoWriterIfTheLearnerThenGains) {
     Leading b(50'000, 4);
     b.write_alone(200);

@@ -8,7 +8,7 @@
 
 namespace asterias::replica {
 namespace {
-constexpr size_t kQueueMax = 32;  // pieces; more than any sender leaves unanswered
+constexpr size_t kQueueMax = 1024;  // pieces; the most that a sender may leave unanswered
 // Pieces that are staged in one call. The other half of the usual window arrives meanwhile.
 constexpr size_t kStagedTogetherMax = 4;
 }  // namespace

@@ -132,11 +132,22 @@ bool SnapshotSender::answered(uint64_t next) {
     return true;
 }
 
+// At a low rate the pieces are smaller, so that the peer receives several in a second. A piece that
+// is read again must end where it did, because the peer may have the first one.
+size_t SnapshotSender::size_of_piece(uint64_t number) {
+    if (number == first_unread_) {
+        ++first_unread_;
+        const size_t size = std::min<size_t>(pace_.piece_bytes, rate_ ? rate_ / 4 + 1 : SIZE_MAX);
+        if (piece_sizes_.empty() || piece_sizes_.rbegin()->second != size)
+            piece_sizes_[number] = size;
+    }
+    return std::prev(piece_sizes_.upper_bound(number))->second;
+}
+
 port::Task<> SnapshotSender::send_piece() {
     const uint64_t rewound = rewound_;
     Place at = unanswered_.empty() ? answered_ : unanswered_.back();
-    // A piece that is read again must end where it did, because the peer may have the first one.
-    const port::ScanLimit limit{.entries = kPiecePairsMax, .bytes = pace_.piece_bytes};
+    const port::ScanLimit limit{.entries = kPiecePairsMax, .bytes = size_of_piece(at.next)};
     SnapshotPiece piece;
     piece.number = at.next++;
     std::vector<port::KeyValue> pairs;

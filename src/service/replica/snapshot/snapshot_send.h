@@ -6,6 +6,7 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 
@@ -76,6 +77,7 @@ private:
     };
     void ask(Duration after);
     bool answered(uint64_t next);
+    size_t size_of_piece(uint64_t number);
     port::Task<> send_piece();
     bool send(std::variant<SnapshotBegin, SnapshotPiece> body);
 
@@ -104,6 +106,8 @@ private:
     Instant heard_, next_ask_, progress_;
     uint64_t rate_ = 0;
     Instant next_piece_;  // by the rate
+    uint64_t first_unread_ = 0;
+    std::map<uint64_t, size_t> piece_sizes_;  // by the first piece that has the size
 };
 
 }  // namespace asterias::replica

@@ -34,17 +34,13 @@ void OutgoingSnapshots::start_snapshot(const raft::SnapshotWanted& wanted) {
     if (!wanted.to.witness) spans = content_spans(group_.id(), group_.keyspace);
     group_.log.info("group " + to_string(group_.id()) + ": sending a snapshot of index " +
                     to_string(head.meta.index) + " to node " + to_string(wanted.to.node));
-    // At a low rate the pieces are smaller, so that the peer receives several in a second.
-    const uint64_t rate = rate_for(wanted.to.replica);
-    SnapshotPace pace = group_.parts.snapshot_pace;
-    if (rate) pace.piece_bytes = std::min<size_t>(pace.piece_bytes, rate / 4 + 1);
     sending_[wanted.to.replica] = std::make_unique<SnapshotSender>(
-        group_.parts.shard, group_.parts.engine, pace, wanted.to.node, blank, head,
-        std::move(spans), group_.parts.engine.snapshot(), slot,
+        group_.parts.shard, group_.parts.engine, group_.parts.snapshot_pace, wanted.to.node, blank,
+        head, std::move(spans), group_.parts.engine.snapshot(), slot,
         [this, node = wanted.to.node](const SnapshotMessage& message) {
             return group_.parts.host.send_snapshot(node, message);
         });
-    sending_[wanted.to.replica]->set_rate(rate);
+    sending_[wanted.to.replica]->set_rate(rate_for(wanted.to.replica));
     group_.scope.spawn("replica.send_snapshot", send_snapshot(wanted.to.replica));
 }
 
