@@ -159,7 +159,7 @@ TEST(NewCopies, ARateThatIsSetBindsBulkGroupsToo) {
 TEST(NewCopies, PiecesGrowWhenALowRateIsRaised) {
     Leading b(50'000, 4);
     b.balance_rate = 1000;
-    b.write_alone(200);
+    b.write_alone(400, 250);
     b.add_learner();
     for (int step = 0; step < 200; ++step)
         b.step(0, 1'000'000);
