@@ -341,12 +341,18 @@ bool Disk::is_compaction(const std::string& name) {
     return compactions_.erase(name) > 0;
 }
 
-bool Disk::has_room_to_compact(uint64_t bytes) const {
+bool Disk::has_room_beside_flushes(uint64_t bytes) const {
     const auto left = available();
     return !left || *left >= space_.flushes_bytes + bytes;
 }
 
+bool Disk::has_room_to_compact(uint64_t bytes) const {
+    if (!has_small_flushes_) return has_room_beside_flushes(bytes);
+    return available().value_or(UINT64_MAX) > bytes;
+}
+
 void Disk::give_up_compaction() {
+    if (has_small_flushes_) ballast().drop();
     gave_up_ = true;
     bell.ring();
     tell();

@@ -79,6 +79,10 @@ public:
     // The table of this name, which is about to be made, is written by a compaction.
     void expect_compaction(std::string name);
     bool is_compaction(const std::string& name);  // asked once
+    // Large values go into packs from now on. Compactions may then use the space that they would
+    // leave for flushes, and the ballast, since a flush that frees packs may wait for them.
+    void expect_small_flushes() { has_small_flushes_ = true; }
+    bool has_room_beside_flushes(uint64_t bytes) const;
     // Whether a compaction may write so much more.
     bool has_room_to_compact(uint64_t bytes) const;
     void give_up_compaction();
@@ -123,7 +127,7 @@ private:
     const std::optional<Log> log_;
     const std::function<void()> news_;
     const Space space_;
-    std::atomic<bool> opened_{false}, gave_up_{false};
+    std::atomic<bool> opened_{false}, gave_up_{false}, has_small_flushes_{false};
     std::atomic<bool> failed_{false};
     std::atomic<uint32_t> waiting_{0};  // changes under mutex_
     std::mutex mutex_;

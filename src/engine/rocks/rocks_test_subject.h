@@ -22,6 +22,7 @@ struct FaultyDisk {
                              .reserve_bytes = kReserve,
                              .staged_file_bytes = 2048,
                              .packs = packs};
+        options.compacts = compacts;
         return open_rocks_with(options, {.env = env.get(),
                                          .space_retry = microseconds(200),
                                          .reclaim_pause = reclaim_pause,
@@ -37,6 +38,7 @@ struct FaultyDisk {
     }
 
     PackRule packs;
+    bool compacts = true;
     Duration reclaim_pause = microseconds(300);
     News news;
     std::shared_ptr<FaultFs> fs;

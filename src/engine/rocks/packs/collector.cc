@@ -138,10 +138,8 @@ Result<Collector::Live> Collector::check(uint64_t pack) {
              TRY(now->scan(contents_key(pack, 0), contents_key(pack, before.settled), {}))) {
             const size_t live_before = live.size();
             for (const Listed& listed : TRY(decode_contents(row))) {
-                auto stored = TRY(now->get(listed.key));
-                if (!stored || !store_.is_pointer(stored->view()) ||
-                    TRY(decode_pointer(*stored)).extent != listed.extent)
-                    continue;
+                auto stored = TRY(store_.pointer_of(listed, *now));
+                if (!stored) continue;
                 live.push_back({Bytes::copy(listed.key), std::move(*stored)});
                 extents.push_back(listed.extent);
             }
@@ -242,7 +240,7 @@ Result<void> Collector::move(const Live& values) {
                                                       : stored.size();
         }
         if (is_stopping_) return fail(Errc::Unavailable, "engine: closing");
-        if (!store_.files.disk().has_room_to_compact(bytes))
+        if (!store_.files.disk().has_room_beside_flushes(bytes))
             return fail(Errc::NoSpace, "engine: no room to move values");
         TRY(store_.move(std::span(values).subspan(from, to - from)));
     }

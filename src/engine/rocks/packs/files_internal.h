@@ -37,6 +37,7 @@ public:
           Punch punch, size_t readers_max);
 
     Disk& disk() const { return *disk_; }
+    std::string path_of(uint64_t pack) const;
     // Returns the size of each pack, by its number.
     Result<std::map<uint64_t, uint64_t>> list() const;
 
@@ -58,7 +59,6 @@ private:
         uint64_t used = 0;
     };
 
-    std::string path_of(uint64_t pack) const;
     Result<ReaderPtr> reader_of(uint64_t pack);
 
     rocksdb::FileSystem& system_;

@@ -187,19 +187,46 @@ TEST(Packs, APartIsReadAloneAndDamageIsReportedWhereItIs) {
     p.engine.reset();
     auto [name, content] = *p.files().begin();
     content[10] ^= 1;
-    content.resize(900'000);
     p.disk.fs->put(name, content);
     p.open();
     EXPECT_EQ(error_of(part(0)), Errc::Corrupt);
     EXPECT_EQ(part(500'000).value(), b(value.substr(500'000, 100)));
-    EXPECT_EQ(error_of(part(1'000'000)), Errc::Corrupt) << "the file is torn";
+}
 
-    p.engine.reset();
-    p.disk.fs->remove(name);
+TEST(Packs, ATornOrMissingPackOpensOnlyForSalvageUntilItsValuesAreDeleted) {
+    for (const bool is_missing : {false, true}) {
+        Packed p;
+        p.open();
+        p.fill(12, 64 * kKiB);
+        p.engine.reset();
+        const auto [name, content] = *p.files().rbegin();
+        is_missing ? p.disk.fs->remove(name) : p.disk.fs->put(name, content.substr(0, 100'000));
+        EXPECT_EQ(error_of(p.disk.open()), Errc::Corrupt);
+
+        p.disk.compacts = false;
+        p.open();
+        p.write(put("k", p.values["k"] = p.noise(64 * kKiB)));
+        EXPECT_EQ(p.files().contains(name), !is_missing) << "its number is not used again";
+        EXPECT_EQ(error_of(p.engine->snapshot()->get(key_of(11))), Errc::Corrupt);
+        p.remove_if([](size_t i) { return i >= 8; });
+        p.engine.reset();
+
+        p.disk.compacts = true;
+        p.open();
+        EXPECT_TRUE(p.has_values());
+    }
+}
+
+// Without compactions, the tables of level 0 would stop the flush that frees the space of packs.
+TEST(Packs, TheirTablesAreCompactedWithLessSpaceThanTheMemtablesCouldNeed) {
+    Packed p;
     p.open();
-    p.write(put("k", p.noise(1024 * kKiB)));
-    EXPECT_EQ(error_of(part(500'000)), Errc::Corrupt) << "the file is missing";
-    EXPECT_FALSE(p.files().contains(name));
+    p.disk.fs->set_free(100 * kKiB);
+    for (int flushes = 0; flushes < 60; ++flushes) {
+        p.fill(2, 2 * kKiB);
+        p.flush();
+    }
+    EXPECT_TRUE(p.has_values());
 }
 
 TEST(Packs, BeginWithTheirReleaseAndTakeOverOldValues) {

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <random>
+#include <ranges>
 
 #include "base/mutant.h"
 #include "engine/rocks/packs/store_internal.h"
@@ -57,16 +58,44 @@ Result<std::unique_ptr<Store>> Store::open(Tables tables, Files& files, Options 
         store->last_pack_ = pack;
         store->has_packs_ = true;
     }
-    // The number of a pack whose file is missing is not used again.
-    const auto last =
-        TRY(rows->scan_down(contents_key(0, 0), contents_key(UINT64_MAX, 0), {.entries = 1}));
-    for (const KeyValue& row : last)
-        for (const Listed& listed : TRY(decode_contents(row)))
-            store->last_pack_ = std::max(store->last_pack_, listed.extent.pack);
+    TRY(store->check_sizes(*rows));
     return store;
 }
 
+// Reads the contents rows of each pack from its end, until it reaches the bytes that the file has.
+// Without this check, a replica that has lost packs would count as whole until the next scrub.
+Result<void> Store::check_sizes(port::EngineSnapshot& rows) {
+    for (std::string end = contents_key(UINT64_MAX, 0);;) {
+        const auto last = TRY(rows.scan_down(contents_key(0, 0), end, {.entries = 1}));
+        if (last.empty()) return {};
+        end = last.front().key.str();
+        const std::vector<Listed> values = TRY(decode_contents(last.front()));
+        for (const Listed& listed : values | std::views::reverse) {
+            const uint64_t pack = listed.extent.pack;
+            last_pack_ = std::max(last_pack_, pack);  // also a missing pack keeps its number
+            if (options.pause == Duration::zero()) return {};  // the operator is salvaging data
+            if (packs_.contains(pack) && listed.extent.end() <= packs_[pack].settled) {
+                end = contents_key(pack, 0);
+                break;
+            }
+            if (TRY(pointer_of(listed, rows)))
+                return fail(Errc::Corrupt,
+                            "engine: " + files.path_of(pack) + " is missing or too short");
+        }
+    }
+}
+
+Result<std::optional<Bytes>> Store::pointer_of(const Listed& listed,
+                                               port::EngineSnapshot& rows) const {
+    auto stored = TRY(rows.get(listed.key));
+    if (stored && is_pointer(stored->view()) &&
+        TRY(decode_pointer(*stored)).extent == listed.extent)
+        return stored;
+    return std::nullopt;
+}
+
 void Store::begin() {
+    files.disk().expect_small_flushes();
     if (!has_begun_.exchange(true)) bell.ring();
 }
 

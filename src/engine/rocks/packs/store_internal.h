@@ -72,7 +72,7 @@ public:
         std::multimap<port::EngineSeq, uint64_t>::iterator place_;
     };
 
-    // Errors: those of a read.
+    // Errors: those of a read; Corrupt if a pack lacks live values, unless there is no collector.
     static Result<std::unique_ptr<Store>> open(Tables tables, Files& files, Options options);
 
     // From now on, values go into packs.
@@ -80,6 +80,8 @@ public:
     bool has_begun() const { return has_begun_; }
     bool is_for_pack(const Bytes& key, const Bytes& value) const;
     bool is_pointer(std::string_view stored) const { return packs::is_pointer(mark_, stored); }
+    // Returns the pointer that `rows` have to this value, or nothing if the value is dead.
+    Result<std::optional<Bytes>> pointer_of(const Listed& listed, port::EngineSnapshot& rows) const;
     // Returns a part of the value for which a table holds `stored`.
     Result<Bytes> value_of(const Bytes& stored, ByteRange part) const;
 
@@ -118,6 +120,7 @@ private:
     Store(Tables below, Files& pack_files, Options chosen)
         : tables(std::move(below)), files(pack_files), options(std::move(chosen)) {}
 
+    Result<void> check_sizes(port::EngineSnapshot& rows);
     Result<Appended> append_to(const std::string& stream, std::span<const port::KeyValue> values);
     void settle_in(const std::string& stream, Appended appended, uint64_t dead_bytes);
     Result<port::EngineSeq> write_rows(const port::EngineBatch& rows);
