@@ -11,6 +11,7 @@ from _background import beside
 from _cli import CHECK_FAILED, DONE, REFUSED
 from _cluster import fetch_json, free_ports, kill_together, run
 from _damage import flip, is_table, records, table_places
+from _locks import surely
 from _released import FOLDER, Released
 from _resp import Error, send
 from _secure import SecureCluster
@@ -115,6 +116,10 @@ def damage_table(node):
     return largest.name
 
 
+def packs(node):
+    return list(pathlib.Path(node.data, "engine/bulk").glob("*.pack"))
+
+
 def damage_journal(node):
     node.kill()
     segment = min(pathlib.Path(node.data).glob("journal-0/*.journal"))
@@ -134,6 +139,30 @@ def refuses(node, *texts):
 def all_is_well(cluster):
     poll(lambda: asterias(cluster.nodes[0], "why").returncode == DONE, 60, "all is well")
     return asterias(cluster.nodes[0], "why").stdout
+
+
+def test_damaged_packs_cost_only_their_replicas_and_a_missing_one_is_noticed(cluster):
+    first, second, third = cluster.nodes
+    content = random.Random(1).randbytes(4 * 1024 * 1024)  # its chunks are in four keyspaces
+    surely(first, "FILE.CREATE", "b")
+    surely(first, "FILE.PUT", "b/f", content)
+    assert verify(first)[0] == DONE
+    for node, at in (first, 0), (second, 1024 * 1024):
+        assert node.terminate() == DONE
+        (pack,) = (path for path in packs(node) if content[at : at + 100] in path.read_bytes())
+        flip(pack, 1000)
+        cluster.revive(node)
+    code, found = verify(third)
+    assert (code, [k["state"] for k in found.values()].count("mended")) == (DONE, 2)
+    assert not list(pathlib.Path(cluster.directory).glob("*/set-aside-*"))
+
+    assert third.terminate() == DONE
+    packs(third)[0].unlink()
+    third.start()
+    poll(pathlib.Path(third.data, "set-aside-1").exists, 60, "the directory is set aside")
+    all_is_well(cluster)
+    assert verify(first)[0] == DONE
+    assert surely(third, "FILE.GET", "b/f") == content
 
 
 def test_a_changed_record_of_the_leader_is_reported_and_then_mended(cluster):

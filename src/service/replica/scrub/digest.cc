@@ -95,7 +95,12 @@ Result<Bytes> read_through(port::EngineSnapshot& view, GroupId group, const Slic
     uint64_t bytes = 0;
     for (const port::Span& span : content_spans(group, catalogue::keyspace_of(group)))
         for (Bytes at = std::max(slice.from, span.from); at < span.to;) {
-            const auto found = TRY(view.scan(at.view(), span.to.view(), kDigestStep));
+            auto read = view.scan(at.view(), span.to.view(), kDigestStep);
+            // A scan without values reads all blocks of the tables, but no pack.
+            if (!read && read.error().code == Errc::Corrupt)
+                read = view.scan(at.view(), span.to.view(),
+                                 {.entries = kDigestStep.entries, .value_bytes = 0});
+            const auto found = TRY(std::move(read));
             for (const auto& [key, value] : found)
                 bytes += key.size() + value.size();
             if (found.empty()) break;

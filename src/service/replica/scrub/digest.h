@@ -31,7 +31,8 @@ Result<Digest> digest_of(port::EngineSnapshot& view, GroupId group, const SliceB
                          const std::function<void(const port::KeyValue&)>& each = {});
 
 // Reads a slice of everything that the group has in the engine, also what no digest covers. Returns
-// Digest::next. Errors: those of the view.
+// Digest::next. Errors: those of the view, except for a damaged value in a pack. Such damage ends
+// with the replica, whereas a damaged table would also break later compactions.
 Result<Bytes> read_through(port::EngineSnapshot& view, GroupId group, const SliceBounds& slice);
 
 }  // namespace asterias::replica
