@@ -102,21 +102,21 @@ public:
                     " without a break",
                 "Find the costly commands with SLOWLOG GET, and check whether other processes use "
                 "the CPU. More partitions spread the load over nodes and shards.");
-        if (shard.journal.no_space)
-            say({}, FindingCode::DiskFull,
-                "the disk is full: writes that need space are refused, but reads and deletions are "
-                "served",
-                "Delete keys, which frees their space within seconds, or make room on the disk of "
-                "this node. No restart is needed.");
     }
     void look_at(port::Space space) {
         const uint64_t reserve = port::default_reserve(space.total);
         const bool full = std::ranges::any_of(
             scene_.shards, [](const ShardStatus& shard) { return shard.journal.no_space; });
-        if (full || space.total == 0 || space.available > reserve + reserve / 2) return;
+        if (full)
+            return say({}, FindingCode::DiskFull,
+                       "the disk is full: writes that need space are refused, but reads and "
+                       "deletions are served",
+                       "Delete keys, topics or files, which frees their space within a minute, or "
+                       "make room on the disk of this node. No restart is needed.");
+        if (space.total == 0 || space.available > reserve + reserve / 2) return;
         say({}, FindingCode::DiskNearlyFull,
             "the disk is nearly full: " + std::to_string(space.available >> 20) + " MiB left",
-            "Delete keys, or make room on the disk. With less than " +
+            "Delete keys, topics or files, or make room on the disk. With less than " +
                 std::to_string(reserve >> 20) + " MiB left, writes that need space are refused.");
     }
     // Deadlines of keys follow the leader's clock.

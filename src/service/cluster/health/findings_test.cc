@@ -243,7 +243,10 @@ TEST(Findings, ADiskThatIsSlowOrNearlyFullIsNamed) {
     b.space = {};
     EXPECT_EQ(b.found(), "") << "not known";
     b.shards[0].journal.no_space = true;
-    EXPECT_TRUE(says(b.found(), "the disk is full"));
+    const std::string of_one_shard = b.found();
+    EXPECT_TRUE(says(of_one_shard, "the disk is full"));
+    b.shards.emplace_back().journal.no_space = true;
+    EXPECT_EQ(b.found(), of_one_shard);
 }
 
 TEST(Findings, ASilentNodeIsNamedWithItsAddressAndSinceWhen) {
