@@ -69,6 +69,12 @@ public:
         if (status.ok()) *file = std::make_unique<GatedFile>(std::move(*file), gate_);
         return status;
     }
+    IOStatus DeleteFile(const std::string& name, const IOOptions& io,
+                        IODebugContext* debug) override {
+        IOStatus status;
+        gate_.remove(name, [&] { status = target()->DeleteFile(name, io, debug); });
+        return status;
+    }
 
 private:
     port::DiskGate& gate_;

@@ -5,6 +5,7 @@
 
 #include "engine/rocks/packs/files_internal.h"
 #include "engine/rocks/rocks_internal.h"
+#include "port/disk_gate.h"
 
 namespace asterias::engine::packs {
 namespace {
@@ -19,8 +20,12 @@ constexpr size_t kGatheredBytes = size_t{256} * 1024;
 bool punch_hole(const std::string& path, uint64_t offset, uint64_t bytes) {
     const int file = ::open(path.c_str(), O_WRONLY | O_CLOEXEC);
     if (file < 0) return false;
-    const int result = ::fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                                   static_cast<off_t>(offset), static_cast<off_t>(bytes));
+    constexpr uint64_t kStep = port::DiskGate::kFreedBytes;
+    int result = 0;
+    for (uint64_t done = 0; done < bytes && result == 0; done += kStep)
+        result = ::fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                             static_cast<off_t>(offset + done),
+                             static_cast<off_t>(std::min(kStep, bytes - done)));
     ::close(file);
     return result == 0;
 }
@@ -161,8 +166,9 @@ bool Files::punch(Extent extent) const {
 // A file that stays, or that a crash brings back, is found to be empty after the next start.
 void Files::remove(uint64_t pack) {
     std::unique_lock lock(mutex_);
-    const auto closed = readers_.extract(pack);
+    auto closed = readers_.extract(pack);
     lock.unlock();
+    closed = {};  // the blocks of an open file cannot be freed in steps
     system_.DeleteFile(path_of(pack), {}, nullptr).PermitUncheckedError();
 }
 

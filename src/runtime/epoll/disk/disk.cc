@@ -133,9 +133,12 @@ port::Task<Result<void>> EpollDisk::create_directories(std::string path) {
 }
 
 port::Task<Result<void>> EpollDisk::remove(std::string path) {
-    return run_on(shard_.common().blocking, shard_, [path = std::move(path)] {
-        return check(::remove(path.c_str()), "remove " + path);
-    });
+    return run_on(
+        shard_.common().blocking, shard_, [&gate = shard_.common().gate, path = std::move(path)] {
+            Result<void> removed;
+            gate.remove(path, [&] { removed = check(::remove(path.c_str()), "remove " + path); });
+            return removed;
+        });
 }
 
 port::Task<Result<void>> EpollDisk::rename(std::string from, std::string to) {

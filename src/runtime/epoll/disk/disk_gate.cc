@@ -1,6 +1,10 @@
 #include "runtime/epoll/disk/disk_gate.h"
 
 #include <algorithm>
+#include <csignal>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "runtime/epoll/priority.h"
 #include "runtime/epoll/system.h"
@@ -12,6 +16,13 @@ namespace {
 constexpr Duration kUrgentTime = seconds(1);
 
 double seconds_in(Duration time) { return std::chrono::duration<double>(time).count(); }
+
+// The kernel grants a write lease only to the sole user of a file. If it breaks the lease in that
+// instant, it sends SIGURG, which is ignored.
+bool is_only_user(int file) {
+    return ::fcntl(file, F_SETSIG, SIGURG) == 0 && ::fcntl(file, F_SETLEASE, F_WRLCK) == 0 &&
+           ::fcntl(file, F_SETLEASE, F_UNLCK) == 0;
+}
 
 }  // namespace
 
@@ -50,6 +61,19 @@ void Gate::pass(size_t bytes, const std::function<void()>& write) {
     if (bytes >= PieceSize::kLeast / 2) size_.record(bytes, took);
     ++served_ticket_;
     turn_ended_.notify_all();
+}
+
+// The steps take no turns, because freeing must keep up with all writers together.
+void Gate::remove(const std::string& path, const std::function<void()>& unlink) {
+    constexpr auto kStep = static_cast<off_t>(kFreedBytes);
+    struct stat about{};
+    const bool is_large = ::lstat(path.c_str(), &about) == 0 && about.st_size > kStep;
+    const Fd file(is_large ? ::open(path.c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC) : -1);
+    unlink();
+    if (!file.valid() || ::fstat(file.get(), &about) != 0 || about.st_nlink > 0) return;
+    if (!is_only_user(file.get())) return;
+    for (off_t size = about.st_size - kStep; size > 0; size -= kStep)
+        if (::ftruncate(file.get(), size) != 0) return;
 }
 
 }  // namespace asterias::runtime

@@ -34,6 +34,7 @@ class Gate final : public port::DiskGate {
 public:
     size_t piece_bytes() const override;
     void pass(size_t bytes, const std::function<void()>& write) override;
+    void remove(const std::string& path, const std::function<void()>& unlink) override;
     // Reports a sync that did not pass the gate.
     void note_small_sync(Instant now) { small_sync_at_.store(now, std::memory_order_relaxed); }
 

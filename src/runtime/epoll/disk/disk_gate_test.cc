@@ -1,9 +1,16 @@
 #include "runtime/epoll/disk/disk_gate.h"
 
+#include <fcntl.h>
+#include <filesystem>
+#include <fstream>
+#include <sys/stat.h>
 #include <thread>
 #include <vector>
 
 #include <gtest/gtest.h>
+
+#include "runtime/epoll/system.h"
+#include "runtime/epoll/testing.h"
 
 namespace asterias::runtime::disk_gate_test {
 namespace {
@@ -54,6 +61,38 @@ TEST(Gate, LetsOneWriterPassAtATime) {
     }
     EXPECT_EQ(most, 1);
     EXPECT_EQ(passed, 800);
+}
+
+TEST(Gate, ARemovedFileStaysWholeForAReaderAndUnderAnotherName) {
+    namespace fs = std::filesystem;
+    const TempDirectory directory;
+    const std::string path = directory.path() + "/file", other = directory.path() + "/other";
+    const std::string content(3 * Gate::kFreedBytes, 'x');
+    Gate gate;
+    const auto remove = [&](const std::string& name) {
+        gate.remove(name, [&] { fs::remove(name); });
+        EXPECT_FALSE(fs::exists(name));
+    };
+    std::ofstream(path) << content;
+    fs::create_hard_link(path, other);
+    remove(path);
+    EXPECT_EQ(fs::file_size(other), content.size());
+
+    std::ifstream reader(other, std::ios::in);
+    remove(other);
+    EXPECT_EQ(reader.seekg(0, std::ios::end).tellg(), content.size());
+}
+
+// A descriptor with O_PATH does not count as a user of the file.
+TEST(Gate, ARemovedFileIsShortenedBeforeItsLastBlocksAreFreed) {
+    const TempDirectory directory;
+    const std::string path = directory.path() + "/file";
+    std::ofstream(path) << std::string(3 * Gate::kFreedBytes, 'x');
+    const Fd watcher(::open(path.c_str(), O_PATH | O_CLOEXEC));
+    Gate().remove(path, [&] { std::filesystem::remove(path); });
+    struct stat about{};
+    ASSERT_EQ(::fstat(watcher.get(), &about), 0);
+    EXPECT_EQ(about.st_size, Gate::kFreedBytes);
 }
 
 }  // namespace
