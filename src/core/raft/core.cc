@@ -227,7 +227,7 @@ void Core::Impl::persisted(PersistId through) {
 
 // `disk_moved` is when the one before completed, or this one began, up to a tick earlier.
 void Core::Impl::write_completed() {
-    const bool slow = clock - disk_moved > config.election_timeout_min / 2;
+    const bool slow = clock - disk_moved > config.disk_patience * config.election_timeout_min / 2;
     const bool others_faster = leading() && commit >= durability.index();
     slow_writes = slow && others_faster ? std::min(slow_writes + 1, kSlowWrites) : 0;
     disk_moved = clock;

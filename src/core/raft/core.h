@@ -49,6 +49,9 @@ struct Config {
     Duration election_timeout_min = milliseconds(600);
     Duration election_timeout_max = milliseconds(900);
     Duration heartbeat_interval = milliseconds(100);
+    // A leader hands over if its own writes hang for this many election timeouts, or if they
+    // repeatedly take half of that time.
+    int disk_patience = 1;
     size_t append_bytes_max = 256 * 1024;  // payload of one AppendRequest (one entry may exceed it)
     size_t inflight_messages_max = 128;    // unanswered AppendRequests per peer
     size_t inflight_bytes_max = 16 * 1024 * 1024;         // their payload

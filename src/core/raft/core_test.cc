@@ -405,6 +405,23 @@ TEST_F(RaftCore, ALeaderWhoseDiskHangsMakesRoomForAHealthyOne) {
     EXPECT_EQ(cluster.violations, std::vector<std::string>());
 }
 
+TEST_F(RaftCore, APatientLeaderWaitsLongerForItsDisk) {
+    cluster = led_cluster(3, 1, [](Config& config) { config.disk_patience = 5; });
+    cluster.node(k1).writes_at_once = false;
+    for (const char* what : {"a", "b", "c"}) {
+        cluster.propose(k1, what);
+        cluster.run(seconds(1));
+        while (cluster.persist(k1)) {
+        }
+        cluster.settle();
+    }
+    cluster.propose(k1, "d");
+    cluster.run(seconds(2));
+    ASSERT_EQ(cluster.core(k1).role(), Role::Leader);
+    cluster.run(seconds(2));
+    EXPECT_NE(cluster.core(k1).role(), Role::Leader);
+}
+
 TEST_F(RaftCore, WhereAllDisksAreSlowTheLeaderStays) {
     for (const ReplicaId id : cluster.ids())
         cluster.node(id).writes_at_once = false;

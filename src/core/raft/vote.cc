@@ -204,7 +204,8 @@ bool Core::Impl::quorum_stalls() const {
 // are slow or full nobody is better, and a change of leaders would help nobody.
 void Core::Impl::check_fitness() {
     if (alone()) return;
-    const bool hangs = disk_hangs() && commit > durability.index();
+    const bool hangs = disk_hangs() && commit > durability.index() &&
+                       clock - disk_moved >= config.disk_patience * config.election_timeout_min;
     const bool slow = slow_writes >= kSlowWrites;
     const Duration patience = config.election_timeout_min;
     bool stalled = stalls_for(patience) && clock - leading()->since >= patience;

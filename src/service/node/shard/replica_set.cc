@@ -22,6 +22,9 @@ constexpr uint64_t kBulkCompactEntries = 2;
 // Bulk groups get a smaller buffer and a longer timeout, since they are many and often stall.
 constexpr size_t kBulkUnwrittenBytesMax = size_t{8} * 1024 * 1024;
 constexpr Duration kBulkStallPatience = seconds(10);
+// In election timeouts. Under a flood, a healthy disk can take one of them for a batch of the bulk
+// journal, because that batch waits at the disk gate.
+constexpr int kBulkDiskPatience = 5;
 // A bulk group has this much under way to a follower, which may keep all of it in memory.
 constexpr size_t kBulkInflightBytesMax = size_t{4} * 1024 * 1024;
 // The cache of the bulk groups on a shard. It serves consumers that keep up with their producers.
@@ -118,7 +121,10 @@ raft::Config ReplicaSet::config_of(GroupId group, ReplicaId self) const {
     config.election_timeout_max = context_.options.election_timeout_max;
     config.heartbeat_interval = context_.options.heartbeat_interval;
     config.quiesce_after = context_.options.quiet_after;
-    if (in_bulk_.contains(group)) config.inflight_bytes_max = kBulkInflightBytesMax;
+    if (in_bulk_.contains(group)) {
+        config.inflight_bytes_max = kBulkInflightBytesMax;
+        config.disk_patience = kBulkDiskPatience;
+    }
     // A replica that was added later learns the membership from the log or a snapshot.
     if (self != founding_replica(group)) return config;
     for (const auto& birth : births_of(context_.identity.founding, catalogue_.durable(), group))
