@@ -67,6 +67,11 @@ bool Collector::is_short_of_space() const {
     return store_.files.disk().available().value_or(UINT64_MAX) < reserve + reserve / 4;
 }
 
+// Otherwise the garbage that waits would grow with the rate of deletions.
+bool Collector::is_urgent(uint64_t garbage_bytes) const {
+    return garbage_bytes >= store_.options.pack_bytes / 2 || is_short_of_space();
+}
+
 void Collector::report(const Error& error) {
     const bool is_passing = error.code == Errc::NoSpace || error.code == Errc::Unavailable;
     if (!is_passing && store_.options.log)
@@ -104,14 +109,16 @@ void Collector::trace_deletions() {
 
 bool Collector::check_due() {
     std::vector<uint64_t> due, doubted;
+    uint64_t due_bytes = 0;
     store_.with_packs([&](const Packs& packs) {
-        for (const auto& [number, pack] : packs)
-            if (!pack.is_staged && !unreadable_.contains(number) &&
-                (is_due(pack) || pack.is_doubted))
-                (is_due(pack) ? due : doubted).push_back(number);
+        for (const auto& [number, pack] : packs) {
+            if (pack.is_staged || unreadable_.contains(number)) continue;
+            if (is_due(pack)) due_bytes += pack.deleted_bytes;
+            if (is_due(pack) || pack.is_doubted) (is_due(pack) ? due : doubted).push_back(number);
+        }
     });
     const bool has_work = !due.empty() || !doubted.empty();
-    if (round_ % kRoundsOfCheck != 0 && !is_short_of_space()) due.clear();
+    if (round_ % kRoundsOfCheck != 0 && !is_urgent(due_bytes)) due.clear();
     for (const uint64_t pack : due) {
         if (is_stopping_ || store_.files.disk().full()) return true;
         std::ignore = check(pack);
@@ -164,6 +171,7 @@ Result<Collector::Live> Collector::check(uint64_t pack) {
         after.is_doubted &= after.settled != before.settled;
         after.checked_round = round_;
     });
+    unflushed_garbage_bytes_ += before.deleted_bytes;
     plan(pack, before.settled, extents);
     return live;
 }
@@ -201,7 +209,8 @@ bool Collector::free_settled() {
         Freeing& next = freeings_.front();
         if (next.seq > durable && !MUTANT(engine_pack_freed_before_durable)) {
             const bool has_waited = round_ >= std::max(next.round, flush_round_) + kRoundsOfFlush;
-            if (has_waited || is_short_of_space()) {
+            if (has_waited || is_urgent(unflushed_garbage_bytes_)) {
+                unflushed_garbage_bytes_ = 0;
                 flush_round_ = round_;
                 store_.tables.engine.request_flush();
             }

@@ -47,11 +47,14 @@ private:
     void plan(uint64_t pack, uint64_t settled, const std::vector<Extent>& live);
     Result<void> move(const Live& values);
     bool is_short_of_space() const;
+    // Whether so much garbage is checked or flushed at once, without gathering more.
+    bool is_urgent(uint64_t garbage_bytes) const;
     void report(const Error& error);
 
     Store& store_;
     std::atomic<bool> is_stopping_{false};
     uint64_t round_ = 0, flush_round_ = 0;
+    uint64_t unflushed_garbage_bytes_ = 0;  // that checks have found since flush_round_
     std::deque<Freeing> freeings_;
     std::set<uint64_t> unreadable_;  // packs
     bool is_migrated_ = false;
