@@ -48,6 +48,7 @@ TEST(Gate, LetsOneWriterPassAtATime) {
     int inside = 0, most = 0, passed = 0;
     {
         std::vector<std::jthread> writers;
+        writers.reserve(4);
         for (int i = 0; i < 4; ++i)
             writers.emplace_back([&] {
                 for (int piece = 0; piece < 200; ++piece)
