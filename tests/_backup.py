@@ -33,7 +33,8 @@ class Running(Child):
 
     def __init__(self, *words, env=None):
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
-        super().__init__([ASTERIAS, *map(str, words), "--json"], env=env, **pipes)
+        program = ["env", "--default-signal=INT", ASTERIAS]  # a shell may have it ignored
+        super().__init__([*program, *map(str, words), "--json"], env=env, **pipes)
 
     def finish(self, code=0):
         """Its JSON, and its standard error."""

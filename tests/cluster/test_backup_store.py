@@ -214,7 +214,6 @@ def test_a_refusal_of_s3_is_shown_with_its_cause_and_advice(store):
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT], ids=["SIGTERM", "SIGINT"])
 def test_a_signal_deletes_the_lock_of_a_prune_that_waits_for_the_store(store, number):
-    signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell may have it ignored
     with store.remote(failing(SILENT, "manifests")) as far:
         with Running("backup", "prune", far.target, env=far.env) as command:
             poll(lambda: locks(store.server.download(far.name)), 60, "the lock")
