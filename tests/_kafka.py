@@ -8,6 +8,7 @@ import struct
 import time
 import uuid
 
+import _kafka_messages
 import confluent_kafka
 from _cluster import Cluster, run
 from _tap import poll
@@ -107,6 +108,12 @@ class Wire:
     def ask_bytes(self, key, version, body=b""):
         self.socket.sendall(framed(key, version, body, next(self.sent)))
         return self.receive_bytes()
+
+    def call(self, api, version, **fields):
+        """Sends a request that kafka-python lacks, with the names of messages.def. Structs are
+        dicts in the request, and have attributes in the response. Missing fields are preset."""
+        key, body = _kafka_messages.encode(api, version, fields)
+        return _kafka_messages.decode(api, version, self.ask_bytes(key, version, body))
 
     def is_closed(self):
         with contextlib.suppress(ConnectionResetError):

@@ -3,8 +3,7 @@
 namespace asterias::sim {
 namespace {
 
-using kafka::ApiKey;
-
+constexpr int32_t kRequestMs = 5000;
 constexpr kafka::Code kPassingCodes[] = {
     kafka::Code::NotLeaderOrFollower,
     kafka::Code::RequestTimedOut,
@@ -18,13 +17,6 @@ constexpr kafka::Code kPassingCodes[] = {
 
 }  // namespace
 
-void KafkaClient::ask(ApiKey key, int16_t version, kafka::Writer& body, Take take) {
-    kafka::Writer request;
-    request.i16(std::to_underlying(key)).i16(version).i32(0).text("sim").raw(body.take());
-    say(kafka::Writer().bytes(request.take()).take().str());
-    owed_.push_back(std::move(take));
-}
-
 size_t KafkaClient::read(const Bytes& available) {
     size_t at = 0;
     while (available.size() - at >= kafka::kLengthBytes) {
@@ -32,11 +24,10 @@ size_t KafkaClient::read(const Bytes& available) {
         if (available.size() - at - kafka::kLengthBytes < length) break;
         kafka::Reader in(available.slice(at + kafka::kLengthBytes, length));
         at += kafka::kLengthBytes + length;
-        in.i32();  // the correlation
         if (owed_.empty()) {
             in.set_failed();
         } else {
-            const Take take = std::move(owed_.front());
+            const auto take = std::move(owed_.front());
             owed_.pop_front();
             take(in);
         }
@@ -65,36 +56,24 @@ bool KafkaClient::succeeds(Code code, std::string_view what, std::initializer_li
 }
 
 void KafkaClient::create_topic() {
-    kafka::Writer out;
-    out.count(1).text(kSimTopic).i32(books_.partitions).i16(-1).count(0).count(0).i32(5000);
-    ask(ApiKey::CreateTopics, 0, out, [this](kafka::Reader& in) {
-        in.count();
-        in.text();
-        const Code code{in.i16()};
-        books_.is_created |= code == Code::None || code == Code::TopicAlreadyExists;
-    });
+    ask(4,
+        kafka::create_topics::Request{{{std::string(kSimTopic), books_.partitions, -1}},
+                                      kRequestMs},
+        [this](const auto& response) {
+            const Code code = response.topics.at(0).code;
+            books_.is_created |= code == Code::None || code == Code::TopicAlreadyExists;
+        });
 }
 
 // InvalidPartitions means that an earlier request has added them.
 void KafkaClient::add_partitions() {
-    kafka::Writer out;
-    out.count(1).text(kSimTopic).i32(kSimPartitions).count(0).i32(5000).boolean(false);
-    ask(ApiKey::CreatePartitions, 0, out, [this](kafka::Reader& in) {
-        in.i32();
-        in.count();
-        in.text();
-        const Code code{in.i16()};
-        if (code == Code::None || code == Code::InvalidPartitions)
-            books_.partitions = kSimPartitions;
-    });
-}
-
-kafka::Code KafkaClient::read_only_code(kafka::Reader& in) {
-    in.count();
-    in.text();
-    in.count();
-    in.i32();
-    return Code{in.i16()};
+    ask(3,
+        kafka::create_partitions::Request{{{std::string(kSimTopic), kSimPartitions}}, kRequestMs},
+        [this](const auto& response) {
+            const Code code = response.topics.at(0).code;
+            if (code == Code::None || code == Code::InvalidPartitions)
+                books_.partitions = kSimPartitions;
+        });
 }
 
 KafkaClient::Batch KafkaClient::draw_batch(TopicHistory::Sent sent, records::Producer producer,
@@ -117,12 +96,12 @@ KafkaClient::Batch KafkaClient::draw_batch(TopicHistory::Sent sent, records::Pro
 
 void KafkaClient::produce(Batch& batch, std::string_view transactional_id,
                           std::function<void(Code)> take) {
-    kafka::Writer out;
-    transactional_id.empty() ? out.null_text() : out.text(transactional_id);
-    out.i16(-1).i32(5000).count(1).text(kSimTopic).count(1).i32(batch.partition).bytes(batch.bytes);
-    ask(ApiKey::Produce, 3, out, [this, &batch, then = std::move(take)](kafka::Reader& in) {
-        const Code code = read_only_code(in);
-        int64_t offset = in.i64();
+    kafka::produce::Request request{.acks = -1, .timeout_ms = kRequestMs};
+    if (!transactional_id.empty()) request.transactional_id = transactional_id;
+    request.topics = {{std::string(kSimTopic), {}, {{batch.partition, batch.bytes}}}};
+    ask(11, std::move(request), [this, &batch, then = std::move(take)](const auto& response) {
+        const Code code = code_of(response);
+        int64_t offset = response.topics[0].partitions[0].base_offset;
         if (code != Code::None && offset != -1) breaches_.emplace_back("an error has an offset");
         if (code == Code::None) {
             batch.is_acknowledged = true;
@@ -135,14 +114,13 @@ void KafkaClient::produce(Batch& batch, std::string_view transactional_id,
 }
 
 // As Kafka's clients do, it skips a producer's batches from an aborted offset to the next marker.
-void KafkaClient::take_batches(kafka::Reader& in, TopicHistory::Reading& reading) {
+void KafkaClient::take_batches(const kafka::fetch::Partition& partition,
+                               TopicHistory::Reading& reading) {
     std::multimap<int64_t, int64_t> aborted;  // producers, by their first offset
-    for (size_t left = in.count(); left > 0; --left) {
-        const int64_t producer = in.i64();
-        aborted.emplace(in.i64(), producer);
-    }
+    for (const auto& [producer, first_offset] : partition.aborted.value())
+        aborted.emplace(first_offset, producer);
     std::set<int64_t> skipped;
-    for (const Bytes& batch : records::split(in.bytes())) {
+    for (const Bytes& batch : records::split(partition.records)) {
         const records::Head head = records::read_head(batch.view()).value();
         for (; !aborted.empty() && aborted.begin()->first <= head.last_offset();
              aborted.erase(aborted.begin()))
@@ -164,44 +142,29 @@ void KafkaClient::take_batches(kafka::Reader& in, TopicHistory::Reading& reading
 
 void KafkaClient::fetch(int32_t partition, int64_t offset, std::function<void(Fetched)> take) {
     const auto bytes_max = static_cast<int32_t>(prng_.chance(0.2) ? 200 : 100'000);
-    kafka::Writer out;
-    out.i32(-1).i32(50).i32(1).i32(bytes_max).i8(1).count(1).text(kSimTopic);
-    out.count(1).i32(partition).i64(offset).i32(bytes_max);
-    ask(ApiKey::Fetch, 4, out,
-        [this, partition, offset, then = std::move(take)](kafka::Reader& in) {
-            in.i32();
-            if (!succeeds(read_only_code(in), "Fetch")) return;
-            Fetched fetched{{partition, offset, offset}, in.i64()};
-            in.i64();  // the stable offset
-            take_batches(in, fetched.reading);
+    kafka::fetch::Request request{
+        .wait_ms = 50, .bytes_min = 1, .bytes_max = bytes_max, .isolation = 1};
+    request.topics = {{std::string(kSimTopic),
+                       {},
+                       {{.index = partition, .offset = offset, .bytes_max = bytes_max}}}};
+    ask(12, std::move(request),
+        [this, partition, offset, then = std::move(take)](const auto& response) {
+            const kafka::fetch::Partition& found = response.topics.at(0).partitions.at(0);
+            if (!succeeds(found.code, "Fetch")) return;
+            Fetched fetched{{partition, offset, offset}, found.end_offset};
+            take_batches(found, fetched.reading);
             then(std::move(fetched));
         });
 }
 
 void KafkaClient::fetch_offset(std::string_view group, int32_t partition,
                                std::function<void(int64_t)> take) {
-    kafka::Writer out(true);
-    out.tags()
-        .text(group)
-        .count(1)
-        .text(kSimTopic)
-        .count(1)
-        .i32(partition)
-        .tags()
-        .boolean(true)
-        .tags();
-    ask(ApiKey::OffsetFetch, 7, out, [this, then = std::move(take)](kafka::Reader& in) {
-        in.set_flexible(true);
-        in.tags();
-        in.i32();
-        if (in.count() == 0) return void(succeeds(Code{in.i16()}, "OffsetFetch"));
-        in.text();
-        in.count();
-        in.i32();
-        const int64_t offset = in.i64();
-        in.i32();
-        in.text();
-        if (succeeds(Code{in.i16()}, "OffsetFetch")) then(offset);
+    kafka::offset_fetch::Request request{.group = std::string(group), .needs_stable = true};
+    request.topics.emplace().push_back({std::string(kSimTopic), {}, {partition}});
+    ask(7, std::move(request), [this, then = std::move(take)](const auto& response) {
+        if (response.topics.empty()) return void(succeeds(response.code, "OffsetFetch"));
+        const kafka::offset_fetch::Partition& found = response.topics[0].partitions.at(0);
+        if (succeeds(found.code, "OffsetFetch")) then(found.offset);
     });
 }
 

@@ -5,7 +5,7 @@
 #include <deque>
 #include <set>
 
-#include "proto/kafka/frame.h"
+#include "proto/kafka/messages.h"
 #include "proto/records/batch.h"
 #include "sim/world/client.h"
 #include "sim/world/talkers/talker.h"
@@ -40,7 +40,6 @@ public:
 
 protected:
     using Code = kafka::Code;
-    using Take = std::function<void(kafka::Reader&)>;
     struct Batch {
         int32_t partition = 0;
         std::vector<size_t> records{};
@@ -54,7 +53,15 @@ protected:
 
     // One step while no answer is owed.
     virtual void work() = 0;
-    void ask(kafka::ApiKey key, int16_t version, kafka::Writer& body, Take take);
+    // Sends the request, and later calls `take` with its response.
+    template <typename Request, typename Take>
+    void ask(int16_t version, Request request, Take take) {
+        say(kafka::frame_request(version, std::move(request), "sim").str());
+        owed_.emplace_back([version, then = std::move(take)](kafka::Reader& in) {
+            auto response = kafka::read_response<Request>(in, version);
+            if (in.require(in.at_end())) then(std::move(response));
+        });
+    }
     // True for no error. An error that is neither passing nor among `expected` is a breach.
     bool succeeds(Code code, std::string_view what, std::initializer_list<Code> expected = {});
 
@@ -66,8 +73,13 @@ protected:
     void fetch(int32_t partition, int64_t offset, std::function<void(Fetched)> take);
     // The same holds here. It waits for the offsets of open transactions.
     void fetch_offset(std::string_view group, int32_t partition, std::function<void(int64_t)> take);
-    // The code of the only partition in a response.
-    static Code read_only_code(kafka::Reader& in);
+    // Returns the code of a response, or else that of its only partition.
+    static Code code_of(const auto& response) {
+        if constexpr (requires { response.code; })
+            return response.code;
+        else
+            return response.topics.at(0).partitions.at(0).code;
+    }
 
     TopicBooks& books_;
 
@@ -77,9 +89,9 @@ private:
     size_t read(const Bytes& available) final;
     void create_topic();
     void add_partitions();
-    void take_batches(kafka::Reader& in, TopicHistory::Reading& reading);
+    void take_batches(const kafka::fetch::Partition& partition, TopicHistory::Reading& reading);
 
-    std::deque<Take> owed_;
+    std::deque<std::function<void(kafka::Reader&)>> owed_;
 };
 
 }  // namespace asterias::sim

@@ -9,12 +9,11 @@ constexpr int32_t kTransactionMs = 3000;
 }  // namespace
 
 void Producing::init(std::string_view transactional_id, std::function<void()> then) {
-    kafka::Writer out;
-    (transactional_id.empty() ? out.null_text() : out.text(transactional_id)).i32(kTransactionMs);
-    ask(kafka::ApiKey::InitProducerId, 1, out, [this, done = std::move(then)](kafka::Reader& in) {
-        in.i32();
-        if (!succeeds(Code{in.i16()}, "InitProducerId")) return;
-        producer_ = {in.i64(), in.i16()};
+    kafka::init_producer_id::Request request{.timeout_ms = kTransactionMs};
+    if (!transactional_id.empty()) request.transactional_id = transactional_id;
+    ask(3, std::move(request), [this, done = std::move(then)](const auto& response) {
+        if (!succeeds(response.code, "InitProducerId")) return;
+        producer_ = {response.producer_id, response.producer_epoch};
         sequences_ = {};
         done();
     });
@@ -43,10 +42,6 @@ void IdempotentProducer::work() {
     if (books_.seen.stopping && std::ranges::all_of(windows_, &std::deque<Batch>::empty)) finish();
 }
 
-kafka::Writer TransactionalProducer::request_head() const {
-    return std::move(kafka::Writer().text(id_).i64(producer_.id).i16(producer_.epoch));
-}
-
 bool TransactionalProducer::goes_on(Code code, std::string_view what,
                                     std::initializer_list<Code> expected) {
     if (code != Code::InvalidProducerEpoch && std::ranges::count(expected, code) == 0)
@@ -56,19 +51,20 @@ bool TransactionalProducer::goes_on(Code code, std::string_view what,
     return false;
 }
 
-void TransactionalProducer::call(kafka::ApiKey key, kafka::Writer& body,
-                                 std::function<void()> then) {
-    const bool is_offset = key == kafka::ApiKey::TxnOffsetCommit;
-    const bool may_stray = is_offset || known_connection_ != connections_;
+template <typename Request>
+void TransactionalProducer::call(Request request, std::function<void()> then) {
+    request.transactional_id = id_;
+    request.producer_id = producer_.id;
+    request.producer_epoch = producer_.epoch;
+    constexpr bool kIsOffset = Request::kKey == kafka::ApiKey::TxnOffsetCommit;
+    const bool may_stray = known_connection_ != connections_ || kIsOffset;
     strays_ += may_stray;
-    ask(key, 1, body, [this, key, is_offset, may_stray, done = std::move(then)](kafka::Reader& in) {
-        in.i32();
-        const bool has_partition = is_offset || key == kafka::ApiKey::AddPartitionsToTxn;
-        if (!goes_on(has_partition ? read_only_code(in) : Code{in.i16()},
-                     "API " + std::to_string(std::to_underlying(key))))
+    ask(3, std::move(request), [this, may_stray, done = std::move(then)](const auto& response) {
+        if (!goes_on(code_of(response), kafka::find_api(Request::kKey)->name,
+                     {Code::ProducerFenced}))
             return;
         strays_ -= may_stray;
-        if (!is_offset) known_connection_ = connections_;
+        if (!kIsOffset) known_connection_ = connections_;
         done();
     });
 }
@@ -123,8 +119,7 @@ void TransactionalProducer::end_transaction() {
         books_.history.transactions[transaction_] = TopicHistory::Fate::Unknown;
         in_doubt_ = transaction_;
     }
-    kafka::Writer out = request_head();
-    call(kafka::ApiKey::EndTxn, out.boolean(commits_), [this] {
+    call(kafka::end_txn::Request{.commits = commits_}, [this] {
         ++books_.sites[commits_ ? "topics.committed" : "topics.aborted"];
         if (std::exchange(in_doubt_, std::nullopt)) {
             books_.history.transactions[transaction_] = TopicHistory::Fate::Committed;
@@ -135,8 +130,7 @@ void TransactionalProducer::end_transaction() {
 }
 
 void TransactionalProducer::work() {
-    using kafka::ApiKey;
-    kafka::Writer out = request_head();
+    const std::string topic(kSimTopic);
     switch (next_) {
         case Next::Init:
             return init(id_, [this] {
@@ -149,17 +143,20 @@ void TransactionalProducer::work() {
         case Next::Begin:
             return begin_transaction();
         case Next::Add:
-            out.count(1).text(kSimTopic).count(1).i32(batches_.front().partition);
-            return call(ApiKey::AddPartitionsToTxn, out, [this] { next_ = Next::Produce; });
+            return call(
+                kafka::add_partitions_to_txn::Request{
+                    .topics = {{topic, {batches_.front().partition}}}},
+                [this] { next_ = Next::Produce; });
         case Next::Produce:
             return send_batch();
         case Next::AddOffsets:
-            return call(ApiKey::AddOffsetsToTxn, out.text(id_), [this] { next_ = Next::Offset; });
+            return call(kafka::add_offsets_to_txn::Request{.group = id_},
+                        [this] { next_ = Next::Offset; });
         case Next::Offset:
-            out = kafka::Writer();
-            out.text(id_).text(id_).i64(producer_.id).i16(producer_.epoch).count(1).text(kSimTopic);
-            out.count(1).i32(0).i64(static_cast<int64_t>(transaction_)).null_text();
-            return call(ApiKey::TxnOffsetCommit, out, [this] { next_ = Next::End; });
+            return call(
+                kafka::txn_offset_commit::Request{
+                    .group = id_, .topics = {{topic, {{0, static_cast<int64_t>(transaction_)}}}}},
+                [this] { next_ = Next::End; });
         case Next::End:
             return end_transaction();
         case Next::Rest:

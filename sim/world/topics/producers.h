@@ -51,8 +51,8 @@ private:
     void send_batch();
     void end_transaction();
     void abandon();
-    kafka::Writer request_head() const;
-    void call(kafka::ApiKey key, kafka::Writer& body, std::function<void()> then);
+    template <typename Request>
+    void call(Request request, std::function<void()> then);
     bool goes_on(Code code, std::string_view what, std::initializer_list<Code> expected = {});
 
     const std::string id_ = "writer" + std::to_string(number_);

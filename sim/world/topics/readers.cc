@@ -3,14 +3,10 @@
 namespace asterias::sim {
 namespace {
 
-constexpr std::string_view kReadersGroup = "readers";
+constexpr const char* kReadersGroup = "readers";
 constexpr int32_t kMemberSessionMs = 4000, kRoundMs = 3000;
 
 }  // namespace
-
-kafka::Writer GroupMember::request_head() const {
-    return std::move(kafka::Writer().text(kReadersGroup).i32(generation_).text(id_));
-}
 
 bool GroupMember::stays(Code code, std::string_view what) {
     if (code == Code::UnknownMemberId) id_.clear();
@@ -22,37 +18,34 @@ bool GroupMember::stays(Code code, std::string_view what) {
 }
 
 void GroupMember::join() {
-    kafka::Writer out;
-    out.text(kReadersGroup).i32(kMemberSessionMs).i32(kRoundMs).text(id_).text("sim");
-    ask(kafka::ApiKey::JoinGroup, 4, out.count(1).text("turns").bytes({}),
-        [this](kafka::Reader& in) {
-            in.i32();
-            const Code code{in.i16()};
-            generation_ = in.i32();
-            in.text();
-            leader_ = in.text().str();
-            id_ = in.text().str();
-            members_ = in.array([&in] { return std::pair{in.text(), in.bytes()}.first; });
-            if (code != Code::MemberIdRequired && stays(code, "JoinGroup")) next_ = Next::Sync;
+    ask(9,
+        kafka::join_group::Request{
+            kReadersGroup, kMemberSessionMs, kRoundMs, id_, {}, "sim", {{"turns"}}},
+        [this](kafka::join_group::Response joined) {
+            generation_ = joined.generation;
+            leader_ = std::move(joined.leader);
+            id_ = std::move(joined.member);
+            members_ = std::move(joined.members);
+            if (joined.code != Code::MemberIdRequired && stays(joined.code, "JoinGroup"))
+                next_ = Next::Sync;
         });
 }
 
 // A share has one byte for each of its partitions.
 void GroupMember::sync() {
-    kafka::Writer out = request_head();
-    out.count(members_.size());
+    kafka::sync_group::Request request{kReadersGroup, generation_, id_};
     for (size_t member = 0; member < members_.size(); ++member) {
         std::string share;
         for (int32_t partition = 0; partition < kSimPartitions; ++partition)
             if (static_cast<size_t>(partition + generation_) % members_.size() == member)
                 share += static_cast<char>(partition);
-        out.text(members_[member]).bytes(Bytes::copy(share));
+        request.shares.push_back({members_[member].id, Bytes::copy(share)});
     }
-    ask(kafka::ApiKey::SyncGroup, 0, out, [this](kafka::Reader& in) {
-        if (!stays(Code{in.i16()}, "SyncGroup")) return;
+    ask(5, std::move(request), [this](const auto& response) {
+        if (!stays(response.code, "SyncGroup")) return;
         ++books_.sites["topics.assigned"];
         positions_.clear();
-        const Bytes share = in.bytes();
+        const Bytes& share = response.assignment;
         for (size_t i = 0; i < share.size(); ++i) {
             positions_[share[i]];
             if (books_.owners.try_emplace({leader_, generation_, share[i]}, id_).first->second !=
@@ -65,11 +58,10 @@ void GroupMember::sync() {
 
 void GroupMember::commit(int32_t partition, int64_t offset) {
     books_.offered.emplace(partition, offset);
-    kafka::Writer out = request_head();
-    out.count(1).text(kSimTopic).count(1).i32(partition).i64(offset).null_text();
-    ask(kafka::ApiKey::OffsetCommit, 5, out, [this, partition, offset](kafka::Reader& in) {
-        in.i32();
-        if (stays(read_only_code(in), "OffsetCommit")) books_.committed.emplace(partition, offset);
+    kafka::offset_commit::Request request{kReadersGroup, generation_, id_};
+    request.topics = {{std::string(kSimTopic), {}, {{partition, offset}}}};
+    ask(9, std::move(request), [this, partition, offset](const auto& response) {
+        if (stays(code_of(response), "OffsetCommit")) books_.committed.emplace(partition, offset);
     });
 }
 
@@ -89,22 +81,18 @@ void GroupMember::read_on(int32_t partition, std::optional<int64_t>& position) {
 }
 
 void GroupMember::leave() {
-    kafka::Writer out;
-    out.text(kReadersGroup).text(std::exchange(id_, {}));
     next_ = Next::Join;
-    ask(kafka::ApiKey::LeaveGroup, 0, out,
-        [this](kafka::Reader& in) { stays(Code{in.i16()}, "LeaveGroup"); });
+    ask(2, kafka::leave_group::Request{kReadersGroup, std::exchange(id_, {})},
+        [this](const auto& response) { stays(response.code, "LeaveGroup"); });
 }
 
 void GroupMember::work() {
     if (next_ == Next::Join) return join();
     if (next_ == Next::Sync) return sync();
     if (!books_.seen.stopping && prng_.chance(0.005)) return leave();
-    if (prng_.chance(0.3)) {
-        kafka::Writer out = request_head();
-        ask(kafka::ApiKey::Heartbeat, 0, out,
-            [this](kafka::Reader& in) { stays(Code{in.i16()}, "Heartbeat"); });
-    }
+    if (prng_.chance(0.3))
+        ask(4, kafka::heartbeat::Request{kReadersGroup, generation_, id_},
+            [this](const auto& response) { stays(response.code, "Heartbeat"); });
     if (positions_.empty()) return;
     auto& [partition, position] =
         *std::next(positions_.begin(), static_cast<ptrdiff_t>(prng_.below(positions_.size())));

@@ -20,13 +20,12 @@ private:
     void read_on(int32_t partition, std::optional<int64_t>& position);
     void commit(int32_t partition, int64_t offset);
     void leave();
-    kafka::Writer request_head() const;
     bool stays(Code code, std::string_view what);
 
     Next next_ = Next::Join;
     std::string id_, leader_;
     int32_t generation_ = -1;
-    std::vector<Bytes> members_;  // if it leads
+    std::vector<kafka::join_group::Member> members_;  // if it leads
     std::map<int32_t, std::optional<int64_t>> positions_;
 };
 

@@ -1,6 +1,7 @@
 #include "app/server/gateways.h"
 
 #include "app/admin/all/table.h"
+#include "app/server/brokers.h"
 #include "app/server/jobs.h"
 #include "app/server/layout.h"
 #include "app/server/limits.def"
@@ -69,11 +70,9 @@ Gateways::Gateways(Parts parts)
         return admin::about_applications(
             board_->findings(NodeId(first->about.node), *first->about.names, first->now()));
     });
-    if (parts_.settings.kafka.address.port != 0)
-        parts_.node.calls().add(node::kKafka,
-                                [own = broker_address(parts_.settings)](const Bytes&) {
-                                    return node::answer_at_once(Bytes::copy(own.describe()));
-                                });
+    std::optional<port::Address> broker;
+    if (parts_.settings.kafka.address.port != 0) broker = broker_address(parts_.settings);
+    add_broker_calls(parts_.node.calls(), parts_.node.cluster().access(), broker);
     parts_.node.on_cursor([this](uint64_t cursor, CursorFound found) {
         place_of(cursor, [to = std::move(found)](Result<Cursors::Place> place) mutable {
             if (!place) return to(std::unexpected(place.error()));
@@ -393,17 +392,9 @@ void Gateways::find_brokers(ShardId asker, edge_kafka::Options::Found found) {
     });
 }
 
-// Runs on shard 0. A node without a Kafka port answers the call with Unsupported.
+// Runs on shard 0.
 port::Task<> Gateways::fetch_brokers(ShardId asker, edge_kafka::Options::Found found) {
-    node::ClusterAccess& access = parts_.node.cluster().access();
-    const auto members = co_await access.reachable();
-    const auto answers = co_await access.call_all(members, node::kKafka, {}, seconds(1));
-    std::map<NodeId, port::Address> all;
-    for (size_t i = 0; i < members.size(); ++i)
-        if (const auto address = port::Address::parse(answers[i] ? answers[i]->view() : ""))
-            all[members[i].node] = *address;
-        else if (!answers[i] && answers[i].error().code == Errc::Unsupported)
-            all[members[i].node] = {};
+    edge_kafka::Survey all = co_await survey_brokers(parts_.node.cluster().access());
     home().submit(asker,
                   [all = std::move(all), to = std::move(found)]() mutable { to(std::move(all)); });
 }

@@ -17,15 +17,23 @@ bool needs_user(ApiKey key) {
 }
 
 port::Task<> run_exchange(std::shared_ptr<Exchange> exchange) {
-    co_await exchange->api.serve(*exchange);
+    co_await serve(*exchange);
     exchange->may_hold(exchange->out.size());
     if (!exchange->in.ok()) {
         exchange->has_response = false;
-        exchange->closes = "its request " + std::string(exchange->api.name) +
-                           " cannot be read, or has more than 100000 elements (kafka-elements-max)";
+        exchange->closes =
+            "its request " + std::string(exchange->api.name) +
+            " cannot be read, or has more than 1000000 elements (kafka-elements-max)";
     }
     exchange->has_ended = true;
     if (exchange->line->on_progress) exchange->line->on_progress();
+}
+
+// After version 0 of SaslHandshake, tokens travel without headers, and a refusal has no response.
+void write_bare_token(Chain& out, kafka::Writer& body) {
+    kafka::Reader in(body.take());
+    const auto response = kafka::read_message<kafka::sasl_authenticate::Response>(in, 0);
+    if (response.code == Code::None) kafka::Writer().bytes(response.token).move_to(out);
 }
 
 }  // namespace
@@ -96,7 +104,7 @@ port::Consumed Connection::on_data(const Bytes& available) {
 bool Connection::accepts_length(size_t length) {
     if (length > kRequestBytesMax) {
         refuse(
-            "it speaks TLS or another protocol, or its request has more than 33554432 bytes "
+            "it speaks TLS or another protocol, or its request has more than 104857600 bytes "
             "(kafka-request-bytes-max)");
     } else if (length > kLoginBytesMax && !was_admitted()) {
         if (line_->login != Line::Login::Due)
@@ -136,7 +144,7 @@ bool Connection::may_begin(const Bytes& request) {
 
 void Connection::begin(const Bytes& request) {
     const bool is_bare = line_->login == Line::Login::ChosenBare;
-    kafka::Reader in(request);
+    kafka::Reader in(is_bare ? kafka::Writer().bytes(request).take() : request);
     kafka::Header header = is_bare ? kafka::Header{ApiKey::SaslAuthenticate} : read_header(in);
     if (!in.ok()) return refuse("the header of its request cannot be read");
     const Api* api = find_api(header.key);
@@ -176,10 +184,10 @@ void Connection::send_ready() {
         ++line_->answered;
         running_bytes_ -= exchange->bytes;
         if (exchange->has_response && exchange->is_bare)
-            kafka::Writer().bytes({}).move_to(socket_->out());
+            write_bare_token(socket_->out(), exchange->out);
         else if (exchange->has_response)
             write_response(socket_->out(), exchange->header,
-                           exchange->version >= exchange->api.flexible_from, exchange->out);
+                           exchange->api.is_flexible(exchange->version), exchange->out);
         if (exchange->closes.empty()) continue;
         parts_.report_closed(line_->peer, exchange->closes);
         return end();
@@ -215,6 +223,7 @@ void Connection::look_again(Duration delay) {
 void Connection::tick() {
     if (has_ended_) return;
     count_unread();
+    if (!exchanges_.empty()) parts_.give_up_if_cut_off();
     const Instant now = parts_.gateway.now();
     // Progress does not count, because a byte now and then would keep the memory for ever.
     if (parts_.request_bytes <= kBuffersBytesMax || has_backlog_ || buffered_bytes_ <= kSmallBytes)

@@ -47,6 +47,15 @@ void Parts::report_refusal(const port::PeerIdentity& peer, std::string_view why)
                                     " is refused: " + std::string(why));
 }
 
+void Parts::give_up_if_cut_off() {
+    const Instant now = gateway.now(), long_ago = now - gateway.options.command_timeout;
+    if (!store.waits_since(long_ago) || majority_seen_at == now) return;
+    if (brokers.beyond_reach().empty())
+        majority_seen_at = now;
+    else
+        store.give_up_before(long_ago);
+}
+
 namespace {
 
 // A TLS alert, from which Kafka clients conclude that the port requires TLS.

@@ -10,23 +10,33 @@ Exchange::Exchange(Parts& shared, std::shared_ptr<Line> connection, const Api& r
       line(std::move(connection)),
       api(row),
       header(std::move(head)),
-      version(header.version),
+      version(header.version > api.version_max ? int16_t{0} : header.version),
       bytes(request_bytes),
       in(std::move(request)),
-      out(version >= api.flexible_from) {
+      out(api.is_flexible(version)),
+      timeout(shared.gateway.options.command_timeout) {
     parts.request_bytes += bytes;
-    in.set_flexible(version >= api.flexible_from);
+    in.set_flexible(api.is_flexible(version));
     in.tags();
 }
 
 Exchange::~Exchange() {
-    parts.request_bytes -= bytes;
+    parts.request_bytes -= bytes + decoded_bytes_;
     parts.response_bytes -= held_bytes_;
 }
 
 Wait Exchange::new_wait() const { return Wait(parts.bells, line->id, line->is_gone); }
 
 Instant Exchange::now() const { return parts.gateway.now(); }
+
+void Exchange::allow(int32_t timeout_ms) {
+    if (timeout_ms > 0) timeout = std::min<Duration>(milliseconds(timeout_ms), kRequestTimeMax);
+}
+
+void Exchange::count_elements() {
+    constexpr size_t kElementBytes = 64;
+    parts.request_bytes += decoded_bytes_ = in.elements() * kElementBytes;
+}
 
 bool Exchange::allows(resp::CommandId command, users::Access access,
                       std::optional<std::string_view> name) const {

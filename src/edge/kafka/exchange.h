@@ -4,12 +4,15 @@
 // Threading: one shard.
 #pragma once
 
-#include "edge/kafka/api.h"
 #include "edge/kafka/parts.h"
-#include "edge/kafka/refusals.h"
+#include "edge/kafka/records/refusals.h"
+#include "proto/kafka/messages.h"
 
 namespace asterias::edge_kafka {
 
+using kafka::Api, kafka::ApiKey, kafka::Code, kafka::Fault;
+
+class FetchSession;
 struct Resting;
 
 // The state of a connection that handlers need. It lasts until the last of them has ended.
@@ -23,6 +26,7 @@ struct Line {
     edge::Seat seat{};
     Login login = Login::Due;  // by SASL
     edge::Guard::GiveUp give_up_login{};
+    std::shared_ptr<FetchSession> fetch_session{};
     std::shared_ptr<Resting> resting{};  // if its last fetch has found nothing
     // Requests count from 1. The last is the latest Produce that a client may repeat, or 0.
     uint64_t begun = 0, answered = 0, failed_produce = 0;
@@ -42,15 +46,17 @@ public:
     ~Exchange();
 
     port::Task<kv::Reply> run(kv::Command command) {
-        return parts.store.run(std::move(command), stream());
+        return parts.store.run(std::move(command), stream(), timeout);
     }
     port::Task<std::vector<kv::Reply>> run_all(std::vector<kv::Command> commands) {
-        return parts.store.run_all(std::move(commands), stream());
+        return parts.store.run_all(std::move(commands), stream(), timeout);
     }
     execute::StreamId stream() const { return execute::StreamId(line->id); }
     // A wait that ends when the client goes away.
     Wait new_wait() const;
     Instant now() const;
+    // Takes the request's own timeout. Without a positive one, `command-timeout` applies.
+    void allow(int32_t timeout_ms);
 
     // Whether the user may run `command` and has `access` to the key `name`. Without a name, only
     // the command counts. permits() also records a refusal in the audit log.
@@ -63,6 +69,10 @@ public:
     // Counts the memory that the response takes so far. If the door has no room for it, this
     // returns false from then on, and the connection closes without the response.
     bool may_hold(size_t response_bytes);
+    bool may_add(size_t response_bytes) { return may_hold(held_bytes_ + response_bytes); }
+    size_t held_bytes() const { return held_bytes_; }
+    // Counts the memory of the decoded request, which can be many times its size.
+    void count_elements();
     // Produce has sent its commands, so the next Produce may begin.
     void let_next_begin();
 
@@ -70,11 +80,12 @@ public:
     const std::shared_ptr<Line> line;
     const Api& api;
     const kafka::Header header;
-    const int16_t version;
+    const int16_t version;  // 0 if ApiVersions has come in a version that is too high
     const uint64_t number = ++line->begun;
     const size_t bytes;  // of the request
     kafka::Reader in;
     kafka::Writer out;
+    Duration timeout;  // for each command
 
     bool has_response = true;
     bool is_bare = false;  // a token of SASL, without headers
@@ -82,7 +93,7 @@ public:
     bool lets_next_begin = false, has_ended = false;
 
 private:
-    size_t held_bytes_ = 0;
+    size_t held_bytes_ = 0, decoded_bytes_ = 0;
     bool has_recorded_ = false, lacks_room_ = false;
 };
 

@@ -1,29 +1,23 @@
-// edge/kafka/handlers.h: the handlers of the APIs, except for those of coordinator/.
+// edge/kafka/handlers.h: one handler for each API of proto/kafka/messages.def, such as
+// serve_list_offsets(). The exchange outlives the task of a handler.
 #pragma once
 
 #include "edge/kafka/exchange.h"
 
 namespace asterias::edge_kafka {
 
-// login.cc
-port::Task<> serve_sasl_handshake(Exchange& exchange);
-port::Task<> serve_sasl_authenticate(Exchange& exchange);
+#define SHARED(...)
+#define API(key, name, space, ...) \
+    port::Task<kafka::space::Response> serve_##space(Exchange&, kafka::space::Request);
+#define PLANNED(...)
+#include "proto/kafka/messages.def"
+
+// Reads the request, runs its handler, and writes the response to Exchange::out. If the request
+// cannot be read, Exchange::in has failed and nothing was done.
+port::Task<> serve(Exchange& exchange);
+
 // Admits a client that has not used SASL, as the user of its certificate or as `default`.
 // Returns why that is not possible, or nothing.
 std::optional<std::string> admit_without_password(Parts& parts, Line& line);
-
-// produce.cc, fetch.cc, offsets.cc
-port::Task<> serve_produce(Exchange& exchange);
-port::Task<> serve_fetch(Exchange& exchange);
-port::Task<> serve_list_offsets(Exchange& exchange);
-port::Task<> serve_delete_records(Exchange& exchange);
-
-// metadata.cc, topics.cc, configs.cc
-port::Task<> serve_metadata(Exchange& exchange);
-port::Task<> serve_create_topics(Exchange& exchange);
-port::Task<> serve_delete_topics(Exchange& exchange);
-port::Task<> serve_create_partitions(Exchange& exchange);
-port::Task<> serve_describe_configs(Exchange& exchange);
-port::Task<> serve_alter_configs(Exchange& exchange);
 
 }  // namespace asterias::edge_kafka

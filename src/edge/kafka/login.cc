@@ -59,40 +59,33 @@ std::optional<std::string> admit_without_password(Parts& parts, Line& line) {
     return "it has not logged in; use SASL with the mechanism PLAIN";
 }
 
-port::Task<> serve_sasl_handshake(Exchange& exchange) {
-    const Bytes mechanism = exchange.in.text();
-    if (!exchange.in.ok()) co_return;
+port::Task<kafka::sasl_handshake::Response> serve_sasl_handshake(
+    Exchange& exchange, kafka::sasl_handshake::Request request) {
     Line& line = *exchange.line;
     Code code = Code::None;
     if (line.user || line.login != Line::Login::Due) {
         code = Code::IllegalSaslState;
         exchange.closes = "SASL must come once, and before all requests but ApiVersions";
-    } else if (mechanism.view() != "PLAIN") {
+    } else if (request.mechanism != "PLAIN") {
         code = Code::UnsupportedSaslMechanism;
         exchange.closes = "it has chosen a mechanism of SASL other than PLAIN";
     } else {
         line.login = exchange.version == 0 ? Line::Login::ChosenBare : Line::Login::Chosen;
     }
-    exchange.out.code(code).count(1).text("PLAIN");
+    co_return kafka::sasl_handshake::Response{code, {"PLAIN"}};
 }
 
-port::Task<> serve_sasl_authenticate(Exchange& exchange) {
-    const Bytes token = exchange.is_bare ? exchange.in.rest() : exchange.in.bytes();
-    if (!exchange.in.ok()) co_return;
+port::Task<kafka::sasl_authenticate::Response> serve_sasl_authenticate(
+    Exchange& exchange, kafka::sasl_authenticate::Request request) {
     Line& line = *exchange.line;
     Fault fault;
     if (!exchange.is_bare && line.login != Line::Login::Chosen)
         fault = {Code::IllegalSaslState, "SaslAuthenticate must follow SaslHandshake"};
-    else if (auto refusal = co_await log_in(exchange, token.str()))
+    else if (auto refusal = co_await log_in(exchange, request.token.str()))
         fault = {Code::SaslAuthenticationFailed, std::move(*refusal)};
     line.login = fault ? Line::Login::Failed : Line::Login::Done;
     exchange.closes = fault.message;
-    if (exchange.is_bare) {
-        exchange.has_response = !fault;
-        co_return;
-    }
-    exchange.out.fault(fault).bytes({});
-    if (exchange.version >= 1) exchange.out.i64(0);  // the session needs no new login
+    co_return kafka::sasl_authenticate::Response{fault.code, fault.message};
 }
 
 }  // namespace asterias::edge_kafka

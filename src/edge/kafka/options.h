@@ -1,9 +1,7 @@
 // edge/kafka/options.h: the settings of the Kafka port.
 #pragma once
 
-#include <map>
-
-#include "base/ids.h"
+#include "edge/kafka/cluster/survey.h"
 #include "edge/shared/door.h"
 
 namespace asterias::edge_kafka {
@@ -14,10 +12,9 @@ struct Options : edge::DoorOptions {
     uint32_t default_partitions = 1;    // kafka-partitions
 
     // No settings. The first is where clients reach this node, or empty for the address of the
-    // port. The second asks the other nodes for theirs, and calls back later, on the same shard.
-    // A node that has no Kafka port answers with an empty address.
+    // port. The second asks all nodes, and calls back later, on the same shard.
     port::Address advertised{};
-    using Found = std::move_only_function<void(std::map<NodeId, port::Address>)>;
+    using Found = std::move_only_function<void(Survey)>;
     std::function<void(Found)> find_brokers{};
 };
 

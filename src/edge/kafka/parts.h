@@ -3,9 +3,9 @@
 
 #include <map>
 
-#include "edge/kafka/brokers.h"
-#include "edge/kafka/intake.h"
+#include "edge/kafka/cluster/brokers.h"
 #include "edge/kafka/limits.def"
+#include "edge/kafka/records/intake.h"
 #include "edge/kafka/store.h"
 #include "edge/shared/users/logins.h"
 #include "port/scope.h"
@@ -29,6 +29,9 @@ struct Parts {
     void report_closed(const port::PeerIdentity& peer, std::string_view why);
     // Logs why a request is refused if the response carries only a code, at most once a second.
     void report_refusal(const port::PeerIdentity& peer, std::string_view why);
+    // A node that is cut off from the majority does not use up the long timeouts of requests, so
+    // that its clients soon move to other nodes.
+    void give_up_if_cut_off();
 
     edge::Gateway& gateway;
     const Options options;
@@ -41,10 +44,12 @@ struct Parts {
     Brokers brokers{gateway, options, bells};
     // The bytes held by unanswered requests, and by responses that clients have not read.
     size_t request_bytes = 0, response_bytes = 0;
+    size_t session_partitions = 0;  // in all fetch sessions
+    int32_t last_session = 0;
     // The bytes of batches validated in the event loop turn at the time `checked_at`.
     size_t checked_bytes = 0;
     Instant checked_at{};
-    std::optional<Instant> reported_at, refusal_reported_at;
+    std::optional<Instant> reported_at, refusal_reported_at, majority_seen_at;
     // The door's coroutines. On closing, the door stops this scope and then awaits them.
     port::Scope& scope;
 };

@@ -24,9 +24,11 @@ kafka::Fault fault_of(const kv::Reply& reply) {
     }
 }
 
-Store::Sent::Sent(Store& store, std::vector<kv::Command> commands, execute::StreamId stream)
+Store::Sent::Sent(Store& store, std::vector<kv::Command> commands, execute::StreamId stream,
+                  std::optional<Duration> timeout)
     : store_(store),
       number_(++store.last_number_),
+      began_(store.gateway_.now()),
       replies_(commands.size(),
                kv::Reply::error(store.has_stopped_ ? edge::kNotServing : execute::kUnknown)),
       done_(store.gateway_.shard) {
@@ -41,7 +43,7 @@ Store::Sent::Sent(Store& store, std::vector<kv::Command> commands, execute::Stre
         gateway.command_budget.charge(bytes);
         gateway.reply_budget.asked();
         gateway.strategy.execute(
-            {std::move(commands[i]), {}, gateway.options.command_timeout, stream},
+            {std::move(commands[i]), {}, timeout.value_or(gateway.options.command_timeout), stream},
             [owner = gateway.anchor.weak(), self = anchor_.weak(), bytes,
              i](execute::Outcome outcome) {
                 if (!owner.get()) return;
@@ -61,16 +63,18 @@ port::Task<std::vector<kv::Reply>> Store::Sent::replies() {
 
 execute::StreamId Store::new_stream() { return execute::StreamId(gateway_.new_client_id()); }
 
-port::Task<kv::Reply> Store::run(kv::Command command, execute::StreamId stream) {
+port::Task<kv::Reply> Store::run(kv::Command command, execute::StreamId stream,
+                                 std::optional<Duration> timeout) {
     std::vector<kv::Command> one;
     one.push_back(std::move(command));
-    std::vector<kv::Reply> replies = co_await run_all(std::move(one), stream);
+    std::vector<kv::Reply> replies = co_await run_all(std::move(one), stream, timeout);
     co_return std::move(replies.front());
 }
 
 port::Task<std::vector<kv::Reply>> Store::run_all(std::vector<kv::Command> commands,
-                                                  execute::StreamId stream) {
-    Sent sent(*this, std::move(commands), stream);
+                                                  execute::StreamId stream,
+                                                  std::optional<Duration> timeout) {
+    Sent sent(*this, std::move(commands), stream, timeout);
     co_return co_await sent.replies();
 }
 
@@ -79,10 +83,14 @@ bool Store::is_busy() const {
                              gateway_.strategy.crowded());
 }
 
+void Store::give_up_before(Instant time) {
+    for (const auto& [number, sent] : sent_)
+        if (sent->began_ < time && std::exchange(sent->owed_, 0) > 0) sent->done_.notify();
+}
+
 void Store::stop() {
     has_stopped_ = true;
-    for (const auto& [number, sent] : sent_)
-        if (std::exchange(sent->owed_, 0) > 0) sent->done_.notify();
+    give_up_before(Instant::max());
 }
 
 }  // namespace asterias::edge_kafka

@@ -168,6 +168,37 @@ void Topics::remember(const TopicPtr& topic, uint64_t epoch) {
             static_cast<feed::Listener&>(*this));
     else if (epoch == epoch_)
         cache_.insert_or_assign(topic->name, topic);
+    if (names_.size() > 2 * topic::kTopicsMax) names_.clear();
+    if (epoch == epoch_) names_.insert_or_assign(topic->id, std::pair(topic->name, changes_));
+}
+
+std::string_view Topics::name_of(uint64_t id) const {
+    const auto found = names_.find(id);
+    if (found == names_.end() || found->second.second != changes_) return {};
+    return found->second.first;
+}
+
+// Reads the whole list only if an ID is new to this gateway.
+void Topics::look_up_ids(std::vector<uint64_t> ids, Done<std::vector<TopicPtr>> done) {
+    std::vector<std::string> names;
+    for (const uint64_t id : ids)
+        if (const auto known = names_.find(id); known != names_.end())
+            names.push_back(known->second.first);
+    const bool are_known = names.size() == ids.size();
+    auto pick = [this, epoch = epoch_, ids = std::move(ids),
+                 then = std::move(done)](Result<std::vector<TopicPtr>> all) mutable {
+        if (!all) return then(std::move(all));
+        std::map<uint64_t, TopicPtr> by_id;
+        for (const uint64_t id : ids)
+            by_id[id];
+        for (const TopicPtr& one : *all)
+            if (one && by_id.contains(one->id)) remember(by_id[one->id] = one, epoch);
+        std::vector<TopicPtr> found;
+        for (const uint64_t id : ids)
+            if (!found.emplace_back(by_id[id])) names_.erase(id);
+        then(std::move(found));
+    };
+    are_known ? look_up(std::move(names), std::move(pick)) : list(std::move(pick));
 }
 
 void Topics::look_up(std::vector<std::string> names, Done<std::vector<TopicPtr>> done) {
@@ -287,8 +318,11 @@ void Topics::alter(std::string name, Edit edit, Mode mode, Done<TopicPtr> done) 
     change(std::make_unique<Changing>(std::move(name), decide, mode, std::move(done)));
 }
 
-void Topics::remove(std::string name, Done<TopicPtr> done) {
-    const auto decide = [](const TopicPtr&) { return std::optional<topic::Topic>(); };
+void Topics::remove(std::string name, Done<TopicPtr> done, uint64_t id) {
+    const auto decide = [name, id](const TopicPtr& now) -> Result<std::optional<topic::Topic>> {
+        if (id != 0 && !(now && now->id == id)) return std::unexpected(no_topic(name));
+        return std::optional<topic::Topic>();
+    };
     change(std::make_unique<Changing>(std::move(name), decide, Mode::Change, std::move(done)));
 }
 

@@ -36,6 +36,11 @@ public:
     // Asks the leader of the list. The result has the order of `names`, with null for a topic that
     // does not exist.
     void look_up(std::vector<std::string> names, Done<std::vector<TopicPtr>> done);
+    // Like look_up(), by the IDs of topics.
+    void look_up_ids(std::vector<uint64_t> ids, Done<std::vector<TopicPtr>> done);
+    // Returns the name of the topic with this ID if it was looked up since the last change of the
+    // list that this gateway has heard of. Otherwise the name is empty.
+    std::string_view name_of(uint64_t id) const;
     // Like look_up(), for one topic. Further errors: NotFound.
     void find(std::string name, Done<TopicPtr> done);
     // Returns all topics, sorted by name. Asks the leader, but rereads the list only if it changed.
@@ -51,8 +56,8 @@ public:
     using Edit = std::function<Result<>(topic::Topic&)>;
     void alter(std::string name, Edit edit, Mode mode, Done<TopicPtr> done);
     // Deletes the topic and returns it. Also deletes partitions that were left behind when the
-    // topic list was dropped. Further errors: NotFound.
-    void remove(std::string name, Done<TopicPtr> done);
+    // topic list was dropped. Unless `id` is 0, the topic must have it. Further errors: NotFound.
+    void remove(std::string name, Done<TopicPtr> done, uint64_t id = 0);
 
     // Runs the commands concurrently, within the budgets. Fails if any reply is an error.
     void run(std::vector<kv::Command> commands, Done<std::vector<kv::Reply>> done);
@@ -71,7 +76,10 @@ private:
     struct Changing;
     struct Listing;
 
-    void on_event(KeyspaceId, const feed::Event&) override { forget(); }
+    void on_event(KeyspaceId, const feed::Event&) override {
+        ++changes_;
+        forget();
+    }
     void on_open(KeyspaceId) override { forget(); }
     void on_moved() override { forget(); }
     void forget();
@@ -89,6 +97,9 @@ private:
     std::optional<feed::Subscription> bell_;
     std::map<std::string, TopicPtr, std::less<>> cache_;
     uint64_t epoch_ = 0;  // increases each time the cache is cleared
+    // An ID keeps its name for ever. The number is `changes_` when the topic was last seen.
+    std::map<uint64_t, std::pair<std::string, uint64_t>> names_;
+    uint64_t changes_ = 0;  // counts the notifications about the list
     std::vector<TopicPtr> listed_;
     std::optional<uint64_t> listed_version_;
     uint64_t streams_ = 0;

@@ -50,12 +50,6 @@ Writer& Writer::text(std::string_view value) {
     return *this;
 }
 
-Writer& Writer::fault(const Fault& value, bool has_message) {
-    code(value.code);
-    if (!has_message) return *this;
-    return value.message.empty() ? null_text() : text(value.message);
-}
-
 Writer& Writer::raw(const Bytes& value) {
     if (value.size() < Chain::kLinkBytes) return tail_.append(value.view()), *this;
     sealed_bytes_ += tail_.size() + value.size();

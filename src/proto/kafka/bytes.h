@@ -19,7 +19,6 @@ public:
     explicit Reader(Bytes data, bool is_flexible = false)
         : BigEndianReader(std::move(data)), is_flexible_(is_flexible) {}
 
-    bool boolean() { return number(1) != 0; }
     int8_t i8() { return static_cast<int8_t>(number(1)); }
     int16_t i16() { return static_cast<int16_t>(number(2)); }
     int32_t i32() { return static_cast<int32_t>(number(4)); }
@@ -33,21 +32,10 @@ public:
     // Reads the length of an array, which is never more than the number of remaining bytes.
     std::optional<size_t> nullable_count();
     size_t count() { return nullable_count().value_or(0); }
-    // `element` reads and returns one element, with its tags() if it is a struct.
-    template <typename Element>
-    auto nullable_array(Element element) {
-        std::optional<std::vector<decltype(element())>> all;
-        if (const auto size = nullable_count())
-            for (all.emplace(); all->size() < *size && ok();)
-                all->push_back(element());
-        return all;
-    }
-    template <typename Element>
-    auto array(Element element) {
-        return nullable_array(element).value_or(std::vector<decltype(element())>());
-    }
     void tags();
 
+    // Returns the number of array elements and tagged fields that were read.
+    size_t elements() const { return elements_; }
     void set_flexible(bool is_flexible) { is_flexible_ = is_flexible; }
 
 private:
@@ -62,21 +50,18 @@ class Writer {
 public:
     explicit Writer(bool is_flexible = false) : is_flexible_(is_flexible) {}
 
-    Writer& boolean(bool value) { return number(value, 1); }
+    Writer& number(int64_t value, size_t bytes) {
+        write_big_endian(tail_.extend(bytes), value, bytes);
+        return *this;
+    }
     Writer& i8(int8_t value) { return number(value, 1); }
     Writer& i16(int16_t value) { return number(value, 2); }
     Writer& i32(int32_t value) { return number(value, 4); }
     Writer& i64(int64_t value) { return number(value, 8); }
-    Writer& code(Code value) { return i16(std::to_underlying(value)); }
     // Strings longer than 32,767 bytes are truncated.
     Writer& text(std::string_view value);
     Writer& text(const Bytes& value) { return text(value.view()); }
     Writer& null_text() { return length(-1, 2); }
-    Writer& nullable_text(const std::optional<Bytes>& value) {
-        return value ? text(*value) : null_text();
-    }
-    // Writes the error code and, if `has_message`, the error message as a nullable string.
-    Writer& fault(const Fault& value, bool has_message = true);
     Writer& bytes(const Bytes& value) { return count(value.size()).raw(value); }
     // Appends bytes without a length prefix. Large values are shared instead of copied.
     Writer& raw(const Bytes& value);
@@ -91,10 +76,6 @@ public:
     Bytes take();
 
 private:
-    Writer& number(int64_t value, size_t bytes) {
-        write_big_endian(tail_.extend(bytes), value, bytes);
-        return *this;
-    }
     Writer& length(int64_t size, size_t bytes);
 
     std::vector<Bytes> sealed_;

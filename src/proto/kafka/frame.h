@@ -1,5 +1,8 @@
-// proto/kafka/frame.h: the length before each request, and the headers of requests and responses.
+// proto/kafka/frame.h: the APIs with their versions, the length before each request, and the
+// headers of requests and responses.
 #pragma once
+
+#include <span>
 
 #include "proto/kafka/bytes.h"
 
@@ -8,36 +11,23 @@ namespace asterias::kafka {
 inline constexpr size_t kLengthBytes = 4;
 
 enum class ApiKey : int16_t {
-    Produce = 0,
-    Fetch = 1,
-    ListOffsets = 2,
-    Metadata = 3,
-    OffsetCommit = 8,
-    OffsetFetch = 9,
-    FindCoordinator = 10,
-    JoinGroup = 11,
-    Heartbeat = 12,
-    LeaveGroup = 13,
-    SyncGroup = 14,
-    DescribeGroups = 15,
-    ListGroups = 16,
-    SaslHandshake = 17,
-    ApiVersions = 18,
-    CreateTopics = 19,
-    DeleteTopics = 20,
-    DeleteRecords = 21,
-    InitProducerId = 22,
-    AddPartitionsToTxn = 24,
-    AddOffsetsToTxn = 25,
-    EndTxn = 26,
-    TxnOffsetCommit = 28,
-    DescribeConfigs = 32,
-    AlterConfigs = 33,
-    SaslAuthenticate = 36,
-    CreatePartitions = 37,
-    DeleteGroups = 42,
-    IncrementalAlterConfigs = 44,
+#define SHARED(...)
+#define API(key, name, ...) name = (key),
+#define PLANNED API
+#include "proto/kafka/messages.def"
 };
+
+struct Api {
+    ApiKey key;
+    std::string_view name;
+    int16_t version_min, version_max, flexible_from;
+
+    bool is_flexible(int16_t version) const { return version >= flexible_from; }
+};
+// Returns all APIs, sorted by key.
+std::span<const Api> all_apis();
+// Returns null for an API that is not served.
+const Api* find_api(ApiKey key);
 
 struct Header {
     ApiKey key{};
@@ -52,5 +42,10 @@ size_t length_at(const Bytes& bytes, size_t at);
 Header read_header(Reader& in);
 // Takes the body. The header of ApiVersions has no tagged fields in any version.
 void write_response(Chain& out, const Header& request, bool is_flexible, Writer& body);
+
+// The client's side. These two require a key that find_api() knows. The first takes the body, and
+// the second makes `in` flexible if the version is.
+Bytes frame_request(const Header& header, Writer& body);
+void skip_response_header(Reader& in, ApiKey key, int16_t version);
 
 }  // namespace asterias::kafka

@@ -1,25 +1,47 @@
-// The input is a request. Its correlation ID chooses which kinds of fields are read behind the
-// header, so that the reader meets the shapes of all APIs.
+// The input is a request without its length. Its body is read both as the request and as the
+// response of its API. A message that can be read must be written back so that it reads the same.
 #include "base/check.h"
-#include "proto/kafka/frame.h"
+#include "proto/kafka/messages.h"
+
+namespace asterias::kafka {
+namespace {
+
+template <typename Message>
+void check_round_trip(Reader in, int16_t version, bool is_flexible) {
+    const auto written_again = [&](Reader& from) {
+        Writer out(is_flexible);
+        write_message(out, version, read_message<Message>(from, version));
+        return out.take();
+    };
+    const Bytes once = written_again(in);
+    if (!in.ok()) return;
+    Reader again(once, is_flexible);
+    const Bytes twice = written_again(again);
+    CHECK(again.ok() && again.at_end() && twice == once, "a message is read as it was written");
+}
+
+void check_request(Reader in) {
+    const Header header = read_header(in);
+    const Api* api = find_api(header.key);
+    if (!api) return;
+    const bool is_flexible = api->is_flexible(header.version);
+    in.set_flexible(is_flexible);
+    in.tags();
+#define SHARED(...)
+#define API(number, name, space, ...)                                       \
+    if (header.key == ApiKey::name) {                                       \
+        check_round_trip<space::Request>(in, header.version, is_flexible);  \
+        check_round_trip<space::Response>(in, header.version, is_flexible); \
+    }
+#define PLANNED API
+#include "proto/kafka/messages.def"
+}
+
+}  // namespace
+}  // namespace asterias::kafka
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace asterias;
-    kafka::Reader in(Bytes::copy({reinterpret_cast<const char*>(data), size}));
-    const kafka::Header header = read_header(in);
-    const bool is_flexible = (header.version & 1) != 0;
-    in.set_flexible(is_flexible);
-    for (auto kinds = static_cast<uint32_t>(header.correlation); kinds != 0; kinds >>= 2) {
-        if (kinds % 4 == 0) in.tags();
-        if (kinds % 4 == 1) CHECK(in.bytes().size() <= size, "bytes are a part of the input");
-        if (kinds % 4 == 2) {
-            const auto all = in.array([&in] { return in.array([&in] { return in.i32(); }); });
-            CHECK(all.size() <= size, "an array is no longer than the input");
-        }
-        if (kinds % 4 != 3) continue;
-        const std::optional<Bytes> text = in.nullable_text();
-        kafka::Reader again(kafka::Writer(is_flexible).nullable_text(text).take(), is_flexible);
-        CHECK(again.nullable_text() == text, "a text is read as it was written");
-    }
+    kafka::check_request(kafka::Reader(Bytes::copy({reinterpret_cast<const char*>(data), size})));
     return 0;
 }

@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "proto/kafka/frame.h"
+#include "proto/kafka/messages.h"
 
 namespace asterias::kafka {
 namespace {
@@ -40,8 +40,11 @@ TEST(KafkaBytes, ALengthBeyondTheInputFails) {
 }
 
 TEST(KafkaBytes, AllArraysShareOneLimit) {
-    Reader in(
-        Writer().count(kElementsMax).count(1).raw(Bytes::copy(std::string(200'000, 0))).take());
+    Reader in(Writer()
+                  .count(kElementsMax)
+                  .count(1)
+                  .raw(Bytes::copy(std::string(2 * kElementsMax, 0)))
+                  .take());
     EXPECT_EQ(in.count(), kElementsMax);
     EXPECT_EQ(in.count(), 0);
     EXPECT_FALSE(in.ok());
@@ -61,6 +64,23 @@ TEST(KafkaFrame, OnlyApiVersionsHasNoTagsInAFlexibleHeader) {
     };
     EXPECT_EQ(framed(ApiKey::ApiVersions), "\0\0\0\5\0\0\0\x09\7"s);
     EXPECT_EQ(framed(ApiKey::InitProducerId), "\0\0\0\6\0\0\0\x09\0\7"s);
+}
+
+TEST(KafkaMessages, AVersionHasOnlyItsOwnFields) {
+    const auto written = [](int16_t version) {
+        return frame_request(version, heartbeat::Request{"g", 7, "m", "i"}, "c").str().substr(12);
+    };
+    EXPECT_EQ(written(2), "\0\1c\0\1g\0\0\0\7\0\1m"s);
+    EXPECT_EQ(written(3), "\0\1c\0\1g\0\0\0\7\0\1m\0\1i"s);
+    EXPECT_EQ(written(4), "\0\1c\0\2g\0\0\0\7\2m\2i\0"s);
+}
+
+TEST(KafkaMessages, AMissingFieldHasItsPresetAndNullDiffersFromEmpty) {
+    Reader all(Bytes::literal("\xff\xff\xff\xff"sv)), none(Bytes::literal("\0\0\0\0\0"sv));
+    const auto of_all = read_message<metadata::Request>(all, 1);
+    const auto of_none = read_message<metadata::Request>(none, 4);
+    EXPECT_TRUE(all.ok() && !of_all.topics && of_all.may_create);
+    EXPECT_TRUE(none.ok() && of_none.topics && !of_none.may_create);
 }
 
 }  // namespace

@@ -339,7 +339,7 @@ void append_at(BytesBuilder& out, std::string_view batch, int64_t base_offset) {
     const size_t at = out.size();
     out.append(batch);
     set_field(out.data() + at, 0, base_offset);
-    set_field(out.data() + at, kLeaderEpochAt, int32_t{-1});
+    set_field(out.data() + at, kLeaderEpochAt, int32_t{0});
 }
 
 }  // namespace asterias::records

@@ -102,7 +102,7 @@ Bytes build_marker(Producer producer, bool commits, int64_t timestamp);
 Result<Bytes> filter(const Bytes& batch, const std::function<bool(const Record&)>& keeps);
 // Returns a copy stamped with the log append time. Requires: read_head() accepts the batch.
 Bytes with_append_time(const Bytes& batch, int64_t timestamp);
-// Appends the batch with this base offset and no leader epoch. Requires: read_head() accepts it.
+// Appends the batch with this base offset and leader epoch 0. Requires: read_head() accepts it.
 void append_at(BytesBuilder& out, std::string_view batch, int64_t base_offset);
 
 }  // namespace asterias::records

@@ -46,7 +46,7 @@ def await_waiting(node, count):
 
 def test_a_later_version_of_api_versions_is_answered_in_version_0(wire):
     known = wire.ask(admin.ApiVersionRequest[0]())
-    assert known.error_code == 0 and (1, 4, 11) in known.api_versions
+    assert known.error_code == 0 and (1, 4, 18) in known.api_versions
     answer = admin.ApiVersionResponse[0].decode(wire.ask_bytes(18, 4, b"\0\2a\2b\0"))
     assert (answer.error_code, answer.api_versions) == (35, known.api_versions)
     flexible = wire.ask_bytes(18, 3, b"\0\2a\2b\0")
@@ -322,7 +322,7 @@ def test_a_request_may_come_byte_by_byte_beside_half_sent_ones(node, wire):
         framed(999, 0),
         framed(1, 12),
         framed(3, 1, b"\x7f\xff\xff\xff"),
-        framed(3, 1, struct.pack(">i", 100_001) + 200_002 * b"\0"),
+        framed(3, 1, struct.pack(">i", 1_000_001) + 2_000_002 * b"\0"),
         framed(0, 7, b"\xff\xff\0\1"),
     ],
     ids=range(8),

@@ -1,6 +1,6 @@
 #include "edge/kafka/coordinator/asking.h"
 
-#include "edge/kafka/listing.h"
+#include "edge/kafka/cluster/listing.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
@@ -79,16 +79,10 @@ port::Task<Coded<Broker>> find_coordinator(Exchange& exchange) {
         all, edge::topics_of(exchange.parts.gateway).leader_of(kv::Facet::Consumers));
 }
 
-consumer::Sender read_sender(kafka::Reader& in, bool has_instance) {
-    consumer::Sender sender{in.text().str()};
-    sender.generation = in.i32();
-    sender.member = in.text().str();
-    if (has_instance) sender.instance = in.text().str();
-    return sender;
-}
-
-kafka::Writer& begin_response(Exchange& exchange, int16_t throttle_from) {
-    return exchange.version >= throttle_from ? exchange.out.i32(0) : exchange.out;
+void fail_rest(std::vector<kafka::TopicCodes>& topics, Code code) {
+    for (kafka::TopicCodes& topic : topics)
+        for (kafka::PartitionCode& partition : topic.partitions)
+            if (partition.code == Code::None) partition.code = code;
 }
 
 port::Task<Coded<KnownTopics>> learn_topics(Exchange& exchange, KnownTopics topics) {

@@ -42,11 +42,6 @@ bool may_use_transactions(Exchange& exchange, std::string_view transactional_id)
 // The broker to which clients are sent, so that their calls need no further hop.
 port::Task<Coded<Broker>> find_coordinator(Exchange& exchange);
 
-// Reads group, generation, member and, if `has_instance`, the instance.
-consumer::Sender read_sender(kafka::Reader& in, bool has_instance);
-// Begins a response with the time for which the client was held back, if its version has that.
-kafka::Writer& begin_response(Exchange& exchange, int16_t throttle_from = 0);
-
 struct KnownTopic {
     uint64_t id = 0;
     int32_t partitions = 0;
@@ -59,47 +54,15 @@ using KnownTopics = std::map<std::string, KnownTopic>;
 // partitions.
 port::Task<Coded<KnownTopics>> learn_topics(Exchange& exchange, KnownTopics topics);
 
-// Partitions by topic, as requests list them and responses answer them.
-template <typename Item>
-struct ByTopic {
-    struct Topic {
-        std::string name;
-        std::vector<Item> items;
-    };
-    template <typename ReadItem>
-    ByTopic(kafka::Reader& in, ReadItem read_item)
-        : topics(in.array([&] {
-              Topic topic{in.text().str(), {}};
-              topic.items = in.array(read_item);
-              in.tags();
-              return topic;
-          })) {}
+// Returns the names of a request's topics, for learn_topics().
+KnownTopics names_in(const auto& topics) {
+    KnownTopics all;
+    for (const auto& topic : topics)
+        all[topic.name];
+    return all;
+}
 
-    KnownTopics names() const {
-        KnownTopics all;
-        for (const Topic& topic : topics)
-            all[topic.name];
-        return all;
-    }
-    // Requires: an item has `index` and `code`.
-    void write_codes(kafka::Writer& out) const {
-        out.count(topics.size());
-        for (const Topic& topic : topics) {
-            out.text(topic.name).count(topic.items.size());
-            for (const Item& item : topic.items)
-                out.i32(item.index).code(item.code).tags();
-            out.tags();
-        }
-        out.tags();
-    }
-    // Gives the code to all items that have none.
-    void fail_rest(Code code) {
-        for (Topic& topic : topics)
-            for (Item& item : topic.items)
-                if (item.code == Code::None) item.code = code;
-    }
-
-    std::vector<Topic> topics;
-};
+// Gives the code to all partitions that have none.
+void fail_rest(std::vector<kafka::TopicCodes>& topics, Code code);
 
 }  // namespace asterias::edge_kafka

@@ -1,7 +1,7 @@
 // DescribeGroups, ListGroups and DeleteGroups.
+#include "base/ascii.h"
 #include "edge/kafka/coordinator/asking.h"
-#include "edge/kafka/coordinator/handlers.h"
-#include "proto/kafka/operations.h"
+#include "edge/kafka/handlers.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
@@ -16,25 +16,34 @@ int32_t operations_on_group(const Exchange& exchange, std::string_view name) {
            bit_if(exchange.allows(TopicGroups, users::kRead, name), AclOperation::Describe);
 }
 
-void write_group(Exchange& exchange, const Bytes& name, const Coded<consumer::GroupView>& found) {
-    kafka::Writer& out = exchange.out;
-    // Kafka reports a group that does not exist with the state "Dead".
-    const bool is_dead =
-        code_in(found) == Code::GroupIdNotFound || code_in(found) == Code::InvalidGroupId;
-    const auto group = found.value_or(consumer::GroupView());
-    out.code(is_dead ? Code::None : code_in(found)).text(name);
-    out.text(found     ? consumer::kPhaseNames[std::to_underlying(group.phase)]
-             : is_dead ? "Dead"
-                       : "");
-    const bool is_stable = group.phase == consumer::Phase::Stable;
-    out.text(group.protocol_type).text(is_stable ? group.protocol : "").count(group.members.size());
-    for (const consumer::MemberView& member : group.members) {
-        out.text(member.id);
-        if (exchange.version >= 4)
-            member.instance.empty() ? out.null_text() : out.text(member.instance);
-        out.text(member.client).text(member.host);
-        out.bytes(is_stable ? member.metadata : Bytes()).bytes(member.assignment);
+kafka::describe_groups::Group describe_group(Exchange& exchange, const std::string& name,
+                                             const Coded<consumer::GroupView>& found) {
+    // Kafka reports a group that does not exist with the state "Dead", and from version 6 on also
+    // with an error.
+    if (code_in(found) == Code::GroupIdNotFound || code_in(found) == Code::InvalidGroupId) {
+        if (exchange.version < 6) return {.name = name, .state = "Dead"};
+        return {Code::GroupIdNotFound, "there is no such group", name, "Dead"};
     }
+    if (!found) return {.code = found.error(), .name = name};
+    const bool is_stable = found->phase == consumer::Phase::Stable;
+    kafka::describe_groups::Group group{
+        .name = name,
+        .state = std::string(consumer::kPhaseNames[std::to_underlying(found->phase)]),
+        .protocol_type = found->protocol_type,
+        .protocol = is_stable ? found->protocol : ""};
+    for (const consumer::MemberView& member : found->members) {
+        group.members.push_back({member.id, member.instance, member.client, member.host,
+                                 is_stable ? member.metadata : Bytes(), member.assignment});
+        exchange.may_add(sizeof member + member.metadata.size() + member.assignment.size());
+    }
+    return group;
+}
+
+// An empty filter lets everything pass.
+bool passes(const std::vector<std::string>& filter, std::string_view value) {
+    return filter.empty() || std::ranges::any_of(filter, [value](const std::string& wanted) {
+               return lower_case(wanted) == lower_case(value);
+           });
 }
 
 // Clients ask every broker and merge the answers, so only the coordinator lists the groups.
@@ -64,62 +73,62 @@ bool is_of_cluster(Code code) {
 
 }  // namespace
 
-port::Task<> serve_describe_groups(Exchange& exchange) {
-    kafka::Reader& in = exchange.in;
-    const std::vector<Bytes> names = in.array([&in] { return in.text(); });
-    const bool shows_operations = exchange.version >= 3 && in.boolean();
-    if (!in.ok()) co_return;
-    begin_response(exchange, 1).count(names.size());
+port::Task<kafka::describe_groups::Response> serve_describe_groups(
+    Exchange& exchange, kafka::describe_groups::Request request) {
+    kafka::describe_groups::Response response;
     Coded<consumer::GroupView> found;
-    for (const Bytes& name : names) {
+    for (const std::string& name : request.groups) {
         if (exchange.line->is_gone || is_of_cluster(code_in(found))) {
             found = std::unexpected(Code::CoordinatorNotAvailable);
-        } else if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, name.view())) {
+        } else if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, name)) {
             found = std::unexpected(Code::GroupAuthorizationFailed);
-        } else if (exchange.out.size() > kRequestBytesMax) {
+        } else if (exchange.held_bytes() > kRequestBytesMax) {
             found = std::unexpected(Code::MessageTooLarge);
         } else {
-            consumer::Describe describe{name.str()};
+            consumer::Describe describe{name};
             found = co_await consult(exchange, std::move(describe));
         }
-        write_group(exchange, name, found);
-        if (!exchange.may_hold(exchange.out.size())) co_return;
-        if (exchange.version < 3) continue;
-        exchange.out.i32(shows_operations ? operations_on_group(exchange, name.view())
-                                          : kafka::kOperationsOmitted);
+        auto& group = response.groups.emplace_back(describe_group(exchange, name, found));
+        if (!exchange.may_add(sizeof group)) break;
+        if (request.shows_operations) group.operations = operations_on_group(exchange, name);
     }
+    co_return response;
 }
 
-port::Task<> serve_list_groups(Exchange& exchange) {
+port::Task<kafka::list_groups::Response> serve_list_groups(Exchange& exchange,
+                                                           kafka::list_groups::Request request) {
+    using kafka::list_groups::Response;
     const auto groups = co_await visible_groups(exchange);
-    kafka::Writer& out = begin_response(exchange, 1).code(code_in(groups));
-    out.count(groups ? groups->size() : 0);
-    if (!groups) co_return;
-    for (const consumer::GroupView& group : *groups)
-        out.text(group.name).text(group.protocol_type);
+    if (!groups) co_return Response{.code = groups.error()};
+    Response response;
+    for (const consumer::GroupView& group : *groups) {
+        const std::string state(consumer::kPhaseNames[std::to_underlying(group.phase)]);
+        if (passes(request.states, state) && passes(request.types, "classic"))
+            response.groups.push_back({group.name, group.protocol_type, state, "classic"});
+    }
+    co_return response;
 }
 
-port::Task<> serve_delete_groups(Exchange& exchange) {
-    kafka::Reader& in = exchange.in;
-    const std::vector<Bytes> names = in.array([&in] { return in.text(); });
-    if (!in.ok()) co_return;
-    begin_response(exchange).count(names.size());
+port::Task<kafka::delete_groups::Response> serve_delete_groups(
+    Exchange& exchange, kafka::delete_groups::Request request) {
+    kafka::delete_groups::Response response;
     Code code = Code::None;
-    for (const Bytes& name : names) {
+    for (const std::string& name : request.groups) {
         if (exchange.line->is_gone || is_of_cluster(code) || code == Code::RequestTimedOut) {
             code = Code::CoordinatorNotAvailable;
-        } else if (!exchange.permits(resp::CommandId::TopicForget, users::kWrite, name.view())) {
+        } else if (!exchange.permits(resp::CommandId::TopicForget, users::kWrite, name)) {
             code = Code::GroupAuthorizationFailed;
         } else {
-            kv::Command command = consumer::command_of(consumer::Delete{name.str()});
+            kv::Command command = consumer::command_of(consumer::Delete{name});
             const kv::Reply reply = co_await exchange.run(std::move(command));
             code = code_in(coded_result<consumer::Delete>(exchange, reply));
             if (consumer::refusal_in(reply) == consumer::Refusal::HasMembers)
                 code = Code::NonEmptyGroup;
             if (errors::is(reply, errors::Unknown)) code = Code::RequestTimedOut;
         }
-        exchange.out.text(name).code(code);
+        response.groups.push_back({name, code});
     }
+    co_return response;
 }
 
 }  // namespace asterias::edge_kafka

@@ -1,6 +1,6 @@
 // FindCoordinator, JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
 #include "edge/kafka/coordinator/asking.h"
-#include "edge/kafka/coordinator/handlers.h"
+#include "edge/kafka/handlers.h"
 
 namespace asterias::edge_kafka {
 namespace {
@@ -44,23 +44,26 @@ private:
     Instant answered_;
 };
 
-consumer::Join read_join(Exchange& exchange) {
-    kafka::Reader& in = exchange.in;
-    consumer::Join join{.sender = {in.text().str()}, .client = exchange.header.client_id.str()};
+consumer::Join join_of(const Exchange& exchange, kafka::join_group::Request request) {
     const std::string& address = exchange.line->peer.address;
-    join.host = "/" + address.substr(0, address.rfind(':'));
-    join.session_ms = in.i32();
-    join.rebalance_ms = exchange.version >= 1 ? in.i32() : join.session_ms;
-    join.sender.member = in.text().str();
-    if (exchange.version >= 5) join.sender.instance = in.text().str();
-    join.protocol_type = in.text().str();
-    join.protocols = in.array([&in] { return consumer::Protocol{in.text().str(), in.bytes()}; });
-    join.can_repeat = exchange.version >= 4;
+    consumer::Join join{
+        .sender = {request.group, request.member, request.instance},
+        .client = exchange.header.client_id.str(),
+        .host = "/" + address.substr(0, address.rfind(':')),
+        .session_ms = request.session_ms,
+        .rebalance_ms = exchange.version >= 1 ? request.rebalance_ms : request.session_ms,
+        .protocol_type = request.protocol_type,
+        .can_repeat = exchange.version >= 4};
+    for (auto& [name, metadata] : request.protocols)
+        join.protocols.push_back({std::move(name), std::move(metadata)});
     return join;
 }
 
-// `join` outlives the task, and receives the ID of the member.
-port::Task<Coded<consumer::Generation>> join_group(Exchange& exchange, consumer::Join& join) {
+// `join` receives the ID of the member. `skips_assignment` is set if the member is the static
+// leader of a stable group, and its client knows that it must not assign then. The references
+// outlive the task.
+port::Task<Coded<consumer::Generation>> join_group(Exchange& exchange, consumer::Join& join,
+                                                   bool& skips_assignment) {
     if (!may_use_group(exchange, join.sender.group))
         co_return std::unexpected(Code::GroupAuthorizationFailed);
     size_t bytes = 0;
@@ -75,7 +78,9 @@ port::Task<Coded<consumer::Generation>> join_group(Exchange& exchange, consumer:
         if (admission->must_repeat) co_return std::unexpected(Code::MemberIdRequired);
         const consumer::AwaitJoin question{join.sender};
         auto generation = co_await wait.settle(question, join.session_ms);
-        if (generation && !admission->shown_leader.empty()) {
+        const bool must_not_assign = generation && !admission->shown_leader.empty();
+        skips_assignment = must_not_assign && exchange.version >= 9;
+        if (must_not_assign && !skips_assignment) {
             generation->leader = admission->shown_leader;
             generation->members.clear();
         }
@@ -128,83 +133,84 @@ Fault check_key(Exchange& exchange, std::string_view key, int8_t kind) {
 
 }  // namespace
 
-port::Task<> serve_find_coordinator(Exchange& exchange) {
-    const Bytes key = exchange.in.text();
-    const int8_t kind = exchange.version >= 1 ? exchange.in.i8() : kKeyOfGroup;
-    if (!exchange.in.ok()) co_return;
-    Fault fault = check_key(exchange, key.view(), kind);
-    Broker broker;
-    if (!fault) {
-        const auto found = co_await find_coordinator(exchange);
-        if (found)
-            broker = *found;
-        else
+port::Task<kafka::find_coordinator::Response> serve_find_coordinator(
+    Exchange& exchange, kafka::find_coordinator::Request request) {
+    using kafka::find_coordinator::Response;
+    if (exchange.version < 4) request.keys = {request.key};
+    Response response;
+    std::optional<Coded<Broker>> found;
+    for (std::string& key : request.keys) {
+        Fault fault = check_key(exchange, key, request.kind);
+        if (!fault && !found) found = co_await find_coordinator(exchange);
+        if (!fault && !*found)
             fault = {Code::CoordinatorNotAvailable,
                      "the keyspace @consumers does not answer; run asterias why"};
+        const Broker broker = fault ? Broker() : **found;
+        response.coordinators.push_back({std::move(key), broker.id, broker.address.host,
+                                         fault ? -1 : broker.address.port, fault.code,
+                                         fault.message});
+        if (!exchange.may_add(sizeof response.coordinators[0] + fault.message.size())) break;
     }
-    begin_response(exchange, 1).fault(fault, exchange.version >= 1);
-    exchange.out.i32(broker.id).text(broker.address.host).i32(fault ? -1 : broker.address.port);
+    if (exchange.version >= 4) co_return response;
+    const auto& only = response.coordinators.front();
+    co_return Response{0, only.code, only.message, only.id, only.host, only.port};
 }
 
-port::Task<> serve_join_group(Exchange& exchange) {
-    consumer::Join join = read_join(exchange);
-    if (!exchange.in.ok()) co_return;
-    const auto joined = co_await join_group(exchange, join);
-    const auto generation = joined.value_or(consumer::Generation{.number = -1});
-    kafka::Writer& out = begin_response(exchange, 2).code(code_in(joined));
-    out.i32(generation.number).text(generation.protocol).text(generation.leader);
-    out.text(join.sender.member).count(generation.members.size());
-    for (const consumer::MemberView& member : generation.members) {
-        out.text(member.id);
-        if (exchange.version >= 5)
-            member.instance.empty() ? out.null_text() : out.text(member.instance);
-        out.bytes(member.metadata);
-    }
+port::Task<kafka::join_group::Response> serve_join_group(Exchange& exchange,
+                                                         kafka::join_group::Request request) {
+    using kafka::join_group::Response;
+    consumer::Join join = join_of(exchange, std::move(request));
+    bool skips_assignment = false;
+    const auto joined = co_await join_group(exchange, join, skips_assignment);
+    if (!joined) co_return Response{.code = joined.error(), .member = join.sender.member};
+    Response response{.generation = joined->number,
+                      .protocol_type = join.protocol_type,
+                      .protocol = joined->protocol,
+                      .leader = joined->leader,
+                      .skips_assignment = skips_assignment,
+                      .member = join.sender.member};
+    for (const consumer::MemberView& member : joined->members)
+        response.members.push_back({member.id, member.instance, member.metadata});
+    co_return response;
 }
 
-port::Task<> serve_sync_group(Exchange& exchange) {
-    kafka::Reader& in = exchange.in;
-    consumer::Assign assign{read_sender(in, exchange.version >= 3)};
-    assign.shares = in.array([&in] { return consumer::Share{in.text().str(), in.bytes()}; });
-    if (!in.ok()) co_return;
+port::Task<kafka::sync_group::Response> serve_sync_group(Exchange& exchange,
+                                                         kafka::sync_group::Request request) {
+    using kafka::sync_group::Response;
+    consumer::Assign assign{{request.group, request.member, request.instance, request.generation}};
+    for (auto& [member, assignment] : request.shares)
+        assign.shares.push_back({std::move(member), std::move(assignment)});
     const auto share = co_await sync_group(exchange, std::move(assign));
-    begin_response(exchange, 1).code(code_in(share)).bytes(share ? share->bytes : Bytes());
+    if (!share) co_return Response{.code = share.error()};
+    co_return Response{.protocol_type = request.protocol_type,
+                       .protocol = request.protocol,
+                       .assignment = share->bytes};
 }
 
-port::Task<> serve_heartbeat(Exchange& exchange) {
-    consumer::Heartbeat heartbeat{read_sender(exchange.in, exchange.version >= 3)};
-    if (!exchange.in.ok()) co_return;
-    const Code code = co_await beat(exchange, std::move(heartbeat));
-    begin_response(exchange, 1).code(code);
+port::Task<kafka::heartbeat::Response> serve_heartbeat(Exchange& exchange,
+                                                       kafka::heartbeat::Request request) {
+    consumer::Heartbeat heartbeat{
+        {request.group, request.member, request.instance, request.generation}};
+    co_return kafka::heartbeat::Response{.code = co_await beat(exchange, std::move(heartbeat))};
 }
 
-port::Task<> serve_leave_group(Exchange& exchange) {
-    kafka::Reader& in = exchange.in;
-    const std::string group = in.text().str();
+port::Task<kafka::leave_group::Response> serve_leave_group(Exchange& exchange,
+                                                           kafka::leave_group::Request request) {
+    using kafka::leave_group::Response;
+    if (!may_use_group(exchange, request.group))
+        co_return Response{.code = Code::GroupAuthorizationFailed};
     const bool is_list = exchange.version >= 3;
-    using Named = std::pair<Bytes, std::optional<Bytes>>;
-    const std::vector<Named> named =
-        is_list ? in.array([&in] { return Named{in.text(), in.nullable_text()}; })
-                : std::vector{Named{in.text(), std::nullopt}};
-    if (!in.ok()) co_return;
-    Code whole = !may_use_group(exchange, group)                ? Code::GroupAuthorizationFailed
-                 : named.size() > consumer::kConsumerMembersMax ? Code::InvalidRequest
-                                                                : Code::None;
-    std::vector<Code> codes;
-    while (whole == Code::None && codes.size() < named.size()) {
-        const auto& [member, instance] = named[codes.size()];
-        consumer::Leave leave{{group, member.str(), instance.value_or(Bytes()).str()}};
-        const auto left = co_await consult(exchange, std::move(leave));
-        const Code code = codes.emplace_back(code_in(left));
-        if (!is_list || (code != Code::UnknownMemberId && code != Code::FencedInstanceId))
-            whole = code;
+    if (!is_list) request.members = {{request.member}};
+    Response response;
+    for (const auto& member : request.members) {
+        if (exchange.line->is_gone && !response.members.empty()) break;
+        consumer::Leave leave{{request.group, member.id, member.instance}};
+        const Code code = code_in(co_await consult(exchange, std::move(leave)));
+        const bool is_of_member = code == Code::UnknownMemberId || code == Code::FencedInstanceId;
+        if (code != Code::None && !(is_list && is_of_member)) co_return Response{.code = code};
+        response.members.push_back({member.id, member.instance, code});
     }
-    kafka::Writer& out = begin_response(exchange, 1).code(whole);
-    if (!is_list) co_return;
-    if (whole != Code::None) codes.clear();
-    out.count(codes.size());
-    for (size_t i = 0; i < codes.size(); ++i)
-        out.text(named[i].first).nullable_text(named[i].second).code(codes[i]);
+    co_return response;
 }
 
 }  // namespace asterias::edge_kafka

@@ -1,65 +1,67 @@
 // OffsetCommit, TxnOffsetCommit and OffsetFetch.
+#include "edge/kafka/cluster/topic_ids.h"
 #include "edge/kafka/coordinator/asking.h"
-#include "edge/kafka/coordinator/handlers.h"
+#include "edge/kafka/handlers.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
 namespace {
 
-// Consumers see only committed records, so they need no leader epoch.
-constexpr int32_t kNoLeaderEpoch = -1;
+using Committed = std::vector<kafka::offset_commit::AskedTopic>;
 
-struct Committed {
-    int32_t index = 0;
-    int64_t offset = 0;
-    Bytes metadata{};
-    Code code = Code::None;
-};
-
-ByTopic<Committed> read_committed(kafka::Reader& in, bool has_leader_epoch, bool has_time = false) {
-    return {in, [&] {
-                Committed one{in.i32(), in.i64()};
-                if (has_leader_epoch) in.i32();
-                if (has_time) in.i64();
-                one.metadata = in.text();
-                in.tags();
-                return one;
-            }};
+// Returns the response to a commit in which no partition has failed yet.
+std::vector<kafka::TopicCodes> codes_for(const Committed& topics) {
+    std::vector<kafka::TopicCodes> codes;
+    for (const auto& topic : topics) {
+        codes.push_back({topic.name, topic.id});
+        for (const auto& partition : topic.partitions)
+            codes.back().partitions.push_back({partition.index});
+    }
+    return codes;
 }
 
-// Refuses invalid offsets. Returns the others, each with a pointer to its response code.
+// Refuses invalid offsets. Returns the others, each with a pointer to its place in `codes`.
 std::vector<std::pair<consumer::Offset, Code*>> sort_out(Exchange& exchange,
-                                                         ByTopic<Committed>& request,
-                                                         const KnownTopics& known) {
+                                                         const Committed& topics,
+                                                         const KnownTopics& known,
+                                                         std::vector<kafka::TopicCodes>& codes) {
     std::vector<std::pair<consumer::Offset, Code*>> accepted;
-    for (auto& [name, items] : request.topics) {
-        const bool may_read = exchange.permits(resp::CommandId::TopicCommit, users::kRead, name);
+    for (size_t i = 0; i < topics.size(); ++i) {
+        const auto& [name, id, items] = topics[i];
         const KnownTopic& topic = known.at(name);
-        for (Committed& item : items) {
-            if (!may_read)
-                item.code = Code::TopicAuthorizationFailed;
+        const Code refusal = id && id != uuid_of(topic.id) ? Code::UnknownTopicId
+                             : exchange.permits(resp::CommandId::TopicCommit, users::kRead, name)
+                                 ? Code::None
+                                 : Code::TopicAuthorizationFailed;
+        for (size_t at = 0; const auto& item : items) {
+            Code& code = codes[i].partitions[at++].code;
+            if (refusal != Code::None)
+                code = refusal;
             else if (!topic.has(item.index))
-                item.code = Code::UnknownTopicOrPartition;
+                code = Code::UnknownTopicOrPartition;
             else if (item.metadata.size() > consumer::kOffsetMetadataBytesMax)
-                item.code = Code::OffsetMetadataTooLarge;
+                code = Code::OffsetMetadataTooLarge;
             else
                 accepted.emplace_back(
-                    consumer::Offset{{name, item.index, topic.id}, item.offset, item.metadata},
-                    &item.code);
+                    consumer::Offset{
+                        {name, item.index, topic.id}, item.offset, Bytes::copy(item.metadata)},
+                    &code);
         }
     }
     return accepted;
 }
 
-// Commits the offsets and writes the codes into `request`, which must outlive the task. With a
-// transactional ID, the offsets take effect only when the transaction commits.
-port::Task<> commit_all(Exchange& exchange, consumer::CommitLater call,
-                        ByTopic<Committed>& request) {
+// Commits the offsets and writes the outcomes into `codes`. With a transactional ID, the offsets
+// take effect only when the transaction commits. The references must outlive the task.
+port::Task<> commit_all(Exchange& exchange, consumer::CommitLater call, Committed topics,
+                        std::vector<kafka::TopicCodes>& codes) {
     if (!may_use_group(exchange, call.commit.sender.group))
-        co_return request.fail_rest(Code::GroupAuthorizationFailed);
-    const auto known = co_await learn_topics(exchange, request.names());
-    if (!known) co_return request.fail_rest(known.error());
-    const auto accepted = sort_out(exchange, request, *known);
+        co_return fail_rest(codes, Code::GroupAuthorizationFailed);
+    if (!co_await name_topics(exchange, topics))
+        co_return fail_rest(codes, Code::CoordinatorLoadInProgress);
+    const auto known = co_await learn_topics(exchange, names_in(topics));
+    if (!known) co_return fail_rest(codes, known.error());
+    const auto accepted = sort_out(exchange, topics, *known, codes);
     Code code = Code::None;
     for (size_t from = 0; from < accepted.size(); from += consumer::kOffsetsMax) {
         const auto part = std::span(accepted).subspan(
@@ -82,14 +84,18 @@ port::Task<> commit_all(Exchange& exchange, consumer::CommitLater call,
     // librdkafka treats a commit as successful unless all partitions fail. These codes mean an
     // unknown outcome, so they are also correct for the offsets that were already stored.
     if (code == Code::RequestTimedOut || code == Code::CoordinatorNotAvailable)
-        request.fail_rest(code);
+        fail_rest(codes, code);
 }
 
 struct Fetched {
     consumer::Offset stored{};
     Code code = Code::None;
 };
-using FetchedOffsets = std::map<std::string, std::map<int32_t, Fetched>>;
+struct FetchedTopic {
+    kafka::Uuid id{};
+    std::map<int32_t, Fetched> partitions{};
+};
+using FetchedOffsets = std::map<std::string, FetchedTopic>;
 
 // Reads a group's offsets page by page, and limits their total size.
 class OffsetReader {
@@ -111,9 +117,9 @@ public:
 
     // Reads the offsets of the partitions that are already listed in the result.
     port::Task<Code> read_named() {
-        for (auto& [name, partitions] : result_) {
+        for (auto& [name, topic] : result_) {
             const bool may_read = may_read_offsets(exchange_, name);
-            for (auto& [index, fetched] : partitions) {
+            for (auto& [index, fetched] : topic.partitions) {
                 if (!may_read) fetched.code = Code::TopicAuthorizationFailed;
                 if (!may_read || name.size() > consumer::kNameBytesMax) continue;
                 call_.partitions.push_back({name, index});
@@ -134,20 +140,20 @@ private:
     port::Task<Code> read_page() {
         const auto page = co_await consult(exchange_, call_);
         if (!page) co_return page.error();
+        bool fits = exchange_.held_bytes() <= kRequestBytesMax;
         for (const consumer::Offset& offset : page->offsets) {
-            result_[offset.partition.topic][offset.partition.index].stored = offset;
-            bytes_ += sizeof offset + offset.partition.topic.size() + offset.metadata.size();
+            result_[offset.partition.topic].partitions[offset.partition.index].stored = offset;
+            fits &= exchange_.may_add(sizeof offset + offset.partition.topic.size() +
+                                      offset.metadata.size());
         }
         call_.partitions.clear();
         call_.from = page->next;
-        const bool fits = bytes_ <= kRequestBytesMax && exchange_.may_hold(bytes_);
         co_return fits ? Code::None : Code::MessageTooLarge;
     }
 
     Exchange& exchange_;
     consumer::ReadOffsets call_;
     FetchedOffsets& result_;
-    size_t bytes_ = 0;
 };
 
 // `result` must outlive the task. The topics are read after the offsets, so an offset with a
@@ -159,11 +165,13 @@ port::Task<Code> fetch_offsets(Exchange& exchange, std::string group, bool wants
     port::Task<Code> reading = wants_all ? reader.read_all() : reader.read_named();
     if (const Code code = co_await std::move(reading); code != Code::None) co_return code;
     KnownTopics names;
-    for (const auto& [name, partitions] : result)
+    for (const auto& [name, topic] : result)
         names[name];
     const auto known = co_await learn_topics(exchange, std::move(names));
     if (!known) co_return known.error();
-    for (auto& [name, partitions] : result) {
+    for (auto& [name, topic] : result) {
+        auto& partitions = topic.partitions;
+        if (!topic.id) topic.id = uuid_of(known->at(name).id);
         for (auto& [index, fetched] : partitions)
             if (fetched.stored.partition.topic_id != known->at(name).id)
                 fetched.stored = {.partition = {}, .is_pending = fetched.stored.is_pending};
@@ -172,79 +180,104 @@ port::Task<Code> fetch_offsets(Exchange& exchange, std::string group, bool wants
                 return one.second.stored.offset == -1 && !one.second.stored.is_pending;
             });
     }
-    std::erase_if(result, [](const auto& topic) { return topic.second.empty(); });
+    std::erase_if(result, [](const auto& topic) { return topic.second.partitions.empty(); });
     co_return Code::None;
 }
 
-}  // namespace
-
-port::Task<> serve_offset_commit(Exchange& exchange) {
-    consumer::CommitLater call{{}, {read_sender(exchange.in, exchange.version >= 7)}};
-    // Skip the retention time, because offsets are kept until their group is deleted.
-    if (exchange.version >= 2 && exchange.version <= 4) exchange.in.i64();
-    auto request = read_committed(exchange.in, exchange.version >= 6, exchange.version == 1);
-    if (!exchange.in.ok()) co_return;
-    co_await commit_all(exchange, std::move(call), request);
-    request.write_codes(begin_response(exchange, 3));
-}
-
-// This request goes to the group's coordinator, so its connection does not identify the producer.
-port::Task<> serve_txn_offset_commit(Exchange& exchange) {
-    kafka::Reader& in = exchange.in;
-    consumer::CommitLater call{{in.text().str()}, {{in.text().str()}}};
-    call.writer.producer = {in.i64(), in.i16()};
-    if (exchange.version >= 3) {
-        call.commit.sender.generation = in.i32();
-        call.commit.sender.member = in.text().str();
-        call.commit.sender.instance = in.text().str();
-    }
-    auto request = read_committed(in, exchange.version >= 2);
-    if (!in.ok()) co_return;
-    if (call.writer.transactional_id.empty())
-        request.fail_rest(Code::InvalidRequest);
-    else if (!may_use_transactions(exchange, call.writer.transactional_id))
-        request.fail_rest(Code::TransactionalIdAuthorizationFailed);
-    else
-        co_await commit_all(exchange, std::move(call), request);
-    request.write_codes(begin_response(exchange));
-}
-
-port::Task<> serve_offset_fetch(Exchange& exchange) {
-    kafka::Reader& in = exchange.in;
-    std::string group = in.text().str();
+// The references must outlive the task.
+port::Task<kafka::offset_fetch::Group> answer_group(Exchange& exchange,
+                                                    kafka::offset_fetch::AskedGroup& asked,
+                                                    bool needs_stable) {
+    kafka::offset_fetch::Group group{asked.name};
     FetchedOffsets result;
-    const std::optional<size_t> topics = in.nullable_count();
-    for (size_t i = 0; i < topics.value_or(0) && in.ok(); ++i) {
-        auto& partitions = result[in.text().str()];
-        for (const int32_t index : in.array([&in] { return in.i32(); }))
-            partitions[index];
-        in.tags();
+    if (asked.topics && !co_await name_topics(exchange, *asked.topics))
+        co_return kafka::offset_fetch::Group{.name = asked.name,
+                                             .code = Code::CoordinatorLoadInProgress};
+    for (size_t i = 0; asked.topics && i < asked.topics->size(); ++i) {
+        const auto& [name, id, indexes] = (*asked.topics)[i];
+        const bool is_unknown = id && name.empty();
+        if (is_unknown) group.topics.push_back({name, id});
+        for (const int32_t index : indexes)
+            if (is_unknown)
+                group.topics.back().partitions.push_back(
+                    {.index = index, .code = Code::UnknownTopicId});
+            else
+                result[name].partitions[index];
+        if (id && !is_unknown) result[name].id = id;
     }
-    const bool needs_stable = exchange.version >= 7 && in.boolean();
-    if (!in.ok()) co_return;
-    Code whole = co_await fetch_offsets(exchange, std::move(group), !topics, result);
+    Code& whole = group.code = co_await fetch_offsets(exchange, asked.name, !asked.topics, result);
     // The Java consumer of Kafka 3 fails on CoordinatorNotAvailable. After NotCoordinator,
     // librdkafka never starts the partitions, so only a node without a majority sends that code.
     if (whole == Code::CoordinatorNotAvailable)
         whole = exchange.parts.brokers.beyond_reach().empty() ? Code::CoordinatorLoadInProgress
                                                               : Code::NotCoordinator;
-    if (whole != Code::None && (exchange.version >= 2 || !topics)) result.clear();
-    kafka::Writer& out = begin_response(exchange, 3).count(result.size());
-    for (auto& [name, partitions] : result) {
-        out.text(name).count(partitions.size());
-        for (auto& [index, fetched] : partitions) {
+    if (whole != Code::None && (exchange.version >= 2 || !asked.topics))
+        co_return kafka::offset_fetch::Group{.name = asked.name, .code = whole};
+    for (auto& [name, topic] : result) {
+        auto& partitions = group.topics.emplace_back(name, topic.id).partitions;
+        for (auto& [index, fetched] : topic.partitions) {
             if (needs_stable && fetched.stored.is_pending)
                 fetched.code = Code::UnstableOffsetCommit;
             if (whole != Code::None) fetched.code = whole;
             if (fetched.code != Code::None) fetched.stored = {};
-            out.i32(index).i64(fetched.stored.offset);
-            if (exchange.version >= 5) out.i32(kNoLeaderEpoch);
-            out.text(fetched.stored.metadata).code(fetched.code).tags();
+            partitions.push_back({.index = index,
+                                  .offset = fetched.stored.offset,
+                                  .metadata = fetched.stored.metadata.str(),
+                                  .code = fetched.code});
         }
-        out.tags();
     }
-    if (exchange.version >= 2) out.code(whole);
-    out.tags();
+    co_return group;
+}
+
+}  // namespace
+
+// The retention time is ignored, because offsets are kept until their group is deleted.
+port::Task<kafka::offset_commit::Response> serve_offset_commit(
+    Exchange& exchange, kafka::offset_commit::Request request) {
+    consumer::CommitLater call{
+        {}, {{request.group, request.member, request.instance, request.generation}}};
+    kafka::offset_commit::Response response{.topics = codes_for(request.topics)};
+    co_await commit_all(exchange, std::move(call), std::move(request.topics), response.topics);
+    co_return response;
+}
+
+// This request goes to the group's coordinator, so its connection does not identify the producer.
+port::Task<kafka::txn_offset_commit::Response> serve_txn_offset_commit(
+    Exchange& exchange, kafka::txn_offset_commit::Request request) {
+    consumer::CommitLater call{
+        {request.transactional_id, {request.producer_id, request.producer_epoch}},
+        {{request.group, request.member, request.instance, request.generation}}};
+    Committed topics;
+    for (auto& [name, partitions] : request.topics) {
+        topics.push_back({std::move(name)});
+        for (auto& one : partitions)
+            topics.back().partitions.push_back(
+                {one.index, one.offset, one.leader_epoch, -1, std::move(one.metadata)});
+    }
+    kafka::txn_offset_commit::Response response{.topics = codes_for(topics)};
+    if (request.transactional_id.empty())
+        fail_rest(response.topics, Code::InvalidRequest);
+    else if (!may_use_transactions(exchange, request.transactional_id))
+        fail_rest(response.topics, Code::TransactionalIdAuthorizationFailed);
+    else
+        co_await commit_all(exchange, std::move(call), std::move(topics), response.topics);
+    co_return response;
+}
+
+port::Task<kafka::offset_fetch::Response> serve_offset_fetch(Exchange& exchange,
+                                                             kafka::offset_fetch::Request request) {
+    using kafka::offset_fetch::Response;
+    if (exchange.version < 8)
+        request.groups = {{.name = std::move(request.group), .topics = std::move(request.topics)}};
+    Response response;
+    for (auto& asked : request.groups) {
+        if (!exchange.may_add(sizeof response.groups[0])) co_return Response{};
+        if (exchange.line->is_gone && !response.groups.empty()) break;
+        response.groups.push_back(co_await answer_group(exchange, asked, request.needs_stable));
+    }
+    if (exchange.version >= 8) co_return response;
+    co_return Response{.topics = std::move(response.groups[0].topics),
+                       .code = response.groups[0].code};
 }
 
 }  // namespace asterias::edge_kafka

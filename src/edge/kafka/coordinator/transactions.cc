@@ -2,7 +2,7 @@
 #include "base/hash.h"
 #include "edge/kafka/coordinator/asking.h"
 #include "edge/kafka/coordinator/finisher.h"
-#include "edge/kafka/coordinator/handlers.h"
+#include "edge/kafka/handlers.h"
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge_kafka {
@@ -15,9 +15,16 @@ uint64_t connection_of(const Exchange& exchange) {
     return stable_hash(name) | 1;
 }
 
-consumer::Writer read_writer(Exchange& exchange) {
-    kafka::Reader& in = exchange.in;
-    return {in.text().str(), {in.i64(), in.i16()}, connection_of(exchange)};
+consumer::Writer writer_of(const Exchange& exchange, const auto& request) {
+    return {request.transactional_id,
+            {request.producer_id, request.producer_epoch},
+            connection_of(exchange)};
+}
+
+// Clients know the code ProducerFenced only from the version `since` of an API on.
+Code with_fencing(const Exchange& exchange, Code code, int16_t since) {
+    return code == Code::InvalidProducerEpoch && exchange.version >= since ? Code::ProducerFenced
+                                                                           : code;
 }
 
 port::Task<bool> finish_for(Exchange& exchange, const consumer::Writer& writer) {
@@ -56,8 +63,6 @@ port::Task<Coded<consumer::Grant>> grant_producer(Exchange& exchange, consumer::
         if (is_finished) grant = co_await ask_as_writer(exchange, init);
     }
     if (grant && grant->must_finish) co_return std::unexpected(Code::ConcurrentTransactions);
-    if (code_in(grant) == Code::InvalidProducerEpoch && exchange.version >= 4)
-        co_return std::unexpected(Code::ProducerFenced);
     co_return grant;
 }
 
@@ -88,25 +93,20 @@ port::Task<Code> open_partitions(Exchange& exchange, consumer::Extend extend, St
     co_return Code::None;
 }
 
-struct Added {
-    int32_t index = 0;
-    Code code = Code::None;
-};
-
 // Returns the code for the partitions without their own code. `request` must outlive the task.
 port::Task<Code> add_partitions(Exchange& exchange, consumer::Writer writer,
-                                ByTopic<Added>& request) {
+                                std::vector<kafka::TopicCodes>& request) {
     if (!may_use_transactions(exchange, writer.transactional_id))
         co_return Code::TransactionalIdAuthorizationFailed;
-    const auto known = co_await learn_topics(exchange, request.names());
+    const auto known = co_await learn_topics(exchange, names_in(request));
     if (!known) co_return known.error();
     std::set<consumer::Partition> partitions;
     Stripings stripings;
     bool is_whole = true;
-    for (auto& [name, items] : request.topics) {
+    for (auto& [name, id, items] : request) {
         stripings[name] = known->at(name).striping;
         const bool may_write = exchange.permits(resp::CommandId::TopicAppend, users::kWrite, name);
-        for (Added& item : items) {
+        for (kafka::PartitionCode& item : items) {
             if (!may_write)
                 item.code = Code::TopicAuthorizationFailed;
             else if (!known->at(name).has(item.index))
@@ -126,46 +126,51 @@ port::Task<Code> add_partitions(Exchange& exchange, consumer::Writer writer,
 
 }  // namespace
 
-port::Task<> serve_init_producer_id(Exchange& exchange) {
-    kafka::Reader& in = exchange.in;
-    const std::optional<Bytes> id = in.nullable_text();
-    consumer::InitProducer init{{id.value_or(Bytes()).str(), {}, connection_of(exchange)},
-                                in.i32()};
-    if (exchange.version >= 3) init.writer.producer = {in.i64(), in.i16()};
-    if (!in.ok()) co_return;
-    Coded<consumer::Grant> grant = std::unexpected(Code::InvalidRequest);
-    if (!id || !id->empty()) grant = co_await grant_producer(exchange, std::move(init));
-    const consumer::Producer producer = grant ? grant->producer : consumer::Producer();
-    begin_response(exchange).code(code_in(grant)).i64(producer.id).i16(producer.epoch).tags();
+port::Task<kafka::init_producer_id::Response> serve_init_producer_id(
+    Exchange& exchange, kafka::init_producer_id::Request request) {
+    using kafka::init_producer_id::Response;
+    if (request.transactional_id == "") co_return Response{.code = Code::InvalidRequest};
+    consumer::InitProducer init{{request.transactional_id.value_or(""),
+                                 {request.producer_id, request.producer_epoch},
+                                 connection_of(exchange)},
+                                request.timeout_ms};
+    const auto grant = co_await grant_producer(exchange, std::move(init));
+    if (!grant) co_return Response{.code = with_fencing(exchange, grant.error(), 4)};
+    co_return Response{.producer_id = grant->producer.id, .producer_epoch = grant->producer.epoch};
 }
 
-port::Task<> serve_add_partitions_to_txn(Exchange& exchange) {
-    consumer::Writer writer = read_writer(exchange);
-    ByTopic<Added> request(exchange.in, [&exchange] { return Added{exchange.in.i32()}; });
-    if (!exchange.in.ok()) co_return;
-    const Code code = co_await add_partitions(exchange, std::move(writer), request);
-    request.fail_rest(code);
-    request.write_codes(begin_response(exchange));
+port::Task<kafka::add_partitions_to_txn::Response> serve_add_partitions_to_txn(
+    Exchange& exchange, kafka::add_partitions_to_txn::Request request) {
+    kafka::add_partitions_to_txn::Response response;
+    for (const auto& [name, indexes] : request.topics) {
+        response.topics.push_back({name});
+        for (const int32_t index : indexes)
+            response.topics.back().partitions.push_back({index});
+    }
+    const Code code =
+        co_await add_partitions(exchange, writer_of(exchange, request), response.topics);
+    fail_rest(response.topics, with_fencing(exchange, code, 2));
+    co_return response;
 }
 
 // Pending offsets are stored in the same keyspace as the transaction, so they need no marker.
-port::Task<> serve_add_offsets_to_txn(Exchange& exchange) {
-    consumer::Extend extend{read_writer(exchange)};
-    const Bytes group = exchange.in.text();
-    if (!exchange.in.ok()) co_return;
-    Coded<consumer::Numbered> opened = std::unexpected(Code::GroupAuthorizationFailed);
-    if (may_use_group(exchange, group.view()))
-        opened = co_await ask_as_writer(exchange, std::move(extend));
-    begin_response(exchange).code(code_in(opened));
+port::Task<kafka::add_offsets_to_txn::Response> serve_add_offsets_to_txn(
+    Exchange& exchange, kafka::add_offsets_to_txn::Request request) {
+    using kafka::add_offsets_to_txn::Response;
+    if (!may_use_group(exchange, request.group))
+        co_return Response{.code = Code::GroupAuthorizationFailed};
+    consumer::Extend extend{writer_of(exchange, request)};
+    const auto opened = co_await ask_as_writer(exchange, std::move(extend));
+    co_return Response{.code = with_fencing(exchange, code_in(opened), 2)};
 }
 
 // The decision is final once it is stored. If a marker fails here, the finisher writes it later.
-port::Task<> serve_end_txn(Exchange& exchange) {
-    const consumer::Decide decide{read_writer(exchange), exchange.in.boolean()};
-    if (!exchange.in.ok()) co_return;
+port::Task<kafka::end_txn::Response> serve_end_txn(Exchange& exchange,
+                                                   kafka::end_txn::Request request) {
+    const consumer::Decide decide{writer_of(exchange, request), request.commits};
     const auto decided = co_await ask_as_writer(exchange, decide);
     if (decided && decided->is_changed) co_await finish_for(exchange, decide.writer);
-    begin_response(exchange).code(code_in(decided));
+    co_return kafka::end_txn::Response{.code = with_fencing(exchange, code_in(decided), 2)};
 }
 
 }  // namespace asterias::edge_kafka

@@ -1,6 +1,6 @@
-#include "edge/kafka/slots.h"
+#include "edge/kafka/records/slots.h"
 
-#include "edge/kafka/listing.h"
+#include "edge/kafka/cluster/listing.h"
 
 namespace asterias::edge_kafka {
 namespace {
@@ -9,13 +9,13 @@ namespace {
 port::Task<> look_up_groups(Exchange& exchange, std::vector<Slot*> slots) {
     std::vector<std::string> names;
     for (const Slot* slot : slots)
-        if (names.empty() || names.back() != slot->topic.view()) names.push_back(slot->topic.str());
+        if (names.empty() || names.back() != slot->topic) names.emplace_back(slot->topic);
     const auto found = co_await ask_topics<std::vector<edge::TopicPtr>>(
         exchange.parts, [&](auto& topics, auto done) { topics.look_up(names, std::move(done)); });
     if (!found)
         co_return Share{.slots = slots}.refuse({Code::NotLeaderOrFollower, found.error().context});
     for (size_t at = 0; Slot * slot : slots) {
-        if (names[at] != slot->topic.view()) ++at;
+        if (names[at] != slot->topic) ++at;
         const edge::TopicPtr& topic = (*found)[at];
         if (!topic || slot->index >= topic->partitions)
             slot->take({topic::Refusal::UnknownPartition});
@@ -53,16 +53,6 @@ void Share::refuse(const Fault& fault) const {
                  .fault = fault};
 }
 
-Slots::Slots(kafka::Reader& in, const std::function<void(Slot&)>& rest) {
-    topics_ = in.array([&] {
-        const Bytes name = in.text();
-        const size_t count = in.count();
-        for (size_t i = 0; i < count && in.ok(); ++i)
-            rest(all.emplace_back(Slot{.topic = name, .index = in.i32()}));
-        return std::pair(name, count);
-    });
-}
-
 void Slots::check(Exchange& exchange, resp::CommandId command, users::Access access) {
     if (!exchange.may_hold(all.size() * sizeof(Slot))) {
         for (Slot& slot : all)
@@ -70,9 +60,13 @@ void Slots::check(Exchange& exchange, resp::CommandId command, users::Access acc
         return;
     }
     size_t next = 0;
-    for (const auto& [name, count] : topics_) {
-        const Code code = !topic::check_name(name.view()) ? Code::UnknownTopicOrPartition
-                          : exchange.permits(command, access, name.view())
+    for (const auto& [name, count, id] : topics_) {
+        if (id && name.empty()) {
+            next += count;
+            continue;
+        }
+        const Code code = !topic::check_name(name) ? Code::UnknownTopicOrPartition
+                          : exchange.permits(command, access, name)
                               ? Code::None
                               : Code::TopicAuthorizationFailed;
         for (Slot& slot : std::span(all).subspan(std::exchange(next, next + count), count))
@@ -86,13 +80,13 @@ port::Task<> Slots::locate(Exchange& exchange) {
     const edge::Topics& list = edge::topics_of(exchange.parts.gateway);
     std::vector<Slot*> unlocated;
     size_t next = 0;
-    for (const auto& [name, count] : topics_) {
-        const auto striping = list.likely_striping(name.view());
-        const edge::TopicPtr known = list.cached(name.view());
+    for (const auto& [name, count, id] : topics_) {
+        const auto striping = list.likely_striping(name);
+        const edge::TopicPtr known = list.cached(name);
         for (Slot& slot : std::span(all).subspan(std::exchange(next, next + count), count)) {
             if (slot.fault) continue;
             if (striping && (!known || slot.index < known->partitions))
-                slot.group = topic::group_of(name.view(), *striping, slot.index);
+                slot.group = topic::group_of(name, *striping, slot.index);
             else
                 unlocated.push_back(&slot);
         }
@@ -123,18 +117,6 @@ std::vector<Share> Slots::shares(size_t slots_max, size_t bytes_max,
         if (share.slots.size() >= slots_max || share.bytes >= bytes_max) open.erase(place);
     }
     return divided;
-}
-
-void Slots::write(kafka::Writer& out, const std::function<void(const Slot&)>& rest) const {
-    out.count(topics_.size());
-    size_t next = 0;
-    for (const auto& [name, count] : topics_) {
-        out.text(name).count(count);
-        for (const Slot& slot : std::span(all).subspan(std::exchange(next, next + count), count)) {
-            out.i32(slot.index);
-            rest(slot);
-        }
-    }
 }
 
 }  // namespace asterias::edge_kafka

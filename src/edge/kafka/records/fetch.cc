@@ -1,8 +1,10 @@
 // Kafka's Fetch request. It reads the Raft groups that hold the partitions in parallel, and rereads
-// one that reports new records. There are no fetch sessions, so each request names all partitions.
+// one that reports new records.
+#include "edge/kafka/cluster/topic_ids.h"
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
-#include "edge/kafka/slots.h"
+#include "edge/kafka/records/fetch_session.h"
+#include "edge/kafka/records/slots.h"
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge_kafka {
@@ -16,7 +18,7 @@ struct Resting {
 
     Wait wait;
     const Instant read_at;
-    std::map<std::tuple<Bytes, int32_t, kv::Facet>, topic::Position> positions;
+    std::map<std::tuple<std::string, int32_t, kv::Facet>, topic::Position, std::less<>> positions;
 };
 
 namespace {
@@ -33,7 +35,7 @@ constexpr Duration kBudgetLook = milliseconds(2);
 // Each group returns at least one batch, so this bounds the memory of a fetch.
 constexpr size_t kReadsOfRound = 16;
 
-size_t size_in(kafka::Reader& in) { return static_cast<size_t>(std::max(in.i32(), 0)); }
+size_t size_of(int32_t number) { return static_cast<size_t>(std::max(number, 0)); }
 
 struct FetchTerms {
     Instant deadline;
@@ -120,7 +122,7 @@ bool resume(const Resting& resting, const FetchTerms& terms, Instant now, Slots&
         return false;
     std::set<const topic::Position*> named;
     for (Slot& slot : slots.all) {
-        const auto known = resting.positions.find({slot.topic, slot.index, slot.group});
+        const auto known = resting.positions.find(std::tuple{slot.topic, slot.index, slot.group});
         if (known == resting.positions.end() || !named.insert(&known->second).second ||
             !is_at_end(slot, known->second, terms))
             return false;
@@ -132,11 +134,10 @@ bool resume(const Resting& resting, const FetchTerms& terms, Instant now, Slots&
 // Caches the read positions in `resting`. Fails for too many partitions, or if records are unread.
 bool rest(Resting& resting, const FetchTerms& terms, const Slots& slots) {
     if (slots.all.size() > kRestingSlotsMax) return false;
-    Bytes name;
     for (const Slot& slot : slots.all) {
         if (!is_at_end(slot, slot.position, terms)) return false;
-        if (name != slot.topic) name = Bytes::copy(slot.topic.view());
-        resting.positions.insert_or_assign({name, slot.index, slot.group}, slot.position);
+        resting.positions.insert_or_assign({std::string(slot.topic), slot.index, slot.group},
+                                           slot.position);
     }
     return true;
 }
@@ -148,11 +149,9 @@ port::Task<> gather(Exchange& exchange, const FetchTerms& terms, Slots& slots, W
     std::vector<const Share*> due;
     for (const Share& share : is_resumed ? std::span<const Share>() : shares) {
         due.push_back(&share);
-        const Bytes* last = nullptr;
-        for (const Slot* slot : share.slots)
-            if (const Bytes* before = std::exchange(last, &slot->topic);
-                !before || *before != *last)
-                wait.listen(share.group, Bytes::copy(topic::bell_of(last->view())));
+        for (std::string_view last; const Slot* slot : share.slots)
+            if (std::exchange(last, slot->topic) != slot->topic)
+                wait.listen(share.group, Bytes::copy(topic::bell_of(slot->topic)));
     }
     while (std::exchange(is_resumed, false) || !due.empty()) {
         if (!due.empty()) co_await read_shares(exchange, terms, std::exchange(due, {}));
@@ -194,43 +193,39 @@ size_t cut_to_limit(Slots& slots, size_t bytes_max) {
     return total;
 }
 
-void write_fetched(Exchange& exchange, const Slots& slots, bool reads_committed) {
-    kafka::Writer& out = exchange.out;
-    slots.write(out, [&](const Slot& slot) {
-        out.code(slot.fault.code).i64(slot.position.end).i64(slot.position.stable);
-        if (exchange.version >= 5) out.i64(slot.position.start);
-        reads_committed ? out.count(slot.aborted.size()) : out.null_array();
-        for (size_t i = 0; reads_committed && i < slot.aborted.size(); ++i)
-            out.i64(slot.aborted[i].producer).i64(slot.aborted[i].first_offset);
-        if (exchange.version >= 11) out.i32(-1);  // no preferred read replica
-        out.bytes(slot.batches.bytes);
-    });
+kafka::fetch::Partition fetched(Slot& slot, bool reads_committed) {
+    kafka::fetch::Partition partition{.index = slot.index,
+                                      .code = slot.fault.code,
+                                      .end_offset = slot.position.end,
+                                      .stable_offset = slot.position.stable,
+                                      .start_offset = slot.position.start,
+                                      .records = std::move(slot.batches.bytes)};
+    if (!reads_committed) return partition;
+    partition.aborted.emplace();
+    for (const topic::Aborted& one : slot.aborted)
+        partition.aborted->push_back({one.producer, one.first_offset});
+    return partition;
 }
 
 }  // namespace
 
-port::Task<> serve_fetch(Exchange& exchange) {
-    kafka::Reader& in = exchange.in;
-    in.i32();  // skip the replica ID
+port::Task<kafka::fetch::Response> serve_fetch(Exchange& exchange, kafka::fetch::Request request) {
+    using kafka::fetch::Response;
     const FetchTerms terms{
-        .deadline = exchange.now() + std::min<Duration>(milliseconds(size_in(in)), kFetchWaitMax),
-        .bytes_min = std::min(size_in(in), topic::kFetchBytesMax / 4),
-        .bytes_max = std::min(size_in(in), kResponseBytesMax),
-        .reads_committed = in.i8() != 0};
-    const int32_t session = exchange.version >= 7 ? in.i32() : 0;
-    const int32_t session_epoch = exchange.version >= 7 ? in.i32() : 0;
-    Slots slots(in, [&](Slot& slot) {
-        if (exchange.version >= 9) in.i32();  // skip the leader epoch
-        slot.at = in.i64();
-        if (exchange.version >= 5) in.i64();  // skip the replica's log start offset
-        slot.bytes = size_in(in);
-    });
-    if (!in.ok()) co_return;
-    exchange.out.i32(0);
-    if (session != 0 && session_epoch > 0) {
-        exchange.out.code(Code::FetchSessionIdNotFound).i32(0).count(0);
-        co_return;
-    }
+        .deadline = exchange.now() +
+                    std::min<Duration>(milliseconds(size_of(request.wait_ms)), kFetchWaitMax),
+        .bytes_min = std::min(size_of(request.bytes_min), topic::kFetchBytesMax / 4),
+        .bytes_max = std::min(size_of(request.bytes_max), kResponseBytesMax),
+        .reads_committed = request.isolation != 0};
+    if (const Code code = FetchSession::begin_fetch(exchange, request); code != Code::None)
+        co_return Response{.code = code};
+    const bool has_names = co_await name_topics(exchange, request.topics);
+    const auto fill = [](const kafka::fetch::AskedPartition& asked, Slot& slot) {
+        slot.at = asked.offset;
+        slot.bytes = size_of(asked.bytes_max);
+    };
+    Slots slots(std::move(request.topics), fill,
+                has_names ? Code::UnknownTopicId : Code::NotLeaderOrFollower);
     slots.check(exchange, resp::CommandId::TopicRead, users::kRead);
     co_await slots.locate(exchange);
     std::shared_ptr<Resting> resting = std::move(exchange.line->resting);
@@ -243,8 +238,11 @@ port::Task<> serve_fetch(Exchange& exchange) {
     if (exchange.line->user->restrictions())
         slots.check(exchange, resp::CommandId::TopicRead, users::kRead);
     exchange.parts.metrics.fetched_bytes.add(cut_to_limit(slots, terms.bytes_max));
-    if (exchange.version >= 7) exchange.out.code(Code::None).i32(0);
-    write_fetched(exchange, slots, terms.reads_committed);
+    Response response{.session = request.session};
+    response.topics = slots.respond<kafka::fetch::Topic>(
+        [&terms](Slot& slot) { return fetched(slot, terms.reads_committed); });
+    if (response.session != 0) exchange.line->fetch_session->end_fetch(response);
+    co_return response;
 }
 
 }  // namespace asterias::edge_kafka

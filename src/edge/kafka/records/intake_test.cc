@@ -1,4 +1,4 @@
-#include "edge/kafka/intake.h"
+#include "edge/kafka/records/intake.h"
 
 #include <list>
 

@@ -2,9 +2,10 @@
 #include <list>
 #include <map>
 
+#include "edge/kafka/cluster/topic_ids.h"
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
-#include "edge/kafka/slots.h"
+#include "edge/kafka/records/slots.h"
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge_kafka {
@@ -25,11 +26,11 @@ Fault fault_of_batch(const Error& error) {
 }
 
 // Validates one batch. Returns the number of bytes examined, or an upper bound.
-size_t check_batch(Exchange& exchange, const std::optional<Bytes>& transaction, Slot& slot) {
+size_t check_batch(Exchange& exchange, const std::optional<std::string>& transaction, Slot& slot) {
     const auto head = records::read_head(slot.batches.bytes.view());
     if (head && head->is_transactional &&
         !(transaction &&
-          exchange.permits(resp::CommandId::TopicAppend, users::kWrite, transaction->view()))) {
+          exchange.permits(resp::CommandId::TopicAppend, users::kWrite, *transaction))) {
         slot.fault = {Code::TransactionalIdAuthorizationFailed};
         return 0;
     }
@@ -43,7 +44,8 @@ size_t check_batch(Exchange& exchange, const std::optional<Bytes>& transaction, 
 }
 
 // The references must outlive the task.
-port::Task<> check_batches(Exchange& exchange, std::optional<Bytes> transaction, Slots& slots) {
+port::Task<> check_batches(Exchange& exchange, const std::optional<std::string>& transaction,
+                           Slots& slots) {
     Parts& parts = exchange.parts;
     size_t checked = 0;
     for (Slot& slot : slots.all) {
@@ -65,7 +67,8 @@ port::Task<> check_batches(Exchange& exchange, std::optional<Bytes> transaction,
 bool may_be_repeated(const Slot& slot) {
     const Code code = slot.fault.code;
     return code == Code::NotLeaderOrFollower || code == Code::RequestTimedOut ||
-           code == Code::KafkaStorageError || code == Code::UnknownTopicOrPartition;
+           code == Code::KafkaStorageError || code == Code::UnknownTopicOrPartition ||
+           code == Code::UnknownTopicId;
 }
 
 bool has_gap(const Slot& slot) { return slot.fault.code == Code::OutOfOrderSequenceNumber; }
@@ -106,7 +109,8 @@ port::Task<> append_batches(Exchange& exchange, std::vector<Share> shares, bool 
             append.items.push_back({slot->partition(), slot->batches});
         commands.push_back(command_of(share.group, append));
     }
-    Store::Sent sent(exchange.parts.store, std::move(commands), exchange.stream());
+    Store::Sent sent(exchange.parts.store, std::move(commands), exchange.stream(),
+                     exchange.timeout);
     if (!exchange.lets_next_begin) exchange.let_next_begin();
     const std::vector<kv::Reply> replies = co_await sent.replies();
     for (size_t i = 0; i < shares.size(); ++i)
@@ -152,37 +156,36 @@ void count_batches(Parts& parts, const Slots& slots) {
     }
 }
 
-void write_produced(Exchange& exchange, const Slots& slots) {
-    kafka::Writer& out = exchange.out;
-    slots.write(out, [&](const Slot& slot) {
-        out.code(slot.fault.code).i64(slot.position.offset);
-        if (exchange.version >= 2) out.i64(slot.position.timestamp);
-        if (exchange.version >= 5) out.i64(slot.position.start);
-        if (exchange.version < 8) return;
-        out.count(0);
-        slot.fault.message.empty() ? out.null_text() : out.text(slot.fault.message);
-    });
-    if (exchange.version >= 1) out.i32(0);
+kafka::produce::Partition produced(Slot& slot) {
+    return {.index = slot.index,
+            .code = slot.fault.code,
+            .base_offset = slot.position.offset,
+            .append_time_ms = slot.position.timestamp,
+            .start_offset = slot.position.start,
+            .message = std::move(slot.fault.message)};
 }
 
 }  // namespace
 
-port::Task<> serve_produce(Exchange& exchange) {
-    kafka::Reader& in = exchange.in;
-    const auto transaction = exchange.version >= 3 ? in.nullable_text() : std::nullopt;
-    const int16_t acks = in.i16();
-    in.i32();  // skip the timeout, because command-timeout applies instead
-    Slots slots(in, [&](Slot& slot) {
-        slot.batches.bytes = in.bytes();
+port::Task<kafka::produce::Response> serve_produce(Exchange& exchange,
+                                                   kafka::produce::Request request) {
+    using kafka::produce::Response;
+    exchange.allow(request.timeout_ms);
+    const int16_t acks = request.acks;
+    bool has_names = name_known_topics(exchange, request.topics);
+    if (!has_names) has_names = co_await name_topics(exchange, request.topics);
+    const auto fill = [acks](kafka::produce::AskedPartition& asked, Slot& slot) {
+        slot.batches.bytes = std::move(asked.records);
         slot.bytes = slot.batches.bytes.size();
         if (const auto head = records::read_head(slot.batches.bytes.view());
             head && head->producer.id >= 0)
             slot.numbering = Numbering{head->producer, head->base_sequence};
         if (acks < -1 || acks > 1) slot.fault = {Code::InvalidRequiredAcks};
-    });
-    if (!in.ok()) co_return;
+    };
+    Slots slots(std::move(request.topics), fill,
+                has_names ? Code::UnknownTopicId : Code::NotLeaderOrFollower);
     slots.check(exchange, resp::CommandId::TopicAppend, users::kWrite);
-    co_await check_batches(exchange, transaction, slots);
+    co_await check_batches(exchange, request.transactional_id, slots);
     co_await slots.locate(exchange);
 
     std::vector<Share> shares = slots.shares(kAppendedMax, kAppendBytes);
@@ -196,13 +199,14 @@ port::Task<> serve_produce(Exchange& exchange) {
     co_await slots.confirm_unknown(exchange);
 
     count_batches(exchange.parts, slots);
-    if (acks != 0) co_return write_produced(exchange, slots);
+    if (acks != 0) co_return Response{slots.respond<kafka::produce::Topic>(produced)};
     exchange.has_response = false;
     // As in Kafka, a producer with acks=0 learns of an error only by being disconnected.
     for (const Slot& slot : slots.all)
         if (slot.fault)
             exchange.closes = "a batch with acks=0 has failed with Kafka's error " +
                               std::to_string(std::to_underlying(slot.fault.code));
+    co_return Response{};
 }
 
 }  // namespace asterias::edge_kafka

@@ -1,4 +1,4 @@
-// edge/kafka/brokers.h: the nodes that have a Kafka port and are up. The ID of a broker is the
+// edge/kafka/cluster/brokers.h: the nodes that have a Kafka port and are up. The ID of a broker is the
 // number of its node. Threading: one shard.
 #pragma once
 
@@ -18,8 +18,13 @@ public:
     Brokers(edge::Gateway& gateway, const Options& options, Bells& bells)
         : gateway_(gateway), options_(options), bells_(bells) {}
 
-    // Ascending, and never without this node. Only the first calls wait for the other nodes.
-    port::Task<std::vector<Broker>> list();
+    // Ascending, and never without this node. It waits briefly for a new survey if the last one is
+    // old, or if that `is_urgent`.
+    port::Task<std::vector<Broker>> list(bool is_urgent = false);
+    // What the nodes have said. It keeps the earlier answer of a node that was slow.
+    const Survey& survey() const { return survey_; }
+    // The nodes to which this node has no connection.
+    std::vector<int32_t> unreachable() const;
     // If this node is in a minority, the brokers that it cannot reach, as far as it knows them.
     std::vector<Broker> beyond_reach() const;
     // The brokers that this node has lost a moment ago. Metadata still names them, as Kafka does.
@@ -38,7 +43,8 @@ private:
     edge::Gateway& gateway_;
     const Options& options_;
     Bells& bells_;
-    std::map<NodeId, port::Address> known_;
+    Survey survey_;
+    const std::map<NodeId, port::Address>& known_ = survey_.addresses;
     std::map<NodeId, Instant> missed_since_;
     std::optional<Instant> answered_;
     bool is_asking_ = false;

@@ -1,4 +1,4 @@
-#include "edge/kafka/refusals.h"
+#include "edge/kafka/records/refusals.h"
 
 #include "base/hash.h"
 

@@ -1,15 +1,15 @@
-#include "edge/kafka/brokers.h"
+#include "edge/kafka/cluster/brokers.h"
 
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge_kafka {
 namespace {
 
-// An older list is still used, and the nodes are asked again meanwhile.
-constexpr Duration kFreshTime = seconds(1);
-// With a list as old as this, a caller waits for the new one.
-constexpr Duration kStaleTime = seconds(10);
-constexpr Duration kAnswerTime = seconds(2), kAnswerLook = milliseconds(2);
+// A survey is repeated when it is this old. A caller waits for it, but only briefly.
+constexpr Duration kFreshTime = seconds(1), kUrgentFreshTime = milliseconds(20);
+constexpr Duration kBriefTime = milliseconds(100), kAnswerLook = milliseconds(2);
+// With a survey as old as the first of these, a caller waits as long as the second.
+constexpr Duration kStaleTime = seconds(10), kAnswerTime = seconds(2);
 constexpr Duration kLostNamedTime = seconds(9);  // the session of a broker in Kafka
 
 }  // namespace
@@ -18,24 +18,25 @@ int32_t Brokers::own_id() const { return static_cast<int32_t>(gateway_.about.nod
 
 void Brokers::ask() {
     if (std::exchange(is_asking_, true)) return;
-    options_.find_brokers([weak = anchor_.weak()](std::map<NodeId, port::Address> found) {
+    options_.find_brokers([weak = anchor_.weak()](Survey found) {
         Brokers* self = weak.get();
         if (!self) return;
-        // A node that was only slow to answer keeps its address.
-        found.merge(self->known_);
-        std::erase_if(found, [](const auto& entry) { return entry.second.host.empty(); });
-        self->known_ = std::move(found);
+        found.addresses.merge(self->survey_.addresses);
+        std::erase_if(found.addresses, [](const auto& entry) { return entry.second.host.empty(); });
+        found.groups.merge(self->survey_.groups);
+        self->survey_ = std::move(found);
         self->answered_ = self->gateway_.now();
         self->is_asking_ = false;
     });
 }
 
-port::Task<std::vector<Broker>> Brokers::list() {
+port::Task<std::vector<Broker>> Brokers::list(bool is_urgent) {
     const Instant began = gateway_.now();
     const Duration age = answered_ ? began - *answered_ : Duration::max();
-    if (options_.find_brokers && age > kFreshTime) ask();
-    for (Wait wait(bells_); is_asking_ && age > kStaleTime && !wait.has_ended() &&
-                            gateway_.now() < began + kAnswerTime;)
+    const bool is_old = age > (is_urgent ? kUrgentFreshTime : kFreshTime);
+    if (options_.find_brokers && is_old) ask();
+    const Instant deadline = began + (age > kStaleTime ? kAnswerTime : kBriefTime);
+    for (Wait wait(bells_); is_asking_ && is_old && !wait.has_ended() && gateway_.now() < deadline;)
         co_await wait.until(gateway_.now() + kAnswerLook);
 
     std::vector<Broker> all{{own_id(), own_address}};
@@ -45,6 +46,14 @@ port::Task<std::vector<Broker>> Brokers::list() {
             all.push_back({static_cast<int32_t>(node.id.value), known_.at(node.id)});
     std::ranges::sort(all, {}, &Broker::id);
     co_return all;
+}
+
+std::vector<int32_t> Brokers::unreachable() const {
+    std::vector<int32_t> all;
+    if (!gateway_.about.layout) return all;
+    for (const edge::Layout::Node& node : gateway_.about.layout().nodes)
+        if (!node.is_connected) all.push_back(static_cast<int32_t>(node.id.value));
+    return all;
 }
 
 std::vector<Broker> Brokers::beyond_reach() const {

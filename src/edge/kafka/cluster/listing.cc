@@ -1,8 +1,12 @@
-#include "edge/kafka/listing.h"
+#include "edge/kafka/cluster/listing.h"
 
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
+
+bool is_passing(const Error& error) {
+    return errors::is(error.context, errors::TryAgain, errors::ClusterDown, errors::Loading);
+}
 
 Fault fault_of(const Result<edge::TopicPtr>& result, Code invalid) {
     if (result) return {};
@@ -24,13 +28,13 @@ Fault fault_of(const Result<edge::TopicPtr>& result, Code invalid) {
     }
 }
 
-Fault check_change(Exchange& exchange, resp::CommandId command, const Bytes& name) {
-    if (const auto valid = topic::check_name(name.view()); !valid)
+Fault check_change(Exchange& exchange, resp::CommandId command, const std::string& name) {
+    if (const auto valid = topic::check_name(name); !valid)
         return {Code::InvalidTopic, valid.error().context};
-    if (exchange.permits(command, users::kWrite, name.view())) return {};
+    if (exchange.permits(command, users::kWrite, name)) return {};
     return {Code::TopicAuthorizationFailed, "this user has no permission to run " +
                                                 std::string(resp::command_spec(command).name) +
-                                                " on '" + name.str() + "'"};
+                                                " on '" + name + "'"};
 }
 
 }  // namespace asterias::edge_kafka

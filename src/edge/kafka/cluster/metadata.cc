@@ -1,0 +1,259 @@
+// Metadata, DescribeTopicPartitions and DescribeCluster.
+#include "edge/kafka/cluster/placement.h"
+#include "edge/kafka/cluster/topic_ids.h"
+#include "edge/kafka/handlers.h"
+#include "edge/kafka/limits.def"
+
+namespace asterias::edge_kafka {
+namespace {
+
+// One request creates at most this many topics. The rest are created when the client retries.
+constexpr size_t kCreatedMax = 16;
+constexpr size_t kPartitionBytes = 256;  // the memory of a described partition
+constexpr int32_t kPartitionsOfPageMax = 2000;
+constexpr int8_t kBrokerEndpoint = 1, kControllerEndpoint = 2;
+
+struct Described {
+    std::string name;
+    Code code = Code::None;
+    edge::TopicPtr topic{};
+    bool is_doubtful = false;  // the list of topics could not be read
+    kafka::Uuid id{};          // set if the request has named the topic by its ID
+};
+
+// Creates a topic with the default number of partitions. The references must outlive the task.
+port::Task<> create_on_first_use(Exchange& exchange, Described& one) {
+    const topic::Topic wanted{
+        .name = one.name,
+        .partitions = static_cast<int32_t>(exchange.parts.options.default_partitions)};
+    auto made = co_await ask_topics<edge::TopicPtr>(exchange.parts, [&](auto& topics, auto done) {
+        topics.create(wanted, edge::Topics::Mode::Change, std::move(done));
+    });
+    if (!made && made.error().code == Errc::AlreadyExists)
+        made = co_await ask_topics<edge::TopicPtr>(exchange.parts, [&](auto& topics, auto done) {
+            topics.find(one.name, std::move(done));
+        });
+    one.topic = made.value_or(nullptr);
+    one.code = made                               ? Code::None
+               : made.error().code == Errc::Limit ? Code::PolicyViolation
+                                                  : Code::LeaderNotAvailable;
+}
+
+// The exchange must outlive the task.
+port::Task<std::vector<Described>> describe_named(Exchange& exchange, std::vector<Described> named,
+                                                  bool may_create) {
+    const bool has_names = co_await name_topics(exchange, named);
+    std::vector<Described> all;
+    std::vector<std::string> asked;
+    std::set<std::pair<std::string, kafka::Uuid>> seen;
+    for (Described& wanted : named) {
+        if (!seen.emplace(wanted.name, wanted.id).second) continue;
+        Described& one = all.emplace_back(std::move(wanted));
+        if (one.id && one.name.empty())
+            one.code = has_names ? Code::UnknownTopicId : Code::LeaderNotAvailable;
+        else if (!topic::check_name(one.name))
+            one.code = Code::InvalidTopic;
+        else if (exchange.sees(one.name) ||
+                 exchange.permits(resp::CommandId::TopicInfo, users::kAny, one.name))
+            asked.push_back(one.name);
+        else
+            one.code = Code::TopicAuthorizationFailed;
+    }
+    const auto found = co_await ask_topics<std::vector<edge::TopicPtr>>(
+        exchange.parts, [&](auto& topics, auto done) { topics.look_up(asked, std::move(done)); });
+    size_t next = 0, created = 0;
+    for (Described& one : all) {
+        if (one.code != Code::None) continue;
+        one.is_doubtful = !found;
+        one.topic =
+            found ? (*found)[next++] : edge::topics_of(exchange.parts.gateway).cached(one.name);
+        if (one.topic && one.id && one.id != uuid_of(one.topic->id)) one.topic = nullptr;
+        if (one.topic) continue;
+        if (found && one.id)
+            one.code = Code::UnknownTopicId;
+        else if (found && !may_create)
+            one.code = Code::UnknownTopicOrPartition;
+        else if (found && !exchange.permits(resp::CommandId::TopicCreate, users::kWrite, one.name))
+            one.code = Code::TopicAuthorizationFailed;
+        else if (found && ++created <= kCreatedMax)
+            co_await create_on_first_use(exchange, one);
+        else
+            one.code = Code::LeaderNotAvailable;
+    }
+    co_return all;
+}
+
+// Describes all topics that the user may see. The exchange must outlive the task.
+port::Task<std::vector<Described>> describe_all(Exchange& exchange) {
+    const auto found = co_await ask_topics<std::vector<edge::TopicPtr>>(
+        exchange.parts, [](auto& topics, auto done) { topics.list(std::move(done)); });
+    std::vector<Described> all;
+    if (!found) {
+        // Disconnect: the response has no field for this error, and an empty list would be wrong.
+        exchange.has_response = false;
+        exchange.closes = "the list of topics cannot be read: " + found.error().context;
+        co_return all;
+    }
+    for (const edge::TopicPtr& topic : *found)
+        if (exchange.sees(topic->name)) all.push_back({topic->name, Code::None, topic});
+    co_return all;
+}
+
+// Returns a bit mask of the Kafka ACL operations that the user may run on the topic.
+int32_t operations_on(const Exchange& exchange, std::string_view name) {
+    using enum resp::CommandId;
+    using kafka::AclOperation;
+    const auto writes = [&](resp::CommandId command) {
+        return exchange.allows(command, users::kWrite, name);
+    };
+    return bit_if(exchange.allows(TopicRead, users::kRead, name), AclOperation::Read) |
+           bit_if(writes(TopicAppend), AclOperation::Write) |
+           bit_if(writes(TopicCreate), AclOperation::Create) |
+           bit_if(writes(TopicDelete), AclOperation::Delete) |
+           bit_if(writes(TopicAlter), AclOperation::Alter) |
+           bit_if(writes(TopicAlter), AclOperation::AlterConfigs) |
+           bit_if(exchange.sees(name), AclOperation::Describe) |
+           bit_if(exchange.sees(name), AclOperation::DescribeConfigs);
+}
+
+int32_t operations_on_cluster(const Exchange& exchange) {
+    using kafka::AclOperation;
+    return bit_if(true, AclOperation::Describe) | bit_if(true, AclOperation::DescribeConfigs) |
+           bit_if(exchange.allows(resp::CommandId::TopicAppend, users::kWrite, std::nullopt),
+                  AclOperation::IdempotentWrite);
+}
+
+std::vector<edge::TopicPtr> topics_in(const std::vector<Described>& all) {
+    std::vector<edge::TopicPtr> topics;
+    for (const Described& one : all)
+        if (one.topic) topics.push_back(one.topic);
+    return topics;
+}
+
+template <typename Partition>
+Partition partition_of(Placement& placement, const topic::Topic& topic, int32_t index) {
+    const Placement::Place& place = placement.of(topic, index);
+    return {.index = index,
+            .leader = place.leader,
+            .leader_epoch = kLeaderEpoch,
+            .replicas = place.replicas.all,
+            .in_sync = place.replicas.in_sync,
+            .offline = place.offline};
+}
+
+kafka::metadata::Topic metadata_of(Exchange& exchange, Placement& placement, const Described& one) {
+    // The name of a topic that was asked for by its ID is told only to a user who may see it.
+    const bool is_nameless = one.id && !one.topic && exchange.version >= 12;
+    kafka::metadata::Topic topic{one.code, one.id && !one.topic ? "" : one.name, one.id};
+    if (is_nameless) topic.name.reset();
+    if (!one.topic) return topic;
+    topic.id = uuid_of(one.topic->id);
+    if (exchange.held_bytes() > kMetadataBytesMax ||
+        !exchange.may_add(one.topic->partitions * kPartitionBytes)) {
+        topic.code = Code::PolicyViolation;
+        return topic;
+    }
+    for (int32_t index = 0; index < one.topic->partitions; ++index)
+        topic.partitions.push_back(
+            partition_of<kafka::metadata::Partition>(placement, *one.topic, index));
+    return topic;
+}
+
+}  // namespace
+
+port::Task<kafka::metadata::Response> serve_metadata(Exchange& exchange,
+                                                     kafka::metadata::Request request) {
+    Parts& parts = exchange.parts;
+    std::vector<Described> all;
+    if (!request.topics || (request.topics->empty() && exchange.version == 0)) {
+        all = co_await describe_all(exchange);
+    } else {
+        for (const auto& [id, name] : *request.topics)
+            all.push_back(name && !name->empty() ? Described{*name} : Described{.id = id});
+        all = co_await describe_named(exchange, std::move(all),
+                                      request.may_create && parts.options.create_topics == "yes");
+    }
+    // Clients forget unlisted brokers, so a node that is cut off lists those it cannot reach.
+    std::vector<Broker> named;
+    if (std::ranges::any_of(all, &Described::is_doubtful)) named = parts.brokers.beyond_reach();
+    std::optional<Placement> placement;
+    if (named.empty()) {
+        placement.emplace(co_await Placement::of(parts, topics_in(all)));
+        named = placement->brokers;
+        std::ranges::copy(parts.brokers.just_lost(), std::back_inserter(named));
+    } else {
+        placement.emplace(parts, named);
+    }
+    kafka::metadata::Response response{.cluster_id = parts.gateway.about.cluster,
+                                       .controller = placement->controller()};
+    for (const Broker& broker : named)
+        response.brokers.push_back({broker.id, broker.address.host, broker.address.port});
+    for (const Described& one : all) {
+        response.topics.push_back(metadata_of(exchange, *placement, one));
+        if (request.shows_topic_operations && one.topic)
+            response.topics.back().operations = operations_on(exchange, one.name);
+    }
+    if (request.shows_cluster_operations) response.operations = operations_on_cluster(exchange);
+    co_return response;
+}
+
+// The response is one page of the topics, which are sorted by name.
+port::Task<kafka::describe_topic_partitions::Response> serve_describe_topic_partitions(
+    Exchange& exchange, kafka::describe_topic_partitions::Request request) {
+    namespace api = kafka::describe_topic_partitions;
+    const api::Cursor cursor = request.cursor.value_or(api::Cursor());
+    std::vector<Described> all;
+    for (const auto& [name] : request.topics)
+        all.push_back({name});
+    if (all.empty())
+        all = co_await describe_all(exchange);
+    else
+        all = co_await describe_named(exchange, std::move(all), false);
+    std::erase_if(all, [&cursor](const Described& one) { return one.name < cursor.topic; });
+    std::ranges::sort(all, {}, &Described::name);
+    Placement placement = co_await Placement::of(exchange.parts, topics_in(all));
+    api::Response response;
+    int32_t room = std::clamp(request.partitions_max, 1, kPartitionsOfPageMax);
+    for (const Described& one : all) {
+        int32_t index = one.name == cursor.topic ? std::max(cursor.index, 0) : 0;
+        if (room > 0) response.topics.push_back({one.code, one.name});
+        if (room > 0 && !one.topic) continue;
+        if (room > 0) {
+            api::Topic& topic = response.topics.back();
+            topic.id = uuid_of(one.topic->id);
+            topic.operations = operations_on(exchange, one.name);
+            for (; room > 0 && index < one.topic->partitions; --room, ++index)
+                topic.partitions.push_back(
+                    partition_of<api::Partition>(placement, *one.topic, index));
+            if (index >= one.topic->partitions) continue;
+        }
+        response.next = api::Cursor{one.name, index};
+        break;
+    }
+    co_return response;
+}
+
+port::Task<kafka::describe_cluster::Response> serve_describe_cluster(
+    Exchange& exchange, kafka::describe_cluster::Request request) {
+    using kafka::describe_cluster::Response;
+    if (request.endpoint_kind != kBrokerEndpoint)
+        co_return Response{
+            .code = request.endpoint_kind == kControllerEndpoint ? Code::MismatchedEndpointType
+                                                                 : Code::UnsupportedEndpointType,
+            .message = "this is the port of a broker, and Asterias has no controllers"};
+    Parts& parts = exchange.parts;
+    const Placement placement = co_await Placement::of(parts, {});
+    Response response{.cluster_id = parts.gateway.about.cluster,
+                      .controller = placement.controller()};
+    for (const Broker& broker : placement.brokers)
+        response.brokers.push_back({broker.id, broker.address.host, broker.address.port});
+    const auto& addresses = parts.brokers.survey().addresses;
+    for (const int32_t node : parts.brokers.unreachable())
+        if (const auto known = addresses.find(NodeId(node));
+            request.shows_fenced && known != addresses.end())
+            response.brokers.push_back({node, known->second.host, known->second.port, {}, true});
+    if (request.shows_operations) response.operations = operations_on_cluster(exchange);
+    co_return response;
+}
+
+}  // namespace asterias::edge_kafka
