@@ -5,6 +5,7 @@
 
 #include "edge/kafka/cluster/brokers.h"
 #include "edge/kafka/limits.def"
+#include "edge/kafka/records/appends.h"
 #include "edge/kafka/records/intake.h"
 #include "edge/kafka/store.h"
 #include "edge/shared/users/logins.h"
@@ -52,6 +53,7 @@ struct Parts {
     std::optional<Instant> reported_at, refusal_reported_at, majority_seen_at;
     // The door's coroutines. On closing, the door stops this scope and then awaits them.
     port::Scope& scope;
+    Appends appends{store, scope};
 };
 
 }  // namespace asterias::edge_kafka

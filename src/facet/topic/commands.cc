@@ -2,6 +2,7 @@
 #include "core/collection/evaluate_call.h"
 #include "core/store/lease.h"
 #include "facet/topic/chores.h"
+#include "facet/topic/joining.h"
 #include "facet/topic/producers.h"
 #include "facet/topic/reading.h"
 
@@ -162,11 +163,7 @@ Reply append_batches(Logs& logs, const Appended& request) {
     const auto batches = std::span(logs.store.run().c.values).subspan(1);
     if (batches.size() != request.items.size() || !std::ranges::all_of(batches, is_of_producer))
         return bad_call();
-    const Positions answer =
-        serve_each(logs, request.items, [&](Log& log, const Appended::Item& item) {
-            return append(log, batches[static_cast<size_t>(&item - request.items.data())],
-                          item.has_keyless, request.may_overtake);
-        });
+    const Positions answer = append_all(logs, request, batches);
     for (const Position& position : answer.partitions)
         if (request.is_all_or_nothing && position.refusal != Refusal::None)
             return kv::error_of(

@@ -11,8 +11,6 @@
 namespace asterias::edge_kafka {
 namespace {
 
-// Limits on one append command. Its reply must be small enough to store for deduplicating retries.
-constexpr size_t kAppendedMax = 64, kAppendBytes = 1024 * 1024;
 // All connections together validate about this many bytes in one turn of the event loop.
 constexpr size_t kCheckedBytesOfTurn = 1024 * 1024;
 constexpr Duration kEarlierLook = milliseconds(5);
@@ -102,19 +100,12 @@ port::Task<> enter(Parts& parts, const std::vector<Share>& shares,
 
 // The references must outlive the task.
 port::Task<> append_batches(Exchange& exchange, std::vector<Share> shares, bool may_overtake) {
-    std::vector<kv::Command> commands;
-    for (const Share& share : shares) {
-        topic::Append append{.may_overtake = may_overtake};
-        for (const Slot* slot : share.slots)
-            append.items.push_back({slot->partition(), slot->batches});
-        commands.push_back(command_of(share.group, append));
-    }
-    Store::Sent sent(exchange.parts.store, std::move(commands), exchange.stream(),
-                     exchange.timeout);
+    Parts& parts = exchange.parts;
+    Appends::Request request{exchange.timeout, may_overtake, port::Signal(parts.gateway.shard)};
+    for (const Share& share : shares)
+        parts.appends.send(share, request);
     if (!exchange.lets_next_begin) exchange.let_next_begin();
-    const std::vector<kv::Reply> replies = co_await sent.replies();
-    for (size_t i = 0; i < shares.size(); ++i)
-        shares[i].take(replies[i]);
+    if (!shares.empty()) co_await request.answered.wait();
 }
 
 // Handles batches that were refused for a sequence gap, after the earlier requests have ended. If
