@@ -4,7 +4,6 @@ import re
 import socket
 import struct
 
-import confluent_kafka
 import pytest
 from _cli import DONE, asterias, finished
 from _cluster import fetch, fetch_json
@@ -68,7 +67,7 @@ def test_a_capacity_is_reported_while_eighty_percent_of_it_are_used(node):
     assert by_limit(node, "asterias_limit_used")["keyspaces-max"] == 1
 
 
-@pytest.mark.cluster(nodes=1, kafka=True, options=["--jobs"])
+@pytest.mark.cluster(nodes=1, options=["--jobs"])
 def test_why_measures_the_capacities_of_the_features(cluster, node):
     cluster.keyspace("set", "default", "--history", "on")
     for words in (
@@ -82,8 +81,6 @@ def test_why_measures_the_capacities_of_the_features(cluster, node):
         ["TOPIC.CREATE", "changes", "KEYSPACE", "default"],
     ):
         assert not isinstance(reply := surely(node, *words), Error), reply
-    options = {"bootstrap.servers": "%s:%d" % node.kafka, "transactional.id": "payer"}
-    confluent_kafka.Producer(options).init_transactions(60)
     wanted = {
         "stored-scripts-bytes-max": len("return 1") + 128,
         "libraries-max": 1,
@@ -91,7 +88,6 @@ def test_why_measures_the_capacities_of_the_features(cluster, node):
         "names-bytes-max": 1024,
         "job-programs-max": 1,
         "topic-sources-max": 1,
-        "transactional-ids-max": 1,
     }
 
     def is_measured():

@@ -153,6 +153,13 @@ const Row kRows[] = {
     {"Kafka port", "kafka-advertise", Kind::Text, 0, 0, "", kStart, "HOST or HOST:PORT at which Kafka clients reach this node; by default, advertise or host with kafka-port", AT(kafka.advertise), checked_broker_address},
     {"Kafka port", "kafka-create-topics", Kind::Choice, 0, 0, "yes|no", kStart, "Whether a topic is created when a Kafka client first asks for it", AT(kafka.create_topics)},
     {"Kafka port", "kafka-partitions", Kind::Number, 1, 1000, "", kStart, "Number of partitions of a new topic if the Kafka client does not choose one", AT(kafka.default_partitions)},
+    {"Kafka port", "kafka-offsets-retention", Kind::Time, 0, 87600 * kHour, "", kStart, "Time after which the unused offsets of Kafka's consumer groups are deleted, or 0 for never; auto means 7 days, or never in a cluster that had consumer groups in version 0.2", AT(kafka.offsets_retention)},
+    {"Kafka port", "kafka-transactional-id-retention", Kind::Time, 1000, 87600 * kHour, "", kStart, "Time after which an unused transactional ID is deleted", AT(kafka.transactional_id_retention)},
+    {"Kafka port", "kafka-producer-retention", Kind::Time, 1000, 87600 * kHour, "", kStart, "Time after which a partition forgets the sequence numbers of a producer that has sent nothing", AT(kafka.producer_retention)},
+    {"Kafka port", "kafka-initial-rebalance-delay", Kind::Time, 0, kHour, "", kStart, "Time for which an empty consumer group waits for further members before it assigns its partitions", AT(kafka.initial_rebalance_delay)},
+    {"Kafka port", "kafka-session-timeout-max", Kind::Time, 1000, 576 * kHour, "", kStart, "Longest session timeout that a member of a consumer group may ask for", AT(kafka.session_timeout_max)},
+    {"Kafka port", "kafka-transaction-timeout-max", Kind::Time, 1000, 576 * kHour, "", kStart, "Longest transaction timeout that a producer may ask for", AT(kafka.transaction_timeout_max)},
+    {"Kafka port", "kafka-offset-metadata-bytes-max", Kind::Bytes, 0, 32'767, "", kStart, "Maximum size of the metadata of a committed offset", AT(kafka.offset_metadata_bytes_max)},
 
     {"Jobs", "jobs", Kind::Flag, 0, 0, "", kStart, "Run the jobs of asterias run and asterias cron on this node, in a sandbox; needs bubblewrap", AT(jobs.is_on)},
     {"Jobs", "jobs-memory", Kind::Bytes, 0, 65536 * kGiB, "", kStart, "Total memory that the jobs on this node may request, or 0 for half of the memory that the process may use", AT(jobs.memory_bytes)},

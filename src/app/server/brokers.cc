@@ -45,7 +45,8 @@ port::Task<Result<Bytes>> tell_led_logs(node::ClusterAccess& access) {
     for (const auto& shard : shards)
         for (const replica::Status& one : shard.groups)
             if (const catalogue::Keyspace* keyspace = known->of(one.group);
-                keyspace && kv::is_log(keyspace->facet()) && one.raft.role == raft::Role::Leader)
+                keyspace && one.raft.role == raft::Role::Leader &&
+                (kv::is_log(keyspace->facet()) || keyspace->facet() == kv::Facet::Consumers))
                 led.groups.push_back(replicas_of(keyspace->facet(), one.raft));
     co_return members::encode(led);
 }

@@ -209,6 +209,23 @@ TEST_F(KafkaCodeTest, ALargeCommitWhoseSecondPartIsInDoubtFailsForAllPartitions)
     EXPECT_TRUE(response.ends_with(one_topic + codes));
 }
 
+TEST_F(KafkaCodeTest, TheGroupsOfALargeRequestAreAskedForTogether) {
+    constexpr size_t kGroups = 1000;
+    sim::Collector& client = connect();
+    say(client,
+        request_of(kDescribeGroups, big_endian(kGroups, 4) + edge::repeated(text("g"), kGroups)));
+    size_t rounds = 0;
+    for (; client.received.empty() && rounds < kGroups; ++rounds) {
+        host->shard().post([&] {
+            for (const size_t asked = store.asked.size(); store.answered < asked;)
+                store.answer(store.answered, consumer::reply_of(consumer::Refusal::NoGroup));
+        });
+        world.run_for(milliseconds(50));
+    }
+    EXPECT_EQ(store.answered, kGroups);
+    EXPECT_LT(rounds, 25u);
+}
+
 TEST_F(KafkaCodeTest, ALowSequenceNumberIsNoSuccessAtALeaderOfAnEarlierVersion) {
     const topic::Positions answer{{topic::Position{topic::Refusal::EarlierSequence}}};
     EXPECT_EQ(of_produce(kv::Reply::bulk(members::encode(answer))), Code::OutOfOrderSequenceNumber);

@@ -1,5 +1,6 @@
 #include "edge/kafka/exchange.h"
 
+#include "edge/kafka/coordinator/offsets_topic.h"
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge_kafka {
@@ -23,6 +24,12 @@ Exchange::Exchange(Parts& shared, std::shared_ptr<Line> connection, const Api& r
 Exchange::~Exchange() {
     parts.request_bytes -= bytes + decoded_bytes_;
     parts.response_bytes -= held_bytes_;
+}
+
+port::Task<std::vector<kv::Reply>> Exchange::run_all(std::vector<kv::Command> commands) {
+    if (std::ranges::any_of(commands, is_for_offsets_topic))
+        return run_with_offsets_topic(*this, std::move(commands));
+    return parts.store.run_all(std::move(commands), stream(), timeout);
 }
 
 Wait Exchange::new_wait() const { return Wait(parts.bells, line->id, line->is_gone); }

@@ -48,9 +48,8 @@ public:
     port::Task<kv::Reply> run(kv::Command command) {
         return parts.store.run(std::move(command), stream(), timeout);
     }
-    port::Task<std::vector<kv::Reply>> run_all(std::vector<kv::Command> commands) {
-        return parts.store.run_all(std::move(commands), stream(), timeout);
-    }
+    // Also serves reads of the internal topic (coordinator/offsets_topic.h).
+    port::Task<std::vector<kv::Reply>> run_all(std::vector<kv::Command> commands);
     execute::StreamId stream() const { return execute::StreamId(line->id); }
     // A wait that ends when the client goes away.
     Wait new_wait() const;

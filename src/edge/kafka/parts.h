@@ -53,7 +53,7 @@ struct Parts {
     std::optional<Instant> reported_at, refusal_reported_at, majority_seen_at;
     // The door's coroutines. On closing, the door stops this scope and then awaits them.
     port::Scope& scope;
-    Appends appends{store, scope};
+    Appends appends{store, scope, options.producer_retention};
 };
 
 }  // namespace asterias::edge_kafka

@@ -151,6 +151,7 @@ Result<> TopicRoutes::route(Held& held) {
     for (Part& part : held.parts) {
         const topic_commands::Request& asked = part.asked;
         if (!part.topic) return std::unexpected(no_topic(asked.name));
+        if (part.topic->is_internal()) return std::unexpected(topic_is_internal());
         kv::Command call;
         if (asked.command == resp::CommandId::TopicAppend) {
             call = TRY(append_of(part, whole.request));

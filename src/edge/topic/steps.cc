@@ -19,6 +19,7 @@ TopicSteps::~TopicSteps() { gateway_.command_budget.release(bytes_); }
 
 void TopicSteps::find_topic(std::function<void()> next) {
     topics_.find(request_.name, then([this, next](TopicPtr found) {
+                     if (found->is_internal()) return refuse(topic_is_internal().context);
                      if (topic_ && topic_->id != found->id)
                          return refuse(no_topic(request_.name).context);
                      topic_ = std::move(found);

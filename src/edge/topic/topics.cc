@@ -48,6 +48,12 @@ Error no_topic(std::string_view name) {
     return {Errc::NotFound, "NOTFOUND there is no topic '" + without_controls(name) + "'"};
 }
 
+Error topic_is_internal() {
+    return {Errc::InvalidArgument,
+            "ERR the topic '__consumer_offsets' is internal. Only Kafka's clients can read it, and "
+            "no client can change it"};
+}
+
 void Topics::run(std::vector<kv::Command> commands, Done<std::vector<kv::Reply>> done) {
     struct Running {
         std::vector<kv::Reply> replies;
@@ -140,6 +146,18 @@ NodeId Topics::leader_of(kv::Facet group) const {
                                : NodeId();
 }
 
+bool Topics::is_finalized() const {
+    return gateway_.about.feed && gateway_.about.feed->layout().level() >= kv::Level::Packs;
+}
+
+TopicPtr Topics::internal_topic() const {
+    if (!is_finalized()) return nullptr;
+    return std::make_shared<topic::Topic>(
+        topic::Topic{.name = std::string(topic::kOffsetsTopic),
+                     .id = topic::kOffsetsTopicId,
+                     .settings = {{"cleanup.policy", "compact"}}});
+}
+
 TopicPtr Topics::cached(std::string_view name) const {
     const auto found = cache_.find(name);
     return found == cache_.end() ? nullptr : found->second;
@@ -147,6 +165,7 @@ TopicPtr Topics::cached(std::string_view name) const {
 
 // Until a cluster has more than the first groups, no topic has a striping.
 std::optional<kv::Striping> Topics::likely_striping(std::string_view name) const {
+    if (name == topic::kOffsetsTopic) return std::nullopt;
     if (const auto found = cache_.find(name); found != cache_.end()) return found->second->striping;
     if (gateway_.bulk_group_count(kv::Facet::Log) == kv::kBulkGroupsLeast) return kv::Striping();
     return std::nullopt;
@@ -188,6 +207,9 @@ void Topics::look_up_ids(std::vector<uint64_t> ids, Done<std::vector<TopicPtr>> 
     auto pick = [this, epoch = epoch_, ids = std::move(ids),
                  then = std::move(done)](Result<std::vector<TopicPtr>> all) mutable {
         if (!all) return then(std::move(all));
+        if (std::ranges::none_of(
+                *all, [](const TopicPtr& one) { return one && one->name == topic::kOffsetsTopic; }))
+            all->push_back(internal_topic());
         std::map<uint64_t, TopicPtr> by_id;
         for (const uint64_t id : ids)
             by_id[id];
@@ -207,7 +229,8 @@ void Topics::look_up(std::vector<std::string> names, Done<std::vector<TopicPtr>>
         if (!sorted) return sorted;
         std::vector<TopicPtr> found;
         for (const std::string& name : names) {
-            const TopicPtr& one = found.emplace_back(named_in(*sorted, name));
+            TopicPtr& one = found.emplace_back(named_in(*sorted, name));
+            if (!one && name == topic::kOffsetsTopic) one = internal_topic();
             one ? remember(one, epoch) : void(cache_.erase(name));
         }
         return found;
@@ -337,6 +360,8 @@ void Topics::change(std::unique_ptr<Changing> changing) {
 void Topics::commit(std::unique_ptr<Changing> changing, const TopicPtr& before) {
     auto after = changing->decide(before);
     if (!after) return changing->done(std::unexpected(after.error()));
+    if (before && before->is_internal())
+        return changing->done(std::unexpected(topic_is_internal()));
     if (!before && !*after) return remove_unlisted(std::move(changing));
     if (const int32_t present = before ? before->partitions : 0;
         *after && (*after)->partitions > present)

@@ -4,6 +4,7 @@
 // 2. The context of an error is a whole error reply. Unavailable means that nothing was done, and
 //    Timeout that a change may have been made.
 // 3. Nothing here checks rights. The first request creates the keyspace @topics.
+// 4. A look-up finds the internal topic unless a stored topic has its name. list() omits it.
 // Threading: one shard.
 #pragma once
 
@@ -47,6 +48,10 @@ public:
     void list(Done<std::vector<TopicPtr>> done);
     // Returns the leader of kv::Facet::Topics, Consumers or a log group, or 0 if it is unknown.
     NodeId leader_of(kv::Facet group) const;
+    // Whether this node knows that the cluster has kv::Level::Packs.
+    bool is_finalized() const;
+    // Returns the internal topic, or null until is_finalized().
+    TopicPtr internal_topic() const;
 
     // Fills in the ID and the creation time. A topic with a source needs that feed's cursor.
     // Further errors: InvalidArgument (name or partitions), AlreadyExists, Limit.
@@ -110,5 +115,7 @@ Topics& topics_of(Gateway& gateway);
 
 // Returns the error for a topic that does not exist.
 Error no_topic(std::string_view name);
+// Returns the error for any use of the internal topic but a read at the Kafka port.
+Error topic_is_internal();
 
 }  // namespace asterias::edge

@@ -24,6 +24,7 @@ struct Store {
     int64_t now_ms = 1000;
     uint64_t index = 0;
     uint64_t era = 1;
+    Level level = kNewestLevel;
     HybridTime label{1};
     size_t last_writes = 0;
 
@@ -44,6 +45,7 @@ struct Store {
         context.view = &view;
         context.random = ++random;
         context.era = era;
+        context.level = level;
         auto e = evaluate(c, keys, found, context);
         for (auto& w : e.writes) {
             if (!w.until.empty())

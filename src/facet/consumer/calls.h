@@ -2,6 +2,8 @@
 // 1. command_of() makes the command of a request, and result_of() reads its reply.
 // 2. A refusal is an error reply and changes nothing. It aborts a cross-group transaction.
 // 3. A write has a short result. Long results come from reads.
+// 4. A full disk or quota refuses the variant kGrowingCall of a call. The gateway then sends kCall
+//    without Terms::may_create, so that existing groups and transactional IDs keep working.
 // Threading: values.
 #pragma once
 
@@ -13,9 +15,13 @@
 
 namespace asterias::consumer {
 
-inline constexpr int32_t kSessionMsMin = 1000;                  // group-session-ms-min
-inline constexpr int64_t kTransactionalIdKeptMs = 604'800'000;  // transactional-id-kept-ms
-inline constexpr size_t kPageItems = 1024;
+inline constexpr int32_t kSessionMsMin = 1000;
+// These bounds apply to a request without Terms. A gateway that sends Terms checks its own.
+inline constexpr int32_t kSessionMsMax = 1'800'000, kTransactionMsMax = 900'000;
+inline constexpr size_t kOffsetMetadataBytesMax = 32'767;  // the longest string of Kafka
+inline constexpr int64_t kWeekMs = 604'800'000;
+// A page of a list ends at either bound.
+inline constexpr size_t kPageItems = 1024, kPageBytes = 1024 * 1024;
 
 enum class Call : int16_t {
 #define ROWS_OF "facet/consumer/commands.def"
@@ -34,14 +40,14 @@ enum class Refusal : uint8_t {
     IllegalGeneration,
     Rebalancing,
     GroupFull,
-    TooManyGroups,
+    TooManyGroups,  // only version 0.2 sends it, also for too many transactional IDs
     NoGroup,
     HasMembers,
     CommitTooLarge,
     MetadataTooLarge,
     OffsetChanged,
     InvalidTimeout,
-    TooManyIds,
+    NoRoom,
     UnknownProducer,
     FencedProducer,
     Superseded,
@@ -57,6 +63,19 @@ struct Done {
     bool is_changed = false;
 
     WIRE_FIELDS(is_changed)
+};
+
+// As a time of retention, this stands for the usual time.
+inline constexpr int64_t kUsualTime = -1;
+
+// The settings of the gateway's Kafka port. The store keeps the last times that it has received.
+struct Terms {
+    int64_t offsets_kept_ms = kUsualTime;  // or 0 for ever
+    int64_t ids_kept_ms = kWeekMs;
+    int32_t initial_delay_ms = 0;  // how long the first round of a group waits for more members
+    bool may_create = true;        // if false, a new group or transactional ID gets NoRoom
+
+    WIRE_FIELDS(offsets_kept_ms, ids_kept_ms, initial_delay_ms, may_create)
 };
 
 // A call that reads nothing. Its success shows that the keyspace exists and has a leader.
@@ -115,7 +134,7 @@ struct Admission {
     WIRE_FIELDS(member, must_repeat, shown_leader)
 };
 struct Join {
-    static constexpr Call kCall = Call::Join;
+    static constexpr Call kCall = Call::Join, kGrowingCall = Call::GrowingJoin;
     using Result = Admission;
     Sender sender;
     std::string client{}, host{};
@@ -123,9 +142,10 @@ struct Join {
     std::string protocol_type{};
     std::vector<Protocol> protocols{};  // in order of preference
     bool can_repeat = false;            // the client understands Admission::must_repeat
+    std::optional<Terms> terms{};
 
     WIRE_FIELDS(sender, client, host, session_ms, rebalance_ms, protocol_type, protocols,
-                can_repeat)
+                can_repeat, terms)
 };
 
 struct Generation {
@@ -195,8 +215,10 @@ struct Groups {
     bool has_more = false;
     std::string last{};              // the List::after for the next page
     uint64_t transactional_ids = 0;  // the number of transactional IDs in the cluster
+    // The number of groups in the cluster, or 0 while a List with a topic has to read all of them.
+    uint64_t indexed_groups = 0;
 
-    WIRE_FIELDS(groups, has_more, last, transactional_ids)
+    WIRE_FIELDS(groups, has_more, last, transactional_ids, indexed_groups)
 };
 struct List {
     static constexpr Call kCall = Call::List;
@@ -208,10 +230,16 @@ struct List {
     WIRE_FIELDS(after, topic, name)
 };
 
+struct Progress {
+    bool is_changed = false;
+    bool has_more = false;  // the caller must repeat the call
+
+    WIRE_FIELDS(is_changed, has_more)
+};
 // Deletes a group with its offsets. Refused with NoGroup or HasMembers.
 struct Delete {
     static constexpr Call kCall = Call::Delete;
-    using Result = Done;
+    using Result = Progress;
     std::string group;
 
     WIRE_FIELDS(group)
@@ -244,19 +272,45 @@ struct Offset {
 // Stores all offsets or none, and creates the group. A sender outside the group is refused with
 // HasMembers while the group has members. The offset -1 deletes the stored one.
 struct Commit {
-    static constexpr Call kCall = Call::Commit;
+    static constexpr Call kCall = Call::Commit, kGrowingCall = Call::GrowingCommit;
     using Result = Done;
     Sender sender;
     std::vector<Offset> offsets{};
+    std::optional<Terms> terms{};
+    int64_t kept_ms = 0;  // the retention of these offsets: a time, kUsualTime, or 0 for ever
+    std::vector<int32_t> leader_epochs{};
 
-    WIRE_FIELDS(sender, offsets)
+    WIRE_FIELDS(sender, offsets, terms, kept_ms, leader_epochs)
+};
+
+// Version 0.2 cannot skip a member of a nested struct, so the leader epochs of a list of offsets
+// are a second list. That list is missing if version 0.2 has written the record or the message.
+inline int32_t epoch_at(const std::vector<int32_t>& leader_epochs, size_t index) {
+    return index < leader_epochs.size() ? leader_epochs[index] : -1;
+}
+
+struct Spared {
+    std::vector<uint8_t> is_subscribed{};  // one flag for each partition of the request
+
+    WIRE_FIELDS(is_subscribed)
+};
+// Deletes the offsets of at most kPageItems partitions, except in topics that a member subscribes
+// to. Refused with NoGroup, or with HasMembers if the members are not consumers.
+struct DeleteOffsets {
+    static constexpr Call kCall = Call::DeleteOffsets;
+    using Result = Spared;
+    std::string group;
+    std::vector<Partition> partitions{};
+
+    WIRE_FIELDS(group, partitions)
 };
 
 struct Offsets {
     std::vector<Offset> offsets;
     Bytes next{};  // the ReadOffsets::from for the next page, or empty at the end
+    std::vector<int32_t> leader_epochs{};
 
-    WIRE_FIELDS(offsets, next)
+    WIRE_FIELDS(offsets, next, leader_epochs)
 };
 // Returns one offset for each of `partitions` (at most kPageItems), in their order. If that list is
 // empty, returns a page of the stored offsets of `topic`, or of all topics.
@@ -297,12 +351,13 @@ struct Grant {
 };
 // Returns a new producer ID, or starts the next epoch if the request has a transactional ID.
 struct InitProducer {
-    static constexpr Call kCall = Call::InitProducer;
+    static constexpr Call kCall = Call::InitProducer, kGrowingCall = Call::GrowingInitProducer;
     using Result = Grant;
     Writer writer{};
     int32_t timeout_ms = 0;
+    std::optional<Terms> terms{};
 
-    WIRE_FIELDS(writer, timeout_ms)
+    WIRE_FIELDS(writer, timeout_ms, terms)
 };
 
 struct Numbered {
@@ -327,7 +382,7 @@ struct CommitLater {
     Writer writer;
     Commit commit;
 
-    WIRE_FIELDS(writer, commit)
+    WIRE_FIELDS(writer, commit.sender, commit.offsets, commit.leader_epochs)
 };
 
 // Commits or aborts a transaction. The result has is_changed set until all markers are written.
@@ -376,6 +431,35 @@ struct Complete {
     uint64_t number = 0;
 
     WIRE_FIELDS(transactional_id, producer_id, number)
+};
+
+enum class TransactionState : uint8_t { Empty, Open, Committing, Aborting, Committed, Aborted };
+
+struct TransactionView {
+    std::string transactional_id;
+    Producer producer{};
+    TransactionState state = TransactionState::Empty;
+    int32_t timeout_ms = 0;
+    int64_t started_ms = 0;               // 0 if this epoch has had no transaction
+    std::vector<Partition> partitions{};  // only DescribeTransaction fills in the partitions
+
+    WIRE_FIELDS(transactional_id, producer, state, timeout_ms, started_ms, partitions)
+};
+// Refused with UnknownProducer if the ID does not exist.
+struct DescribeTransaction {
+    static constexpr Call kCall = Call::DescribeTransaction;
+    using Result = TransactionView;
+    std::string transactional_id;
+
+    WIRE_FIELDS(transactional_id)
+};
+// Returns a page of the transactional IDs, sorted by name.
+struct ListTransactions {
+    static constexpr Call kCall = Call::ListTransactions;
+    using Result = kv::Page<TransactionView>;
+    std::string after{};
+
+    WIRE_FIELDS(after)
 };
 
 template <typename Request>

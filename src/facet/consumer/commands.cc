@@ -1,5 +1,7 @@
 // The calls that the leader of @consumers evaluates. A call that is refused changes nothing.
 #include "core/collection/evaluate_call.h"
+#include "facet/consumer/change_log.h"
+#include "facet/consumer/expiry.h"
 #include "facet/consumer/group.h"
 #include "facet/consumer/offsets.h"
 #include "facet/consumer/transactions.h"
@@ -38,18 +40,41 @@ Answer<GroupView> describe_group(Store& store, const Describe& request) {
 }
 
 Answer<Groups> list_groups(Store& store, const List& request) {
-    const std::string prefix =
-        request.name.empty() ? key_of(Table::Group) : key_of(Table::Group, request.name);
-    const auto page = store.page(prefix, key_of(Table::Group, request.after), kPageItems);
-    Groups result{.has_more = page.has_more, .transactional_ids = store.head.transactional_ids};
-    for (const kv::Pair& pair : page.items) {
-        std::string_view rest = pair.key.view().substr(1);
-        result.last = take_name(rest);
-        if (request.topic.empty() ||
-            !store.with_prefix(key_of(Table::Offset, result.last, request.topic), 1).empty())
-            result.groups.push_back(Group(store, result.last).summary());
+    kv::Page<std::string> names;
+    // A name has no zero byte, so all later names are at least `after` followed by the byte 1.
+    if (request.name.empty())
+        names = groups_from(store, request.topic, request.after + '\1', kPageItems);
+    else if (request.name > request.after)
+        names.items = {request.name};
+    Groups result{.has_more = names.has_more,
+                  .transactional_ids = store.head.transactional_ids,
+                  .indexed_groups = store.head.is_indexed ? store.head.groups : 0};
+    for (size_t bytes = 0; const std::string& name : names.items) {
+        if (bytes >= kPageBytes) {
+            result.has_more = true;
+            break;
+        }
+        result.last = name;
+        if (!request.topic.empty() &&
+            store.with_prefix(key_of(Table::Offset, name, request.topic), 1).empty())
+            continue;
+        const Group group(store, name);
+        if (group.exists()) result.groups.push_back(group.summary());
+        bytes += name.size() + group.record.protocol_type.size() + group.record.protocol.size();
     }
     return result;
+}
+
+Answer<Admission> growing_join(Store& store, const Join& request) {
+    return join_group(store, request);
+}
+
+Answer<Done> growing_commit(Store& store, const Commit& request) {
+    return commit_offsets(store, request);
+}
+
+Answer<Grant> growing_init_producer(Store& store, const InitProducer& request) {
+    return init_producer(store, request);
 }
 
 Answer<Done> locate(Store&, const Locate&) { return Done{}; }
@@ -69,6 +94,10 @@ kv::Reply on_lease_end(kv::Run& run) {
         on_transaction_timer(store, name);
     else if (table == Table::DeletedTopic)
         delete_offsets_of_topic(store, name, take_name(rest));
+    else if (table == Table::Sweep)
+        sweep(store);
+    else if (table == Table::Log)
+        drop_log(store);
     else
         kv::end_lease(run, run.c.values[0].view());
     store.finish();

@@ -38,6 +38,7 @@ TEST_F(Consumers, ANewcomerIsNoMemberUntilItRepeatsItsId) {
     const Admission first = call(join).value();
     EXPECT_TRUE(first.must_repeat);
     EXPECT_EQ(refusal(Describe{"g"}), Refusal::NoGroup);
+    EXPECT_EQ(lease_ms(key_of(Table::Member, "g", first.member)), join.session_ms);
     EXPECT_TRUE(expire(key_of(Table::Member, "g", first.member)));
     EXPECT_EQ(tables(), "");
     join.sender.member = first.member;
@@ -46,7 +47,7 @@ TEST_F(Consumers, ANewcomerIsNoMemberUntilItRepeatsItsId) {
     join.sender.member.clear();
     join.sender.member = call(join).value().member;
     EXPECT_FALSE(call(join).value().must_repeat);
-    EXPECT_EQ(tables(), "LLgm");
+    EXPECT_EQ(tables(), "LLQgm");
 }
 
 TEST_F(Consumers, TheMembersVoteAmongTheProtocolsThatAllHave) {
@@ -92,6 +93,94 @@ TEST_F(Consumers, WhatIsOutOfBoundsIsRefused) {
     EXPECT_EQ(refusal(join_of({"g"})), Refusal::GroupFull);
 }
 
+TEST_F(Consumers, TheFirstRoundWaitsForMembersUntilTheRebalanceTimeout) {
+    Join join = join_of({"g"});
+    join.terms = Terms{.initial_delay_ms = 3000};
+    const Sender first = enter(join);
+    EXPECT_TRUE(call(AwaitJoin{first}).value().must_wait);
+    EXPECT_EQ(lease_ms(key_of(Table::Group, "g")), 3000);
+    store.now_ms += join.rebalance_ms - 1000;
+    const Sender second = enter(join);
+    EXPECT_EQ(lease_ms(key_of(Table::Group, "g")), 1000);
+    expire(key_of(Table::Group, "g"));
+    EXPECT_EQ(call(AwaitJoin{second}).value().number, 1);
+    call(Leave{second}).value();
+    join.sender = first;
+    EXPECT_EQ(call(AwaitJoin{enter(join)}).value().number, 2) << "a later round does not wait";
+}
+
+TEST_F(Consumers, WithoutRoomOnlyWhatExistsIsServed) {
+    const Terms full{.may_create = false};
+    Join join = join_of({"g"});
+    join.terms = full;
+    const Commit commit{{"g"}, {{{"t", 0}, 1}}, full};
+    const InitProducer init{{"x"}, 5000, full};
+    EXPECT_EQ(refusal(join), Refusal::NoRoom);
+    EXPECT_EQ(refusal(commit), Refusal::NoRoom);
+    EXPECT_EQ(refusal(init), Refusal::NoRoom);
+    call(Commit{{"g"}, {{{"t", 1}, 1}}}).value();
+    begin_epoch();
+    EXPECT_TRUE(call(commit) && call(join) && call(init));
+}
+
+TEST_F(Consumers, TheOffsetsOfASubscribedTopicAreNotDeleted) {
+    EXPECT_EQ(refusal(DeleteOffsets{"g"}), Refusal::NoGroup);
+    const Sender member = settle(join_of({"g"}, {subscription('t', "")}));
+    call(Commit{member, {{{"t", 0}, 1}, {{"u", 0}, 2}}}).value();
+    EXPECT_EQ(call(DeleteOffsets{"g", {{"t", 0}, {"u", 0}}}).value().is_subscribed,
+              (std::vector<uint8_t>{1, 0}));
+    EXPECT_EQ(offset("g", {"t", 0}).offset, 1);
+    EXPECT_EQ(offset("g", {"u", 0}).offset, -1);
+    Join worker = join_of({"workers"});
+    worker.protocol_type = "connect";
+    enter(worker);
+    EXPECT_EQ(refusal(DeleteOffsets{"workers"}), Refusal::HasMembers);
+}
+
+TEST_F(Consumers, ATransactionShowsItsStatesAndKeepsTheLeaderEpochsOfItsOffsets) {
+    const auto state = [this] { return call(DescribeTransaction{"x"}).value().state; };
+    const Writer writer = begin_epoch();
+    EXPECT_EQ(state(), TransactionState::Empty);
+    call(Extend{writer, {{"t", 0}}}).value();
+    for (const int32_t index : {1, 0})
+        call(CommitLater{writer, {{"g"}, {{{"t", index}, 1}}, {}, 0, {7 + index}}}).value();
+    EXPECT_EQ(call(ListTransactions()).value().items.at(0).started_ms, store.now_ms);
+    call(Decide{writer, true}).value();
+    EXPECT_EQ(state(), TransactionState::Committing);
+    EXPECT_EQ(call(ReadOffsets{"g"}).value().leader_epochs, (std::vector<int32_t>{7, 8}));
+    complete();
+    EXPECT_EQ(state(), TransactionState::Committed);
+    call(Extend{writer}).value();
+    expire(key_of(Table::Transaction, "x"));
+    EXPECT_EQ(state(), TransactionState::Aborted);
+}
+
+TEST_F(Consumers, ATransactionIsBoundedByItsSizeAlone) {
+    Extend extend{begin_epoch()};
+    for (int32_t index = 0; index < 20'000; ++index)
+        extend.partitions.push_back({"t", index});
+    EXPECT_EQ(refusal(extend), std::nullopt);
+    extend.partitions.resize(kTransactionStateBytesMax / kNameBytesMax + 1);
+    for (Partition& partition : extend.partitions)
+        partition.topic.assign(kNameBytesMax, 't');
+    EXPECT_EQ(refusal(extend), Refusal::TransactionTooLarge);
+}
+
+TEST_F(Consumers, LongNamesMakeShortPages) {
+    for (char last = 'A'; last <= 'z'; ++last)
+        call(Commit{{std::string(kNameBytesMax - 1, 'g') + last}, {{{"t", 0}, 1}}}).value();
+    const Groups first = call(List()).value(), second = call(List{first.last}).value();
+    EXPECT_TRUE(first.has_more && !second.has_more);
+    EXPECT_EQ(first.groups.size() + second.groups.size(), size_t{'z' - 'A' + 1});
+}
+
+TEST(ConsumerRefusals, ThoseOfAnEarlierVersionAreKnownAlthoughItsLimitsDiffer) {
+    EXPECT_EQ(refusal_in(kv::Reply::error("ERR a group has at most 2048 members")),
+              Refusal::GroupFull);
+    for (uint8_t i = 0; i <= std::to_underlying(Refusal::TransactionTooLarge); ++i)
+        EXPECT_EQ(refusal_in(reply_of(Refusal{i})), Refusal{i});
+}
+
 TEST_F(Consumers, AnExpectedOffsetIsThatOfTheSameTopic) {
     const auto commit = [this](uint64_t topic_id, int64_t offset, int64_t expected) {
         return refusal(Commit{
@@ -123,7 +212,7 @@ TEST_F(Consumers, ManyOffsetsAreReadInPagesAndGoWithTheirGroup) {
     EXPECT_EQ(next, 3000);
     EXPECT_EQ(call(List{.topic = "a"}).value().groups.size(), 1u);
     call(Delete{"g"}).value();
-    EXPECT_EQ(tables(), "go");
+    EXPECT_EQ(tables(), "QTgo");
 }
 
 TEST_F(Consumers, AnEndOnASupersededConnectionDoesNotEndTheNextTransaction) {
@@ -189,7 +278,7 @@ TEST_F(Consumers, TheOffsetsOfADeletedTopicGoInStepsAndThoseOfOthersStay) {
     while (expire(key_of(Table::DeletedTopic, "t", "7")))
         ++steps;
     EXPECT_EQ(steps, 3);
-    EXPECT_EQ(tables(), "goo");
+    EXPECT_EQ(tables(), "QTTgoo");
     EXPECT_EQ(offset("5", {"t", 0}).offset, 2);
 }
 
@@ -197,7 +286,7 @@ TEST_F(Consumers, BytesThatAreNoCallChangeNothing) {
     settle(join_of({"g"}));
     const Bytes whole = members::encode(join_of({"g"}));
     for (int16_t number = std::to_underlying(Call::Join);
-         number <= std::to_underlying(Call::Locate); ++number)
+         number <= std::to_underlying(Call::ReadLog); ++number)
         for (size_t size = 0; size <= whole.size(); ++size) {
             const kv::Reply reply =
                 store.run(kv::facet_call(kv::Facet::Consumers, number, {whole.slice(0, size)}));

@@ -40,13 +40,26 @@ struct Bench {
         EXPECT_EQ(shown(store.run(kv::timer_command(kv::Facet::Consumers, Bytes::copy(id)))), "OK");
         return true;
     }
-    // Returns the table letter of each stored element, and an L for each lease.
+    // Lets time pass, and runs the sweep whenever its timer is due. Returns how often.
+    size_t pass(int64_t ms) {
+        const int64_t end_ms = store.now_ms + ms;
+        size_t sweeps = 0;
+        for (int64_t due_ms; (due_ms = store.head<Head>().sweep_ms) != 0 && due_ms <= end_ms;) {
+            store.now_ms = std::max(store.now_ms, due_ms);
+            if (!expire(key_of(Table::Sweep))) break;
+            ++sweeps;
+        }
+        store.now_ms = end_ms;
+        return sweeps;
+    }
+    // Returns the table letter of each stored element, and an L for each lease but the sweep's.
     std::string tables() const {
         std::string all;
         for (const auto& [key, value] : store.state) {
             if (kv::is_element(key.view()) && key.size() > kv::kElementPrefixBytes)
                 all += static_cast<char>(key[kv::kElementPrefixBytes]);
-            if (!kv::is_element(key.view()) && kv::database_of(key) == kv::kLeaseDatabase)
+            if (!kv::is_element(key.view()) && kv::database_of(key) == kv::kLeaseDatabase &&
+                key != kv::data_key({}, kv::kLeaseDatabase, key_of(Table::Sweep)))
                 all += 'L';
         }
         return all;

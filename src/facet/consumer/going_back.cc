@@ -1,5 +1,6 @@
 #include "facet/consumer/going_back.h"
 
+#include "core/collection/collection.h"
 #include "core/recovery/restored_lease.h"
 
 namespace asterias::consumer {
@@ -23,6 +24,19 @@ void rewrite(kv::Item& item, auto change) {
     item.value = members::encode(*record);
 }
 
+kv::Item with_resumed_head(kv::Item item, int64_t now_ms) {
+    auto record = kv::decode_record(item.value);
+    if (!record || kv::spread_id(*record).empty()) return item;
+    auto head = members::decode<Head>(record->value.suffix(kv::kCollectionHeadBytes));
+    if (!head) return item;
+    head->resumed_ms = now_ms;
+    wire::Writer out;
+    members::write_member(out.raw(record->value.view().substr(0, kv::kCollectionHeadBytes)), *head);
+    record->value = out.take();
+    item.value = kv::encode(*record);
+    return item;
+}
+
 }  // namespace
 
 void retire(TransactionRecord& record) {
@@ -31,8 +45,11 @@ void retire(TransactionRecord& record) {
     record.connections.clear();
 }
 
-kv::Item restored(kv::Item item, int64_t age_ms) {
-    if (item.space == kv::Space::Data) return kv::with_expired_lease(std::move(item));
+kv::Item restored(kv::Item item, int64_t age_ms, int64_t now_ms) {
+    if (item.space == kv::Space::Data)
+        return item.key.size() >= 2 && item.database() == kv::kFacetDatabase
+                   ? with_resumed_head(std::move(item), now_ms)
+                   : kv::with_expired_lease(std::move(item));
     if (item.space != kv::Space::Elements || item.key.empty()) return item;
     const auto table = static_cast<Table>(item.key[0]);
     if (table == Table::Transaction) rewrite<TransactionRecord>(item, retire);

@@ -6,6 +6,7 @@
 // 2. A restore does that as it loads the records. It also ends all timers, which aborts the open
 //    transactions and removes the members, and it moves the generations of groups far ahead.
 // 3. A recovery writes nothing, so Store derives it from the jump of the log's index.
+// 4. Both set Head::resumed_ms, from which retention counts anew and the change log jumps ahead.
 // Threading: pure functions.
 #pragma once
 
@@ -20,6 +21,6 @@ inline constexpr int16_t kRetiredEpoch = INT16_MAX - 1;
 void retire(TransactionRecord& record);
 // Returns an item of a backup of @consumers as a restore loads it. An item that cannot be decoded
 // stays as it is.
-kv::Item restored(kv::Item item, int64_t age_ms);
+kv::Item restored(kv::Item item, int64_t age_ms, int64_t now_ms);
 
 }  // namespace asterias::consumer

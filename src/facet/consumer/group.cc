@@ -5,12 +5,12 @@
 #include <set>
 
 #include "base/big_endian.h"
+#include "facet/consumer/change_log.h"
 
 namespace asterias::consumer {
 namespace {
 
 constexpr size_t kClientBytesInId = 64;
-constexpr int32_t kNewcomerMs = 30'000;
 
 uint64_t bytes_of(const Member& member) {
     uint64_t bytes = member.id.size() + member.instance.size() + member.client.size();
@@ -25,8 +25,8 @@ const Protocol* protocol_of(const Member& member, std::string_view name) {
 }
 
 // The subscription of a consumer has a version, its topics, and then what changes with a restart.
-// Other metadata counts as a whole.
-std::set<std::string_view> topics_in(std::string_view metadata) {
+// Returns nullopt for other metadata.
+std::optional<std::set<std::string_view>> topics_in(std::string_view metadata) {
     std::string_view rest = metadata;
     bool is_whole = true;
     const auto take = [&](size_t bytes) {
@@ -40,7 +40,12 @@ std::set<std::string_view> topics_in(std::string_view metadata) {
     std::set<std::string_view> topics;
     for (size_t left = number(4); left > 0 && is_whole; --left)
         topics.insert(take(number(2)));
-    return is_whole ? topics : std::set{metadata};
+    if (!is_whole) return std::nullopt;
+    return topics;
+}
+
+bool have_same_topics(std::string_view one, std::string_view other) {
+    return topics_in(one).value_or(std::set{one}) == topics_in(other).value_or(std::set{other});
 }
 
 // Assignors order members by their IDs, so an ID begins with the name that the client has chosen.
@@ -56,7 +61,8 @@ std::string new_member_id(const Join& request, const kv::Context& context) {
 }
 
 Answer<Member> member_of(const Join& request) {
-    if (request.session_ms < kSessionMsMin || request.session_ms > kSessionMsMax)
+    if (request.session_ms < kSessionMsMin ||
+        (!request.terms && request.session_ms > kSessionMsMax))
         return refuse(Refusal::InvalidSession);
     if (!request.sender.instance.empty() && !is_name(request.sender.instance))
         return refuse(Refusal::InvalidRequest);
@@ -89,10 +95,38 @@ Group::Group(Store& store, std::string name) : store_(store), name_(std::move(na
 void Group::save() {
     const bool existed = std::exchange(exists_, record.members > 0 || record.offsets > 0);
     store_.head.groups += uint64_t{exists_} - uint64_t{existed};
-    if (exists_)
-        store_.put_as(key_of(Table::Group, name_), record);
-    else if (existed)
-        store_.remove(key_of(Table::Group, name_));
+    const std::string own = key_of(Table::Group, name_);
+    if (exists_) {
+        if (record.filed_ms == 0 && store_.is_upgraded()) file_at(store_.now_ms());
+        store_.put_as(own, record);
+        if (has_settled_) note_change(store_, own, false);
+        return;
+    }
+    if (record.filed_ms != 0)
+        store_.remove(Store::idle_key(Table::IdleGroup, record.filed_ms, name_));
+    if (!existed) return;
+    store_.remove(own);
+    note_change(store_, own, true);
+}
+
+void Group::file_at(int64_t since_ms) {
+    if (record.filed_ms != 0)
+        store_.remove(Store::idle_key(Table::IdleGroup, record.filed_ms, name_));
+    record.filed_ms = std::max<int64_t>(since_ms, 1);
+    store_.file(Table::IdleGroup, record.filed_ms, name_);
+}
+
+std::optional<std::set<std::string>> Group::subscribed_topics() {
+    if (record.members > 0 && record.protocol_type != "consumer") return std::nullopt;
+    std::set<std::string> all;
+    for (const Member& member : all_members())
+        for (const Protocol& protocol : member.protocols) {
+            const auto topics = topics_in(protocol.metadata.view());
+            if (!topics) return std::nullopt;
+            for (const std::string_view topic : *topics)
+                all.emplace(topic);
+        }
+    return all;
 }
 
 std::optional<std::string> Group::holder_of(std::string_view instance) {
@@ -175,7 +209,7 @@ Answer<Done> Group::check_fit(const Member& member, std::string_view protocol_ty
     if (record.members >= kConsumerMembersMax ||
         record.member_bytes + bytes_of(member) > kGroupBytesMax)
         return refuse(Refusal::GroupFull);
-    if (!has_room()) return refuse(Refusal::TooManyGroups);
+    if (!has_room()) return refuse(Refusal::NoRoom);
     return Done{};
 }
 
@@ -190,16 +224,18 @@ bool Group::needs_round(const Member& before, const Member& now) const {
            !std::ranges::equal(before.protocols, now.protocols, {}, &Protocol::name,
                                &Protocol::name) ||
            (record.protocol_type == "consumer" &&
-            topics_in(old->metadata.view()) != topics_in(next->metadata.view()));
+            !have_same_topics(old->metadata.view(), next->metadata.view()));
 }
 
 void Group::hand_over(const Member& from, const Member& to) {
     store_.put_as(key(Table::Share, to.id), Value{share_of(from.id)});
     erase(from);
     if (record.leader == from.id) record.leader = to.id;
+    has_settled_ = record.phase == Phase::Stable;
 }
 
 Answer<Admission> Group::join(const Join& request) {
+    store_.take_terms(request.terms);
     auto member = member_of(request);
     if (!member) return refuse(member.error());
     const auto before = former_self(request.sender);
@@ -214,7 +250,7 @@ Answer<Admission> Group::join(const Join& request) {
     Admission admission{member->id};
     if (request.sender.member.empty() && member->instance.empty() && request.can_repeat) {
         store_.put(key(Table::Newcomer, member->id), kv::kPresent);
-        kv::begin_lease(run, own_key, kNewcomerMs);
+        kv::begin_lease(run, own_key, member->session_ms);
         admission.must_repeat = true;
         return admission;
     }
@@ -230,7 +266,11 @@ Answer<Admission> Group::join(const Join& request) {
     }
     record.protocol_type = request.protocol_type;
     record.rebalance_ms = std::max(record.rebalance_ms, member->rebalance_ms);
+    const bool is_first = record.phase == Phase::Empty;
     if (is_change) begin_round();
+    const int32_t delay_ms = request.terms.value_or(Terms()).initial_delay_ms;
+    if (is_first && delay_ms > 0) record.gathers_until_ms = store_.now_ms() + record.rebalance_ms;
+    if (record.gathers_until_ms != 0 && !*before) gather(delay_ms);
     const bool is_round = record.phase == Phase::Joining;
     member->generation = is_round ? after(record.generation) : record.generation;
     count(*member, 1);
@@ -238,13 +278,15 @@ Answer<Admission> Group::join(const Join& request) {
     if (!member->instance.empty())
         store_.put(key(Table::Instance, member->instance), Bytes::copy(member->id));
     kv::begin_lease(run, own_key, member->session_ms);
-    if (is_round && record.joined == record.members) end_round();
+    if (is_round && is_round_complete()) end_round();
     save();
     return admission;
 }
 
 void Group::set_phase(Phase phase) {
     record.phase = phase;
+    has_settled_ = phase == Phase::Stable || phase == Phase::Empty;
+    if (phase == Phase::Empty) record.emptied_ms = store_.now_ms();
     kv::Run& run = store_.run();
     kv::ring(run, bell_of(name_));
     if (phase == Phase::Joining || phase == Phase::Assigning)
@@ -255,6 +297,16 @@ void Group::set_phase(Phase phase) {
 
 void Group::begin_round() {
     if (record.phase != Phase::Joining) set_phase(Phase::Joining);
+}
+
+// Each new member makes the round wait for another one.
+void Group::gather(int32_t delay_ms) {
+    kv::begin_lease(store_.run(), key_of(Table::Group, name_),
+                    std::min<int64_t>(delay_ms, record.gathers_until_ms - store_.now_ms()));
+}
+
+bool Group::is_round_complete() const {
+    return record.joined == record.members && (record.gathers_until_ms == 0 || record.members == 0);
 }
 
 // Each member votes for the first of its protocols that all members have.
@@ -273,6 +325,7 @@ std::string Group::elect_protocol(const std::vector<Member>& all) const {
 
 // A static member that has not joined keeps its place until its session ends.
 void Group::end_round() {
+    record.gathers_until_ms = 0;
     std::vector<Member> all = all_members();
     std::erase_if(all, [this](const Member& member) {
         if (has_joined(member) || !member.instance.empty()) return false;
@@ -307,7 +360,7 @@ void Group::expel(const Member& member) {
     count(member, -1);
     erase(member);
     begin_round();
-    if (record.joined == record.members) end_round();
+    if (is_round_complete()) end_round();
     save();
 }
 
@@ -399,6 +452,13 @@ GroupView Group::describe() {
         if (record.phase == Phase::Stable) view.members.back().assignment = share_of(member.id);
     }
     return view;
+}
+
+GroupSnapshot Group::snapshot() {
+    GroupSnapshot whole{describe(), record.leader};
+    for (const Member& member : all_members())
+        whole.timeouts.push_back({member.session_ms, member.rebalance_ms});
+    return whole;
 }
 
 }  // namespace asterias::consumer

@@ -1,12 +1,16 @@
 // facet/consumer/group.h: one consumer group during one command, and its state machine.
 // 1. A change of its members begins a round (Joining). The round ends when all have joined again,
 //    or when its lease ends. The leader then sends the shares (Assigning), and the group is Stable.
+//    The first round of an empty group may wait for more members (Terms::initial_delay_ms).
 // 2. A member lasts as long as its lease, which gateways renew for its heartbeats and while it
 //    waits.
 // 3. A call of one member reads only that member, unless it ends a round.
 // 4. The group exists while it has members or offsets.
 #pragma once
 
+#include <set>
+
+#include "facet/consumer/log_calls.h"
 #include "facet/consumer/store.h"
 
 namespace asterias::consumer {
@@ -19,7 +23,11 @@ public:
     void save();
 
     bool exists() const { return exists_; }
-    bool has_room() const { return exists_ || store_.head.groups < kConsumerGroupsMax; }
+    bool has_room() const { return exists_ || store_.may_create; }
+    // Moves the group's entry in Table::IdleGroup to this time. Call save() afterwards.
+    void file_at(int64_t since_ms);
+    // Returns the topics that the members consume, or nullopt if these are unknown.
+    std::optional<std::set<std::string>> subscribed_topics();
 
     Answer<Admission> join(const Join& request);
     Answer<Generation> generation_for(const Sender& sender);
@@ -31,6 +39,7 @@ public:
     Answer<Member> current_member(const Sender& sender);
     GroupView summary() const;
     GroupView describe();
+    GroupSnapshot snapshot();
 
     void on_session_end(std::string_view member);
     void on_round_end();
@@ -56,12 +65,15 @@ private:
 
     void set_phase(Phase phase);
     void begin_round();
+    void gather(int32_t delay_ms);
+    bool is_round_complete() const;
     void end_round();
     std::string elect_protocol(const std::vector<Member>& all) const;
 
     Store& store_;
     const std::string name_;
     bool exists_ = false;
+    bool has_settled_ = false;  // it has a new state for the change log
 };
 
 }  // namespace asterias::consumer

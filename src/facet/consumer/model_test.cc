@@ -47,6 +47,7 @@ public:
                 for (const Decision& one : decided())
                     EXPECT_TRUE(call(Complete{one.transactional_id, one.producer.id, one.number}));
         EXPECT_NE(refusal(Delete{"g"}), Refusal::HasMembers);
+        pass(kWeekMs);
         EXPECT_EQ(tables(), "");
     }
 
@@ -248,8 +249,6 @@ private:
         if (writer.stage == Stage::Open) {
             conclude(writer, Stage::None);
             ++writer.producer.epoch;
-        } else if (!writer.is_marking) {
-            writer = {};
         }
     }
 
@@ -276,11 +275,9 @@ private:
         for (const auto& [id, writer] : writers_) {
             for (const auto& [index, value] : writer.offsets)
                 pending.insert(index);
-            EXPECT_EQ(lease_ms(key_of(Table::Transaction, id)), writer.producer.id < 0        ? 0
-                                                                : writer.stage == Stage::Open ? 5000
-                                                                : writer.is_marking
-                                                                    ? kFinishMs
-                                                                    : kTransactionalIdKeptMs);
+            const int64_t marking_ms = writer.is_marking ? kFinishMs : 0;
+            EXPECT_EQ(lease_ms(key_of(Table::Transaction, id)),
+                      writer.stage == Stage::Open ? 5000 : marking_ms);
             const auto decision = std::ranges::find(decisions, id, &Decision::transactional_id);
             ASSERT_EQ(decision != decisions.end(), writer.is_marking);
             if (!writer.is_marking) continue;

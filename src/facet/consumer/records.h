@@ -10,6 +10,13 @@ namespace asterias::consumer {
 
 // A key begins with its table's letter. Each comment gives the rest of the key, then the value.
 enum class Table : char {
+    ChangeNumber = 'N',  // by the key of a group or an offset: the number of its last change
+    Log = 'P',           // one record: the key at which the filling of the change log resumes
+    IdleGroup = 'Q',     // by time and group: no value
+    IdleId = 'R',        // by time and transactional ID: no value
+    Sweep = 'S',         // one record: the key of the group at which indexing resumes
+    TopicGroup = 'T',    // by topic and group: no value
+    Change = 'V',        // by number
     Share = 'a',         // by group and member: the assignment
     Decided = 'd',       // by transactional ID: no value
     Group = 'g',         // by name
@@ -43,13 +50,54 @@ inline std::string take_name(std::string_view& rest) {
     return name;
 }
 
+// Returns the name that follows the letter of the table.
+inline std::string first_name_in(std::string_view key) {
+    key.remove_prefix(1);
+    return take_name(key);
+}
+inline Partition partition_in(std::string_view offset_key) {
+    offset_key.remove_prefix(1);
+    take_name(offset_key);
+    Partition partition{take_name(offset_key)};
+    partition.index = static_cast<int32_t>(from_big_endian(offset_key));
+    return partition;
+}
+
+// The state of Table::IdleGroup or Table::IdleId.
+struct IdleIndex {
+    int64_t kept_ms = 0;  // as in Terms
+    int64_t from_ms = 0;  // no entry is earlier, so a scan skips the deleted ones
+
+    bool operator==(const IdleIndex&) const = default;
+    WIRE_FIELDS(kept_ms, from_ms)
+};
+
+// The state of Table::Change (change_log.h).
+struct ChangeLog {
+    enum class State : uint8_t { Off, Filling, Complete };
+    State state = State::Off;
+    int64_t start = 0, end = 0;
+    int64_t cleaned = 0;  // no change before this number is a deletion
+
+    bool operator==(const ChangeLog&) const = default;
+    WIRE_FIELDS(state, start, end, cleaned)
+};
+
 struct Head {
     int64_t last_producer = 0;
     uint64_t groups = 0, transactional_ids = 0;
     int64_t retired_producer = 0;  // producer IDs up to this one were issued before a recovery
+    // The meaning of kUsualTime. It is 0, for ever, in a store that began before kv::Level::Packs.
+    int64_t usual_offsets_kept_ms = 0;
+    IdleIndex idle_groups{kUsualTime}, idle_ids{kWeekMs};
+    bool is_indexed = false;  // Table::IdleGroup and Table::TopicGroup have all groups
+    int64_t sweep_ms = 0;     // when the timer of the sweep fires, or 0 if it is not set
+    int64_t resumed_ms = 0;   // the time of the last restore or recovery
+    ChangeLog log{};
 
     bool operator==(const Head&) const = default;
-    WIRE_FIELDS(last_producer, groups, transactional_ids, retired_producer)
+    WIRE_FIELDS(last_producer, groups, transactional_ids, retired_producer, usual_offsets_kept_ms,
+                idle_groups, idle_ids, is_indexed, sweep_ms, resumed_ms, log)
 };
 
 struct Support {
@@ -68,9 +116,13 @@ struct GroupRecord {
     uint64_t pending = 0;      // counts the group's offsets in open transactions
     int32_t rebalance_ms = 0;  // the members' longest rebalance timeout, as of the last generation
     std::vector<Support> supports;
+    int64_t filed_ms = 0;    // the time of its entry in Table::IdleGroup, or 0 if it has none
+    int64_t emptied_ms = 0;  // when its last member left
+    // If not 0, the round waits for more members, at most until this time.
+    int64_t gathers_until_ms = 0;
 
     WIRE_FIELDS(phase, generation, protocol_type, protocol, leader, members, joined, member_bytes,
-                offsets, pending, rebalance_ms, supports)
+                offsets, pending, rebalance_ms, supports, filed_ms, emptied_ms, gathers_until_ms)
 };
 
 struct Member {
@@ -100,8 +152,10 @@ struct Position {
 struct OffsetRecord {
     std::optional<Position> committed;
     uint64_t pending = 0;  // counts the open transactions with an offset for this partition
+    int64_t kept_ms = 0;   // as in Commit
+    int32_t leader_epoch = -1;
 
-    WIRE_FIELDS(committed, pending)
+    WIRE_FIELDS(committed, pending, kept_ms, leader_epoch)
 };
 
 struct PendingOffset {
@@ -124,9 +178,21 @@ struct TransactionRecord {
     std::vector<Partition> partitions;   // ascending
     std::vector<PendingOffset> offsets;  // sorted by key
     std::vector<uint64_t> connections;   // the current connection is last
+    std::vector<int32_t> leader_epochs;  // of `offsets`
+    int64_t started_ms = 0;              // 0 if this epoch has had no transaction
+    int64_t used_ms = 0;
+    bool is_filed = false;  // the ID has an entry in Table::IdleId
 
     WIRE_FIELDS(producer, previous, timeout_ms, number, stage, marking, partitions, offsets,
-                connections)
+                connections, leader_epochs, started_ms, used_ms, is_filed)
+};
+
+struct ChangeRecord {
+    Bytes key;  // of a group or an offset
+    int64_t at_ms = 0;
+    bool is_deletion = false;
+
+    WIRE_FIELDS(key, at_ms, is_deletion)
 };
 
 }  // namespace asterias::consumer

@@ -26,13 +26,46 @@ public:
     }
 
     int64_t now_ms() const { return run().context.now_ms; }
+    // Indexes are written only when no node of version 0.2 can lead, which would not update them.
+    bool is_upgraded() const { return run().context.level >= kv::Level::Packs; }
+    void take_terms(const std::optional<Terms>& terms);
     // Removes all elements whose keys have this prefix. Requires: there are `count` of them.
     void remove_all(std::string_view prefix, uint64_t count);
 
+    // In the next five, `table` is Table::IdleGroup or Table::IdleId. expiry.h explains them.
+    IdleIndex& idle_index(Table table) {
+        return table == Table::IdleGroup ? head.idle_groups : head.idle_ids;
+    }
+    // Returns the time of retention, or 0 for ever.
+    int64_t kept_ms(Table table);
+    // Returns when an entry with this time has to be examined. Requires: kept_ms() is not 0.
+    int64_t due_ms(Table table, int64_t since_ms) {
+        return std::max(since_ms, head.resumed_ms) + kept_ms(table);
+    }
+    static std::string idle_key(Table table, int64_t since_ms, std::string_view name) {
+        return kv::key_of(table, since_ms, name);
+    }
+    void file(Table table, int64_t since_ms, std::string_view name);
+    // Schedules the sweep to run no later than `at_ms`.
+    void sweep_at(int64_t at_ms) { wanted_ms_ = std::min(wanted_ms_, at_ms); }
+
+    // Work that has no bound of its own counts each record that it changes, and continues in
+    // another command when the step is full.
+    void count_work(std::string_view key) { work_ += key.size() + kWorkOfRecord; }
+    void count_reads(size_t records) { work_ += records * kWorkOfRead; }
+    bool is_step_full() const { return work_ >= kWorkOfStep; }
+
     Head head;
+    bool may_create = true;  // as in Terms
 
 private:
+    static constexpr size_t kWorkOfRead = 32, kWorkOfRecord = 256, kWorkOfStep = 1024 * 1024;
+
+    void set_sweep_timer();
+
     Head head_before_;
+    int64_t wanted_ms_ = INT64_MAX;
+    size_t work_ = 0;
 };
 
 }  // namespace asterias::consumer

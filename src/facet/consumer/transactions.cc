@@ -16,6 +16,16 @@ Producer new_producer(Store& store) {
     return {last, 0};
 }
 
+// The decision writes all offsets in one entry of the log, so each counts with its overhead there.
+bool is_too_large(const TransactionRecord& record) {
+    size_t bytes = 0;
+    for (const Partition& partition : record.partitions)
+        bytes += partition.topic.size() + 8;
+    for (const PendingOffset& offset : record.offsets)
+        bytes += offset.key.size() + offset.position.metadata.size() + 64;
+    return bytes > kTransactionStateBytesMax;
+}
+
 class Transaction {
 public:
     Transaction(Store& store, std::string_view id)
@@ -25,8 +35,20 @@ public:
         if (stored) record = std::move(*stored);
         if (stored && record.producer.id <= store.head.retired_producer) retire(record);
     }
-    void save() { store_.put_as(key_, record); }
+    void save() {
+        record.used_ms = store_.now_ms();
+        if (store_.is_upgraded() && !std::exchange(record.is_filed, true))
+            store_.file(Table::IdleId, record.used_ms, id_);
+        store_.put_as(key_, record);
+    }
     void start_timer(int64_t ms) { kv::begin_lease(store_.run(), key_, ms); }
+    // Call this when the ID has no unfinished transaction any more.
+    void rest() {
+        if (!store_.is_upgraded())
+            start_timer(store_.kept_ms(Table::IdleId));
+        else if (exists)
+            kv::end_lease(store_.run(), key_);
+    }
 
     Answer<Done> admit(const Writer& writer) {
         if (!exists) return refuse(Refusal::UnknownProducer);
@@ -56,8 +78,8 @@ public:
 
     void decide(bool commits, Producer marking) {
         record.stage = commits ? Stage::Committed : Stage::Aborted;
-        release_offsets(store_, std::exchange(record.offsets, {}), commits);
-        if (record.partitions.empty()) return start_timer(kTransactionalIdKeptMs);
+        release_offsets(store_, record, commits);
+        if (record.partitions.empty()) return rest();
         record.marking = marking;
         store_.put(key_of(Table::Decided, id_), kv::kPresent);
         start_timer(kFinishMs);
@@ -73,7 +95,6 @@ public:
     void forget() {
         store_.remove(key_);
         store_.head.transactional_ids -= exists;
-        kv::end_lease(store_.run(), key_);
     }
 
     bool exists = false;
@@ -85,10 +106,10 @@ private:
 };
 
 Answer<Grant> first_epoch(Store& store, Transaction& transaction) {
-    if (store.head.transactional_ids >= kTransactionalIdsMax) return refuse(Refusal::TooManyIds);
+    if (!store.may_create) return refuse(Refusal::NoRoom);
     ++store.head.transactional_ids;
     transaction.record.producer = new_producer(store);
-    transaction.start_timer(kTransactionalIdKeptMs);
+    transaction.rest();
     return Grant{transaction.record.producer};
 }
 
@@ -103,8 +124,9 @@ Answer<Grant> next_epoch(Transaction& transaction, Producer named) {
         transaction.abort_and_fence(is_named ? named : Producer());
     } else {
         record.stage = Stage::None;
+        record.started_ms = 0;
         transaction.raise_epoch(is_named ? named : Producer());
-        transaction.start_timer(kTransactionalIdKeptMs);
+        transaction.rest();
     }
     return Grant{record.producer, record.marking.has_value()};
 }
@@ -114,13 +136,27 @@ Decision decision_of(std::string id, TransactionRecord record) {
             std::move(record.partitions)};
 }
 
+// The stage is also None after a timeout or a new epoch has aborted the transaction.
+TransactionState state_of(const TransactionRecord& record) {
+    using enum TransactionState;
+    if (record.stage == Stage::Open) return Open;
+    if (record.stage == Stage::Committed) return record.marking ? Committing : Committed;
+    if (record.marking) return Aborting;
+    return record.stage == Stage::Aborted || record.started_ms != 0 ? Aborted : Empty;
+}
+
+TransactionView view_of_transaction(std::string id, const TransactionRecord& record) {
+    return {std::move(id), record.producer, state_of(record), record.timeout_ms, record.started_ms};
+}
+
 }  // namespace
 
 Answer<Grant> init_producer(Store& store, const InitProducer& request) {
     const Writer& writer = request.writer;
+    store.take_terms(request.terms);
     if (writer.transactional_id.empty()) return Grant{new_producer(store)};
     if (!is_name(writer.transactional_id)) return refuse(Refusal::InvalidRequest);
-    if (request.timeout_ms < 1 || request.timeout_ms > kTransactionMsMax)
+    if (request.timeout_ms < 1 || (!request.terms && request.timeout_ms > kTransactionMsMax))
         return refuse(Refusal::InvalidTimeout);
     Transaction transaction(store, writer.transactional_id);
     if (const auto noted = transaction.note_connection(writer.connection); !noted)
@@ -145,9 +181,10 @@ Answer<Numbered> extend_transaction(Store& store, const Extend& request) {
     all.insert(all.end(), request.partitions.begin(), request.partitions.end());
     std::ranges::sort(all);
     all.erase(std::ranges::unique(all).begin(), all.end());
-    if (all.size() > kTransactionPartitionsMax) return refuse(Refusal::TransactionTooLarge);
+    if (is_too_large(record)) return refuse(Refusal::TransactionTooLarge);
     if (std::exchange(record.stage, Stage::Open) != Stage::Open) {
         ++record.number;
+        record.started_ms = store.now_ms();
         transaction.start_timer(record.timeout_ms);
     }
     transaction.save();
@@ -158,8 +195,10 @@ Answer<Done> commit_later(Store& store, const CommitLater& request) {
     Transaction transaction(store, request.writer.transactional_id);
     if (const auto admitted = transaction.admit(request.writer); !admitted) return admitted;
     if (transaction.record.stage != Stage::Open) return refuse(Refusal::InvalidState);
-    const auto held = hold_offsets(store, request.commit, transaction.record.offsets);
-    if (held) transaction.save();
+    const auto held = hold_offsets(store, request.commit, transaction.record);
+    if (!held) return held;
+    if (is_too_large(transaction.record)) return refuse(Refusal::TransactionTooLarge);
+    transaction.save();
     return held;
 }
 
@@ -192,8 +231,8 @@ Answer<Decisions> read_decided(Store& store, const ReadDecided& request) {
     }
     const std::string from = key_of(Table::Decided, request.transactional_id) + '\0';
     for (const kv::Pair& pair : store.with_prefix(key_of(Table::Decided), kDecisionsOfRead, from)) {
-        std::string_view rest = pair.key.view().substr(1);
-        add(take_name(rest));
+        add(first_name_in(pair.key.view()));
+        if (members::encode(result).size() >= kPageBytes) break;
     }
     return result;
 }
@@ -207,7 +246,7 @@ Answer<Done> complete_transaction(Store& store, const Complete& request) {
     record.marking.reset();
     record.partitions.clear();
     store.remove(key_of(Table::Decided, request.transactional_id));
-    transaction.start_timer(kTransactionalIdKeptMs);
+    transaction.rest();
     transaction.save();
     return Done{true};
 }
@@ -221,9 +260,43 @@ void on_transaction_timer(Store& store, const std::string& transactional_id) {
     } else if (record.marking) {
         transaction.start_timer(kFinishMs);
     } else {
-        transaction.forget();
+        kv::end_lease(store.run(), key_of(Table::Transaction, transactional_id));
+        if (!record.is_filed) transaction.forget();
     }
     if (record.marking) kv::ring(store.run(), kDecidedBell);
+}
+
+void expire_transactional_id(Store& store, const std::string& transactional_id) {
+    Transaction transaction(store, transactional_id);
+    const TransactionRecord& record = transaction.record;
+    const int64_t since_ms =
+        record.stage == Stage::Open || record.marking ? store.now_ms() : record.used_ms;
+    if (store.due_ms(Table::IdleId, since_ms) > store.now_ms())
+        store.file(Table::IdleId, since_ms, transactional_id);
+    else
+        transaction.forget();
+}
+
+Answer<TransactionView> describe_transaction(Store& store, const DescribeTransaction& request) {
+    if (!is_name(request.transactional_id)) return refuse(Refusal::InvalidRequest);
+    Transaction transaction(store, request.transactional_id);
+    if (!transaction.exists) return refuse(Refusal::UnknownProducer);
+    TransactionView view = view_of_transaction(request.transactional_id, transaction.record);
+    view.partitions = std::move(transaction.record.partitions);
+    return view;
+}
+
+Answer<kv::Page<TransactionView>> list_transactions(Store& store, const ListTransactions& request) {
+    const auto page = store.page(key_of(Table::Transaction),
+                                 key_of(Table::Transaction, request.after), kPageItems);
+    kv::Page<TransactionView> result;
+    for (size_t bytes = 0; const auto& [key, value] : page.items) {
+        result.items.push_back(view_of_transaction(
+            first_name_in(key.view()), members::decode<TransactionRecord>(value).value()));
+        if ((bytes += key.size()) >= kPageBytes) break;
+    }
+    result.has_more = page.has_more || result.items.size() < page.items.size();
+    return result;
 }
 
 }  // namespace asterias::consumer

@@ -110,7 +110,8 @@ kv::Command command_of(const List& list) {
 
 kv::Command command_of(kv::Facet group, const Append& append) {
     Appended argument{.is_all_or_nothing = append.is_all_or_nothing,
-                      .may_overtake = append.may_overtake};
+                      .may_overtake = append.may_overtake,
+                      .producer_kept_ms = append.producer_kept_ms};
     for (const Append::Item& item : append.items)
         argument.items.push_back({item.partition, item.batch.has_keyless});
     kv::Command command = kv::typed_call(group, Call::Append, argument);

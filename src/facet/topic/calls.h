@@ -21,6 +21,17 @@
 namespace asterias::topic {
 
 inline constexpr size_t kListedMax = 1000;  // topics in one Listing
+// By default, a partition forgets a producer that has sent nothing for this long.
+inline constexpr int64_t kProducerKeptMs = 86'400'000;
+
+// The internal topic is in no list, and has no log. Gateways serve it from the keyspace @consumers.
+// The IDs of other topics are odd.
+inline constexpr std::string_view kOffsetsTopic = "__consumer_offsets";
+inline constexpr uint64_t kOffsetsTopicId = 2;
+// Whether Kafka's tools expect one of Kafka's internal topics under this name.
+inline bool is_reserved(std::string_view name) {
+    return name == kOffsetsTopic || name == "__transaction_state";
+}
 
 enum class Call : int16_t {
 #define ROWS_OF "facet/topic/commands.def"
@@ -79,7 +90,10 @@ struct Topic {
     // record that contains topics encodes their stripings at its own end.
     kv::Striping striping{};
 
-    kv::Facet group_of(int32_t index) const { return topic::group_of(name, striping, index); }
+    bool is_internal() const { return id == kOffsetsTopicId && name == kOffsetsTopic; }
+    kv::Facet group_of(int32_t index) const {
+        return is_internal() ? kv::Facet::Consumers : topic::group_of(name, striping, index);
+    }
     // Returns each group that has partitions of this topic, with the first of them.
     std::map<kv::Facet, int32_t> groups() const;
 
@@ -178,6 +192,7 @@ struct Append {
     // Set if an earlier batch of the producer may have been refused in transit. A partition that
     // has forgotten the producer then accepts only sequence number 0 instead of any number.
     bool may_overtake = false;
+    int64_t producer_kept_ms = 0;  // if not 0, it replaces kProducerKeptMs in the whole group
 };
 kv::Command command_of(kv::Facet group, const Append& append);
 

@@ -3,6 +3,7 @@
 #include "core/store/lease.h"
 #include "facet/topic/chores.h"
 #include "facet/topic/joining.h"
+#include "facet/topic/producer_list.h"
 #include "facet/topic/producers.h"
 #include "facet/topic/reading.h"
 
@@ -98,7 +99,7 @@ void delete_topic(Store& store, const Definition& topic) {
     kv::ring(store.run(), bell_of(topic.name));
     if (highest < 0) return;
     store.put(key_of(Table::Deleted, topic.name), members::encode(Number{highest}));
-    kv::begin_lease(store.run(), timer_of({topic.name, -1}).view(), kProducerKeptMs);
+    kv::begin_lease(store.run(), timer_of({topic.name, -1}).view(), store.head.producer_kept_ms);
 }
 
 // The list of topics validates changes, so a group accepts any definition. But lost partitions must
@@ -163,6 +164,8 @@ Reply append_batches(Logs& logs, const Appended& request) {
     const auto batches = std::span(logs.store.run().c.values).subspan(1);
     if (batches.size() != request.items.size() || !std::ranges::all_of(batches, is_of_producer))
         return bad_call();
+    if (request.producer_kept_ms > 0)
+        logs.store.head.producer_kept_ms = std::min(request.producer_kept_ms, kv::kLeaseMsMost);
     const Positions answer = append_all(logs, request, batches);
     for (const Position& position : answer.partitions)
         if (request.is_all_or_nothing && position.refusal != Refusal::None)

@@ -37,7 +37,8 @@ public:
         log_.store().put(log_.key(Part::Producer, producer_.id), members::encode(state, 96));
         if (!is_new_) return;
         head.highest_producer = std::max(head.highest_producer.value_or(0), producer_.id);
-        if (head.producers++ == 0) head.producers_due_ms = state.seen_ms + kProducerKeptMs;
+        const int64_t due_ms = state.seen_ms + log_.store().head.producer_kept_ms;
+        if (head.producers++ == 0 || due_ms < head.producers_due_ms) head.producers_due_ms = due_ms;
         log_.wake_at(head.producers_due_ms);
     }
 
@@ -174,14 +175,14 @@ int64_t report_silences(Log& log) {
 
 int64_t forget_producers(Log& log) {
     Head& head = log.head;
-    const int64_t now_ms = log.store().now_ms();
+    const int64_t now_ms = log.store().now_ms(), kept_ms = log.store().head.producer_kept_ms;
     if (head.producers == 0) return kNeverMs;
     if (head.producers_due_ms > now_ms) return head.producers_due_ms;
     // IDs are not negative and keys sort as unsigned, so -1 is an upper bound for all of them.
     const auto found = log.range(Part::Producer, head.producers_from, -1, kProducersOfStep);
     for (const kv::Pair& pair : found) {
         const ProducerState state = members::decode<ProducerState>(pair.value).value();
-        if (state.is_open || state.seen_ms + kProducerKeptMs > now_ms) continue;
+        if (state.is_open || state.seen_ms + kept_ms > now_ms) continue;
         log.store().remove(pair.key.view());
         head.forgotten_producer =
             std::max(head.forgotten_producer.value_or(0), last_number_in(pair.key));
@@ -189,7 +190,7 @@ int64_t forget_producers(Log& log) {
     }
     const bool goes_on = found.size() == kProducersOfStep;
     head.producers_from = goes_on ? last_number_in(found.back().key) : 0;
-    head.producers_due_ms = goes_on ? now_ms : now_ms + kProducerKeptMs / 2;
+    head.producers_due_ms = goes_on ? now_ms : now_ms + kept_ms / 2;
     return head.producers ? head.producers_due_ms : kNeverMs;
 }
 

@@ -50,7 +50,8 @@ struct StoreHead {
     uint64_t version = 0, topics = 0;  // used only in the list of topics
     int64_t jumped = 0;                // in a log group, the sum of all offset jumps (going_back.h)
     int64_t floor = 0;                 // an offset jump lands at or above this offset
-    WIRE_FIELDS(version, topics, jumped, floor)
+    int64_t producer_kept_ms = kProducerKeptMs;
+    WIRE_FIELDS(version, topics, jumped, floor, producer_kept_ms)
 };
 
 // A topic as the list stores it.
@@ -89,7 +90,8 @@ struct Appended {
     };
     std::vector<Item> items{};
     bool is_all_or_nothing = false, may_overtake = false;
-    WIRE_FIELDS(items, is_all_or_nothing, may_overtake)
+    int64_t producer_kept_ms = 0;
+    WIRE_FIELDS(items, is_all_or_nothing, may_overtake, producer_kept_ms)
 };
 
 // The index entry of a batch. With it, only fetches and compaction need to read the batch itself.

@@ -61,7 +61,7 @@ Result<> unset_setting(Request& request, const Given& given) {
 
 // clang-format off
 constexpr grammar::Type
-    kGroupName{Kind::Text, 1, consumer::kNameBytesMax, "the name of a group has 1 to 255 bytes (consumer-name-bytes-max)"},
+    kGroupName{Kind::Text, 1, consumer::kNameBytesMax, "the name of a group has 1 to 32767 bytes (consumer-name-bytes-max)"},
     kPartitionCount{Kind::Count, 1, topic::kTopicPartitionsMax, "a topic has 1 to 4096 partitions (topic-partitions-max)"};
 
 constexpr Argument

@@ -61,13 +61,16 @@ enum class Code : int16_t {
     GroupMaxSizeReached = 81,
     FencedInstanceId = 82,
     ElectionNotNeeded = 84,
+    GroupSubscribedToTopic = 86,
     InvalidRecord = 87,
     UnstableOffsetCommit = 88,
     ProducerFenced = 90,
     UnknownTopicId = 100,
+    TransactionalIdNotFound = 105,
     FetchSessionTopicIdError = 106,
     MismatchedEndpointType = 114,
     UnsupportedEndpointType = 115,
+    InvalidRegularExpression = 128,
 };
 
 // An error code with a message. Only some response types have a field for the message.

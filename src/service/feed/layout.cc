@@ -10,7 +10,8 @@ Layout::Layout(router::Catalogue routes, const catalogue::Catalogue& known)
     : routes_(std::move(routes)),
       next_(known.next),
       log_groups_(catalogue::bulk_group_count(known, kv::Facet::Log)),
-      chunk_groups_(catalogue::bulk_group_count(known, kv::Facet::Chunks)) {
+      chunk_groups_(catalogue::bulk_group_count(known, kv::Facet::Chunks)),
+      level_(known.level) {
     using enum catalogue::Tenure;
     for (const router::Keyspace& owner : routes_.keyspaces)
         parts_[owner.id];

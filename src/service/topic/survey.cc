@@ -16,11 +16,15 @@ namespace {
 constexpr int kKeptPerSurveyTime = 20;
 constexpr Duration kKeptLongest = seconds(30);
 constexpr size_t kGroupsNamed = 3;  // the most groups that one finding names
+// With more groups, they are read topic by topic, so that the many abandoned groups of one topic do
+// not use up the survey.
+constexpr uint64_t kGroupsInOnePassMost = 10'000;
 
 struct TopicFigures {
     std::string name;
     uint64_t partitions = 0, records = 0, bytes = 0, appended = 0;
     bool lacks_partitions = false;  // the topic is missing from one of the partition keyspaces
+    uint64_t omits_groups = 0;      // 1 if the survey has not read all groups of the topic
 };
 struct GroupLag {
     std::string group, topic;
@@ -49,19 +53,20 @@ private:
         uint64_t id;
         kv::Striping striping;
         std::vector<topic::Position> partitions;
+        bool omits_groups = false;
     };
 
     // A keyspace that does not exist gives an empty answer.
     template <typename Answer>
     port::Task<Result<Answer>> ask(kv::Command command);
-    Result<> count(size_t items);
     port::Task<Result<std::set<std::string>>> names_in(kv::Facet keyspace);
     port::Task<Result<>> look_in(kv::Facet group, std::vector<topic::Look> looks);
-    port::Task<Result<>> read_lags(consumer::GroupView group);
+    port::Task<Result<>> read_groups_of(std::string topic, size_t items_max);
+    port::Task<Result<>> read_lags(consumer::GroupView group, std::string topic);
 
     ClusterAccess& access_;
     std::map<std::string, Surveyed> topics_;
-    std::vector<GroupLag> lags_;
+    std::map<std::pair<std::string, std::string>, GroupLag> lags_;  // by group and topic
     limits::Uses uses_;
     size_t items_ = 0;
 };
@@ -78,20 +83,17 @@ port::Task<Result<Answer>> TopicSurveyor::ask(kv::Command command) {
     co_return std::move(*answer);
 }
 
-Result<> TopicSurveyor::count(size_t items) {
-    if ((items_ += items) <= kTopicSurveyMax) return {};
-    return fail(Errc::Limit,
-                "ERR this page has at most 100000 partitions, groups and offsets "
-                "(topic-survey-max); ask for a part of the topics with ?prefix=");
-}
-
 port::Task<Result<>> TopicSurveyor::read_topics(std::string prefix) {
     for (topic::List next{prefix};;) {
         const auto page = CO_TRY(co_await ask<topic::Listing>(topic::command_of(next)));
         for (const topic::Topic& one : page.topics) {
             if (!one.name.starts_with(prefix)) co_return Result<>();
             const auto partitions = static_cast<size_t>(one.partitions);
-            CO_TRY(count(partitions));
+            if ((items_ += partitions) > kTopicSurveyMax)
+                co_return fail(
+                    Errc::Limit,
+                    "ERR this page has at most 100000 partitions (topic-survey-max); ask "
+                    "for a part of the topics with ?prefix=");
             topics_[one.name] = {one.id, one.striping, std::vector<topic::Position>(partitions)};
             if (!one.source.empty()) ++uses_["topic-sources-max"];
             next.from = one.name + '\0';
@@ -132,23 +134,46 @@ port::Task<Result<>> TopicSurveyor::look_in(kv::Facet group, std::vector<topic::
 }
 
 port::Task<Result<>> TopicSurveyor::read_groups() {
-    for (consumer::List next; !topics_.empty();) {
-        const auto page = CO_TRY(co_await ask<consumer::Groups>(consumer::command_of(next)));
-        uses_["transactional-ids-max"] = page.transactional_ids;
-        for (const consumer::GroupView& group : page.groups)
-            CO_TRY(co_await read_lags(group));
-        if (!page.has_more) break;
-        next.after = page.last;
+    if (topics_.empty()) co_return Result<>();
+    const consumer::List one_group{.name = "?"};  // any page has the number of groups
+    const auto probe = CO_TRY(co_await ask<consumer::Groups>(consumer::command_of(one_group)));
+    if (probe.indexed_groups <= kGroupsInOnePassMost)
+        co_return co_await read_groups_of("", kTopicSurveyMax);
+    for (size_t left = topics_.size(); const auto& [name, one] : topics_) {
+        const size_t room = kTopicSurveyMax - std::min(items_, kTopicSurveyMax);
+        CO_TRY(co_await read_groups_of(name, items_ + (room + left - 1) / left));
+        --left;
     }
     co_return Result<>();
 }
 
-// A group's offsets are returned sorted by topic.
-port::Task<Result<>> TopicSurveyor::read_lags(consumer::GroupView group) {
-    CO_TRY(count(1));
-    ++uses_["consumer-groups-max"];
+// Reads the groups of this topic, or of all if it is empty, until the survey has `items_max`.
+port::Task<Result<>> TopicSurveyor::read_groups_of(std::string topic, size_t items_max) {
+    constexpr size_t kGroupsAtOnce = 64;
+    for (consumer::List next{.topic = topic}; items_ < items_max;) {
+        const auto page = CO_TRY(co_await ask<consumer::Groups>(consumer::command_of(next)));
+        std::span rest = page.groups;
+        while (!rest.empty() && items_ < items_max) {
+            std::vector<port::Task<Result<>>> readings;
+            for (; !rest.empty() && readings.size() < kGroupsAtOnce; rest = rest.subspan(1))
+                readings.push_back(read_lags(rest.front(), topic));
+            const auto results = co_await access_.run_all(std::move(readings));
+            for (const Result<>& result : results)
+                if (!result) co_return result;
+        }
+        if (rest.empty() && !page.has_more) co_return Result<>();
+        next.after = page.last;
+    }
+    const auto first = topic.empty() ? topics_.begin() : topics_.find(topic);
+    for (auto at = first; at != (topic.empty() ? topics_.end() : std::next(first)); ++at)
+        at->second.omits_groups = true;
+    co_return Result<>();
+}
+
+port::Task<Result<>> TopicSurveyor::read_lags(consumer::GroupView group, std::string topic) {
+    ++items_;
     limits::note_use(uses_, "consumer-members-max", group.member_count);
-    for (consumer::ReadOffsets next{group.name};;) {
+    for (consumer::ReadOffsets next{.group = group.name, .topic = topic};;) {
         const auto page = CO_TRY(co_await ask<consumer::Offsets>(consumer::command_of(next)));
         for (const consumer::Offset& one : page.offsets) {
             const auto& [name, index, id] = one.partition;
@@ -156,13 +181,14 @@ port::Task<Result<>> TopicSurveyor::read_lags(consumer::GroupView group) {
             if (one.offset < 0 || known == topics_.end() || known->second.id != id ||
                 index >= std::ssize(known->second.partitions))
                 continue;
-            CO_TRY(count(1));
-            if (lags_.empty() || lags_.back().group != group.name || lags_.back().topic != name)
-                lags_.push_back({group.name, name, group.member_count});
+            ++items_;
+            GroupLag& sum =
+                lags_.try_emplace({group.name, name}, group.name, name, group.member_count)
+                    .first->second;
             const topic::Position& at = known->second.partitions[static_cast<size_t>(index)];
             const int64_t first = std::max(one.offset, at.start);
-            lags_.back().lag += static_cast<uint64_t>(at.count(first, at.end));
-            lags_.back().missed += static_cast<uint64_t>(at.count(one.offset, first));
+            sum.lag += static_cast<uint64_t>(at.count(first, at.end));
+            sum.missed += static_cast<uint64_t>(at.count(one.offset, first));
         }
         if (page.next.empty()) co_return Result<>();
         next.from = page.next;
@@ -196,10 +222,13 @@ port::Task<std::set<std::string>> TopicSurveyor::find_unlisted() {
 
 TopicSurvey TopicSurveyor::take() {
     uses_.insert({{"topics-max", topics_.size()}, {"topic-survey-max", items_}});
-    TopicSurvey survey{{}, std::move(lags_), std::move(uses_)};
+    TopicSurvey survey{{}, {}, std::move(uses_)};
+    for (auto& [names, lag] : lags_)
+        survey.lags.push_back(std::move(lag));
     for (const auto& [name, one] : topics_) {
         limits::note_use(survey.uses, "topic-partitions-max", one.partitions.size());
         TopicFigures& figures = survey.topics.emplace_back(name, one.partitions.size());
+        figures.omits_groups = one.omits_groups;
         for (const topic::Position& at : one.partitions) {
             figures.lacks_partitions |= at.end < 0;
             if (at.end < 0) continue;
@@ -262,6 +291,19 @@ port::Task<std::optional<Finding>> finding_of_unlisted(ClusterAccess& access) {
             name + ", which deletes the records for good."};
 }
 
+// Version 0.2 created such a topic when a monitor asked for it.
+Finding finding_of_reserved(const ClusterAccess& access, const std::string& name) {
+    return Finding(FindingCode::TopicNameReserved, access.self(), {}, {},
+                   "the ordinary topic " + name +
+                       " has the name of an internal topic of Kafka, so monitors that read it "
+                       "report that no groups or transactions exist",
+                   "Run asterias topic describe " + name +
+                       ". If it has records that you need, save them with asterias topic read. "
+                       "Then run asterias topic delete " +
+                       name + ", which deletes the records for good.")
+        .about({name});
+}
+
 // Reads the topics whose names begin with `prefix`. Errors: Unavailable, Closed, Limit.
 port::Task<Result<TopicSurvey>> survey_topics(ClusterAccess& access, std::string prefix,
                                               bool with_groups = true) {
@@ -299,6 +341,8 @@ port::Task<Result<std::string>> topic_metrics(ClusterAccess& access, std::string
     add(topics, &TopicFigures::records, "records", "Offsets from the first record to the end.");
     add(topics, &TopicFigures::bytes, "bytes", "Size of the stored batches.");
     add(topics, &TopicFigures::appended, "appended_total", "Offsets that were given out.");
+    add(topics, &TopicFigures::omits_groups, "groups_omitted",
+        "1 if this page may lack groups of the topic (topic-survey-max).");
     add(lags, &GroupLag::members, "group_members", "Members of the group on the Kafka port.");
     add(lags, &GroupLag::lag, "group_lag", "Offsets behind those that the group has committed.");
     add(lags, &GroupLag::missed, "group_missed", "Offsets that were deleted before it read them.");
@@ -332,6 +376,9 @@ port::Task<Result<Findings>> find_topic_problems(ClusterAccess& access) {
                 ", which names the keyspace. Deleting the topic also deletes the records of its "
                 "other partitions for good, so first read and save those records. Then delete the "
                 "topic and create it again.");
+    for (size_t i = 0; survey && i < survey->topics.size(); ++i)
+        if (const std::string& name = survey->topics[i].name; topic::is_reserved(name))
+            found.all.push_back(finding_of_reserved(access, name));
     std::vector<std::string> names;
     if (const std::string named = survey ? groups_that_missed(survey->lags, names) : "";
         !named.empty())

@@ -229,12 +229,9 @@ def test_only_a_transaction_that_a_lost_coordinator_has_left_is_aborted():
 
 
 def test_the_log_names_a_limit_that_has_only_a_code(nodes, wire):
-    topics, writer = [wire.create(4096), wire.create()], Writer(wire, new_name("x"))
-    assert set(writer.add(wire, topics[0], *range(4096))) == {0}
-
     def is_named():
-        assert writer.add(wire, topics[1], 0) == [44]
-        return "(transaction-partitions-max)" in nodes[0].log()
+        assert Writer(wire, "late", 900_001).code == 50
+        return "(kafka-transaction-timeout-max)" in nodes[0].log()
 
     poll(is_named, PATIENCE, "the line in the log")
 

@@ -71,7 +71,7 @@ port::Task<std::vector<Described>> describe_named(Exchange& exchange, std::vecto
         if (one.topic) continue;
         if (found && one.id)
             one.code = Code::UnknownTopicId;
-        else if (found && !may_create)
+        else if (found && (!may_create || topic::is_reserved(one.name)))
             one.code = Code::UnknownTopicOrPartition;
         else if (found && !exchange.permits(resp::CommandId::TopicCreate, users::kWrite, one.name))
             one.code = Code::TopicAuthorizationFailed;
@@ -96,6 +96,12 @@ port::Task<std::vector<Described>> describe_all(Exchange& exchange) {
     }
     for (const edge::TopicPtr& topic : *found)
         if (exchange.sees(topic->name)) all.push_back({topic->name, Code::None, topic});
+    // As in Kafka, the internal topic is listed once a client has asked for a coordinator.
+    const edge::Topics& list = edge::topics_of(exchange.parts.gateway);
+    if (const edge::TopicPtr own = list.internal_topic();
+        own && list.leader_of(kv::Facet::Consumers) && exchange.sees(own->name) &&
+        std::ranges::count(all, own->name, &Described::name) == 0)
+        all.push_back({own->name, Code::None, own});
     co_return all;
 }
 
@@ -148,6 +154,7 @@ kafka::metadata::Topic metadata_of(Exchange& exchange, Placement& placement, con
     if (is_nameless) topic.name.reset();
     if (!one.topic) return topic;
     topic.id = uuid_of(one.topic->id);
+    topic.is_internal = one.topic->is_internal();
     if (exchange.held_bytes() > kMetadataBytesMax ||
         !exchange.may_add(one.topic->partitions * kPartitionBytes)) {
         topic.code = Code::PolicyViolation;
@@ -221,6 +228,7 @@ port::Task<kafka::describe_topic_partitions::Response> serve_describe_topic_part
         if (room > 0) {
             api::Topic& topic = response.topics.back();
             topic.id = uuid_of(one.topic->id);
+            topic.is_internal = one.topic->is_internal();
             topic.operations = operations_on(exchange, one.name);
             for (; room > 0 && index < one.topic->partitions; --room, ++index)
                 topic.partitions.push_back(

@@ -1,14 +1,22 @@
 #include "edge/kafka/coordinator/asking.h"
 
+#include "core/store/evaluation.h"
 #include "edge/kafka/cluster/listing.h"
-#include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
+namespace {
+
+// `may_go_on` outlives the task.
+port::Task<> serve_item(port::Task<bool> serving, bool& may_go_on) {
+    if (!co_await std::move(serving)) may_go_on = false;
+}
+
+}  // namespace
 
 Code coordinator_code(Exchange& exchange, const kv::Reply& reply) {
     using consumer::Refusal;
     exchange.parts.gateway.recorder.count_refusal(reply.text.view());
-    if (errors::is(reply, errors::OverLimit))
+    if (errors::is(reply, errors::OverLimit, errors::OutOfMemory, errors::NotFinalized))
         exchange.parts.report_refusal(exchange.line->peer, errors::sentence(reply.text.view()));
     switch (consumer::refusal_in(reply)) {
         case Refusal::InvalidGroup:
@@ -31,7 +39,6 @@ Code coordinator_code(Exchange& exchange, const kv::Reply& reply) {
         case Refusal::GroupFull:
             return Code::GroupMaxSizeReached;
         case Refusal::TooManyGroups:
-        case Refusal::TooManyIds:
         case Refusal::TransactionTooLarge:
             return Code::PolicyViolation;
         case Refusal::NoGroup:
@@ -52,14 +59,75 @@ Code coordinator_code(Exchange& exchange, const kv::Reply& reply) {
             return Code::ConcurrentTransactions;
         case Refusal::InvalidState:
             return Code::InvalidTxnState;
+        case Refusal::NoRoom:
         case Refusal::OffsetChanged:
         case Refusal::Other:
             break;
     }
-    if (errors::is(reply, errors::TryAgain, errors::ClusterDown, errors::Loading, errors::Unknown))
+    if (errors::is(reply, errors::TryAgain, errors::ClusterDown, errors::Loading, errors::Unknown,
+                   errors::OutOfMemory))
         return Code::CoordinatorNotAvailable;
+    if (errors::is(reply, errors::NotFinalized)) return Code::UnsupportedVersion;
     exchange.parts.report_refusal(exchange.line->peer, reply.text.view());
     return Code::UnknownServerError;
+}
+
+port::Task<kv::Reply> run_if_released(Exchange& exchange, kv::Command command) {
+    if (kv::find_call(command.number)->level >= kv::Level::Packs &&
+        !edge::topics_of(exchange.parts.gateway).is_finalized())
+        co_return kv::Reply::error(kv::kNotReleased);
+    co_return co_await exchange.run(std::move(command));
+}
+
+consumer::Terms terms_of(const Options& options) {
+    return {options.offsets_retention ? static_cast<int64_t>(*options.offsets_retention)
+                                      : consumer::kUsualTime,
+            options.transactional_id_retention / milliseconds(1),
+            static_cast<int32_t>(options.initial_rebalance_delay / milliseconds(1))};
+}
+
+bool is_growth_refused(const kv::Reply& reply) {
+    return errors::is(reply, errors::OutOfMemory, errors::DiskFull, errors::NotFinalized);
+}
+
+port::Task<> serve_together(Exchange& exchange, size_t count,
+                            std::function<port::Task<bool>(size_t)> serve) {
+    constexpr size_t kItemsOfRoundMost = 64, kBytesOfRound = 1024 * 1024;
+    if (count == 0) co_return;
+    size_t held_before = exchange.held_bytes();
+    bool may_go_on = co_await serve(0);
+    for (size_t next = 1, width = 1;
+         next < count && may_go_on && exchange.has_response && !exchange.line->is_gone;) {
+        const size_t grown =
+            exchange.held_bytes() - std::exchange(held_before, exchange.held_bytes());
+        width = std::clamp<size_t>(width * kBytesOfRound / (grown + 1), 1,
+                                   std::min(8 * width, kItemsOfRoundMost));
+        if (exchange.parts.store.is_busy()) width = 1;
+        port::Scope round(exchange.parts.gateway.shard);
+        for (const size_t end = std::min(count, next + width); next < end; ++next)
+            round.spawn("kafka.item", serve_item(serve(next), may_go_on));
+        co_await round.close();
+    }
+}
+
+bool is_of_cluster(Code code) {
+    return code == Code::CoordinatorNotAvailable || code == Code::CoordinatorLoadInProgress ||
+           code == Code::RequestTimedOut || code == Code::UnknownServerError;
+}
+
+port::Task<Coded<bool>> is_coordinator(Exchange& exchange) {
+    const auto coordinator = co_await find_coordinator(exchange);
+    if (!coordinator) co_return std::unexpected(coordinator.error());
+    co_return coordinator->id == exchange.parts.brokers.own_id();
+}
+
+Code refuse_by_setting(Exchange& exchange, Code code, std::string_view what,
+                       std::string_view setting) {
+    const std::string text =
+        "ERR " + std::string(what) + " exceeds the node's setting (" + std::string(setting) + ")";
+    exchange.parts.gateway.recorder.count_refusal(text);
+    exchange.parts.report_refusal(exchange.line->peer, errors::sentence(text));
+    return code;
 }
 
 bool may_use_group(Exchange& exchange, std::string_view group) {
@@ -79,6 +147,16 @@ port::Task<Coded<Broker>> find_coordinator(Exchange& exchange) {
         all, edge::topics_of(exchange.parts.gateway).leader_of(kv::Facet::Consumers));
 }
 
+std::vector<kafka::TopicCodes> codes_for(const std::vector<kafka::NamedPartitions>& topics) {
+    std::vector<kafka::TopicCodes> codes;
+    for (const auto& [name, indexes] : topics) {
+        codes.push_back({name});
+        for (const int32_t index : indexes)
+            codes.back().partitions.push_back({index});
+    }
+    return codes;
+}
+
 void fail_rest(std::vector<kafka::TopicCodes>& topics, Code code) {
     for (kafka::TopicCodes& topic : topics)
         for (kafka::PartitionCode& partition : topic.partitions)
@@ -96,7 +174,9 @@ port::Task<Coded<KnownTopics>> learn_topics(Exchange& exchange, KnownTopics topi
     const auto found = co_await ask_topics<std::vector<edge::TopicPtr>>(exchange.parts, look_up);
     if (!found) co_return std::unexpected(Code::CoordinatorLoadInProgress);
     for (const edge::TopicPtr& topic : *found)
-        if (topic) topics[topic->name] = {topic->id, topic->partitions, topic->striping};
+        if (topic)
+            topics[topic->name] = {topic->id, topic->partitions, topic->striping,
+                                   topic->is_internal()};
     co_return topics;
 }
 

@@ -6,6 +6,7 @@
 #include "edge/kafka/exchange.h"
 #include "facet/consumer/calls.h"
 #include "facet/topic/calls.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
 
@@ -24,11 +25,45 @@ Coded<typename Request::Result> coded_result(Exchange& exchange, const kv::Reply
     return std::move(*result);
 }
 
+// Runs a call, unless it needs an upgrade that is not finalized.
+port::Task<kv::Reply> run_if_released(Exchange& exchange, kv::Command command);
+consumer::Terms terms_of(const Options& options);
+// Whether the growing variant of a call was refused, so that the plain one has to be sent.
+bool is_growth_refused(const kv::Reply& reply);
+
+// A call that may create a group or a transactional ID gets the node's settings. If a disk or a
+// quota is full, it succeeds only for one that exists.
+template <typename Request>
+port::Task<kv::Reply> run_call(Exchange& exchange, Request request) {
+    if constexpr (requires { Request::kGrowingCall; }) {
+        request.terms = terms_of(exchange.parts.options);
+        kv::Command growing = kv::typed_call(kv::Facet::Consumers, Request::kGrowingCall, request);
+        const kv::Reply reply = co_await run_if_released(exchange, std::move(growing));
+        if (!is_growth_refused(reply)) co_return reply;
+        request.terms->may_create = errors::is(reply, errors::NotFinalized);
+    }
+    kv::Command command = consumer::command_of(request);
+    co_return co_await run_if_released(exchange, std::move(command));
+}
+
 template <typename Request>
 port::Task<Coded<typename Request::Result>> consult(Exchange& exchange, Request request) {
-    const kv::Reply reply = co_await exchange.run(consumer::command_of(request));
+    const kv::Reply reply = co_await run_call(exchange, std::move(request));
     co_return coded_result<Request>(exchange, reply);
 }
+
+// Runs `serve` for the `count` items of a request, many at once while their responses are small.
+// It leaves the remaining items out once `serve` has returned false, or the client has gone.
+port::Task<> serve_together(Exchange& exchange, size_t count,
+                            std::function<port::Task<bool>(size_t)> serve);
+// Returns true for a cluster-wide error, after which a request's other items fail without waiting.
+bool is_of_cluster(Code code);
+
+// Clients ask every broker for a list and merge the answers, so only the coordinator gives one.
+port::Task<Coded<bool>> is_coordinator(Exchange& exchange);
+// Logs and counts a refusal by one of the node's settings, and returns `code`.
+Code refuse_by_setting(Exchange& exchange, Code code, std::string_view what,
+                       std::string_view setting);
 
 template <typename T>
 Code code_in(const Coded<T>& result) {
@@ -46,6 +81,7 @@ struct KnownTopic {
     uint64_t id = 0;
     int32_t partitions = 0;
     kv::Striping striping{};
+    bool is_internal = false;
 
     bool has(int32_t index) const { return index >= 0 && index < partitions; }
 };
@@ -62,6 +98,8 @@ KnownTopics names_in(const auto& topics) {
     return all;
 }
 
+// Returns the topics of a response in which no partition has failed yet.
+std::vector<kafka::TopicCodes> codes_for(const std::vector<kafka::NamedPartitions>& topics);
 // Gives the code to all partitions that have none.
 void fail_rest(std::vector<kafka::TopicCodes>& topics, Code code);
 

@@ -213,13 +213,18 @@ private:
 
 }  // namespace
 
-std::map<kv::Facet, std::vector<topic::Partition>> by_log_group(
+std::multimap<kv::Facet, std::vector<topic::Partition>> by_log_group(
     const std::vector<consumer::Partition>& partitions, const Stripings& stripings) {
-    std::map<kv::Facet, std::vector<topic::Partition>> groups;
-    for (const consumer::Partition& one : partitions)
-        groups[topic::group_of(one.topic, stripings.at(one.topic), one.index)].push_back(
-            {one.topic, one.index});
-    return groups;
+    constexpr size_t kPartitionsOfCall = 1024;
+    std::multimap<kv::Facet, std::vector<topic::Partition>> calls;
+    std::map<kv::Facet, std::vector<topic::Partition>*> last_of;
+    for (const consumer::Partition& one : partitions) {
+        const kv::Facet group = topic::group_of(one.topic, stripings.at(one.topic), one.index);
+        auto*& last = last_of[group];
+        if (!last || last->size() == kPartitionsOfCall) last = &calls.insert({group, {}})->second;
+        last->push_back({one.topic, one.index});
+    }
+    return calls;
 }
 
 port::Task<bool> finish_transaction(Store& store, execute::StreamId stream,

@@ -15,8 +15,9 @@
 namespace asterias::edge_kafka {
 
 using Stripings = std::map<std::string, kv::Striping>;  // by the name of the topic
+// Divides the partitions into the lists for single calls, each with the group that it goes to.
 // Requires: `stripings` has the topics of all partitions.
-std::map<kv::Facet, std::vector<topic::Partition>> by_log_group(
+std::multimap<kv::Facet, std::vector<topic::Partition>> by_log_group(
     const std::vector<consumer::Partition>& partitions, const Stripings& stripings);
 
 // Returns true if the ID has no decided transaction left. The store must outlive the task.

@@ -1,4 +1,4 @@
-// DescribeGroups, ListGroups and DeleteGroups.
+// DescribeGroups, ListGroups, DeleteGroups and OffsetDelete.
 #include "base/ascii.h"
 #include "edge/kafka/coordinator/asking.h"
 #include "edge/kafka/handlers.h"
@@ -46,29 +46,79 @@ bool passes(const std::vector<std::string>& filter, std::string_view value) {
            });
 }
 
-// Clients ask every broker and merge the answers, so only the coordinator lists the groups.
-port::Task<Coded<std::vector<consumer::GroupView>>> visible_groups(Exchange& exchange) {
-    std::vector<consumer::GroupView> visible;
-    if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, std::nullopt))
-        co_return std::unexpected(Code::ClusterAuthorizationFailed);
-    const auto coordinator = co_await find_coordinator(exchange);
-    if (!coordinator) co_return std::unexpected(coordinator.error());
-    consumer::List list;
-    for (bool has_more = coordinator->id == exchange.parts.brokers.own_id(); has_more;) {
-        auto page = co_await consult(exchange, list);
-        if (!page) co_return std::unexpected(page.error());
-        for (consumer::GroupView& group : page->groups)
-            if (exchange.sees(group.name)) visible.push_back(std::move(group));
-        const size_t bytes_of_group = sizeof(consumer::GroupView) + consumer::kNameBytesMax;
-        has_more = page->has_more && exchange.may_hold(visible.size() * bytes_of_group);
-        list.after = page->last;
-    }
-    co_return visible;
+// `group` comes with its name. The references must outlive the task.
+port::Task<bool> describe_named_group(Exchange& exchange, kafka::describe_groups::Group& group,
+                                      bool shows_operations) {
+    const consumer::Describe describe{group.name};
+    Coded<consumer::GroupView> found;
+    if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, describe.group))
+        found = std::unexpected(Code::GroupAuthorizationFailed);
+    else if (exchange.held_bytes() > kRequestBytesMax)
+        found = std::unexpected(Code::MessageTooLarge);
+    else
+        found = co_await consult(exchange, describe);
+    group = describe_group(exchange, describe.group, found);
+    if (shows_operations) group.operations = operations_on_group(exchange, describe.group);
+    co_return !is_of_cluster(group.code);
 }
 
-// Returns true for a cluster-wide error. The request's remaining groups then fail without waiting.
-bool is_of_cluster(Code code) {
-    return code == Code::CoordinatorNotAvailable || code == Code::UnknownServerError;
+// The exchange must outlive the task.
+port::Task<Code> delete_group(Exchange& exchange, consumer::Delete request) {
+    if (!exchange.permits(resp::CommandId::TopicForget, users::kWrite, request.group))
+        co_return Code::GroupAuthorizationFailed;
+    for (;;) {
+        const kv::Reply reply = co_await run_call(exchange, request);
+        const auto progress = coded_result<consumer::Delete>(exchange, reply);
+        if (progress && progress->has_more) continue;
+        if (errors::is(reply, errors::Unknown)) co_return Code::RequestTimedOut;
+        co_return code_in(progress) == Code::UnknownMemberId ? Code::NonEmptyGroup
+                                                             : code_in(progress);
+    }
+}
+
+// The references must outlive the task.
+port::Task<bool> delete_named_group(Exchange& exchange, kafka::delete_groups::Group& group) {
+    consumer::Delete request{group.name};
+    group.code = co_await delete_group(exchange, std::move(request));
+    co_return !is_of_cluster(group.code);
+}
+
+// Writes the outcomes into `topics`, or returns an error of the whole request. The references must
+// outlive the task.
+port::Task<Code> delete_offsets(Exchange& exchange, std::string group,
+                                std::vector<kafka::TopicCodes>& topics) {
+    if (!exchange.permits(resp::CommandId::TopicForget, users::kWrite, group))
+        co_return Code::GroupAuthorizationFailed;
+    const auto known = co_await learn_topics(exchange, names_in(topics));
+    if (!known) co_return known.error();
+    std::vector<std::pair<const std::string*, kafka::PartitionCode*>> accepted;
+    for (auto& [name, id, items] : topics) {
+        const bool may_read = exchange.permits(resp::CommandId::TopicForget, users::kRead, name);
+        for (kafka::PartitionCode& item : items)
+            if (!may_read)
+                item.code = Code::TopicAuthorizationFailed;
+            else if (!known->at(name).has(item.index))
+                item.code = Code::UnknownTopicOrPartition;
+            else
+                accepted.emplace_back(&name, &item);
+    }
+    const size_t step =
+        std::clamp<size_t>(consumer::kPageBytes / (group.size() + 1), 1, consumer::kPageItems);
+    for (size_t from = 0; from == 0 || from < accepted.size(); from += step) {
+        const auto part = std::span(accepted).subspan(from, std::min(step, accepted.size() - from));
+        consumer::DeleteOffsets call{group};
+        for (const auto& [name, item] : part)
+            call.partitions.push_back({*name, item->index});
+        const auto spared = co_await consult(exchange, std::move(call));
+        // The group has ended with its last offset.
+        if (from > 0 && code_in(spared) == Code::GroupIdNotFound) break;
+        if (!spared)
+            co_return spared.error() == Code::UnknownMemberId ? Code::NonEmptyGroup
+                                                              : spared.error();
+        for (size_t i = 0; i < part.size(); ++i)
+            if (spared->is_subscribed.at(i)) part[i].second->code = Code::GroupSubscribedToTopic;
+    }
+    co_return Code::None;
 }
 
 }  // namespace
@@ -76,35 +126,38 @@ bool is_of_cluster(Code code) {
 port::Task<kafka::describe_groups::Response> serve_describe_groups(
     Exchange& exchange, kafka::describe_groups::Request request) {
     kafka::describe_groups::Response response;
-    Coded<consumer::GroupView> found;
-    for (const std::string& name : request.groups) {
-        if (exchange.line->is_gone || is_of_cluster(code_in(found))) {
-            found = std::unexpected(Code::CoordinatorNotAvailable);
-        } else if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, name)) {
-            found = std::unexpected(Code::GroupAuthorizationFailed);
-        } else if (exchange.held_bytes() > kRequestBytesMax) {
-            found = std::unexpected(Code::MessageTooLarge);
-        } else {
-            consumer::Describe describe{name};
-            found = co_await consult(exchange, std::move(describe));
-        }
-        auto& group = response.groups.emplace_back(describe_group(exchange, name, found));
-        if (!exchange.may_add(sizeof group)) break;
-        if (request.shows_operations) group.operations = operations_on_group(exchange, name);
-    }
+    if (!exchange.may_add(request.groups.size() * sizeof response.groups[0])) co_return response;
+    for (std::string& name : request.groups)
+        response.groups.push_back({.code = Code::CoordinatorNotAvailable, .name = std::move(name)});
+    const auto describe = [&](size_t i) {
+        return describe_named_group(exchange, response.groups[i], request.shows_operations);
+    };
+    co_await serve_together(exchange, response.groups.size(), describe);
     co_return response;
 }
 
 port::Task<kafka::list_groups::Response> serve_list_groups(Exchange& exchange,
                                                            kafka::list_groups::Request request) {
     using kafka::list_groups::Response;
-    const auto groups = co_await visible_groups(exchange);
-    if (!groups) co_return Response{.code = groups.error()};
+    if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, std::nullopt))
+        co_return Response{.code = Code::ClusterAuthorizationFailed};
+    const auto lists = co_await is_coordinator(exchange);
+    if (!lists) co_return Response{.code = lists.error()};
     Response response;
-    for (const consumer::GroupView& group : *groups) {
-        const std::string state(consumer::kPhaseNames[std::to_underlying(group.phase)]);
-        if (passes(request.states, state) && passes(request.types, "classic"))
-            response.groups.push_back({group.name, group.protocol_type, state, "classic"});
+    consumer::List list;
+    for (bool has_more = *lists; has_more && exchange.has_response;) {
+        auto page = co_await consult(exchange, list);
+        if (!page) co_return Response{.code = page.error()};
+        for (consumer::GroupView& group : page->groups) {
+            const std::string state(consumer::kPhaseNames[std::to_underlying(group.phase)]);
+            if (exchange.sees(group.name) && passes(request.states, state) &&
+                passes(request.types, "classic") &&
+                exchange.may_add(sizeof response.groups[0] + group.name.size()))
+                response.groups.push_back(
+                    {std::move(group.name), std::move(group.protocol_type), state, "classic"});
+        }
+        has_more = page->has_more;
+        list.after = page->last;
     }
     co_return response;
 }
@@ -112,22 +165,18 @@ port::Task<kafka::list_groups::Response> serve_list_groups(Exchange& exchange,
 port::Task<kafka::delete_groups::Response> serve_delete_groups(
     Exchange& exchange, kafka::delete_groups::Request request) {
     kafka::delete_groups::Response response;
-    Code code = Code::None;
-    for (const std::string& name : request.groups) {
-        if (exchange.line->is_gone || is_of_cluster(code) || code == Code::RequestTimedOut) {
-            code = Code::CoordinatorNotAvailable;
-        } else if (!exchange.permits(resp::CommandId::TopicForget, users::kWrite, name)) {
-            code = Code::GroupAuthorizationFailed;
-        } else {
-            kv::Command command = consumer::command_of(consumer::Delete{name});
-            const kv::Reply reply = co_await exchange.run(std::move(command));
-            code = code_in(coded_result<consumer::Delete>(exchange, reply));
-            if (consumer::refusal_in(reply) == consumer::Refusal::HasMembers)
-                code = Code::NonEmptyGroup;
-            if (errors::is(reply, errors::Unknown)) code = Code::RequestTimedOut;
-        }
-        response.groups.push_back({name, code});
-    }
+    for (std::string& name : request.groups)
+        response.groups.push_back({std::move(name), Code::CoordinatorNotAvailable});
+    const auto remove = [&](size_t i) { return delete_named_group(exchange, response.groups[i]); };
+    co_await serve_together(exchange, response.groups.size(), remove);
+    co_return response;
+}
+
+port::Task<kafka::offset_delete::Response> serve_offset_delete(
+    Exchange& exchange, kafka::offset_delete::Request request) {
+    kafka::offset_delete::Response response{.topics = codes_for(request.topics)};
+    response.code = co_await delete_offsets(exchange, std::move(request.group), response.topics);
+    if (response.code != Code::None) response.topics.clear();
     co_return response;
 }
 

@@ -66,6 +66,10 @@ port::Task<Coded<consumer::Generation>> join_group(Exchange& exchange, consumer:
                                                    bool& skips_assignment) {
     if (!may_use_group(exchange, join.sender.group))
         co_return std::unexpected(Code::GroupAuthorizationFailed);
+    if (milliseconds(join.session_ms) > exchange.parts.options.session_timeout_max)
+        co_return std::unexpected(refuse_by_setting(exchange, Code::InvalidSessionTimeout,
+                                                    "the session timeout",
+                                                    "kafka-session-timeout-max"));
     size_t bytes = 0;
     for (const consumer::Protocol& protocol : join.protocols)
         bytes += protocol.name.size() + protocol.metadata.size();
@@ -116,12 +120,23 @@ port::Task<Code> beat(Exchange& exchange, consumer::Heartbeat heartbeat) {
     co_return replies[1].kind == kv::Reply::Kind::Nil ? Code::UnknownMemberId : Code::None;
 }
 
+// An error that does not concern the member alone goes to `whole`. References outlive the task.
+port::Task<bool> remove_member(Exchange& exchange, const std::string& group,
+                               kafka::leave_group::Member& member, Code& whole) {
+    consumer::Leave leave{{group, member.id, member.instance}};
+    member.code = code_in(co_await consult(exchange, std::move(leave)));
+    const bool is_of_member =
+        member.code == Code::UnknownMemberId || member.code == Code::FencedInstanceId;
+    if (member.code != Code::None && !(exchange.version >= 3 && is_of_member)) whole = member.code;
+    co_return whole == Code::None;
+}
+
 Fault check_key(Exchange& exchange, std::string_view key, int8_t kind) {
     if (kind != kKeyOfGroup && kind != kKeyOfTransaction)
         return {Code::InvalidRequest, "only groups and transactions have a coordinator"};
     if (key.size() > consumer::kNameBytesMax)
         return {kind == kKeyOfGroup ? Code::InvalidGroupId : Code::InvalidRequest,
-                "a group or a transactional ID has at most 255 bytes (consumer-name-bytes-max)"};
+                "a group or a transactional ID has at most 32767 bytes (consumer-name-bytes-max)"};
     if (kind == kKeyOfTransaction && !may_use_transactions(exchange, key))
         return {Code::TransactionalIdAuthorizationFailed,
                 "the user needs the right to write a key with the name of the transactional ID"};
@@ -199,17 +214,15 @@ port::Task<kafka::leave_group::Response> serve_leave_group(Exchange& exchange,
     using kafka::leave_group::Response;
     if (!may_use_group(exchange, request.group))
         co_return Response{.code = Code::GroupAuthorizationFailed};
-    const bool is_list = exchange.version >= 3;
-    if (!is_list) request.members = {{request.member}};
+    if (exchange.version < 3) request.members = {{request.member}};
     Response response;
-    for (const auto& member : request.members) {
-        if (exchange.line->is_gone && !response.members.empty()) break;
-        consumer::Leave leave{{request.group, member.id, member.instance}};
-        const Code code = code_in(co_await consult(exchange, std::move(leave)));
-        const bool is_of_member = code == Code::UnknownMemberId || code == Code::FencedInstanceId;
-        if (code != Code::None && !(is_list && is_of_member)) co_return Response{.code = code};
-        response.members.push_back({member.id, member.instance, code});
-    }
+    for (const auto& member : request.members)
+        response.members.push_back({member.id, member.instance, Code::CoordinatorNotAvailable});
+    const auto remove = [&](size_t i) {
+        return remove_member(exchange, request.group, response.members[i], response.code);
+    };
+    co_await serve_together(exchange, response.members.size(), remove);
+    if (response.code != Code::None) response.members.clear();
     co_return response;
 }
 

@@ -1,4 +1,5 @@
 // OffsetCommit, TxnOffsetCommit and OffsetFetch.
+#include "edge/kafka/cluster/placement.h"
 #include "edge/kafka/cluster/topic_ids.h"
 #include "edge/kafka/coordinator/asking.h"
 #include "edge/kafka/handlers.h"
@@ -20,12 +21,17 @@ std::vector<kafka::TopicCodes> codes_for(const Committed& topics) {
     return codes;
 }
 
-// Refuses invalid offsets. Returns the others, each with a pointer to its place in `codes`.
-std::vector<std::pair<consumer::Offset, Code*>> sort_out(Exchange& exchange,
-                                                         const Committed& topics,
-                                                         const KnownTopics& known,
-                                                         std::vector<kafka::TopicCodes>& codes) {
-    std::vector<std::pair<consumer::Offset, Code*>> accepted;
+struct AcceptedOffset {
+    consumer::Offset offset;
+    int32_t leader_epoch = -1;
+    Code* place = nullptr;  // in the response
+};
+
+// Writes the errors of invalid offsets into `codes`, and returns the other offsets.
+std::vector<AcceptedOffset> sort_out(Exchange& exchange, const Committed& topics,
+                                     const KnownTopics& known,
+                                     std::vector<kafka::TopicCodes>& codes) {
+    std::vector<AcceptedOffset> accepted;
     for (size_t i = 0; i < topics.size(); ++i) {
         const auto& [name, id, items] = topics[i];
         const KnownTopic& topic = known.at(name);
@@ -39,16 +45,34 @@ std::vector<std::pair<consumer::Offset, Code*>> sort_out(Exchange& exchange,
                 code = refusal;
             else if (!topic.has(item.index))
                 code = Code::UnknownTopicOrPartition;
-            else if (item.metadata.size() > consumer::kOffsetMetadataBytesMax)
-                code = Code::OffsetMetadataTooLarge;
+            else if (item.metadata.size() > exchange.parts.options.offset_metadata_bytes_max)
+                code = refuse_by_setting(exchange, Code::OffsetMetadataTooLarge,
+                                         "the metadata of an offset",
+                                         "kafka-offset-metadata-bytes-max");
             else
                 accepted.emplace_back(
                     consumer::Offset{
                         {name, item.index, topic.id}, item.offset, Bytes::copy(item.metadata)},
-                    &code);
+                    item.leader_epoch, &code);
         }
     }
     return accepted;
+}
+
+// Puts as many of the first offsets into `commit` as one step takes, and returns those.
+std::span<const AcceptedOffset> fill_step(consumer::Commit& commit,
+                                          std::span<const AcceptedOffset> offsets) {
+    constexpr size_t kBytesOfStep = 4 * 1024 * 1024;
+    commit.offsets.clear();
+    commit.leader_epochs.clear();
+    for (size_t bytes = 0; const auto& [offset, leader_epoch, place] : offsets) {
+        commit.offsets.push_back(offset);
+        commit.leader_epochs.push_back(leader_epoch);
+        bytes +=
+            commit.sender.group.size() + offset.partition.topic.size() + offset.metadata.size();
+        if (commit.offsets.size() == consumer::kOffsetsMax || bytes >= kBytesOfStep) break;
+    }
+    return offsets.first(commit.offsets.size());
 }
 
 // Commits the offsets and writes the outcomes into `codes`. With a transactional ID, the offsets
@@ -63,23 +87,19 @@ port::Task<> commit_all(Exchange& exchange, consumer::CommitLater call, Committe
     if (!known) co_return fail_rest(codes, known.error());
     const auto accepted = sort_out(exchange, topics, *known, codes);
     Code code = Code::None;
-    for (size_t from = 0; from < accepted.size(); from += consumer::kOffsetsMax) {
-        const auto part = std::span(accepted).subspan(
-            from, std::min(consumer::kOffsetsMax, accepted.size() - from));
-        call.commit.offsets.clear();
-        for (const auto& [offset, place] : part)
-            call.commit.offsets.push_back(offset);
+    for (std::span<const AcceptedOffset> rest = accepted; !rest.empty();) {
+        const auto part = fill_step(call.commit, rest);
+        rest = rest.subspan(part.size());
         if (code == Code::None) {
-            kv::Command command = call.writer.transactional_id.empty()
-                                      ? consumer::command_of(call.commit)
-                                      : consumer::command_of(call);
-            const kv::Reply reply = co_await exchange.run(std::move(command));
+            auto step = call.writer.transactional_id.empty() ? run_call(exchange, call.commit)
+                                                             : run_call(exchange, call);
+            const kv::Reply reply = co_await std::move(step);
             code = errors::is(reply, errors::Unknown)
                        ? Code::RequestTimedOut
                        : code_in(coded_result<consumer::Commit>(exchange, reply));
         }
-        for (const auto& [offset, place] : part)
-            *place = code;
+        for (const AcceptedOffset& one : part)
+            *one.place = code;
     }
     // librdkafka treats a commit as successful unless all partitions fail. These codes mean an
     // unknown outcome, so they are also correct for the offsets that were already stored.
@@ -89,6 +109,7 @@ port::Task<> commit_all(Exchange& exchange, consumer::CommitLater call, Committe
 
 struct Fetched {
     consumer::Offset stored{};
+    int32_t leader_epoch = -1;
     Code code = Code::None;
 };
 struct FetchedTopic {
@@ -123,7 +144,7 @@ public:
                 if (!may_read) fetched.code = Code::TopicAuthorizationFailed;
                 if (!may_read || name.size() > consumer::kNameBytesMax) continue;
                 call_.partitions.push_back({name, index});
-                if (call_.partitions.size() < consumer::kPageItems) continue;
+                if (call_.partitions.size() < kNamedOfRead) continue;
                 if (const Code code = co_await read_page(); code != Code::None) co_return code;
             }
         }
@@ -137,12 +158,16 @@ public:
     }
 
 private:
+    // Even with the longest metadata, so many offsets fit into one reply.
+    static constexpr size_t kNamedOfRead = consumer::kPageItems / 2;
+
     port::Task<Code> read_page() {
         const auto page = co_await consult(exchange_, call_);
         if (!page) co_return page.error();
         bool fits = exchange_.held_bytes() <= kRequestBytesMax;
-        for (const consumer::Offset& offset : page->offsets) {
-            result_[offset.partition.topic].partitions[offset.partition.index].stored = offset;
+        for (size_t i = 0; const consumer::Offset& offset : page->offsets) {
+            result_[offset.partition.topic].partitions[offset.partition.index] = {
+                offset, consumer::epoch_at(page->leader_epochs, i++)};
             fits &= exchange_.may_add(sizeof offset + offset.partition.topic.size() +
                                       offset.metadata.size());
         }
@@ -184,6 +209,14 @@ port::Task<Code> fetch_offsets(Exchange& exchange, std::string group, bool wants
     co_return Code::None;
 }
 
+// A higher epoch than ours comes from another cluster. With it, the Java consumer would ignore all
+// our metadata as outdated, and librdkafka would take our records for older and stop committing.
+int32_t shown_epoch(const Fetched& fetched) {
+    return fetched.stored.offset == -1 || fetched.leader_epoch > kLeaderEpoch
+               ? -1
+               : fetched.leader_epoch;
+}
+
 // The references must outlive the task.
 port::Task<kafka::offset_fetch::Group> answer_group(Exchange& exchange,
                                                     kafka::offset_fetch::AskedGroup& asked,
@@ -222,6 +255,7 @@ port::Task<kafka::offset_fetch::Group> answer_group(Exchange& exchange,
             if (fetched.code != Code::None) fetched.stored = {};
             partitions.push_back({.index = index,
                                   .offset = fetched.stored.offset,
+                                  .leader_epoch = shown_epoch(fetched),
                                   .metadata = fetched.stored.metadata.str(),
                                   .code = fetched.code});
         }
@@ -229,13 +263,20 @@ port::Task<kafka::offset_fetch::Group> answer_group(Exchange& exchange,
     co_return group;
 }
 
+// The references must outlive the task.
+port::Task<bool> answer_into(Exchange& exchange, kafka::offset_fetch::AskedGroup& asked,
+                             bool needs_stable, kafka::offset_fetch::Group& group) {
+    group = co_await answer_group(exchange, asked, needs_stable);
+    co_return !is_of_cluster(group.code) && group.code != Code::NotCoordinator;
+}
+
 }  // namespace
 
-// The retention time is ignored, because offsets are kept until their group is deleted.
 port::Task<kafka::offset_commit::Response> serve_offset_commit(
     Exchange& exchange, kafka::offset_commit::Request request) {
     consumer::CommitLater call{
         {}, {{request.group, request.member, request.instance, request.generation}}};
+    call.commit.kept_ms = request.retention_ms > 0 ? request.retention_ms : consumer::kUsualTime;
     kafka::offset_commit::Response response{.topics = codes_for(request.topics)};
     co_await commit_all(exchange, std::move(call), std::move(request.topics), response.topics);
     co_return response;
@@ -270,11 +311,13 @@ port::Task<kafka::offset_fetch::Response> serve_offset_fetch(Exchange& exchange,
     if (exchange.version < 8)
         request.groups = {{.name = std::move(request.group), .topics = std::move(request.topics)}};
     Response response;
-    for (auto& asked : request.groups) {
-        if (!exchange.may_add(sizeof response.groups[0])) co_return Response{};
-        if (exchange.line->is_gone && !response.groups.empty()) break;
-        response.groups.push_back(co_await answer_group(exchange, asked, request.needs_stable));
-    }
+    if (!exchange.may_add(request.groups.size() * sizeof response.groups[0])) co_return Response{};
+    for (const auto& asked : request.groups)
+        response.groups.push_back({.name = asked.name, .code = Code::CoordinatorLoadInProgress});
+    const auto answer = [&](size_t i) {
+        return answer_into(exchange, request.groups[i], request.needs_stable, response.groups[i]);
+    };
+    co_await serve_together(exchange, request.groups.size(), answer);
     if (exchange.version >= 8) co_return response;
     co_return Response{.topics = std::move(response.groups[0].topics),
                        .code = response.groups[0].code};

@@ -57,6 +57,10 @@ port::Task<Coded<consumer::Grant>> grant_producer(Exchange& exchange, consumer::
             co_return std::unexpected(Code::CoordinatorLoadInProgress);
         co_return plain;
     }
+    if (milliseconds(init.timeout_ms) > exchange.parts.options.transaction_timeout_max)
+        co_return std::unexpected(refuse_by_setting(exchange, Code::InvalidTransactionTimeout,
+                                                    "the transaction timeout",
+                                                    "kafka-transaction-timeout-max"));
     auto grant = co_await ask_as_writer(exchange, init);
     if (grant && grant->must_finish) {
         const bool is_finished = co_await finish_for(exchange, init.writer);
@@ -105,7 +109,8 @@ port::Task<Code> add_partitions(Exchange& exchange, consumer::Writer writer,
     bool is_whole = true;
     for (auto& [name, id, items] : request) {
         stripings[name] = known->at(name).striping;
-        const bool may_write = exchange.permits(resp::CommandId::TopicAppend, users::kWrite, name);
+        const bool may_write = !known->at(name).is_internal &&
+                               exchange.permits(resp::CommandId::TopicAppend, users::kWrite, name);
         for (kafka::PartitionCode& item : items) {
             if (!may_write)
                 item.code = Code::TopicAuthorizationFailed;
@@ -117,9 +122,6 @@ port::Task<Code> add_partitions(Exchange& exchange, consumer::Writer writer,
         }
     }
     if (!is_whole) co_return Code::OperationNotAttempted;
-    if (partitions.size() > consumer::kTransactionPartitionsMax)
-        co_return coordinator_code(exchange,
-                                   consumer::reply_of(consumer::Refusal::TransactionTooLarge));
     consumer::Extend extend{std::move(writer), {partitions.begin(), partitions.end()}};
     co_return co_await open_partitions(exchange, std::move(extend), std::move(stripings));
 }
@@ -141,12 +143,7 @@ port::Task<kafka::init_producer_id::Response> serve_init_producer_id(
 
 port::Task<kafka::add_partitions_to_txn::Response> serve_add_partitions_to_txn(
     Exchange& exchange, kafka::add_partitions_to_txn::Request request) {
-    kafka::add_partitions_to_txn::Response response;
-    for (const auto& [name, indexes] : request.topics) {
-        response.topics.push_back({name});
-        for (const int32_t index : indexes)
-            response.topics.back().partitions.push_back({index});
-    }
+    kafka::add_partitions_to_txn::Response response{.topics = codes_for(request.topics)};
     const Code code =
         co_await add_partitions(exchange, writer_of(exchange, request), response.topics);
     fail_rest(response.topics, with_fencing(exchange, code, 2));

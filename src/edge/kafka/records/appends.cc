@@ -38,7 +38,7 @@ void Appends::send(const Share& share, Request& request) {
 void Appends::close(Group& group) {
     const std::shared_ptr<Bundle> bundle = std::move(group.open);
     const Request& first = *bundle->requests[0];
-    topic::Append append{.may_overtake = first.may_overtake};
+    topic::Append append{.may_overtake = first.may_overtake, .producer_kept_ms = producer_kept_ms_};
     append.items.reserve(bundle->share.slots.size());
     for (const Slot* slot : bundle->share.slots)
         append.items.push_back({slot->partition(), slot->batches});

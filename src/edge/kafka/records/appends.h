@@ -29,7 +29,8 @@ public:
     };
 
     // The references outlive this object.
-    Appends(Store& store, port::Scope& scope) : store_(store), scope_(scope) {}
+    Appends(Store& store, port::Scope& scope, Duration producer_retention)
+        : store_(store), scope_(scope), producer_kept_ms_(producer_retention / milliseconds(1)) {}
 
     // Gives the answer to each slot of the share, and notifies the request after its last share.
     void send(const Share& share, Request& request);
@@ -45,6 +46,7 @@ private:
 
     Store& store_;
     port::Scope& scope_;
+    const int64_t producer_kept_ms_;
     std::map<kv::Facet, Group> groups_;
 };
 

@@ -1,6 +1,7 @@
 #include "edge/kafka/records/slots.h"
 
 #include "edge/kafka/cluster/listing.h"
+#include "edge/kafka/coordinator/offsets_topic.h"
 
 namespace asterias::edge_kafka {
 namespace {
@@ -19,6 +20,8 @@ port::Task<> look_up_groups(Exchange& exchange, std::vector<Slot*> slots) {
         const edge::TopicPtr& topic = (*found)[at];
         if (!topic || slot->index >= topic->partitions)
             slot->take({topic::Refusal::UnknownPartition});
+        else if (Fault fault = topic->is_internal() ? check_offsets_topic(exchange) : Fault())
+            slot->fault = std::move(fault);
         else if (!slot->fault)
             slot->group = topic->group_of(slot->index);
         else if (slot->group != topic->group_of(slot->index))
