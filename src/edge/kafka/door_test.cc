@@ -8,6 +8,7 @@
 #include "edge/shared/door_test_bench.h"
 #include "facet/consumer/calls.h"
 #include "facet/topic/calls.h"
+#include "proto/kafka/messages.h"
 
 namespace asterias::edge_kafka::door_test {
 namespace {
@@ -137,6 +138,46 @@ TEST_F(KafkaDoorTest, TheRequestsOfAllConnectionsOfAUserKeepItsRate) {
     EXPECT_NEAR(answered(), 40, 3) << "those of one second at once, and then ten a second";
     world.run_for(seconds(8));
     EXPECT_EQ(answered(), 100);
+}
+
+std::string produce_within(int32_t timeout_ms) {
+    const Bytes batch = records::build(std::vector(1, records::Record())).bytes;
+    const kafka::produce::Request request{{}, -1, timeout_ms, {{"t", {}, {{0, batch}}}}};
+    return kafka::frame_request(9, request, "c").str();
+}
+
+TEST_F(KafkaDoorTest, BatchesThatArriveTogetherShareACommandWithTheirOwnTimeout) {
+    open();
+    say(connect(), edge::repeated(produce_within(70'000), 3) + produce_within(0));
+    ASSERT_EQ(store.asked.size(), 2u);
+    EXPECT_EQ(store.asked[0].request.command.values.size(), 1u + 3);
+    EXPECT_EQ(store.asked[0].request.remaining, seconds(70));
+    EXPECT_EQ(store.asked[1].request.remaining, gateway_options.command_timeout);
+}
+
+TEST_F(KafkaDoorTest, OnlyANodeThatIsCutOffEndsARequestBeforeItsTimeout) {
+    bool is_connected = true;
+    about.node = 1;
+    about.layout = [&is_connected] {
+        return edge::Layout{.nodes = {{.id = NodeId(1), .is_connected = true},
+                                      {.id = NodeId(2), .is_connected = is_connected},
+                                      {.id = NodeId(3), .is_connected = false}}};
+    };
+    Options options;
+    options.find_brokers = [this](Options::Found found) {
+        host->shard().post(
+            [tell = std::move(found)]() mutable { tell({{{NodeId(2), {"b", 1}}}}); });
+    };
+    DoorBench::open(make_door, std::move(options));
+    response_to(kafka::frame_request(0, kafka::describe_cluster::Request(), "c").str());
+    auto& producer = connect();
+    say(producer, produce_within(600'000), 3 * gateway_options.command_timeout);
+    EXPECT_TRUE(producer.received.empty());
+    is_connected = false;
+    world.run_for(seconds(2));
+    kafka::Reader in(Bytes::copy(producer.received.substr(kafka::kLengthBytes)));
+    const auto response = kafka::read_response<kafka::produce::Request>(in, 9);
+    EXPECT_EQ(response.topics.at(0).partitions.at(0).code, Code::RequestTimedOut);
 }
 
 // Tests how the store's replies map to the error code of a Kafka response.
