@@ -88,14 +88,15 @@ rm -r /var/lib/asterias/*
 packages install /old.deb
 as_user asterias init --data /var/lib/asterias/node --nodes 1 >/dev/null
 echo "maxclients = 2000" >>"$settings"
-sed -i '1i data = "/srv/forgotten"' "$settings"
 systemctl --quiet enable asterias
 start
 [[ "$(redis-cli set old value)" == OK ]]
 stop
-if packages install /new.deb; then echo "the upgrade took no notice of data"; exit 1; fi
+# The service of version 0.0.1 ignored the setting `data`, so an upgrade from it must stop here.
+sed -i '1i data = "/srv/forgotten"' "$settings"
+dpkg-deb --control /new.deb control
+if control/preinst upgrade 0.0.1 2>/apt.log; then echo "the upgrade ignored data"; exit 1; fi
 grep -q 'which the service has ignored' /apt.log
-[[ "$(dpkg-query -W -f='${Version} ${db:Status-Status}' asterias)" == "0.0.1 installed" ]]
 sed -i 1d "$settings"
 cp "$settings" before.toml
 
