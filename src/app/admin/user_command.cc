@@ -8,8 +8,10 @@
 
 #include "app/admin/invocation.h"
 #include "app/admin/printer.h"
+#include "base/text.h"
 #include "client/console/secret.h"
 #include "client/login.h"
+#include "core/users/kafka.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
 #include "edge/shared/users/logins.h"
@@ -48,6 +50,8 @@ admin::User record_of(const edge::Account& account) {
             record.roles.push_back(rule.substr(rule.find('=') + 1));
     for (const users::Token& token : user.tokens)
         record.tokens.push_back({token.id, token.created, token.expires});
+    for (const auto& [bits, iterations] : users::scram_iterations_of(user))
+        record.scram.push_back("SCRAM-SHA-" + std::to_string(bits));
     return record;
 }
 
@@ -61,16 +65,39 @@ AdminReply list_users(const AdminTarget& target, const Arguments&) {
             {std::string(name), true, users::describe(users::find_role({}, name).value())});
     for (const auto& [name, selectors] : known->table().roles)
         reply.roles.push_back({name, false, users::describe(selectors)});
+    for (const users::Acl& acl : known->table().acls)
+        reply.acls.push_back(users::describe(acl));
+    for (const auto& [entity, quota] : known->table().quotas)
+        reply.quotas.push_back(users::describe(entity, quota));
     co_return to_json(reply);
+}
+
+Result<users::Change> quota_change_of(const Arguments& arguments) {
+    users::QuotaEdit quota;
+    const auto name_in = [&arguments](const char* parameter) {
+        const std::string name = arguments.text(parameter);
+        return name.empty() ? std::nullopt : std::optional(name == users::kEvery ? "" : name);
+    };
+    quota.entity = {name_in("name"), name_in("client_id")};
+    if (arguments.has("producer_byte_rate"))
+        quota.producer_byte_rate = TRY(arguments.number("producer_byte_rate"));
+    if (arguments.has("consumer_byte_rate"))
+        quota.consumer_byte_rate = TRY(arguments.number("consumer_byte_rate"));
+    if (!quota.producer_byte_rate && !quota.consumer_byte_rate)
+        return fail(Errc::InvalidArgument, "give --producer-byte-rate or --consumer-byte-rate");
+    return users::Change{{{.kind = EditKind::SetQuota, .quota = std::move(quota)}}};
 }
 
 Result<users::Change> change_of(const Arguments& arguments) {
     const std::string op = arguments.op(), text = arguments.text("rules");
-    if (text.size() > 2 * users::kUsersBytesMax)
-        return fail(Errc::InvalidArgument, "the rules are longer than 1 MiB (users-bytes-max)");
+    if (text.size() > users::kAclFileBytesMax)
+        return fail(Errc::InvalidArgument, "the rules are longer than 8 MiB (users-bytes-max)");
+    if (op == "quota") return quota_change_of(arguments);
     if (op == "import") return users::parse_acl_file(TRY(arguments.required("rules")));
     users::Edit edit{EditKind::EditUser, TRY(arguments.required("name")),
                      TRY(users::join_selectors(users::split_rules(text)))};
+    if (const std::string hash = arguments.text("hash"); !hash.empty())
+        std::ranges::replace(edit.rules, "#" + std::string(users::first_part_of(hash)), "#" + hash);
     if (op == "add") edit.kind = EditKind::AddUser;
     if (op == "remove") edit.kind = EditKind::RemoveUser;
     if (op == "role")
@@ -156,8 +183,9 @@ Result<std::string> role_rules(const Arguments& arguments) {
     return rules;
 }
 
-// Turns the options into ACL rules. If it reads a password, stores it in `new_password`.
-Result<std::string> rules_of_options(const Arguments& arguments, std::string& new_password) {
+// Turns the options into ACL rules. If it reads a password, stores it in `new_password`. The hash
+// with its SCRAM credentials goes into an argument of its own, which a node of 0.2.0 ignores.
+Result<std::string> rules_of_options(Arguments& arguments, std::string& new_password) {
     const bool adds = arguments.op() == "add";
     if (adds && !arguments.has("role") && !arguments.has("rules"))
         return fail(Errc::InvalidArgument,
@@ -181,7 +209,9 @@ Result<std::string> rules_of_options(const Arguments& arguments, std::string& ne
         if (!password)
             return fail(Errc::InvalidArgument, "no password was entered on standard input");
         new_password = *password;
-        rules += " resetpass #" + runtime::describe(TRY(runtime::hash_password(*password)));
+        const std::string hash = runtime::describe(TRY(runtime::hash_password(*password)));
+        arguments.values["hash"] = hash;
+        rules.append(" resetpass #").append(users::first_part_of(hash));
     }
     if (arguments.has("rules")) rules += " " + arguments.text("rules");
     if (rules.empty())
@@ -190,7 +220,7 @@ Result<std::string> rules_of_options(const Arguments& arguments, std::string& ne
 }
 
 Result<std::string> rules_of_file(const std::string& path) {
-    std::string text(2 * users::kUsersBytesMax + 1, '\0');
+    std::string text(users::kAclFileBytesMax + 1, '\0');
     std::ifstream file(path);
     file.read(text.data(), std::ssize(text));
     text.resize(static_cast<size_t>(file.gcount()));
@@ -212,6 +242,8 @@ void print_change(const json::Value& value, const Arguments& arguments) {
         std::puts(reply.token->c_str());
     } else if (op == "import") {
         std::printf("Imported %s users and roles.\n", std::to_string(reply.edits).c_str());
+    } else if (op == "quota") {
+        std::puts("The quota is stored.");
     } else if (op == "token" || op == "key") {
         std::printf("The %s is revoked.\n", op.c_str());
     } else {
@@ -271,6 +303,7 @@ std::string logins_of(const admin::User& user) {
     if (!user.enabled) return "off";
     if (user.no_password) return "without password";
     std::string text = user.passwords > 0 ? ", password" : "";
+    if (!user.scram.empty()) text += ", SCRAM";
     for (const std::string& subject : user.subjects)
         text += ", " + subject;
     for (const admin::Token& token : user.tokens)
@@ -300,6 +333,11 @@ void print_users(const json::Value& value, const Arguments&) {
             roles.add(json::Object().add("name", role.name).add("rules", role.rules));
     const auto tables = json::Object().add("users", people).add("roles", roles);
     std::fputs(generic_text(json::parse_or_null(tables.text())).c_str(), stdout);
+    if (!reply.acls.empty() || !reply.quotas.empty()) std::puts("");
+    for (const std::string& acl : reply.acls)
+        std::printf("acl %s\n", without_controls(acl).c_str());
+    for (const std::string& quota : reply.quotas)
+        std::printf("quota %s\n", without_controls(quota).c_str());
 }
 
 Parameter name_parameter(const char* help = "Name of the user") {
@@ -322,6 +360,10 @@ std::vector<Parameter> user_parameters(std::vector<Parameter> more) {
                  "by commas",
          .local = true},
         rules_parameter("Further rules, in the syntax of ACL SETUSER"),
+        {.name = "hash",
+         .help = "A hash of asterias user hash, which completes the rule #HASH with its first part",
+         .secret = true,
+         .http_only = true},
         {.name = "subject",
          .help = "Subject of a client certificate that logs in as this user, such as /CN=shop",
          .local = true},
@@ -348,6 +390,23 @@ Operation user_change(const char* name, const char* help, const char* example,
             .handler = change_users,
             .print = print_change,
             .run = run};
+}
+
+Operation quota_operation() {
+    return user_change(
+        "quota", "Limit the bytes that Kafka clients produce and consume on each node",
+        "quota shop --producer-byte-rate 10MiB",
+        {{.name = "name",
+          .help = "Name of the user, or * for each user without a quota of its own",
+          .position = "name"},
+         {.name = "client_id",
+          .help = "Apply the quota only to this client ID, or with * to each client ID separately"},
+         {.name = "producer_byte_rate",
+          .type = Type::Size,
+          .help = "Bytes per second that may be produced, or 0 to remove this quota"},
+         {.name = "consumer_byte_rate",
+          .type = Type::Size,
+          .help = "Bytes per second that may be consumed, or 0 to remove this quota"}});
 }
 
 }  // namespace
@@ -385,7 +444,7 @@ AdminCommand user_command() {
             user_change("remove", "Remove a user, and close its connections on all nodes",
                         "remove shop", {name_parameter()}),
             {.name = "list",
-             .help = "List the users and roles",
+             .help = "List the users and roles, and Kafka's ACLs and quotas",
              .footer = "Example: asterias user list",
              .handler = list_users,
              .print = print_users},
@@ -406,6 +465,7 @@ AdminCommand user_command() {
                         {name_parameter("Name of the role"),
                          rules_parameter("Rules of the role for commands, keys and channels"),
                          {.name = "remove", .type = Type::Flag, .help = "Remove the role"}}),
+            quota_operation(),
             user_change("import", "Import the users of a Redis ACL file; other users are kept",
                         "import users.acl",
                         {file,

@@ -102,7 +102,37 @@ Result<void> remove_user(Table& table, const std::string& name, const UserMap& c
         return fail(Errc::Conflict, "user " + in_quotes(name) +
                                         " is in [users] of the settings file. Remove it there "
                                         "first, or disable it on all nodes with the rule off");
-    table.users.erase(name);
+    if (table.users.erase(name) == 0 || name == kEvery) return {};
+    std::erase_if(table.acls, [&name](const Acl& acl) { return acl.user == name; });
+    std::erase_if(table.quotas, [&name](const auto& one) { return one.first.user == name; });
+    return {};
+}
+
+// As in Kafka, the ACLs and quotas of a user outlast its last credential.
+Result<void> edit_credential(Table& table, Edit edit, bool is_allowed_by_acl,
+                             const Surroundings& around) {
+    const std::optional<User> before = existing_user(table, edit.name, around.configured);
+    const bool is_built_in = edit.name == kDefault || around.configured.contains(edit.name);
+    if (is_allowed_by_acl && before &&
+        (is_built_in || !before->roles.empty() || before->selectors != Selectors(1)))
+        return fail(Errc::Conflict, "user " + in_quotes(edit.name) +
+                                        " has roles or rules, so only an administrator of "
+                                        "Asterias may change its credentials");
+    edit.kind = Kind::SetUser;
+    if (!before) edit.rules.emplace_back("on");
+    TRY(edit_user(table, edit, around));
+    const User& after = table.users.at(edit.name);
+    if (!is_built_in && after == User{.serial = after.serial, .enabled = true})
+        table.users.erase(edit.name);
+    return {};
+}
+
+Result<void> edit_quota(Table& table, const QuotaEdit& edit) {
+    TRY(check_quota(edit));
+    Quota& quota = table.quotas[edit.entity];
+    quota = {edit.producer_byte_rate.value_or(quota.producer_byte_rate),
+             edit.consumer_byte_rate.value_or(quota.consumer_byte_rate)};
+    if (quota == Quota()) table.quotas.erase(edit.entity);
     return {};
 }
 
@@ -119,6 +149,39 @@ Result<void> edit_role(Table& table, const Edit& edit, const Vocabulary& vocabul
     return {};
 }
 
+Result<void> apply_edit(Table& table, const Edit& edit, const Change& change,
+                        const Surroundings& around) {
+    switch (edit.kind) {
+        case Kind::SetRole:
+        case Kind::RemoveRole:
+            return edit_role(table, edit, around.vocabulary);
+        case Kind::RemoveUser:
+            return remove_user(table, edit.name, around.configured);
+        case Kind::SetCredential:
+            return edit_credential(table, edit, change.is_allowed_by_acl, around);
+        case Kind::AddAcl:
+            table.acls.insert(edit.acl);
+            return {};
+        case Kind::RemoveAcl:
+            table.acls.erase(edit.acl);
+            return {};
+        case Kind::SetQuota:
+            return edit_quota(table, edit.quota);
+        default:
+            return edit_user(table, edit, around);
+    }
+}
+
+// Reads a line of an ACL file. Requires: the line has two words or more.
+Result<Edit> edit_of_line(std::span<const std::string> words) {
+    if (words[0] == "acl")
+        return Edit{.kind = Kind::AddAcl, .acl = TRY(parse_acl(words.subspan(1)))};
+    if (words[0] == "quota")
+        return Edit{.kind = Kind::SetQuota, .quota = TRY(parse_quota(words.subspan(1)))};
+    auto rules = TRY(join_selectors(words.subspan(2)));
+    return Edit{words[0] == "user" ? Kind::ReplaceUser : Kind::SetRole, words[1], std::move(rules)};
+}
+
 void remove_others(Table& table, const Change& change, const UserMap& configured) {
     std::set<std::pair<bool, std::string>> named;
     for (const Edit& edit : change.edits)
@@ -130,6 +193,8 @@ void remove_others(Table& table, const Change& change, const UserMap& configured
     std::erase_if(table.users,
                   [&](const auto& one) { return !named.contains({false, one.first}); });
     std::erase_if(table.roles, [&](const auto& one) { return !named.contains({true, one.first}); });
+    table.acls.clear();
+    table.quotas.clear();
 }
 
 Result<void> check_references(const Table& table) {
@@ -240,17 +305,15 @@ Result<Table> changed(const Table& table, const Change& change, const Surroundin
     Table next = table;
     if (change.removes_others) remove_others(next, change, around.configured);
     for (const Edit& edit : change.edits)
-        TRY(is_about_role(edit)             ? edit_role(next, edit, around.vocabulary)
-            : edit.kind == Kind::RemoveUser ? remove_user(next, edit.name, around.configured)
-                                            : edit_user(next, edit, around));
+        TRY(apply_edit(next, edit, change, around));
     if (change.demotes_guests) next.guests = std::max(next.guests, Guests::Data);
     TRY(check_references(next));
     if (next.users.size() > kUsersMax || next.roles.size() > kUsersMax)
         return fail(Errc::Limit, "a cluster stores at most 1000 users and 1000 roles (users-max)");
     if (encode(next).size() > kUsersBytesMax)
         return fail(Errc::Limit,
-                    "all users together may take 512 KiB (users-bytes-max); put "
-                    "rules that several users have into a role");
+                    "all users, ACLs and quotas together may take 2 MiB (users-bytes-max); put "
+                    "rules that several users have into a role, and use prefixed ACLs");
     TRY(check_size_of_rights(next));
     TRY(check_cost_of_patterns(next));
     TRY(check_administrator_stays(table, next, around));
@@ -268,15 +331,15 @@ Result<Change> parse_acl_file(std::string_view text) {
         const auto wrong = [number](const std::string& why) {
             return fail(Errc::InvalidArgument, "line " + std::to_string(number) + ": " + why);
         };
-        if (words.size() < 2 || (words[0] != "user" && words[0] != "role"))
-            return wrong("a line begins with user NAME or role NAME");
-        if (!seen.emplace(words[0], words[1]).second)
+        const bool is_named = words[0] == "user" || words[0] == "role";
+        if (words.size() < 2 || (!is_named && words[0] != "acl" && words[0] != "quota"))
+            return wrong("a line begins with user NAME, role NAME, acl or quota");
+        if (is_named && !seen.emplace(words[0], words[1]).second)
             return wrong("Duplicate " + words[0] + " " + in_quotes(words[1]) + " found");
         if (seen.size() > 2 * kUsersMax) return wrong("there are too many users (users-max)");
-        auto rules = join_selectors(std::span(words).subspan(2));
-        if (!rules) return wrong(rules.error().context);
-        change.edits.push_back(
-            {words[0] == "user" ? Kind::ReplaceUser : Kind::SetRole, words[1], std::move(*rules)});
+        auto edit = edit_of_line(words);
+        if (!edit) return wrong(edit.error().context);
+        change.edits.push_back(std::move(*edit));
     }
     return change;
 }
@@ -287,17 +350,25 @@ std::string acl_file_of(const Table& table) {
         text += "role " + name + " " + describe(selectors) + "\n";
     for (const auto& [name, user] : table.users)
         text += "user " + name + " " + describe(user) + "\n";
+    for (const Acl& acl : table.acls)
+        text += "acl " + describe(acl) + "\n";
+    for (const auto& [entity, quota] : table.quotas)
+        text += "quota " + describe(entity, quota) + "\n";
     return text;
 }
 
 std::string describe(const Change& change) {
-    constexpr std::string_view kVerbs[] = {"add user",     "set user",     "set user",
-                                           "replace user", "remove user",  "set role",
-                                           "remove role",  "add token of", "revoke token of"};
+    constexpr std::string_view kVerbs[] = {
+        "add user", "set user",    "set user",     "replace user",    "remove user",
+        "set role", "remove role", "add token of", "revoke token of", "set credential of",
+        "add acl",  "remove acl",  "set quota"};
     std::string text = change.removes_others ? "remove all others" : "";
     for (const Edit& edit : change.edits) {
         text.append(text.empty() ? "" : "; ").append(kVerbs[std::to_underlying(edit.kind)]);
-        text += " " + without_secret(edit.name);
+        text += " " + (edit.kind == Kind::SetQuota ? without_controls(describe(edit.quota))
+                       : edit.kind == Kind::AddAcl || edit.kind == Kind::RemoveAcl
+                           ? without_controls(describe(edit.acl))
+                           : without_secret(edit.name));
         for (const std::string& rule : edit.rules)
             text += " " + without_secret(rule);
         if (!edit.token.id.empty()) text += " " + edit.token.id;

@@ -2,9 +2,11 @@
 // 1. A change takes effect as a whole or not at all.
 // 2. No change takes away the last administrator who can log in.
 // 3. A user of a node's settings file becomes a stored user when a change edits it.
+// 4. RemoveUser also removes the ACLs and quotas of that user.
 // Threading: pure functions.
 #pragma once
 
+#include "core/users/kafka.h"
 #include "core/users/rights.h"
 
 namespace asterias::users {
@@ -20,17 +22,26 @@ struct Edit {
         RemoveRole,
         AddToken,
         RevokeToken,  // by the id of `token`
+        // Like SetUser, but a new user is on, and a user that has nothing left is removed.
+        SetCredential,
+        AddAcl,  // these three have no name
+        RemoveAcl,
+        SetQuota,
     };
     Kind kind;
-    std::string name;
+    std::string name{};
     std::vector<std::string> rules{};  // as with_rules() takes them
     Token token{};
+    Acl acl{};
+    QuotaEdit quota{};
 };
 
 struct Change {
     std::vector<Edit> edits;
-    bool removes_others = false;  // the stored users and roles that no edit names
+    bool removes_others = false;  // the stored users, roles, ACLs and quotas that no edit names
     bool demotes_guests = false;  // from Guests::Everything to Guests::Data
+    // The author is no administrator, and so may not take over a user that has roles or rules.
+    bool is_allowed_by_acl = false;
 };
 
 // What the node that makes a change knows.
@@ -50,8 +61,11 @@ Result<void> check_administrator_stays(const Table& before, const Table& after,
 // Whether the user may edit users.
 bool is_administrator(const Table& table, const User& user, const Vocabulary& vocabulary);
 
-// Reads an ACL file of Redis: lines "user NAME RULES", and here also "role NAME RULES".
-// Errors: InvalidArgument, with the number of the line.
+// An ACL takes more bytes as a line than in the table.
+inline constexpr size_t kAclFileBytesMax = 4 * kUsersBytesMax;
+
+// Reads an ACL file of Redis: lines "user NAME RULES", and here also those that begin with
+// "role", "acl" or "quota". Errors: InvalidArgument, with the number of the line.
 Result<Change> parse_acl_file(std::string_view text);
 std::string acl_file_of(const Table& table);
 

@@ -7,7 +7,8 @@
 namespace asterias::users {
 namespace {
 
-constexpr uint8_t kUsersFormat = 1;
+// A table without ACLs and quotas keeps the first format, which earlier versions can read.
+constexpr uint8_t kUsersFormat = 1, kFormatWithAcls = 2;
 
 void put(wire::Writer& out, const std::string& text) { out.bytes(text); }
 void put(wire::Writer& out, const Pattern& pattern);
@@ -107,6 +108,56 @@ void get(wire::Reader& in, User& user) {
     if (user.serial == 0 || user.selectors.empty()) in.set_failed();
 }
 
+void put(wire::Writer& out, const Acl& acl) {
+    out.bytes(acl.user).u8(std::to_underlying(acl.resource)).bytes(acl.name).u8(acl.is_prefix);
+    out.u8(std::to_underlying(acl.operation)).u8(acl.denies).bytes(acl.host);
+}
+void get(wire::Reader& in, Acl& acl) {
+    get(in, acl.user);
+    acl.resource = get_up_to(in, Resource::TransactionalId);
+    get(in, acl.name);
+    acl.is_prefix = in.u8() != 0;
+    acl.operation = get_up_to(in, Operation::IdempotentWrite);
+    acl.denies = in.u8() != 0;
+    get(in, acl.host);
+    if (acl.resource < Resource::Topic || acl.operation < Operation::All) in.set_failed();
+}
+
+void put(wire::Writer& out, const std::optional<std::string>& name) {
+    out.u8(name.has_value());
+    if (name) put(out, *name);
+}
+void get(wire::Reader& in, std::optional<std::string>& name) {
+    if (in.u8() != 0) get(in, name.emplace());
+}
+
+void put_acls_and_quotas(wire::Writer& out, const Table& table) {
+    out.varint(table.acls.size());
+    for (const Acl& acl : table.acls)
+        put(out, acl);
+    out.varint(table.quotas.size());
+    for (const auto& [entity, quota] : table.quotas) {
+        put(out, entity.user);
+        put(out, entity.client);
+        out.varint(quota.producer_byte_rate).varint(quota.consumer_byte_rate);
+    }
+}
+void get_acls_and_quotas(wire::Reader& in, Table& table) {
+    for (uint64_t left = in.varint(); left > 0 && in.ok(); --left) {
+        Acl acl;
+        get(in, acl);
+        table.acls.insert(table.acls.end(), std::move(acl));
+    }
+    for (uint64_t left = in.varint(); left > 0 && in.ok(); --left) {
+        QuotaEntity entity;
+        get(in, entity.user);
+        get(in, entity.client);
+        Quota& quota = table.quotas[std::move(entity)];
+        quota.producer_byte_rate = in.varint();
+        quota.consumer_byte_rate = in.varint();
+    }
+}
+
 template <typename Map>
 void put_named(wire::Writer& out, const Map& map) {
     out.varint(map.size());
@@ -128,9 +179,12 @@ void get_named(wire::Reader& in, Map& map) {
 Bytes encode(const Table& table) {
     if (table == Table()) return {};
     wire::Writer out(256);
-    out.u8(kUsersFormat).u8(std::to_underlying(table.guests)).varint(table.last_serial);
+    const bool has_more = !table.acls.empty() || !table.quotas.empty();
+    out.u8(has_more ? kFormatWithAcls : kUsersFormat);
+    out.u8(std::to_underlying(table.guests)).varint(table.last_serial);
     put_named(out, table.users);
     put_named(out, table.roles);
+    if (has_more) put_acls_and_quotas(out, table);
     return out.take();
 }
 
@@ -138,13 +192,15 @@ Result<Table> decode_table(const Bytes& bytes) {
     Table table;
     if (bytes.empty()) return table;
     wire::Reader in(bytes);
-    if (const uint8_t format = in.u8(); format != kUsersFormat)
+    const uint8_t format = in.u8();
+    if (format != kUsersFormat && format != kFormatWithAcls)
         return fail(Errc::Unsupported, "the stored users have format " + std::to_string(format) +
                                            ", which only a later version can read");
     table.guests = get_up_to(in, Guests::Nothing);
     table.last_serial = in.varint();
     get_named(in, table.users);
     get_named(in, table.roles);
+    if (format == kFormatWithAcls) get_acls_and_quotas(in, table);
     for (const auto& [name, selectors] : table.roles)
         if (selectors.empty()) in.set_failed();
     if (!in.ok() || !in.at_end()) return fail(Errc::Corrupt, "the stored users are damaged");

@@ -7,6 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "core/users/kafka.h"
 
 namespace asterias::users {
 namespace {
@@ -138,17 +139,24 @@ Wrong apply_rule(Selectors& selectors, std::string_view rule, const Vocabulary& 
 }
 
 Wrong change_password(User& user, char sign, std::string_view hash) {
+    const std::string_view first = first_part_of(hash);
     const bool is_sha256 =
-        hash.size() == 64 && hash.find_first_not_of("0123456789abcdef") == hash.npos;
-    const bool is_scrypt = hash.starts_with("scrypt$") && hash.find_first_of(kBlanks) == hash.npos;
-    if (!is_sha256 && !is_scrypt)
+        first.size() == 64 && first.find_first_not_of("0123456789abcdef") == first.npos;
+    const bool is_salted = first.starts_with("scrypt$") || first.starts_with(kScramStart);
+    if ((!is_sha256 && !is_salted) || hash.find_first_of(kBlanks) != hash.npos)
         return "The password hash must be exactly 64 characters and contain only lowercase "
                "hexadecimal characters";
-    if (sign == '!')
-        return std::erase(user.passwords, hash) > 0
-                   ? Wrong()
-                   : "The password you are trying to remove from the user does not exist";
-    add_once(user.passwords, hash);
+    const auto same = std::ranges::find(user.passwords, first, first_part_of);
+    if (sign == '!') {
+        if (same == user.passwords.end())
+            return "The password you are trying to remove from the user does not exist";
+        user.passwords.erase(same);
+        return {};
+    }
+    if (same == user.passwords.end())
+        user.passwords.emplace_back(hash);
+    else if (hash != first)
+        *same = hash;
     user.no_password = false;
     return {};
 }
@@ -194,6 +202,10 @@ bool apply_flag(User& user, const std::string& word) {
         user.subjects.clear();
     } else if (word == "resettokens") {
         user.tokens.clear();
+    } else if (word == "resetscram") {
+        remove_scram(user);
+    } else if (word == "-scram-sha-256" || word == "-scram-sha-512") {
+        remove_scram(user, word.substr(1));
     } else {
         // These Redis flags have no effect, because RESTORE checks every payload.
         return word.empty() || word == "sanitize-payload" || word == "skip-sanitize-payload";

@@ -3,6 +3,7 @@
 //   role=NAME, role=NAME~SCOPE, -role=NAME, resetroles
 //   subject=NAME, -subject=NAME, resetsubjects, resettokens
 //   connections-max=N, commands-per-second=N
+//   resetscram, -scram-sha-256, -scram-sha-512
 //   queue:~PATTERN, topic:%R~PATTERN and so on for each Space, resetnames
 // Threading: pure functions.
 #pragma once

@@ -1,5 +1,6 @@
 #include "core/users/section.h"
 
+#include "core/users/kafka.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
 
@@ -14,6 +15,21 @@ Result<Bytes> first_administrator(std::string_view name, std::string_view passwo
     Table table{.guests = guests, .last_serial = 1};
     table.users.emplace(name, TRY(with_rules(User{.serial = 1}, rules, {})));
     return encode(table);
+}
+
+Result<catalogue::Catalogue> with_users(const catalogue::Catalogue& catalogue, Table table) {
+    if (catalogue.level >= kv::Level::Packs)
+        return with_section(catalogue, Section::Users, encode(table));
+    bool needs_level = !table.acls.empty() || !table.quotas.empty();
+    for (auto& [name, user] : table.users) {
+        const size_t passwords = user.passwords.size();
+        remove_scram(user);
+        needs_level |= user.passwords.size() < passwords;
+    }
+    if (!needs_level) return with_section(catalogue, Section::Users, encode(table));
+    return fail(Errc::Conflict,
+                "this cluster was upgraded, and the earlier version cannot read ACLs, quotas or "
+                "SCRAM credentials. Run asterias upgrade finalize first");
 }
 
 bool has_stored_users(const catalogue::Catalogue& catalogue) {

@@ -5,6 +5,8 @@
 #pragma once
 
 #include <map>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -65,7 +67,7 @@ struct User {
     uint64_t serial = 0;  // distinguishes users that reuse a name; 0 if the user is not stored
     bool enabled = false;
     bool no_password = false;              // any password is accepted
-    std::vector<std::string> passwords{};  // "scrypt$...", or a hex SHA-256 as in Redis
+    std::vector<std::string> passwords{};  // hashes, whose parts kafka.h describes
     std::vector<std::string> subjects{};   // client certificate subjects; see subject_word()
     std::vector<Token> tokens{};
     std::vector<Binding> roles{};
@@ -79,11 +81,54 @@ using UserMap = std::map<std::string, User, std::less<>>;
 // What clients without a password may do, as long as no user `default` is stored or configured.
 enum class Guests : uint8_t { Everything, Data, Nothing };
 
+// The values of these two are those of Kafka's protocol, and are stored.
+enum class Resource : uint8_t { Topic = 2, Group, Cluster, TransactionalId };
+enum class Operation : uint8_t {
+    All = 2,
+    Read,
+    Write,
+    Create,
+    Delete,
+    Alter,
+    Describe,
+    ClusterAction,
+    DescribeConfigs,
+    AlterConfigs,
+    IdempotentWrite,
+};
+// In an ACL, this stands for every user, every host, or every name.
+inline constexpr std::string_view kEvery = "*";
+
+// One of Kafka's access control entries. Its user need not exist.
+struct Acl {
+    std::string user{};
+    Resource resource = Resource::Topic;
+    std::string name{};
+    bool is_prefix = false;
+    Operation operation = Operation::All;
+    bool denies = false;
+    std::string host{kEvery};
+    auto operator<=>(const Acl&) const = default;
+};
+
+// The Kafka clients to which a quota applies. An empty name is the default for all names.
+struct QuotaEntity {
+    std::optional<std::string> user{}, client{};
+    auto operator<=>(const QuotaEntity&) const = default;
+};
+struct Quota {
+    uint64_t producer_byte_rate = 0, consumer_byte_rate = 0;  // on each node, or 0 for none
+    bool operator==(const Quota&) const = default;
+};
+using Quotas = std::map<QuotaEntity, Quota>;
+
 struct Table {
     UserMap users{};
     std::map<std::string, Selectors, std::less<>> roles{};  // excludes the built-in roles
     Guests guests = Guests::Everything;
     uint64_t last_serial = 0;
+    std::set<Acl> acls{};
+    Quotas quotas{};
     bool operator==(const Table&) const = default;
 };
 

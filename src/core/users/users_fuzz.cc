@@ -43,6 +43,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     const auto written = parse_acl_file(acl_file_of(*table));
     const auto again = written ? changed(*table, *written, {vocabulary, none, 0}) : table;
     if (!again) return 0;
+    require(again->acls == table->acls && again->quotas == table->quotas);
     for (const auto& [name, user] : table->users)
         require(is_administrator(*table, user, vocabulary) ==
                 is_administrator(*again, again->users.at(name), vocabulary));

@@ -79,6 +79,12 @@ bool Gate::is_closed() const {
     return known && known->is_closed();
 }
 
+edge::User Gate::guest() const {
+    const edge::DirectoryPtr known = logins_.directory();
+    if (!known || known->table().acls.empty()) return {.is_guest = true};
+    return {.is_guest = true, .acls = known->find(edge::kDefaultUser)->acls};
+}
+
 bool Gate::is_protected(const Request& request, Rule rule) const {
     if (rule >= Rule::File) return rule != Rule::File;
     if (rule == Rule::Probe) return options_.open == "none";

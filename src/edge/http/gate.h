@@ -30,6 +30,8 @@ public:
     // Sets Request::user. The request outlives the task.
     port::Task<std::optional<Response>> authenticate(Request& request, Rule rule);
     bool needs_user(const Request& request, Rule rule) const;
+    // The user of a request that needs none. Only the ACLs of `default` restrict that user.
+    edge::User guest() const;
     // Counts a request against the connections of its user.
     std::optional<Response> seat(const Request& request, edge::Seat& seat) const;
     // Gives the user of a request its present rights. Returns false if the request has to end.

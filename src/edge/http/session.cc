@@ -132,7 +132,7 @@ bool Session::read_head(const Bytes& input, size_t& at) {
     static_cast<http::Head&>(request_) = std::move(**head);
     request_.peer = connection_->peer();
     request_.encrypted = encrypted_;
-    request_.user = {.is_guest = true};
+    request_.user = door_.gate.guest();
     enter(Stage::Working);
     if (const auto refusal = route())
         refusal->code == 405 ? reject_and_close(*refusal) : reject(*refusal);

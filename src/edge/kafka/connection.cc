@@ -1,6 +1,7 @@
 #include "edge/kafka/connection.h"
 
 #include "edge/kafka/handlers.h"
+#include "edge/kafka/rights/quotas.h"
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge_kafka {
@@ -134,6 +135,8 @@ bool Connection::may_begin(const Bytes& request) {
                                   : parts_.gateway.options.unsent_bytes_max;
     if (socket_->unsent() > unread_max) return socket_->drain_to(kSmallBytes), false;
     if (parts_.store.is_busy()) return look_again(kRoomLook), false;
+    if (line_->allowance && line_->muted_until > parts_.gateway.now())
+        return look_again(line_->muted_until - parts_.gateway.now()), false;
     if (!was_admitted() || !line_->user->has_rate()) return true;
     const edge::Account& account = *line_->user->account;
     if (const Duration wait = account.backlog(parts_.gateway.now()); wait > Duration::zero())
@@ -156,7 +159,7 @@ void Connection::begin(const Bytes& request) {
         return refuse("it has sent version " + std::to_string(header.version) + " of " +
                       std::string(api->name) + ", and the port serves " +
                       std::to_string(api->version_min) + " to " + std::to_string(api->version_max));
-    if (needs_user(header.key) && !was_admitted()) {
+    if (needs_user(header.key) && (!was_admitted() || line_->login == Line::Login::Chosen)) {
         if (line_->login != Line::Login::Due) return refuse("it has not finished its login");
         if (const auto why = admit_without_password(parts_, *line_)) return refuse(*why);
     }
@@ -243,6 +246,7 @@ void Connection::review_user() {
     auto user = parts_.logins.renewed(*line_->user);
     if (!user) return end();
     line_->user = std::move(*user);
+    if (follow_quotas(parts_, *line_)) look_again(kNextTurn);
 }
 
 void Connection::on_end_of_stream() {

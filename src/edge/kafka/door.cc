@@ -19,6 +19,10 @@ Metrics::Metrics(Registry& registry)
                                        "Batches that the Kafka port has answered with an error.")),
       errors(registry.counter("asterias_kafka_errors_total",
                               "Connections that the Kafka port has closed or refused.")),
+      throttled(registry.counter("asterias_kafka_throttled_requests_total",
+                                 "Produce and Fetch requests that have exceeded a quota.")),
+      throttled_ms(registry.counter("asterias_kafka_throttled_milliseconds_total",
+                                    "Time for which quotas have told Kafka clients to pause.")),
       connections(registry.gauge("asterias_kafka_connections", "Connections on the Kafka port.")),
       waiting(registry.gauge("asterias_kafka_waiting_fetches", "Fetches that wait for records.")) {}
 

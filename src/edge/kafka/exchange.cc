@@ -38,35 +38,16 @@ void Exchange::count_elements() {
     parts.request_bytes += decoded_bytes_ = in.elements() * kElementBytes;
 }
 
-bool Exchange::allows(resp::CommandId command, users::Access access,
-                      std::optional<std::string_view> name) const {
-    const edge::User& user = *line->user;
-    if (user.reads_only && edge::needs_all_rights(resp::command_spec(command))) return false;
-    if (!user.restrictions()) return true;
-    return std::ranges::any_of(user.restrictions()->grants(), [&](const users::Grant& grant) {
-        return grant.runs(static_cast<size_t>(command)) &&
-               (!name || grant.allows(users::Space::Key, access, *name));
-    });
-}
-
 // One request is recorded once, however many names it has.
-bool Exchange::permits(resp::CommandId command, users::Access access,
-                       std::optional<std::string_view> name) {
-    if (allows(command, access, name)) return true;
+bool Exchange::permits(Action action, std::string_view name) {
+    if (allows(action, name)) return true;
     if (std::exchange(has_recorded_, true)) return false;
-    const bool is_key = allows(command, access, std::nullopt);
-    parts.logins.record_refusal(line->peer,
-                                {is_key ? "key" : "command", "toplevel",
-                                 std::string(is_key ? *name : resp::command_spec(command).name),
-                                 line->user->name, "addr=" + line->peer.address});
+    const bool is_key = !name.empty() && subject().may_for_some_name(action);
+    parts.logins.record_refusal(
+        line->peer, {is_key ? "key" : "command", "toplevel",
+                     std::string(is_key ? name : rights::command_for(action)), line->user->name,
+                     "addr=" + line->peer.address});
     return false;
-}
-
-bool Exchange::sees(std::string_view name) const {
-    using enum resp::CommandId;
-    return std::ranges::any_of(
-        std::array{TopicInfo, TopicList, TopicRead, TopicAppend},
-        [&](resp::CommandId command) { return allows(command, users::kAny, name); });
 }
 
 bool Exchange::may_hold(size_t response_bytes) {

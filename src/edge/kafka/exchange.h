@@ -7,12 +7,14 @@
 #include "edge/kafka/parts.h"
 #include "edge/kafka/records/refusals.h"
 #include "proto/kafka/messages.h"
+#include "proto/kafka/scram.h"
 
 namespace asterias::edge_kafka {
 
-using kafka::Api, kafka::ApiKey, kafka::Code, kafka::Fault;
+using kafka::Api, kafka::ApiKey, kafka::Code, kafka::Fault, rights::Action;
 
 class FetchSession;
+struct Allowance;
 struct Resting;
 
 // The state of a connection that handlers need. It lasts until the last of them has ended.
@@ -25,7 +27,11 @@ struct Line {
     std::optional<edge::User> user{};  // set for all APIs but those of the login
     edge::Seat seat{};
     Login login = Login::Due;  // by SASL
+    std::string mechanism{};
+    std::unique_ptr<kafka::ScramDialogue> scram{};  // between the two steps of that mechanism
     edge::Guard::GiveUp give_up_login{};
+    std::shared_ptr<Allowance> allowance{};  // null if the cluster has no quotas
+    Instant muted_until{};                   // by a quota; no request begins before this time
     std::shared_ptr<FetchSession> fetch_session{};
     std::shared_ptr<Resting> resting{};  // if its last fetch has found nothing
     // Requests count from 1. The last is the latest Produce that a client may repeat, or 0.
@@ -58,14 +64,15 @@ public:
     // Takes the request's own timeout. Without a positive one, `command-timeout` applies.
     void allow(int32_t timeout_ms);
 
-    // Whether the user may run `command` and has `access` to the key `name`. Without a name, only
-    // the command counts. permits() also records a refusal in the audit log.
-    bool allows(resp::CommandId command, users::Access access,
-                std::optional<std::string_view> name) const;
-    bool permits(resp::CommandId command, users::Access access,
-                 std::optional<std::string_view> name);
-    // Whether the user may learn that the topic exists, and how it is set up.
-    bool sees(std::string_view name) const;
+    // The result must not be kept across a wait, in which the user's rights may change.
+    rights::Subject subject() const { return line->user->subject(line->peer.address); }
+    // An action on the cluster takes no name. permits() also records a refusal in the audit log.
+    bool allows(Action action, std::string_view name = {}) const {
+        return subject().may(action, name);
+    }
+    bool permits(Action action, std::string_view name = {});
+    // Whether the user may learn that the topic exists.
+    bool sees(std::string_view topic) const { return allows(Action::DescribeTopic, topic); }
     // Counts the memory that the response takes so far. If the door has no room for it, this
     // returns false from then on, and the connection closes without the response.
     bool may_hold(size_t response_bytes);

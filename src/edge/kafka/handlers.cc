@@ -1,5 +1,7 @@
 #include "edge/kafka/handlers.h"
 
+#include "edge/kafka/rights/quotas.h"
+
 namespace asterias::edge_kafka {
 namespace {
 
@@ -16,6 +18,10 @@ port::Task<> serve_with(port::Task<typename Request::Answer> (*handler)(Exchange
 }  // namespace
 
 port::Task<> serve(Exchange& exchange) {
+    if (exchange.line->allowance) {
+        if (exchange.api.key == ApiKey::Produce) return serve_with(produce_within_quota, exchange);
+        if (exchange.api.key == ApiKey::Fetch) return serve_with(fetch_within_quota, exchange);
+    }
 #define SHARED(...)
 #define API(number, name, space, ...) \
     if (exchange.api.key == ApiKey::name) return serve_with(serve_##space, exchange);

@@ -19,6 +19,7 @@ struct Metrics {
     explicit Metrics(Registry& registry);
 
     Counter &requests, &produced, &produced_bytes, &fetched_bytes, &refused_batches, &errors;
+    Counter &throttled, &throttled_ms;
     Gauge &connections, &waiting;
 };
 

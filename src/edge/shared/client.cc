@@ -84,7 +84,7 @@ std::optional<std::string> Client::redirect(const kv::Command& command) const {
 
 std::optional<std::string> Client::refusal(const resp::CommandSpec& spec,
                                            const resp::Request& request) const {
-    if (user.reads_only || user.restrictions())
+    if (user.reads_only || user.restrictions() || user.acls)
         if (auto error = check_rules(*this, spec, request)) return error;
     const size_t largest = gateway.argument_bytes_max();
     if (request.content_bytes() > largest &&

@@ -51,6 +51,28 @@ public:
     // SHA-256, in hexadecimal digits.
     virtual std::string digest(std::string_view /*token*/) const { return {}; }
     virtual std::string random_digits(size_t /*count*/) const { return {}; }
+    // SCRAM (RFC 5802) with the SHA-2 function of so many `bits`. A name without a credential gets
+    // a salt too, which is the same on all nodes of the `cluster`.
+    struct Salt {
+        std::string bytes;
+        uint32_t iterations = 0;
+    };
+    virtual Salt scram_salt(unsigned /*bits*/, const std::string& /*user*/,
+                            std::string_view /*cluster*/) const {
+        return {};
+    }
+    // Returns the server's signature of the dialogue if the client's proof is right.
+    virtual std::optional<std::string> scram_signature(unsigned /*bits*/,
+                                                       const std::string& /*user*/,
+                                                       std::string_view /*dialogue*/,
+                                                       std::string_view /*proof*/) const {
+        return std::nullopt;
+    }
+    // Returns the hash for a rule #HASH. Errors: InvalidArgument.
+    virtual Result<std::string> scram_hash(unsigned /*bits*/, const Salt&,
+                                           std::string_view /*salted_password*/) const {
+        return fail(Errc::InvalidArgument, "this node cannot store users");
+    }
     virtual void with_audit(const std::function<void(Audit&)>& /*use*/) {}
     virtual size_t acl_log_entries_max() const { return 0; }
 
@@ -58,7 +80,8 @@ public:
     // that were removed, when the nodes that are up enforce the change. Errors: those of
     // users::changed(); Timeout (the outcome is unknown); Unavailable, Closed (nothing was done).
     using Changed = std::move_only_function<void(Result<size_t>)>;
-    // Its rules may have passwords, as >password and <password.
+    // Its rules may have passwords, as >password and <password. A change without edits only
+    // brings directory() up to date.
     virtual void change(port::Shard&, Actor, users::Change, Changed) {}
     // These two use the setting aclfile.
     virtual void load_file(port::Shard&, Actor, Changed) {}

@@ -31,7 +31,7 @@ public:
     using TopicSteps::TopicSteps;
 
     void begin() override {
-        if (request_.command == resp::CommandId::TopicList) return list();
+        if (request_.command == resp::CommandId::TopicList) return list(request_.after);
         find_topic([this] {
             look({}, [this](Positions positions) {
                 positions_ = std::move(positions);
@@ -42,7 +42,10 @@ public:
     }
 
 private:
-    void list();
+    bool may(rights::Action action, std::string_view name) const {
+        return client_.user.subject(client_.peer().address).may(action, name);
+    }
+    void list(const std::string& after);
     void add_topics();
     void describe();
     void list_groups(const std::string& after);
@@ -57,17 +60,24 @@ private:
     size_t group_rows_ = 0;
 };
 
-// The list is sorted, so the names that begin with the prefix are adjacent.
-void TopicSurvey::list() {
-    const topic::List question{std::max(request_.prefix, request_.after + '\0'), request_.count};
-    topics_.run({topic::command_of(question)}, then([this](const std::vector<kv::Reply>& replies) {
-                    auto page =
-                        kv::answer_in<topic::Listing>(replies[0]).value_or(topic::Listing());
-                    for (topic::Topic& one : page.topics)
-                        if (one.name.starts_with(request_.prefix))
-                            listed_.push_back(std::make_shared<topic::Topic>(std::move(one)));
-                    add_topics();
-                }));
+// The list is sorted, so the names that begin with the prefix are adjacent. ACLs may hide topics,
+// so one page of the reply may take several pages of the list.
+void TopicSurvey::list(const std::string& after) {
+    const topic::List question{std::max(request_.prefix, after + '\0'),
+                               client_.user.acls ? topic::kListedMax : request_.count};
+    const auto take = [this](const std::vector<kv::Reply>& replies) {
+        auto page = kv::answer_in<topic::Listing>(replies[0]).value_or(topic::Listing());
+        std::string last;
+        for (topic::Topic& one : page.topics) {
+            if (!one.name.starts_with(request_.prefix) || listed_.size() == request_.count)
+                return add_topics();
+            last = one.name;
+            if (may(rights::Action::DescribeTopic, one.name))
+                listed_.push_back(std::make_shared<topic::Topic>(std::move(one)));
+        }
+        page.has_more&& listed_.size() < request_.count ? list(last) : add_topics();
+    };
+    topics_.run({topic::command_of(question)}, then(take));
 }
 
 void TopicSurvey::add_topics() {
@@ -122,10 +132,8 @@ void TopicSurvey::list_groups(const std::string& after) {
         if (!page) return refuse("ERR this node cannot read a leader's answer");
         more_after_.reset();
         if (page->has_more) more_after_ = page->last;
-        const users::Rights* rights = client_.user.restrictions();
         for (consumer::GroupView& group : page->groups)
-            if (!rights || rights->allows(users::Space::Key, users::kRead, group.name))
-                groups_.push_back(std::move(group));
+            if (may(rights::Action::DescribeGroup, group.name)) groups_.push_back(std::move(group));
         add_groups();
     };
     topics_.run({consumer::command_of(question)}, then(take));

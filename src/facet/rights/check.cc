@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
+#include <vector>
 
 #include "base/text.h"
 #include "facet/file_commands/requests.h"
@@ -282,7 +284,7 @@ Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Reque
 
 // Checks the command that ASTERIAS.REQUEST, FENCE or WITH wraps. These wrappers run only commands
 // on keys, except that REQUEST may also wrap FENCE.
-Verdict check_inner(const users::Rights& rights, const CommandSpec& outer, const Request& request) {
+Verdict check_inner(const Subject& subject, const CommandSpec& outer, const Request& request) {
     if (!outer.wraps_command() || request.size() <= outer.wrapped_at()) return {};
     Request inner;
     for (const Bytes& argument : request.arguments().subspan(outer.wrapped_at()))
@@ -293,16 +295,15 @@ Verdict check_inner(const users::Rights& rights, const CommandSpec& outer, const
     const bool is_fence =
         (*spec)->id == CommandId::AsteriasFence && outer.id == CommandId::AsteriasRequest;
     if ((*spec)->by != resp::CommandClass::Keyed && !is_fence) return {};
-    Verdict denial = check(rights, **spec, inner);
+    Verdict denial = check(subject, **spec, inner);
     if (denial && denial->reason == Reason::Key)
         denial->object = request[denial->position += outer.wrapped_at()].view();
     return denial;
 }
 
-}  // namespace
-
-Verdict check(const users::Rights& rights, const CommandSpec& spec, const Request& request) {
-    if (spec.flags & resp::kNoAuth) return {};
+Verdict check_by_rules(const Subject& subject, const CommandSpec& spec, const Request& request) {
+    if (!subject.rules) return check_inner(subject, spec, request);
+    const users::Rights& rights = *subject.rules;
     const std::string_view argument = request.size() > 1 ? request[1].view() : "";
     Denial worst{Reason::Command, spec.name};
     for (const Grant& grant : rights.grants()) {
@@ -310,11 +311,79 @@ Verdict check(const users::Rights& rights, const CommandSpec& spec, const Reques
         const Verdict denial = check_arguments(grant, spec, request);
         if (!denial && spec.id == CommandId::ServiceRegister)
             return check_registration(rights, request);
-        if (!denial) return check_inner(rights, spec, request);
+        if (!denial) return check_inner(subject, spec, request);
         if (std::tie(denial->reason, denial->position) > std::tie(worst.reason, worst.position))
             worst = *denial;
     }
     return worst;
+}
+
+// Returns what the command does, each action with the position of its name. These are the actions
+// of the Kafka requests that have the same effect. An unparsable request is refused later.
+std::vector<std::pair<Action, size_t>> actions_of(const CommandSpec& spec, const Request& request) {
+    using enum Action;
+    if (spec.id == CommandId::TopicAppend) return {{WriteTopic, 1}};
+    const auto words = request.arguments().subspan(1);
+    const auto read =
+        topic_commands::read_request(spec.id, words).value_or(topic_commands::Request());
+    const auto with_group = [&](Action on_topic, Action on_group) {
+        std::vector<std::pair<Action, size_t>> actions{{on_topic, 1}};
+        const auto group = std::ranges::find(words, read.group, &Bytes::view);
+        if (!read.group.empty()) actions.emplace_back(on_group, 1 + (group - words.begin()));
+        return actions;
+    };
+    switch (spec.id) {
+        case CommandId::TopicRead:
+            return with_group(ReadTopic, ReadOffsetsOfGroup);
+        case CommandId::TopicCommit:
+        case CommandId::TopicReset:
+            return with_group(CommitOffsetsOfTopic, JoinGroup);
+        case CommandId::TopicForget:
+            return with_group(CommitOffsetsOfTopic, DeleteGroup);
+        case CommandId::TopicGroups:
+            return with_group(ReadOffsetsOfTopic, DescribeGroup);
+        case CommandId::TopicCreate:
+            return {{CreateTopic, 1}};
+        case CommandId::TopicDelete:
+            return {{DeleteTopic, 1}};
+        case CommandId::TopicTrim:
+            return {{TrimTopic, 1}};
+        case CommandId::TopicInfo:
+            return {{ListOffsets, 1}, {DescribeTopicSettings, 1}};
+        case CommandId::TopicAlter:
+            if (!read.partitions) return {{AlterTopicSettings, 1}};
+            if (read.settings.empty() && read.unset.empty()) return {{AlterTopic, 1}};
+            return {{AlterTopic, 1}, {AlterTopicSettings, 1}};
+        default:  // no ACL applies to TOPIC.LIST as a whole
+            return {};
+    }
+}
+
+// TOPIC.LIST leaves out the topics that the user may not describe.
+Verdict check_with_acls(const Subject& subject, const CommandSpec& spec, const Request& request) {
+    const auto actions = actions_of(spec, request);
+    bool is_allowed_by_acl = spec.id == CommandId::TopicList &&
+                             subject.acls->allow_some(Action::DescribeTopic, subject.address);
+    for (const auto& [action, at] : actions) {
+        const Decision decision = subject.acls->decide(action, request[at].view(), subject.address);
+        if (decision == Decision::Deny) return Denial{Reason::Key, request[at].view(), at};
+        is_allowed_by_acl |= decision == Decision::Allow;
+    }
+    const Verdict by_rules = check_by_rules(subject, spec, request);
+    if (!by_rules || !is_allowed_by_acl) return by_rules;
+    for (const auto& [action, at] : actions)
+        if (!subject.may(action, request[at].view()))
+            return Denial{Reason::Key, request[at].view(), at};
+    return {};
+}
+
+}  // namespace
+
+Verdict check(const Subject& subject, const CommandSpec& spec, const Request& request) {
+    if (spec.flags & resp::kNoAuth) return {};
+    if (subject.acls && spec.group == resp::CommandGroup::Topic)
+        return check_with_acls(subject, spec, request);
+    return check_by_rules(subject, spec, request);
 }
 
 bool may_list(const users::Rights& rights, CommandId command, std::string_view key) {

@@ -2,10 +2,12 @@
 // 1. One selector must allow the command and all of its keys and channels, as in Redis.
 // 2. Unlike in Redis, a command that shows or changes keys without naming them needs all keys.
 //    KEYS and SCAN do not: their callers leave out what may_list() refuses.
+// 3. Kafka's ACLs apply to the commands TOPIC.*, and to no other command (acls.h).
 // Threading: pure functions.
 #pragma once
 
 #include "core/users/rights.h"
+#include "facet/rights/acls.h"
 #include "proto/resp/command_table.h"
 
 namespace asterias::queue {
@@ -39,8 +41,12 @@ struct Denial {
 };
 
 // Requires: the number of arguments fits the row.
-std::optional<Denial> check(const users::Rights& rights, const resp::CommandSpec& spec,
+std::optional<Denial> check(const Subject& subject, const resp::CommandSpec& spec,
                             const resp::Request& request);
+inline std::optional<Denial> check(const users::Rights& rights, const resp::CommandSpec& spec,
+                                   const resp::Request& request) {
+    return check(Subject{&rights}, spec, request);
+}
 // Reads the error of a script that has ended with error_in_script().
 std::optional<Denial> denial_in(std::string_view error);
 

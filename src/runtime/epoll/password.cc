@@ -8,6 +8,7 @@
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
 #include <openssl/sha.h>
+#include <set>
 #include <span>
 #include <tuple>
 #include <vector>
@@ -20,6 +21,10 @@ namespace asterias::runtime {
 namespace {
 
 constexpr uint64_t kMemoryMax = 64 * 1024 * 1024;
+constexpr uint32_t kScramIterationsMin = 4096, kScramIterationsMax = 16384;  // as in Kafka
+constexpr size_t kScramSaltBytes = 16, kScramSaltBytesMax = 128;
+// The salts of Kafka's Java tools consist of these characters.
+constexpr std::string_view kBase36 = "0123456789abcdefghijklmnopqrstuvwxyz";
 
 void draw(std::span<uint8_t> to) {
     CHECK(RAND_bytes(to.data(), static_cast<int>(to.size())) == 1, "the system has randomness");
@@ -67,32 +72,113 @@ bool equal(std::span<const uint8_t> a, std::span<const uint8_t> b) {
     return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
-}  // namespace
+std::span<const uint8_t> octets_of(std::string_view text) {
+    return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
+}
+uint8_t* octets_in(std::string& text) { return reinterpret_cast<uint8_t*>(text.data()); }
 
-Result<PasswordHash> parse_password_hash(std::string_view text) {
-    const auto refuse = [] {
-        return fail(Errc::InvalidArgument,
-                    "is no hash of a password; asterias user hash makes one");
-    };
-    std::vector<std::string_view> parts;
+const EVP_MD* sha_with(unsigned bits) { return bits == 256 ? EVP_sha256() : EVP_sha512(); }
+
+std::string sha_of(unsigned bits, std::string_view text) {
+    std::string digest(bits / 8, '\0');
+    const int done =
+        EVP_Digest(text.data(), text.size(), octets_in(digest), nullptr, sha_with(bits), nullptr);
+    CHECK(done == 1, "OpenSSL has SHA-2");
+    return digest;
+}
+
+std::string hmac_of(unsigned bits, std::string_view key, std::string_view text) {
+    std::string mac(bits / 8, '\0');
+    const uint8_t* done = HMAC(sha_with(bits), key.data(), static_cast<int>(key.size()),
+                               octets_of(text).data(), text.size(), octets_in(mac), nullptr);
+    CHECK(done, "OpenSSL has HMAC");
+    return mac;
+}
+
+std::string pbkdf2_of(const ScramKeys& terms, std::string_view password, size_t bytes) {
+    std::string key(bytes, '\0');
+    const int done = PKCS5_PBKDF2_HMAC(
+        password.data(), static_cast<int>(password.size()), octets_of(terms.salt).data(),
+        static_cast<int>(terms.salt.size()), static_cast<int>(terms.iterations),
+        sha_with(terms.bits), static_cast<int>(bytes), octets_in(key));
+    CHECK(done == 1, "PBKDF2 takes the parameters that were checked");
+    return key;
+}
+
+ScramKeys with_password(const ScramKeys& terms, std::string_view password) {
+    return with_salted_password(terms, pbkdf2_of(terms, password, terms.bits / 8));
+}
+
+// Returns the credentials for one mechanism, the latest one last.
+std::vector<ScramKeys> scram_keys_in(std::span<const PasswordHash> hashes, unsigned bits) {
+    std::vector<ScramKeys> found;
+    for (const PasswordHash& hash : hashes)
+        for (const ScramKeys& keys : hash.scram)
+            if (keys.bits == bits) found.push_back(keys);
+    return found;
+}
+
+std::vector<std::string_view> fields_of(std::string_view text, char separator) {
+    std::vector<std::string_view> fields;
     for (size_t at = 0; at <= text.size();) {
-        const size_t end = std::min(text.find('$', at), text.size());
-        parts.push_back(text.substr(at, end - at));
+        const size_t end = std::min(text.find(separator, at), text.size());
+        fields.push_back(text.substr(at, end - at));
         at = end + 1;
     }
-    PasswordHash hash;
-    if (parts.size() != 6 || parts[0] != "scrypt" || !parse_number(parts[1], 10, 20, hash.log_n) ||
-        !parse_number(parts[2], 1, 32, hash.r) || !parse_number(parts[3], 1, 4, hash.p) ||
-        !parse_hex(parts[4], hash.salt) || !parse_hex(parts[5], hash.key))
-        return refuse();
+    return fields;
+}
+
+bool parse_scrypt(std::string_view text, PasswordHash& hash) {
+    const std::vector<std::string_view> parts = fields_of(text, '$');
     // RFC 7914, section 2: N must be less than 2^(128 * r / 8).
-    if (memory_of(hash) > kMemoryMax || hash.log_n >= 16 * hash.r) return refuse();
+    return parts.size() == 6 && parts[0] == "scrypt" &&
+           parse_number(parts[1], 10, 20, hash.log_n) && parse_number(parts[2], 1, 32, hash.r) &&
+           parse_number(parts[3], 1, 4, hash.p) && parse_hex(parts[4], hash.salt) &&
+           parse_hex(parts[5], hash.key) && memory_of(hash) <= kMemoryMax &&
+           hash.log_n < 16 * hash.r;
+}
+
+bool parse_scram(std::string_view text, ScramKeys& keys) {
+    const std::vector<std::string_view> parts = fields_of(text, '$');
+    if (parts.size() != 5 || (parts[0] != "scram-sha-256" && parts[0] != "scram-sha-512"))
+        return false;
+    keys.bits = parts[0] == "scram-sha-256" ? 256 : 512;
+    keys.salt = from_hex(parts[2]).value_or("");
+    keys.stored_key = from_hex(parts[3]).value_or("");
+    keys.server_key = from_hex(parts[4]).value_or("");
+    return parse_number(parts[1], kScramIterationsMin, kScramIterationsMax, keys.iterations) &&
+           !keys.salt.empty() && keys.salt.size() <= kScramSaltBytesMax &&
+           keys.stored_key.size() == keys.bits / 8 && keys.server_key.size() == keys.bits / 8;
+}
+
+std::unexpected<Error> no_hash() {
+    return fail(Errc::InvalidArgument, "is no hash of a password; asterias user hash makes one");
+}
+
+}  // namespace
+
+ScramKeys with_salted_password(ScramKeys keys, std::string_view salted_password) {
+    keys.stored_key = sha_of(keys.bits, hmac_of(keys.bits, salted_password, "Client Key"));
+    keys.server_key = hmac_of(keys.bits, salted_password, "Server Key");
+    return keys;
+}
+
+Result<PasswordHash> parse_password_hash(std::string_view text) {
+    PasswordHash hash = TRY(parse_stored_hash(text));
+    if (hash.log_n == 0) return no_hash();
     return hash;
 }
 
 Result<PasswordHash> parse_stored_hash(std::string_view text) {
-    PasswordHash plain{.log_n = 0};
-    return parse_hex(text, plain.key) ? plain : parse_password_hash(text);
+    const std::vector<std::string_view> parts = fields_of(text, ',');
+    PasswordHash hash{.log_n = 0, .has_only_scram = text.starts_with("scram-")};
+    if (hash.has_only_scram)
+        hash.key = derive(hash, parts[0]);
+    else if (!parse_hex(parts[0], hash.key) && !parse_scrypt(parts[0], hash))
+        return no_hash();
+    for (const std::string_view part : std::span(parts).subspan(hash.has_only_scram ? 0 : 1))
+        if (!parse_scram(part, hash.scram.emplace_back())) return no_hash();
+    return hash;
 }
 
 std::string sha256_digits(std::string_view text) { return hex(derive({.log_n = 0}, text)); }
@@ -103,12 +189,23 @@ std::string random_digits(size_t count) {
     return hex(bytes).substr(0, count);
 }
 
-std::string describe(const PasswordHash& hash) {
-    return "scrypt$" + std::to_string(hash.log_n) + "$" + std::to_string(hash.r) + "$" +
-           std::to_string(hash.p) + "$" + hex(hash.salt) + "$" + hex(hash.key);
+std::string describe(const ScramKeys& keys) {
+    return "scram-sha-" + std::to_string(keys.bits) + "$" + std::to_string(keys.iterations) + "$" +
+           to_hex(keys.salt) + "$" + to_hex(keys.stored_key) + "$" + to_hex(keys.server_key);
 }
 
-Result<PasswordHash> hash_password(std::string_view password) {
+std::string describe(const PasswordHash& hash) {
+    std::string text = hash.has_only_scram ? "" : hex(hash.key);
+    if (hash.log_n > 0)
+        text = "scrypt$" + std::to_string(hash.log_n) + "$" + std::to_string(hash.r) + "$" +
+               std::to_string(hash.p) + "$" + hex(hash.salt) + "$" + text;
+    for (const ScramKeys& keys : hash.scram)
+        text += (text.empty() ? "" : ",") + describe(keys);
+    return text;
+}
+
+Result<PasswordHash> hash_password(std::string_view password,
+                                   std::span<const PasswordHash> others) {
     if (password.empty()) return fail(Errc::InvalidArgument, "a password is not empty");
     if (password.size() > kPasswordBytesMax)
         return fail(Errc::InvalidArgument,
@@ -116,11 +213,25 @@ Result<PasswordHash> hash_password(std::string_view password) {
     PasswordHash hash;
     draw(hash.salt);
     hash.key = derive(hash, password);
+    return with_scram(std::move(hash), password, others);
+}
+
+PasswordHash with_scram(PasswordHash hash, std::string_view password,
+                        std::span<const PasswordHash> others) {
+    hash.scram.clear();
+    for (const unsigned bits : {256u, 512u}) {
+        ScramKeys fresh{.bits = bits, .salt = std::string(kScramSaltBytes, '\0')};
+        draw({octets_in(fresh.salt), fresh.salt.size()});
+        const std::vector<ScramKeys> known = scram_keys_in(others, bits);
+        hash.scram.push_back(with_password(known.empty() ? fresh : known.back(), password));
+    }
     return hash;
 }
 
 bool matches(const PasswordHash& hash, std::string_view password) {
-    return equal(derive(hash, password), hash.key);
+    if (!hash.has_only_scram) return equal(derive(hash, password), hash.key);
+    const ScramKeys& keys = hash.scram.front();
+    return equal(octets_of(with_password(keys, password).stored_key), octets_of(keys.stored_key));
 }
 
 // Shared with the jobs, which may outlive who asked.
@@ -142,6 +253,10 @@ struct Users::Impl {
     std::map<Question, std::vector<Caller>> waiting;  // under mutex
     std::map<std::string, size_t> waiting_of;  // under mutex: questions, by the first caller's host
     PasswordHash nobody;                       // under mutex: compared when there is no such user
+    // Under mutex: by the bits of the mechanism, the iterations, the size of the salt, and whether
+    // the salt is text, of all SCRAM credentials.
+    std::map<unsigned, std::set<std::tuple<uint32_t, size_t, bool>>> salt_shapes;
+    std::string decoy_secret;  // under mutex
     Mac secret{};
     Workers thread{"ast-password", 1};
 
@@ -197,6 +312,12 @@ struct Users::Impl {
                });
     }
 
+    // Under mutex.
+    std::vector<ScramKeys> scram_keys_of(const std::string& user, unsigned bits) const {
+        const auto it = table.find(user);
+        return it == table.end() ? std::vector<ScramKeys>() : scram_keys_in(it->second, bits);
+    }
+
     Mac mac(std::string_view password) const {
         Mac out{};
         unsigned size = 0;
@@ -232,11 +353,19 @@ void Users::replace(const Table& table) {
     replace_lists(std::move(lists));
 }
 
-void Users::replace_lists(Lists lists) {
+void Users::replace_lists(Lists lists, std::string decoy_secret) {
     Table slow;
     for (const auto& [user, hashes] : lists)
         if (hashes.back().log_n > 0) slow[user] = hashes.back();
+    decltype(Impl::salt_shapes) shapes;
+    for (const auto& [user, hashes] : lists)
+        for (const PasswordHash& hash : hashes)
+            for (const ScramKeys& keys : hash.scram)
+                shapes[keys.bits].emplace(keys.iterations, keys.salt.size(),
+                                          keys.salt.find_first_not_of(kBase36) == keys.salt.npos);
     const std::lock_guard lock(impl_->mutex);
+    impl_->salt_shapes = std::move(shapes);
+    impl_->decoy_secret = std::move(decoy_secret);
     impl_->nobody = nobody_among(slow);
     impl_->table = std::move(lists);
     // A flood of wrong passwords must not lock out who was right before the table was read again.
@@ -253,6 +382,41 @@ bool Users::remembers(const std::string& user, std::string_view password) const 
     const Impl::Mac mac = impl_->mac(password);
     const std::lock_guard lock(impl_->mutex);
     return impl_->remembers(user, mac);
+}
+
+// The decoy is computed for a real user too, so that both take the same time.
+ScramKeys Users::scram_salt(unsigned bits, const std::string& user, std::string_view realm) const {
+    const std::lock_guard lock(impl_->mutex);
+    const std::string noise = pbkdf2_of({bits, 1, user}, impl_->decoy_secret + std::string(realm),
+                                        kScramSaltBytesMax + 1);
+    const std::vector<ScramKeys> known = impl_->scram_keys_of(user, bits);
+    if (!known.empty()) return {bits, known.back().iterations, known.back().salt};
+    const auto& shapes = impl_->salt_shapes[bits];
+    if (shapes.empty()) return {.bits = bits, .salt = noise.substr(0, kScramSaltBytes)};
+    const auto [iterations, size, is_text] =
+        *std::next(shapes.begin(), static_cast<uint8_t>(noise.back()) % std::ssize(shapes));
+    std::string salt = noise.substr(0, size);
+    for (char& c : salt)
+        if (is_text) c = kBase36[static_cast<uint8_t>(c) % kBase36.size()];
+    return {bits, iterations, std::move(salt)};
+}
+
+std::optional<std::string> Users::scram_signature(unsigned bits, const std::string& user,
+                                                  std::string_view dialogue,
+                                                  std::string_view proof) const {
+    if (proof.size() != bits / 8) return std::nullopt;
+    std::unique_lock lock(impl_->mutex);
+    std::vector<ScramKeys> known = impl_->scram_keys_of(user, bits);
+    lock.unlock();
+    // No proof fits this key. It is tried so that an unknown user takes as long as a known one.
+    if (known.empty()) known.push_back({.stored_key = std::string(proof.size(), '\0')});
+    for (const ScramKeys& keys : known) {
+        std::string client_key = hmac_of(bits, keys.stored_key, dialogue);
+        std::ranges::transform(client_key, proof, client_key.begin(), std::bit_xor<char>());
+        if (equal(octets_of(sha_of(bits, client_key)), octets_of(keys.stored_key)))
+            return hmac_of(bits, keys.server_key, dialogue);
+    }
+    return std::nullopt;
 }
 
 void Users::check(port::Shard& shard, Asker asker, std::string user, std::string password,

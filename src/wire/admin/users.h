@@ -23,8 +23,9 @@ struct User {
     std::string rules{};               // its own, besides those of its roles
     uint64_t connections = 0;          // of a stored user, to the node that answers
     uint64_t connections_max = 0, commands_per_second = 0;
+    std::vector<std::string> scram{};  // the mechanisms, such as "SCRAM-SHA-256"
     JSON_FIELDS(name, source, enabled, no_password, passwords, subjects, tokens, roles, rules,
-                connections, connections_max, commands_per_second)
+                connections, connections_max, commands_per_second, scram)
 };
 
 struct Role {
@@ -38,7 +39,8 @@ struct Users {
     bool open = false;  // a client needs no password
     std::vector<User> users{};
     std::vector<Role> roles{};
-    JSON_FIELDS(open, users, roles)
+    std::vector<std::string> acls{}, quotas{};  // Kafka's, in the words of an ACL file
+    JSON_FIELDS(open, users, roles, acls, quotas)
 };
 
 struct UserChange {

@@ -19,12 +19,11 @@ Result<catalogue::Catalogue> with_administrator(const catalogue::Catalogue& now,
     if (users::has_stored_users(now))
         return fail(Errc::Conflict, "the cluster has users already. Use asterias user add");
     const Bytes first = TRY(users::first_administrator(name, hash, users::Guests::Data));
-    users::Table table = TRY(users::decode_table(first));
-    const users::Table earlier = TRY(users::decode_table(now.section(catalogue::Section::Users)));
-    table.roles = earlier.roles;
-    table.guests = std::max(table.guests, earlier.guests);
-    table.users.begin()->second.serial = table.last_serial = earlier.last_serial + 1;
-    return with_section(now, catalogue::Section::Users, encode(table));
+    users::Table table = TRY(users::decode_table(now.section(catalogue::Section::Users)));
+    table.users = TRY(users::decode_table(first)).users;
+    table.users.begin()->second.serial = ++table.last_serial;
+    table.guests = std::max(table.guests, users::Guests::Data);
+    return users::with_users(now, std::move(table));
 }
 
 Result<catalogue::Catalogue> closed_to_guests(const AdminTarget& target,

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <system_error>
 #include <unistd.h>
+#include <utility>
 
 #include "app/config/reset_file.h"
 #include "core/users/rules.h"
@@ -21,7 +22,7 @@ std::unexpected<Error> file_error(const std::string& path, int number) {
 Result<std::string> read_small_file(const std::string& path) {
     const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (file < 0) return file_error(path, errno);
-    std::string text(2 * users::kUsersBytesMax, '\0');
+    std::string text(users::kAclFileBytesMax, '\0');
     const ssize_t size = ::read(file, text.data(), text.size());
     const int number = size < 0 ? errno : EFBIG;
     ::close(file);
@@ -44,21 +45,41 @@ Result<void> replace_small_file(const std::string& path, const std::string& text
     return is_done ? Result<void>() : file_error(path, number);
 }
 
-Result<void> hash_rule(std::string& rule, std::vector<std::string>& hashes) {
-    const std::string_view password = std::string_view(rule).substr(1);
-    const auto known = std::ranges::find_if(hashes, [password](const std::string& text) {
-        const auto hash = runtime::parse_stored_hash(text);
-        return hash && runtime::matches(*hash, password);
-    });
+// Appends the rules that stand for >password or <password. `hashes` are those of the user. Kafka's
+// tools store a password once for each mechanism, so several hashes may have to be removed.
+Result<void> hash_rule(std::string_view rule, std::vector<runtime::PasswordHash>& hashes,
+                       std::vector<std::string>& rules) {
+    const std::string_view password = rule.substr(1);
     if (rule[0] == '<') {
-        rule = "!" + (known == hashes.end() ? "scrypt$none" : *known);
-    } else if (known != hashes.end()) {
-        rule = "#" + *known;
-    } else {
-        hashes.push_back(runtime::describe(TRY(runtime::hash_password(password))));
-        rule = "#" + hashes.back();
+        const size_t before = rules.size();
+        for (const runtime::PasswordHash& hash : hashes)
+            if (runtime::matches(hash, password)) rules.push_back("!" + runtime::describe(hash));
+        if (rules.size() == before) rules.emplace_back("!scrypt$none");
+        return {};
     }
+    auto known = std::ranges::find_if(hashes, [password](const runtime::PasswordHash& hash) {
+        return !hash.has_only_scram && runtime::matches(hash, password);
+    });
+    if (known == hashes.end())
+        known = hashes.insert(known, TRY(runtime::hash_password(password, hashes)));
+    else
+        *known = runtime::with_scram(*known, password, hashes);
+    rules.push_back("#" + runtime::describe(*known));
     return {};
+}
+
+std::vector<runtime::PasswordHash> hashes_of(const edge::AccountPtr& account) {
+    std::vector<runtime::PasswordHash> hashes;
+    for (const std::string& text : account ? account->user.passwords : std::vector<std::string>())
+        if (auto hash = runtime::parse_stored_hash(text)) hashes.push_back(std::move(*hash));
+    return hashes;
+}
+
+// A plain SHA-256 is left to the rules, which refuse a wrong one in the words of Redis.
+bool is_wrong_hash(std::string_view rule) {
+    const bool has_parts =
+        rule.starts_with("#scr") || (rule.starts_with('#') && rule.contains(','));
+    return has_parts && !runtime::parse_stored_hash(rule.substr(1));
 }
 
 }  // namespace
@@ -66,20 +87,22 @@ Result<void> hash_rule(std::string& rule, std::vector<std::string>& hashes) {
 Result<users::Change> with_hashes(users::Change change, const edge::Directory& known,
                                   const std::atomic<bool>& stops) {
     for (users::Edit& edit : change.edits) {
-        const edge::AccountPtr account = known.find(edit.name);
-        auto hashes = account ? account->user.passwords : std::vector<std::string>();
+        std::vector<runtime::PasswordHash> hashes = hashes_of(known.find(edit.name));
         size_t computed = 0;
-        for (std::string& rule : edit.rules) {
-            if (rule.starts_with("#scrypt") && !runtime::parse_stored_hash(rule.substr(1)))
+        for (std::string& rule : std::exchange(edit.rules, {})) {
+            if (is_wrong_hash(rule))
                 return fail(Errc::InvalidArgument,
                             "Error in ACL SETUSER modifier '#(redacted)': this is no hash of "
                             "asterias user hash");
-            if (!rule.starts_with('>') && !rule.starts_with('<')) continue;
+            if (!rule.starts_with('>') && !rule.starts_with('<')) {
+                edit.rules.push_back(std::move(rule));
+                continue;
+            }
             if (++computed > 2 * users::kUserPasswordsMax)
                 return fail(Errc::Limit,
                             "a user may have at most 8 passwords (user-passwords-max)");
             if (stops) return fail(Errc::Closed, "nothing was done: this node is stopping");
-            TRY(hash_rule(rule, hashes));
+            TRY(hash_rule(rule, hashes, edit.rules));
         }
     }
     return change;

@@ -7,6 +7,22 @@
 #include "proto/http/request.h"
 
 namespace asterias::app {
+namespace {
+
+// Returns a secret that all nodes share and that rarely changes: the scrypt hash of the oldest
+// user. A client never learns its salt, so the decoys do not help to guess that password.
+std::string decoy_secret_of(const edge::Directory& known) {
+    std::pair<uint64_t, std::string_view> oldest{UINT64_MAX, ""};
+    for (const auto& [name, account] : known.accounts()) {
+        const uint64_t age = account->is_stored() ? account->user.serial : UINT64_MAX - 1;
+        for (const std::string& hash : account->user.passwords)
+            if (age < oldest.first && hash.starts_with("scrypt$"))
+                oldest = {age, users::first_part_of(hash)};
+    }
+    return std::string(oldest.second);
+}
+
+}  // namespace
 
 Guard::Guard(const config::Settings& settings, std::function<size_t()> acl_log_max,
              Registry& registry, const Log& log)
@@ -38,9 +54,10 @@ void Guard::take(users::Table stored) {
         for (const std::string& text : account->user.passwords)
             if (const auto hash = runtime::parse_stored_hash(text); hash && account->user.enabled)
                 lists[name].push_back(*hash);
+    std::string decoy_secret = decoy_secret_of(*next);
     const std::lock_guard lock(directory_mutex_);
     directory_ = std::move(next);
-    passwords_.replace_lists(std::move(lists));
+    passwords_.replace_lists(std::move(lists), std::move(decoy_secret));
 }
 
 edge::DirectoryPtr Guard::directory() const {
@@ -62,6 +79,22 @@ Guard::GiveUp Guard::check(port::Shard& shard, std::string host, std::string use
 
 std::string Guard::digest(std::string_view token) const { return runtime::sha256_digits(token); }
 std::string Guard::random_digits(size_t count) const { return runtime::random_digits(count); }
+
+Guard::Salt Guard::scram_salt(unsigned bits, const std::string& user,
+                              std::string_view cluster) const {
+    runtime::ScramKeys keys = passwords_.scram_salt(bits, user, cluster);
+    return {std::move(keys.salt), keys.iterations};
+}
+
+Result<std::string> Guard::scram_hash(unsigned bits, const Salt& salt,
+                                      std::string_view salted_password) const {
+    std::string hash = runtime::describe(
+        runtime::with_salted_password({bits, salt.iterations, salt.bytes}, salted_password));
+    if (salted_password.size() == bits / 8 && runtime::parse_stored_hash(hash)) return hash;
+    return fail(Errc::InvalidArgument,
+                "a credential needs 4096 to 16384 iterations, a salt of 1 to 128 bytes, and a "
+                "salted password of the size of its hash function");
+}
 
 void Guard::with_audit(const std::function<void(edge::Audit&)>& use) {
     const std::lock_guard lock(audit_mutex_);

@@ -39,6 +39,15 @@ public:
     }
     std::string digest(std::string_view token) const override;
     std::string random_digits(size_t count) const override;
+    Salt scram_salt(unsigned bits, const std::string& user,
+                    std::string_view cluster) const override;
+    std::optional<std::string> scram_signature(unsigned bits, const std::string& user,
+                                               std::string_view dialogue,
+                                               std::string_view proof) const override {
+        return passwords_.scram_signature(bits, user, dialogue, proof);
+    }
+    Result<std::string> scram_hash(unsigned bits, const Salt& salt,
+                                   std::string_view salted_password) const override;
     void with_audit(const std::function<void(edge::Audit&)>& use) override;
     size_t acl_log_entries_max() const override { return acl_log_max_(); }
     void change(port::Shard& shard, edge::Actor actor, users::Change change, Changed done) override;

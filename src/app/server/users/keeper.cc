@@ -2,6 +2,7 @@
 
 #include "app/server/limits.def"
 #include "app/server/users/files.h"
+#include "core/users/section.h"
 #include "facet/rights/check.h"
 #include "port/sync.h"
 #include "wire/errors/kinds.h"
@@ -95,6 +96,7 @@ port::Task<Result<size_t>> UserKeeper::change(edge::Actor actor, users::Change w
         result = co_await store(*hashed);
     else
         result = std::unexpected(hashed.error());
+    if (wanted.edits.empty() && !wanted.removes_others) co_return result;
     // A refused rule is not audited, because it may be a password typed without the leading `>`.
     const bool is_wrong = !result && result.error().code != Errc::Timeout;
     for (users::Edit& edit : wanted.edits)
@@ -108,6 +110,8 @@ port::Task<Result<size_t>> UserKeeper::change(edge::Actor actor, users::Change w
 
 // The change outlives the task.
 port::Task<Result<size_t>> UserKeeper::store(const users::Change& change) {
+    for (const users::Edit& one : change.edits)
+        if (one.kind == users::Edit::Kind::AddAcl) CO_TRY(rights::check_acl(one.acl));
     size_t removed = 0;
     const node::ClusterAccess::Change edit =
         [&](const catalogue::Catalogue& present) -> Result<catalogue::Catalogue> {
@@ -116,7 +120,7 @@ port::Task<Result<size_t>> UserKeeper::store(const users::Change& change) {
             before, change,
             {rights::vocabulary(), parts_.guard.configured(), now().millis() / 1000}));
         removed = before.users.size() - std::min(before.users.size(), after.users.size());
-        return with_section(present, Section::Users, users::encode(after));
+        return users::with_users(present, after);
     };
     const auto stored = co_await access().change_catalogue(edit);
     if (!stored && errors::is(stored.error().context, errors::ChangeInDoubt))

@@ -28,6 +28,8 @@ port::Task<Fault> look_at(Exchange& exchange, kafka::describe_configs::Resource&
         co_return Fault{Code::PolicyViolation,
                         "the response is too large (kafka-metadata-bytes-max); ask for less"};
     if (resource.type == kBrokerResource) {
+        if (!exchange.permits(Action::DescribeClusterSettings))
+            co_return Fault{Code::ClusterAuthorizationFailed};
         resource.settings = broker_settings(exchange.parts.options);
         co_return Fault{};
     }
@@ -36,7 +38,7 @@ port::Task<Fault> look_at(Exchange& exchange, kafka::describe_configs::Resource&
     const std::string& name = resource.name;
     if (const auto valid = topic::check_name(name); !valid)
         co_return Fault{Code::InvalidTopic, valid.error().context};
-    if (!exchange.sees(name) && !exchange.permits(resp::CommandId::TopicInfo, users::kAny, name))
+    if (!exchange.permits(Action::DescribeTopicSettings, name))
         co_return Fault{Code::TopicAuthorizationFailed};
     const auto found = co_await ask_topics<edge::TopicPtr>(
         exchange.parts, [&](auto& topics, auto done) { topics.find(name, std::move(done)); });
@@ -81,7 +83,7 @@ port::Task<Fault> configure(Exchange& exchange, const AskedResource& resource,
         co_return Fault{
             Code::InvalidRequest,
             "only topics can be changed here; a node has its settings in asterias config"};
-    if (Fault fault = check_change(exchange, resp::CommandId::TopicAlter, resource.name))
+    if (Fault fault = check_change(exchange, Action::AlterTopicSettings, resource.name))
         co_return fault;
     const bool replaces = exchange.header.key == ApiKey::AlterConfigs;
     for (const Edit& one : resource.edits)

@@ -28,13 +28,13 @@ Fault fault_of(const Result<edge::TopicPtr>& result, Code invalid) {
     }
 }
 
-Fault check_change(Exchange& exchange, resp::CommandId command, const std::string& name) {
+Fault check_change(Exchange& exchange, Action action, const std::string& name) {
     if (const auto valid = topic::check_name(name); !valid)
         return {Code::InvalidTopic, valid.error().context};
-    if (exchange.permits(command, users::kWrite, name)) return {};
+    if (exchange.permits(action, name)) return {};
     return {Code::TopicAuthorizationFailed, "this user has no permission to run " +
-                                                std::string(resp::command_spec(command).name) +
-                                                " on '" + name + "'"};
+                                                std::string(rights::command_for(action)) + " on '" +
+                                                name + "'"};
 }
 
 }  // namespace asterias::edge_kafka

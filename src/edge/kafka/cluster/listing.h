@@ -48,8 +48,8 @@ port::Task<Result<edge::TopicPtr>> change_topic(Exchange& exchange, Call call) {
 
 // Maps the result of a topic change to a Kafka error. `invalid` is the code for a bad argument.
 Fault fault_of(const Result<edge::TopicPtr>& result, Code invalid);
-// Returns an error if the topic name is invalid, or if the user may not run `command` on it.
-Fault check_change(Exchange& exchange, resp::CommandId command, const std::string& name);
+// Returns an error if the topic name is invalid, or if the user may not take the action on it.
+Fault check_change(Exchange& exchange, Action action, const std::string& name);
 
 // Returns all settings of the topic, as Kafka shows them.
 std::vector<kafka::describe_configs::ShownSetting> settings_of(const topic::Topic& topic);

@@ -53,8 +53,7 @@ port::Task<std::vector<Described>> describe_named(Exchange& exchange, std::vecto
             one.code = has_names ? Code::UnknownTopicId : Code::LeaderNotAvailable;
         else if (!topic::check_name(one.name))
             one.code = Code::InvalidTopic;
-        else if (exchange.sees(one.name) ||
-                 exchange.permits(resp::CommandId::TopicInfo, users::kAny, one.name))
+        else if (exchange.permits(Action::DescribeTopic, one.name))
             asked.push_back(one.name);
         else
             one.code = Code::TopicAuthorizationFailed;
@@ -73,7 +72,7 @@ port::Task<std::vector<Described>> describe_named(Exchange& exchange, std::vecto
             one.code = Code::UnknownTopicId;
         else if (found && !may_create)
             one.code = Code::UnknownTopicOrPartition;
-        else if (found && !exchange.permits(resp::CommandId::TopicCreate, users::kWrite, one.name))
+        else if (found && !exchange.permits(Action::CreateTopic, one.name))
             one.code = Code::TopicAuthorizationFailed;
         else if (found && ++created <= kCreatedMax)
             co_await create_on_first_use(exchange, one);
@@ -101,26 +100,11 @@ port::Task<std::vector<Described>> describe_all(Exchange& exchange) {
 
 // Returns a bit mask of the Kafka ACL operations that the user may run on the topic.
 int32_t operations_on(const Exchange& exchange, std::string_view name) {
-    using enum resp::CommandId;
-    using kafka::AclOperation;
-    const auto writes = [&](resp::CommandId command) {
-        return exchange.allows(command, users::kWrite, name);
-    };
-    return bit_if(exchange.allows(TopicRead, users::kRead, name), AclOperation::Read) |
-           bit_if(writes(TopicAppend), AclOperation::Write) |
-           bit_if(writes(TopicCreate), AclOperation::Create) |
-           bit_if(writes(TopicDelete), AclOperation::Delete) |
-           bit_if(writes(TopicAlter), AclOperation::Alter) |
-           bit_if(writes(TopicAlter), AclOperation::AlterConfigs) |
-           bit_if(exchange.sees(name), AclOperation::Describe) |
-           bit_if(exchange.sees(name), AclOperation::DescribeConfigs);
+    return exchange.subject().operations_on(users::Resource::Topic, name);
 }
 
 int32_t operations_on_cluster(const Exchange& exchange) {
-    using kafka::AclOperation;
-    return bit_if(true, AclOperation::Describe) | bit_if(true, AclOperation::DescribeConfigs) |
-           bit_if(exchange.allows(resp::CommandId::TopicAppend, users::kWrite, std::nullopt),
-                  AclOperation::IdempotentWrite);
+    return exchange.subject().operations_on(users::Resource::Cluster);
 }
 
 std::vector<edge::TopicPtr> topics_in(const std::vector<Described>& all) {

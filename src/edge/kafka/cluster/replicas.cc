@@ -22,8 +22,10 @@ port::Task<Result<Selection>> select_partitions(
         wanted[(*named)[i].name].insert((*named)[i].partitions.begin(),
                                         (*named)[i].partitions.end());
     Selection selection;
+    const bool sees_all = exchange.allows(Action::ListAllNames);
     for (const edge::TopicPtr& topic : *all) {
-        if ((named && !wanted.contains(topic->name)) || !exchange.sees(topic->name)) continue;
+        if ((named && !wanted.contains(topic->name)) || !(sees_all || exchange.sees(topic->name)))
+            continue;
         selection.topics.push_back(topic);
         std::vector<int32_t>& indexes = selection.partitions.emplace_back();
         for (int32_t index = 0; index < topic->partitions; ++index)
@@ -60,7 +62,7 @@ port::Task<Result<std::vector<kafka::describe_log_dirs::Topic>>> weigh_own_parti
 port::Task<kafka::describe_log_dirs::Response> serve_describe_log_dirs(
     Exchange& exchange, kafka::describe_log_dirs::Request request) {
     using kafka::describe_log_dirs::Response;
-    if (!exchange.permits(resp::CommandId::TopicInfo, users::kAny, std::nullopt))
+    if (!exchange.permits(Action::DescribeCluster))
         co_return Response{.code = Code::ClusterAuthorizationFailed};
     kafka::describe_log_dirs::Directory directory{.code = Code::KafkaStorageError};
     if (auto selection = co_await select_partitions(exchange, request.topics))
@@ -79,6 +81,8 @@ port::Task<kafka::describe_log_dirs::Response> serve_describe_log_dirs(
 port::Task<kafka::list_partition_reassignments::Response> serve_list_partition_reassignments(
     Exchange& exchange, kafka::list_partition_reassignments::Request request) {
     using kafka::list_partition_reassignments::Response;
+    if (!exchange.permits(Action::DescribeCluster))
+        co_return Response{.code = Code::ClusterAuthorizationFailed};
     const auto selection = co_await select_partitions(exchange, request.topics);
     if (!selection)
         co_return Response{.code = Code::RequestTimedOut, .message = selection.error().context};
@@ -100,6 +104,7 @@ port::Task<kafka::list_partition_reassignments::Response> serve_list_partition_r
 port::Task<kafka::elect_leaders::Response> serve_elect_leaders(
     Exchange& exchange, kafka::elect_leaders::Request request) {
     kafka::elect_leaders::Response response;
+    if (!exchange.permits(Action::AlterCluster)) response.code = Code::ClusterAuthorizationFailed;
     if (!request.topics) co_return response;
     const auto selection = co_await select_partitions(exchange, request.topics);
     std::map<std::string_view, int32_t> counts;
@@ -108,7 +113,8 @@ port::Task<kafka::elect_leaders::Response> serve_elect_leaders(
     for (const auto& [name, indexes] : *request.topics) {
         auto& partitions = response.topics.emplace_back(name).partitions;
         for (const int32_t index : indexes)
-            partitions.push_back({index, !selection ? Code::RequestTimedOut
+            partitions.push_back({index, response.code != Code::None ? response.code
+                                         : !selection                ? Code::RequestTimedOut
                                          : index >= 0 && index < counts[name]
                                              ? Code::ElectionNotNeeded
                                              : Code::UnknownTopicOrPartition});

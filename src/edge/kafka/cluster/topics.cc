@@ -23,8 +23,7 @@ Fault check_copies(const edge::About& about, int16_t copies) {
 port::Task<Fault> create_topic(Exchange& exchange, const kafka::create_topics::AskedTopic& wanted,
                                edge::Topics::Mode mode, kafka::create_topics::Topic& made) {
     Parts& parts = exchange.parts;
-    if (Fault fault = check_change(exchange, resp::CommandId::TopicCreate, wanted.name))
-        co_return fault;
+    if (Fault fault = check_change(exchange, Action::CreateTopic, wanted.name)) co_return fault;
     if (!wanted.assignments.empty())
         co_return Fault{Code::InvalidReplicaAssignment, std::string(kNoAssignments)};
     if (Fault fault = check_copies(parts.gateway.about, wanted.replication_factor)) co_return fault;
@@ -44,6 +43,7 @@ port::Task<Fault> create_topic(Exchange& exchange, const kafka::create_topics::A
     if (exchange.version < 5) co_return Fault();
     Placement placement = co_await Placement::of(parts, {*created});
     made.replication_factor = static_cast<int16_t>(placement.of(**created, 0).replicas.all.size());
+    if (!exchange.allows(Action::DescribeTopicSettings, wanted.name)) co_return Fault();
     for (const auto& shown : settings_of(**created))
         made.settings.push_back({shown.name, shown.value, shown.is_read_only, shown.source});
     co_return Fault();
@@ -52,8 +52,7 @@ port::Task<Fault> create_topic(Exchange& exchange, const kafka::create_topics::A
 // The references outlive the task.
 port::Task<Fault> grow_topic(Exchange& exchange, const kafka::create_partitions::AskedTopic& wanted,
                              edge::Topics::Mode mode) {
-    if (Fault fault = check_change(exchange, resp::CommandId::TopicAlter, wanted.name))
-        co_return fault;
+    if (Fault fault = check_change(exchange, Action::AlterTopic, wanted.name)) co_return fault;
     if (wanted.assignments && !wanted.assignments->empty())
         co_return Fault{Code::InvalidReplicaAssignment, std::string(kNoAssignments)};
     const auto edit = [count = wanted.partitions](topic::Topic& topic) -> Result<> {
@@ -83,7 +82,7 @@ port::Task<Fault> delete_topic(Exchange& exchange, kafka::delete_topics::AskedTo
         if (!exchange.sees(name)) co_return Fault{Code::TopicAuthorizationFailed};
         wanted.name = name;
     }
-    Fault fault = check_change(exchange, resp::CommandId::TopicDelete, name);
+    Fault fault = check_change(exchange, Action::DeleteTopic, name);
     // Code that cleans up ignores only this error, which Kafka gives for any unknown name.
     if (fault.code == Code::InvalidTopic) fault.code = Code::UnknownTopicOrPartition;
     if (fault) co_return fault;

@@ -63,11 +63,11 @@ Code coordinator_code(Exchange& exchange, const kv::Reply& reply) {
 }
 
 bool may_use_group(Exchange& exchange, std::string_view group) {
-    return exchange.permits(resp::CommandId::TopicCommit, users::kRead, group);
+    return exchange.permits(Action::JoinGroup, group);
 }
 
 bool may_use_transactions(Exchange& exchange, std::string_view transactional_id) {
-    return exchange.permits(resp::CommandId::TopicAppend, users::kWrite, transactional_id);
+    return exchange.permits(Action::WriteTransaction, transactional_id);
 }
 
 // The Locate call creates @consumers if necessary, and makes the router find its leader.

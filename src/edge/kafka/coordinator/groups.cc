@@ -9,11 +9,7 @@ namespace {
 
 // Returns a bit mask of the Kafka ACL operations that the user may run on the group.
 int32_t operations_on_group(const Exchange& exchange, std::string_view name) {
-    using enum resp::CommandId;
-    using kafka::AclOperation;
-    return bit_if(exchange.allows(TopicCommit, users::kRead, name), AclOperation::Read) |
-           bit_if(exchange.allows(TopicForget, users::kWrite, name), AclOperation::Delete) |
-           bit_if(exchange.allows(TopicGroups, users::kRead, name), AclOperation::Describe);
+    return exchange.subject().operations_on(users::Resource::Group, name);
 }
 
 kafka::describe_groups::Group describe_group(Exchange& exchange, const std::string& name,
@@ -49,8 +45,6 @@ bool passes(const std::vector<std::string>& filter, std::string_view value) {
 // Clients ask every broker and merge the answers, so only the coordinator lists the groups.
 port::Task<Coded<std::vector<consumer::GroupView>>> visible_groups(Exchange& exchange) {
     std::vector<consumer::GroupView> visible;
-    if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, std::nullopt))
-        co_return std::unexpected(Code::ClusterAuthorizationFailed);
     const auto coordinator = co_await find_coordinator(exchange);
     if (!coordinator) co_return std::unexpected(coordinator.error());
     consumer::List list;
@@ -58,7 +52,9 @@ port::Task<Coded<std::vector<consumer::GroupView>>> visible_groups(Exchange& exc
         auto page = co_await consult(exchange, list);
         if (!page) co_return std::unexpected(page.error());
         for (consumer::GroupView& group : page->groups)
-            if (exchange.sees(group.name)) visible.push_back(std::move(group));
+            if (exchange.allows(Action::ListAllNames) ||
+                exchange.allows(Action::DescribeGroup, group.name))
+                visible.push_back(std::move(group));
         const size_t bytes_of_group = sizeof(consumer::GroupView) + consumer::kNameBytesMax;
         has_more = page->has_more && exchange.may_hold(visible.size() * bytes_of_group);
         list.after = page->last;
@@ -80,7 +76,7 @@ port::Task<kafka::describe_groups::Response> serve_describe_groups(
     for (const std::string& name : request.groups) {
         if (exchange.line->is_gone || is_of_cluster(code_in(found))) {
             found = std::unexpected(Code::CoordinatorNotAvailable);
-        } else if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, name)) {
+        } else if (!exchange.permits(Action::DescribeGroup, name)) {
             found = std::unexpected(Code::GroupAuthorizationFailed);
         } else if (exchange.held_bytes() > kRequestBytesMax) {
             found = std::unexpected(Code::MessageTooLarge);
@@ -116,7 +112,7 @@ port::Task<kafka::delete_groups::Response> serve_delete_groups(
     for (const std::string& name : request.groups) {
         if (exchange.line->is_gone || is_of_cluster(code) || code == Code::RequestTimedOut) {
             code = Code::CoordinatorNotAvailable;
-        } else if (!exchange.permits(resp::CommandId::TopicForget, users::kWrite, name)) {
+        } else if (!exchange.permits(Action::DeleteGroup, name)) {
             code = Code::GroupAuthorizationFailed;
         } else {
             kv::Command command = consumer::command_of(consumer::Delete{name});

@@ -122,12 +122,12 @@ Fault check_key(Exchange& exchange, std::string_view key, int8_t kind) {
     if (key.size() > consumer::kNameBytesMax)
         return {kind == kKeyOfGroup ? Code::InvalidGroupId : Code::InvalidRequest,
                 "a group or a transactional ID has at most 255 bytes (consumer-name-bytes-max)"};
-    if (kind == kKeyOfTransaction && !may_use_transactions(exchange, key))
+    if (kind == kKeyOfTransaction && !exchange.permits(Action::DescribeTransaction, key))
         return {Code::TransactionalIdAuthorizationFailed,
-                "the user needs the right to write a key with the name of the transactional ID"};
-    if (kind == kKeyOfGroup && !exchange.sees(key) && !may_use_group(exchange, key))
+                "the user needs an ACL or a key pattern for the transactional ID"};
+    if (kind == kKeyOfGroup && !exchange.permits(Action::FindGroup, key))
         return {Code::GroupAuthorizationFailed,
-                "the user needs the right to read a key with the name of the group"};
+                "the user needs an ACL or a key pattern for the group"};
     return {};
 }
 

@@ -30,7 +30,7 @@ std::vector<std::pair<consumer::Offset, Code*>> sort_out(Exchange& exchange,
         const auto& [name, id, items] = topics[i];
         const KnownTopic& topic = known.at(name);
         const Code refusal = id && id != uuid_of(topic.id) ? Code::UnknownTopicId
-                             : exchange.permits(resp::CommandId::TopicCommit, users::kRead, name)
+                             : exchange.permits(Action::CommitOffsetsOfTopic, name)
                                  ? Code::None
                                  : Code::TopicAuthorizationFailed;
         for (size_t at = 0; const auto& item : items) {
@@ -109,8 +109,7 @@ public:
         while (code == Code::None && !call_.from.empty())
             code = co_await read_page();
         std::erase_if(result_, [this](const auto& topic) {
-            return !exchange_.allows(resp::CommandId::TopicGroups, users::kRead, topic.first) &&
-                   !exchange_.allows(resp::CommandId::TopicCommit, users::kRead, topic.first);
+            return !exchange_.allows(Action::ReadOffsetsOfTopic, topic.first);
         });
         co_return code;
     }
@@ -118,7 +117,7 @@ public:
     // Reads the offsets of the partitions that are already listed in the result.
     port::Task<Code> read_named() {
         for (auto& [name, topic] : result_) {
-            const bool may_read = may_read_offsets(exchange_, name);
+            const bool may_read = exchange_.permits(Action::ReadOffsetsOfTopic, name);
             for (auto& [index, fetched] : topic.partitions) {
                 if (!may_read) fetched.code = Code::TopicAuthorizationFailed;
                 if (!may_read || name.size() > consumer::kNameBytesMax) continue;
@@ -129,11 +128,6 @@ public:
         }
         if (call_.partitions.empty()) co_return Code::None;
         co_return co_await read_page();
-    }
-
-    static bool may_read_offsets(Exchange& exchange, std::string_view name) {
-        return exchange.allows(resp::CommandId::TopicCommit, users::kRead, name) ||
-               exchange.permits(resp::CommandId::TopicGroups, users::kRead, name);
     }
 
 private:
@@ -160,7 +154,8 @@ private:
 // different topic ID belongs to a deleted topic.
 port::Task<Code> fetch_offsets(Exchange& exchange, std::string group, bool wants_all,
                                FetchedOffsets& result) {
-    if (!OffsetReader::may_read_offsets(exchange, group)) co_return Code::GroupAuthorizationFailed;
+    if (!exchange.permits(Action::ReadOffsetsOfGroup, group))
+        co_return Code::GroupAuthorizationFailed;
     OffsetReader reader(exchange, std::move(group), result);
     port::Task<Code> reading = wants_all ? reader.read_all() : reader.read_named();
     if (const Code code = co_await std::move(reading); code != Code::None) co_return code;

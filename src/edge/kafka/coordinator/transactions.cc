@@ -49,7 +49,8 @@ port::Task<Coded<typename Request::Result>> ask_as_writer(Exchange& exchange, Re
 
 port::Task<Coded<consumer::Grant>> grant_producer(Exchange& exchange, consumer::InitProducer init) {
     if (init.writer.transactional_id.empty()) {
-        if (!exchange.permits(resp::CommandId::TopicAppend, users::kWrite, std::nullopt))
+        if (!exchange.subject().may_for_some_name(Action::WriteTopic) &&
+            !exchange.permits(Action::WriteIdempotently))
             co_return std::unexpected(Code::ClusterAuthorizationFailed);
         const auto plain = co_await consult(exchange, init);
         // On this code, a Java producer without a transactional ID would seek its coordinator.
@@ -105,7 +106,7 @@ port::Task<Code> add_partitions(Exchange& exchange, consumer::Writer writer,
     bool is_whole = true;
     for (auto& [name, id, items] : request) {
         stripings[name] = known->at(name).striping;
-        const bool may_write = exchange.permits(resp::CommandId::TopicAppend, users::kWrite, name);
+        const bool may_write = exchange.permits(Action::WriteTopic, name);
         for (kafka::PartitionCode& item : items) {
             if (!may_write)
                 item.code = Code::TopicAuthorizationFailed;

@@ -226,7 +226,7 @@ port::Task<kafka::fetch::Response> serve_fetch(Exchange& exchange, kafka::fetch:
     };
     Slots slots(std::move(request.topics), fill,
                 has_names ? Code::UnknownTopicId : Code::NotLeaderOrFollower);
-    slots.check(exchange, resp::CommandId::TopicRead, users::kRead);
+    slots.check(exchange, Action::ReadTopic);
     co_await slots.locate(exchange);
     std::shared_ptr<Resting> resting = std::move(exchange.line->resting);
     const bool is_resumed = resting && resume(*resting, terms, exchange.now(), slots);
@@ -235,8 +235,8 @@ port::Task<kafka::fetch::Response> serve_fetch(Exchange& exchange, kafka::fetch:
     co_await slots.confirm_unknown(exchange);
     if (rest(*resting, terms, slots)) exchange.line->resting = std::move(resting);
     // The user may have lost a right during the wait.
-    if (exchange.line->user->restrictions())
-        slots.check(exchange, resp::CommandId::TopicRead, users::kRead);
+    if (exchange.line->user->restrictions() || exchange.line->user->acls)
+        slots.check(exchange, Action::ReadTopic);
     exchange.parts.metrics.fetched_bytes.add(cut_to_limit(slots, terms.bytes_max));
     Response response{.session = request.session};
     response.topics = slots.respond<kafka::fetch::Topic>(

@@ -42,9 +42,7 @@ int64_t offset_found(const Slot& slot, bool reads_committed) {
 
 // Reads the positions of the slots. The references outlive the task.
 port::Task<> look_up_slots(Exchange& exchange, Slots& slots, bool reads_committed) {
-    const bool may_read = exchange.allows(resp::CommandId::TopicRead, users::kAny, std::nullopt);
-    slots.check(exchange, may_read ? resp::CommandId::TopicRead : resp::CommandId::TopicInfo,
-                users::kRead);
+    slots.check(exchange, Action::ListOffsets);
     co_await slots.locate(exchange);
     const topic::Look look{.reads_committed = reads_committed};
     for (auto shares = slots.shares(kSoughtMax); !shares.empty();) {
@@ -100,7 +98,7 @@ port::Task<kafka::delete_records::Response> serve_delete_records(
         slot.at = asked.offset;
         if (slot.at < kLatest) slot.fault = {Code::OffsetOutOfRange};
     });
-    slots.check(exchange, resp::CommandId::TopicTrim, users::kWrite);
+    slots.check(exchange, Action::TrimTopic);
     co_await slots.locate(exchange);
     co_await run_on_slots(exchange, slots.shares(kSoughtMax), topic::Trim{});
     co_await slots.confirm_unknown(exchange);

@@ -29,8 +29,7 @@ Fault fault_of_batch(const Error& error) {
 size_t check_batch(Exchange& exchange, const std::optional<std::string>& transaction, Slot& slot) {
     const auto head = records::read_head(slot.batches.bytes.view());
     if (head && head->is_transactional &&
-        !(transaction &&
-          exchange.permits(resp::CommandId::TopicAppend, users::kWrite, *transaction))) {
+        !(transaction && exchange.permits(Action::WriteTransaction, *transaction))) {
         slot.fault = {Code::TransactionalIdAuthorizationFailed};
         return 0;
     }
@@ -184,7 +183,7 @@ port::Task<kafka::produce::Response> serve_produce(Exchange& exchange,
     };
     Slots slots(std::move(request.topics), fill,
                 has_names ? Code::UnknownTopicId : Code::NotLeaderOrFollower);
-    slots.check(exchange, resp::CommandId::TopicAppend, users::kWrite);
+    slots.check(exchange, Action::WriteTopic);
     co_await check_batches(exchange, request.transactional_id, slots);
     co_await slots.locate(exchange);
 

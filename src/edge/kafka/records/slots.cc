@@ -53,7 +53,7 @@ void Share::refuse(const Fault& fault) const {
                  .fault = fault};
 }
 
-void Slots::check(Exchange& exchange, resp::CommandId command, users::Access access) {
+void Slots::check(Exchange& exchange, Action action) {
     if (!exchange.may_hold(all.size() * sizeof(Slot))) {
         for (Slot& slot : all)
             slot.fault = {Code::NotLeaderOrFollower};
@@ -65,10 +65,9 @@ void Slots::check(Exchange& exchange, resp::CommandId command, users::Access acc
             next += count;
             continue;
         }
-        const Code code = !topic::check_name(name) ? Code::UnknownTopicOrPartition
-                          : exchange.permits(command, access, name)
-                              ? Code::None
-                              : Code::TopicAuthorizationFailed;
+        const Code code = !topic::check_name(name)         ? Code::UnknownTopicOrPartition
+                          : exchange.permits(action, name) ? Code::None
+                                                           : Code::TopicAuthorizationFailed;
         for (Slot& slot : std::span(all).subspan(std::exchange(next, next + count), count))
             if (code != Code::None || slot.index < 0)
                 Share{.slots = {&slot}}.refuse(

@@ -55,7 +55,7 @@ public:
 
     // Refuses the slots that the user may not use, and those of names that no topic can have.
     // It refuses all if the door has no room for them.
-    void check(Exchange& exchange, resp::CommandId command, users::Access access);
+    void check(Exchange& exchange, Action action);
     // Finds the group of each slot without a fault. The exchange must outlive the task.
     port::Task<> locate(Exchange& exchange);
     // Call this after the groups have answered. locate() may have used an outdated guess, so a slot

@@ -1,54 +1,133 @@
-// SASL with the mechanism PLAIN (RFC 4616). A token serves as a password.
+// SASL with the mechanisms PLAIN (RFC 4616) and SCRAM (RFC 5802). With PLAIN, a token serves as a
+// password. A client may log in again on the same connection, as the same user (KIP-368).
+#include <algorithm>
+
+#include "base/ascii.h"
+#include "base/big_endian.h"
 #include "edge/kafka/handlers.h"
+#include "edge/kafka/rights/quotas.h"
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge_kafka {
 namespace {
 
 using Verdict = edge::Guard::Verdict;
+// The server's token, or why the login is refused.
+using SaslStep = std::expected<std::string, std::string>;
 
-constexpr std::string_view kWrongPassword = "Authentication failed: wrong user or password";
+constexpr std::string_view kMechanisms[] = {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"};
+
+std::unexpected<std::string> login_failure(std::string_view why) {
+    return std::unexpected("Authentication failed: " + std::string(why));
+}
 
 std::optional<std::string> seat(Parts& parts, Line& line, edge::User user) {
     if (!parts.logins.take_seat(line.seat, user, line.peer))
         return "this user has no connection left (connections-max)";
     line.user = std::move(user);
+    follow_quotas(parts, line);
     return std::nullopt;
 }
 
-// Returns why the login is refused, or nothing. The exchange outlives the task.
-port::Task<std::optional<std::string>> log_in(Exchange& exchange, std::string token) {
+// Ends a login. `user` is empty after a wrong password. The exchange outlives the task.
+port::Task<SaslStep> conclude_login(Exchange& exchange, std::optional<edge::User> user,
+                                    std::string token) {
+    Line& line = *exchange.line;
+    if (!user) {
+        // The end of the client's output must not shorten this wait.
+        Wait wait(exchange.parts.bells);
+        co_await wait.until(exchange.now() + edge::wait_after_wrong_password(1));
+        co_return login_failure("wrong user or password");
+    }
+    if (line.user && line.user->name != user->name)
+        co_return login_failure("a connection cannot change its user");
+    const auto no_seat = seat(exchange.parts, line, std::move(*user));
+    if (!no_seat) co_return token;
+    // Clients take a refused login as final, and try again after a closed connection.
+    exchange.has_response = false;
+    co_return std::unexpected(*no_seat);
+}
+
+// The exchange outlives the task.
+port::Task<SaslStep> log_in_with_plain(Exchange& exchange, std::string token) {
     Parts& parts = exchange.parts;
     Line& line = *exchange.line;
     const size_t first = token.find('\0'), second = token.find('\0', first + 1);
     if (second == std::string::npos)
-        co_return "Authentication failed: the token is not one of the mechanism PLAIN";
+        co_return login_failure("the token is not one of the mechanism PLAIN");
     const std::string name = token.substr(first + 1, second - first - 1);
     const std::string password = token.substr(second + 1);
     if (first > 0 && token.substr(0, first) != name)
-        co_return "Authentication failed: a user cannot act as another one";
-    if (!parts.logins.has_users()) co_return admit_without_password(parts, line);
-
+        co_return login_failure("a user cannot act as another one");
+    if (!parts.logins.has_users()) {
+        const auto refusal = admit_without_password(parts, line);
+        co_return refusal ? SaslStep(std::unexpect, *refusal) : SaslStep();
+    }
     port::OneShot<Verdict> checked(parts.gateway.shard);
     line.give_up_login = parts.logins.check(line.peer, name, password,
                                             [&checked](Verdict verdict) { checked.set(verdict); });
     const Verdict verdict = co_await checked;
     line.give_up_login = nullptr;
     if (verdict == Verdict::Busy) {
-        // Clients take a refused login as final, and try again after a closed connection.
-        exchange.has_response = false;
-        co_return std::string(edge::kBusyPasswords);
+        exchange.has_response = false;  // so that the client tries again
+        co_return std::unexpected(std::string(edge::kBusyPasswords));
     }
-    if (auto user =
-            parts.logins.conclude(verdict, line.peer, name, password, parts.wrong_passwords)) {
-        auto no_seat = seat(parts, line, std::move(*user));
-        exchange.has_response = !no_seat;  // as above
-        co_return no_seat;
+    auto user = parts.logins.conclude(verdict, line.peer, name, password, parts.wrong_passwords);
+    co_return co_await conclude_login(exchange, std::move(user), "");
+}
+
+unsigned scram_bits_of(const Line& line) { return line.mechanism.ends_with("256") ? 256 : 512; }
+
+// The server has to prove that it knows the password, so SCRAM cannot accept just any password.
+SaslStep begin_scram(Exchange& exchange, std::string_view token) {
+    edge::Gateway& gateway = exchange.parts.gateway;
+    Line& line = *exchange.line;
+    if (!exchange.parts.logins.has_users())
+        return login_failure(
+            "this cluster has no users, and SCRAM needs a stored password. Run asterias user add, "
+            "or connect without SASL");
+    auto dialogue = kafka::ScramDialogue::begin(token);
+    if (!dialogue) return login_failure(dialogue.error().context);
+    line.scram = std::make_unique<kafka::ScramDialogue>(std::move(*dialogue));
+    const edge::Guard::Salt salt = gateway.options.guard->scram_salt(
+        scram_bits_of(line), line.scram->user(), gateway.about.cluster);
+    port::Entropy& entropy = gateway.shard.entropy();
+    std::string nonce = big_endian(entropy.next(), 8);
+    nonce += big_endian(entropy.next(), 8);
+    return line.scram->challenge(to_hex(nonce), salt.bytes, salt.iterations);
+}
+
+// The exchange outlives the task.
+port::Task<SaslStep> finish_scram(Exchange& exchange, std::string token) {
+    Parts& parts = exchange.parts;
+    Line& line = *exchange.line;
+    const auto dialogue = std::move(line.scram);
+    const auto claim = dialogue->read_claim(token);
+    if (!claim) co_return login_failure(claim.error().context);
+    // The user is read before its credential, so that a change in between reviews this connection.
+    const edge::DirectoryPtr known = parts.logins.directory();
+    const auto signature = parts.gateway.options.guard->scram_signature(
+        scram_bits_of(line), dialogue->user(), claim->signed_text, claim->proof);
+    auto user = known && signature ? known->by_name(dialogue->user()) : std::nullopt;
+    if (user) {
+        parts.logins.record({edge::AuditEvent::Kind::Login, parts.logins.actor(*user, line.peer),
+                             "login", "password " + line.mechanism});
+    } else {
+        parts.wrong_passwords.add(line.peer.address, exchange.now());
+        parts.logins.record_wrong_password(line.peer, dialogue->user());
     }
-    // The end of the client's output must not shorten this wait.
-    Wait wait(parts.bells);
-    co_await wait.until(exchange.now() + edge::wait_after_wrong_password(1));
-    co_return std::string(kWrongPassword);
+    std::string acceptance = kafka::ScramDialogue::acceptance(signature.value_or(""));
+    co_return co_await conclude_login(exchange, std::move(user), std::move(acceptance));
+}
+
+// Returns the time until the user's token expires, or 0. Clients log in again before it ends.
+int64_t session_ms_of(const edge::User& user, WallTime now) {
+    constexpr int64_t kLongestMs = int64_t{365} * 86'400'000;  // Java converts it to nanoseconds
+    if (user.token.empty() || !user.account) return 0;
+    const std::vector<users::Token>& tokens = user.account->user.tokens;
+    const auto token = std::ranges::find(tokens, user.token, &users::Token::id);
+    if (token == tokens.end() || token->expires == 0) return 0;
+    return std::clamp<int64_t>(token->expires * 1000 - now.millis(), 1, kLongestMs);
 }
 
 }  // namespace
@@ -56,36 +135,60 @@ port::Task<std::optional<std::string>> log_in(Exchange& exchange, std::string to
 std::optional<std::string> admit_without_password(Parts& parts, Line& line) {
     if (auto user = parts.logins.without_password(line.peer))
         return seat(parts, line, std::move(*user));
-    return "it has not logged in; use SASL with the mechanism PLAIN";
+    return "it has not logged in; use SASL with SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN";
 }
 
 port::Task<kafka::sasl_handshake::Response> serve_sasl_handshake(
     Exchange& exchange, kafka::sasl_handshake::Request request) {
     Line& line = *exchange.line;
+    const bool is_first = !line.user && line.login == Line::Login::Due;
+    const bool is_renewal = line.login == Line::Login::Done && exchange.version > 0 &&
+                            request.mechanism == line.mechanism;
     Code code = Code::None;
-    if (line.user || line.login != Line::Login::Due) {
+    if (!is_first && !is_renewal) {
         code = Code::IllegalSaslState;
-        exchange.closes = "SASL must come once, and before all requests but ApiVersions";
-    } else if (request.mechanism != "PLAIN") {
+        exchange.closes =
+            "SASL must come before all requests but ApiVersions, and may be repeated only with the "
+            "same mechanism";
+    } else if (std::ranges::count(kMechanisms, request.mechanism) == 0) {
         code = Code::UnsupportedSaslMechanism;
-        exchange.closes = "it has chosen a mechanism of SASL other than PLAIN";
+        exchange.closes = "it has chosen a mechanism of SASL other than PLAIN and SCRAM";
     } else {
         line.login = exchange.version == 0 ? Line::Login::ChosenBare : Line::Login::Chosen;
+        line.mechanism = std::move(request.mechanism);
     }
-    co_return kafka::sasl_handshake::Response{code, {"PLAIN"}};
+    kafka::sasl_handshake::Response response{code};
+    for (const std::string_view mechanism : kMechanisms)
+        response.mechanisms.emplace_back(mechanism);
+    co_return response;
 }
 
 port::Task<kafka::sasl_authenticate::Response> serve_sasl_authenticate(
     Exchange& exchange, kafka::sasl_authenticate::Request request) {
+    using kafka::sasl_authenticate::Response;
     Line& line = *exchange.line;
-    Fault fault;
-    if (!exchange.is_bare && line.login != Line::Login::Chosen)
-        fault = {Code::IllegalSaslState, "SaslAuthenticate must follow SaslHandshake"};
-    else if (auto refusal = co_await log_in(exchange, request.token.str()))
-        fault = {Code::SaslAuthenticationFailed, std::move(*refusal)};
-    line.login = fault ? Line::Login::Failed : Line::Login::Done;
-    exchange.closes = fault.message;
-    co_return kafka::sasl_authenticate::Response{fault.code, fault.message};
+    const bool is_due = exchange.is_bare || line.login == Line::Login::Chosen;
+    std::string token = request.token.str();
+    SaslStep step;
+    if (!is_due)
+        step = std::unexpected(std::string("SaslAuthenticate must follow SaslHandshake"));
+    else if (line.mechanism == "PLAIN")
+        step = co_await log_in_with_plain(exchange, std::move(token));
+    else if (line.scram)
+        step = co_await finish_scram(exchange, std::move(token));
+    else
+        step = begin_scram(exchange, token);
+    if (!step) {
+        line.login = Line::Login::Failed;
+        exchange.closes = step.error();
+        co_return Response{is_due ? Code::SaslAuthenticationFailed : Code::IllegalSaslState,
+                           step.error()};
+    }
+    Response response{.token = Bytes::copy(*step)};
+    if (line.scram) co_return response;
+    line.login = Line::Login::Done;
+    response.session_ms = session_ms_of(*line.user, exchange.parts.gateway.shard.clock().wall());
+    co_return response;
 }
 
 }  // namespace asterias::edge_kafka

@@ -5,6 +5,7 @@
 
 #include "core/users/roles.h"
 #include "core/users/rules.h"
+#include "edge/shared/users/meters.h"
 #include "facet/rights/check.h"
 
 namespace asterias::edge {
@@ -13,7 +14,8 @@ namespace {
 constexpr Duration kBurst = seconds(1);
 
 AccountPtr compile(const std::string& name, users::User user, const users::Table& table,
-                   const AccountPtr& before) {
+                   const rights::Acls::Indexes& indexes, const AccountPtr& before) {
+    auto acls = rights::Acls::of(indexes, name, user);
     const users::Selectors selectors = users::selectors_of(table, user);
     users::Rights rights(selectors, rights::vocabulary());
     Bytes script_rights = rights.is_unrestricted() ? Bytes() : users::encode(selectors);
@@ -22,7 +24,8 @@ AccountPtr compile(const std::string& name, users::User user, const users::Table
     if (before && before->user.commands_per_second != user.commands_per_second)
         usage->busy_until.store(0, std::memory_order_relaxed);
     return std::make_shared<Account>(Account{name, std::move(user), std::move(rights),
-                                             std::move(script_rights), std::move(usage)});
+                                             std::move(script_rights), std::move(usage),
+                                             std::move(acls)});
 }
 
 const users::Token* token_of(const Account& account, std::string_view id, int64_t second) {
@@ -62,10 +65,11 @@ std::string User::request_prefix() const {
 
 Directory::Directory(users::Table stored, const users::UserMap& configured,
                      const Directory* earlier)
-    : table_(std::move(stored)) {
+    : table_(std::move(stored)), meters_(earlier ? earlier->meters_ : std::make_shared<Meters>()) {
+    const rights::Acls::Indexes indexes = rights::Acls::indexes_of(table_.acls);
     for (auto& [name, user] : users::all_users(table_, configured)) {
-        const AccountPtr account = accounts_[name] =
-            compile(name, std::move(user), table_, earlier ? earlier->find(name) : nullptr);
+        const AccountPtr account = accounts_[name] = compile(
+            name, std::move(user), table_, indexes, earlier ? earlier->find(name) : nullptr);
         for (const std::string& subject : account->user.subjects)
             subjects_[subject] = account;
         for (const users::Token& token : account->user.tokens)
@@ -92,7 +96,7 @@ bool Directory::has_expiry_within(int64_t from, int64_t to) const {
 
 std::optional<User> Directory::user_of(const AccountPtr& account) const {
     if (!account || !account->user.enabled) return std::nullopt;
-    User user{.name = account->name, .is_guest = account->user.no_password};
+    User user{.name = account->name, .is_guest = account->user.no_password, .acls = account->acls};
     if (account->is_stored() || (user.is_guest && table_.guests != users::Guests::Everything))
         user.account = account;
     else
@@ -133,6 +137,7 @@ std::optional<std::string> Directory::secret_of(std::string_view id, int64_t sec
 
 std::optional<User> Directory::renewed(User user, int64_t second, bool is_author) const {
     const AccountPtr now = find(user.shown_name()), before = user.account;
+    if (now) user.acls = now->acls;
     // A change of the settings file ends no connection.
     if (!before && !(now && now->is_stored()) &&
         !(user.is_guest && (is_closed_ || table_.guests != users::Guests::Everything)))

@@ -10,8 +10,11 @@
 
 #include "base/time.h"
 #include "core/users/rights.h"
+#include "facet/rights/acls.h"
 
 namespace asterias::edge {
+
+class Meters;
 
 // What a user takes of this node, over all shards and doors.
 struct Usage {
@@ -25,6 +28,7 @@ struct Account {
     users::Rights rights;
     Bytes script_rights;  // empty if a script may do everything
     std::shared_ptr<Usage> usage;
+    std::shared_ptr<const rights::Acls> acls{};  // null if none applies
 
     bool is_stored() const { return user.serial != 0; }
     // These two require a limit of commands per second. The user may send those of one second at
@@ -43,11 +47,17 @@ struct User {
     AccountPtr account{};
     std::string token{};    // the id of the one that it has logged in with
     bool is_guest = false;  // it has needed no password
+    // Kafka's ACLs, or null if none applies. They also hold for a user without an account.
+    std::shared_ptr<const rights::Acls> acls{};
 
     std::string_view shown_name() const { return name.empty() ? users::kDefault : name; }
     // Null if it needs no check of rules.
     const users::Rights* restrictions() const {
         return account && !account->rights.is_unrestricted() ? &account->rights : nullptr;
+    }
+    // For checks of topics, groups and transactions. This user and `address` outlive the result.
+    rights::Subject subject(std::string_view address) const {
+        return {reads_only ? &rights::of_reader() : restrictions(), acls.get(), address};
     }
     // Begins the ids of its numbered requests, so that no other user, also no later one of this
     // name, receives their stored replies. Empty for `default` and for users of the settings file.
@@ -62,6 +72,8 @@ public:
 
     const users::Table& table() const { return table_; }
     const std::map<std::string, AccountPtr, std::less<>>& accounts() const { return accounts_; }
+    // The meters of quotas, which pass from one directory to the next.
+    Meters& meters() const { return *meters_; }
     // Null if there is none.
     AccountPtr find(std::string_view name) const;
     // A client needs no password.
@@ -86,6 +98,7 @@ private:
     std::optional<User> user_of(const AccountPtr& account) const;
 
     users::Table table_;
+    std::shared_ptr<Meters> meters_;
     std::map<std::string, AccountPtr, std::less<>> accounts_, subjects_, tokens_;
     bool is_closed_ = false;
 };

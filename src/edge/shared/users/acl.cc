@@ -161,8 +161,9 @@ kv::Reply dry_run(const Directory& known, const resp::Request& request) {
             return error_of(refused->text);
         return error_of("ERR Command '" + std::string(name.substr(0, 128)) + "' not found");
     }
+    const rights::Subject subject{&account->rights, account->acls.get()};
     const auto denial =
-        rights::check(account->rights, *std::get<const resp::CommandSpec*>(resolved), inner);
+        rights::check(subject, *std::get<const resp::CommandSpec*>(resolved), inner);
     return denial ? bulk_of(denial->explanation()) : kv::Reply::ok();
 }
 
@@ -224,7 +225,7 @@ void run_acl_change(Client& client, const resp::CommandSpec& spec, const resp::R
     if (!client.logins().directory()) return client.refuse(kNoUserStore);
     if (request.size() > kLocalArgumentsMax) return client.refuse(kTooManyArguments);
     if (request.content_bytes() > users::kUsersBytesMax)
-        return client.refuse("ERR the rules are longer than 512 KiB (users-bytes-max)");
+        return client.refuse("ERR the rules are longer than 2 MiB (users-bytes-max)");
     auto change = change_of(spec, request);
     if (!change) return client.refuse("ERR " + change.error().context);
     client.begin(std::make_unique<UserChange>(client, spec.id, std::move(*change)), Show::AsIs);

@@ -27,6 +27,19 @@ bool shows_arguments(const resp::CommandSpec& spec) {
            spec.id == AclLog || spec.id == FunctionDelete;
 }
 
+std::optional<rights::Denial> denial_of(const Client& client, const resp::CommandSpec& spec,
+                                        const resp::Request& request) {
+    const User& user = client.user;
+    if (user.acls && spec.group == resp::CommandGroup::Topic)
+        return rights::check(user.subject(client.peer().address), spec, request);
+    if (user.reads_only && needs_all_rights(acting_row(spec, request)))
+        return rights::Denial{rights::Denial::Reason::Command, spec.name};
+    if (user.acls && spec.wraps_command())
+        return rights::check(user.subject(client.peer().address), spec, request);
+    const users::Rights* rules = user.restrictions();
+    return rules ? rights::check(*rules, spec, request) : std::nullopt;
+}
+
 }  // namespace
 
 void record_denial(const Client& client, const rights::Denial& denial, std::string_view context) {
@@ -38,21 +51,16 @@ void record_denial(const Client& client, const rights::Denial& denial, std::stri
 
 std::optional<std::string> check_rules(const Client& client, const resp::CommandSpec& spec,
                                        const resp::Request& request) {
-    std::optional<rights::Denial> denial;
-    if (const users::Rights* rules = client.user.restrictions())
-        denial = rights::check(*rules, spec, request);
-    else if (client.user.reads_only && needs_all_rights(acting_row(spec, request)))
-        denial = {rights::Denial::Reason::Command, spec.name};
+    const auto denial = denial_of(client, spec, request);
     if (!denial) return std::nullopt;
     record_denial(client, *denial, client.details().queued ? "multi" : "toplevel");
     return denial->error();
 }
 
 std::optional<std::string> check_rules(const Client& client, const std::vector<Queued>& queued) {
-    const users::Rights* rules = client.user.restrictions();
-    if (!rules) return std::nullopt;
+    if (!client.user.restrictions() && !client.user.acls) return std::nullopt;
     for (const Queued& part : queued)
-        if (const auto denial = rights::check(*rules, *part.spec, part.request)) {
+        if (const auto denial = denial_of(client, *part.spec, part.request)) {
             record_denial(client, *denial, "multi");
             return denial->error_in_exec();
         }
@@ -99,10 +107,9 @@ void review(Client& client) {
         return client.end();
     }
     client.user = std::move(*user);
-    const users::Rights* rules = client.user.restrictions();
-    if (rules && client.wait && client.waits_with) {
+    if ((client.user.restrictions() || client.user.acls) && client.wait && client.waits_with) {
         const Queued& command = *client.waits_with;
-        const auto denial = rights::check(*rules, *command.spec, command.request);
+        const auto denial = denial_of(client, *command.spec, command.request);
         if (denial && !client.wait->unblock(error_of(denial->error()))) return client.end();
     }
     client.on_rights();
