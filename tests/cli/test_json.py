@@ -20,6 +20,7 @@ CALLS = [
     (USAGE, "user set ann --login", "user token ann", "user key ann", "user import text"),
     (USAGE, "user reset ann --data none"),
     (DONE, "user role billing --rules '-@all +get'", "user list", "audit"),
+    (DONE, "user quota ann --producer-byte-rate 1MiB"),
     (DONE, "status", "why", "top --once --interval 200", "replica list", "node list"),
     (REFUSED, "replica add --keyspace default --node 1"),
     (REFUSED, "replica remove --keyspace default --node 1"),

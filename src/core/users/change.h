@@ -37,7 +37,7 @@ struct Edit {
 };
 
 struct Change {
-    std::vector<Edit> edits;
+    std::vector<Edit> edits{};
     bool removes_others = false;  // the stored users, roles, ACLs and quotas that no edit names
     bool demotes_guests = false;  // from Guests::Everything to Guests::Data
     // The author is no administrator, and so may not take over a user that has roles or rules.

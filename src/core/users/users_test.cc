@@ -128,5 +128,58 @@ TEST_F(Users, TheFirstAdministratorClosesTheCluster) {
         EXPECT_FALSE(decode_table(Bytes::copy(first.view().substr(0, size))));
 }
 
+const std::string kScram256 = "scram-sha-256$4096$01$02$03", kScram512 = "scram-sha-512$8192$4$5$6";
+
+TEST_F(Users, ScramCredentialsGoWithTheirPassword) {
+    ASSERT_EQ(set("a", "#" + kHash + " #" + kHash + "," + kScram256 + "," + kScram512), "");
+    EXPECT_EQ(table.users["a"].passwords.size(), 1u);
+    EXPECT_EQ(scram_iterations_of(table.users["a"]).at(512), 8192u);
+    ASSERT_EQ(set("a", "-scram-sha-512"), "");
+    EXPECT_EQ(table.users["a"].passwords, std::vector{kHash + "," + kScram256});
+    ASSERT_EQ(set("a", "!" + kHash), "");
+    EXPECT_TRUE(scram_iterations_of(table.users["a"]).empty());
+}
+
+TEST_F(Users, AclsAndQuotasAreSavedAndGoWithTheirUser) {
+    const std::string file =
+        "acl * deny all topic literal t 10.0.0.1\n"
+        "acl a allow read group prefixed my%20%25group *\n"
+        "quota client-id=* producer-byte-rate=0 consumer-byte-rate=7\n"
+        "quota user=a client-id=%2a producer-byte-rate=5 consumer-byte-rate=0\n";
+    ASSERT_EQ(run(parse_acl_file(file).value()), "");
+    EXPECT_EQ(acl_file_of(table), file);
+    EXPECT_EQ(table.acls.rbegin()->name, "my %group");
+    ASSERT_EQ(set("a", "on"), "");
+    ASSERT_EQ(run({{{Kind::RemoveUser, "a"}}}), "");
+    EXPECT_EQ(table.acls.size() + table.quotas.size(), 2u);
+    ASSERT_EQ(run({.removes_others = true}), "");
+    EXPECT_TRUE(table.acls.empty() && table.quotas.empty());
+}
+
+TEST_F(Users, AnAclDoesNotLetItsUserTakeOverAUserWithRules) {
+    const auto credential = [this](const std::string& name, const std::string& rule) {
+        return run({.edits = {{Kind::SetCredential, name, {rule}}}, .is_allowed_by_acl = true});
+    };
+    ASSERT_EQ(set("root", "on role=admin #" + kHash) + set("app", "on +get"), "");
+    for (const char* name : {"root", "app", "default"})
+        EXPECT_TRUE(credential(name, "#" + kScram256).contains("only an administrator")) << name;
+    ASSERT_EQ(credential("new", "#" + kScram256), "");
+    EXPECT_TRUE(table.users.at("new").enabled);
+    ASSERT_EQ(credential("new", "-scram-sha-256"), "");
+    EXPECT_FALSE(table.users.contains("new"));
+}
+
+TEST_F(Users, BeforeTheLevelIsRaisedOnlyTheReleasedFormatIsStored) {
+    const catalogue::Catalogue old{.level = kv::Level::Sections};
+    ASSERT_EQ(set("a", "#" + kHash), "");
+    const Bytes released = encode(table);
+    ASSERT_EQ(set("a", "#" + kHash + "," + kScram256), "");
+    EXPECT_EQ(with_users(old, table).value().section(catalogue::Section::Users), released);
+    EXPECT_FALSE(with_users(old, Table{.acls = {Acl()}}));
+    ASSERT_EQ(set("b", "#" + kScram512), "");
+    EXPECT_TRUE(with_users(old, table).error().context.contains("asterias upgrade finalize"));
+    EXPECT_TRUE(with_users(catalogue::Catalogue{.level = kv::Level::Packs}, table));
+}
+
 }  // namespace
 }  // namespace asterias::users

@@ -6,6 +6,7 @@
 
 #include "edge/kafka/parts.h"
 #include "edge/kafka/records/refusals.h"
+#include "facet/rights/acls.h"
 #include "proto/kafka/messages.h"
 #include "proto/kafka/scram.h"
 

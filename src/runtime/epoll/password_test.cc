@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/ascii.h"
 #include "port/sync.h"
 #include "runtime/epoll/testing.h"
 
@@ -45,6 +46,43 @@ TEST(Password, ZeroBytesAtTheEndMakeAnotherPassword) {
     EXPECT_TRUE(matches(hash, one));
     EXPECT_FALSE(matches(hash, "secret"));
     EXPECT_FALSE(matches(hash, one + '\0'));
+}
+
+// The example of RFC 7677.
+TEST(Password, AScramProofIsCheckedAndSigned) {
+    const PasswordHash model{
+        .scram = {{.salt = from_hex("5b6d99689d12358eeca04b141236fa81").value()}}};
+    const PasswordHash hash = with_scram(cheap(kSecret), "pencil", {&model, 1});
+    EXPECT_EQ(parse_password_hash(describe(hash)).value(), hash);
+    const Users users({{"user", hash}});
+    const std::string nonce = "rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
+    const std::string dialogue = "n=user,r=rOprNGfwEbeRWgbNEkqO,r=" + nonce +
+                                 ",s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096,c=biws,r=" + nonce;
+    const std::string proof =
+        from_hex("747cdb65aa56224e2352137e52d7bdcad6a0f738df30782caa69a2cfb0277554").value();
+    EXPECT_EQ(to_hex(users.scram_signature(256, "user", dialogue, proof).value_or("")),
+              "eabae24d1062db75a9451ff0b6ea7e98c8546549ff741e672d3251b2397de46e");
+    EXPECT_FALSE(users.scram_signature(256, "user", dialogue + "x", proof));
+    EXPECT_FALSE(users.scram_signature(256, "other", dialogue, proof));
+    EXPECT_FALSE(users.scram_signature(512, "user", dialogue, proof));
+
+    const PasswordHash alone = parse_stored_hash(describe(hash.scram[1])).value();
+    EXPECT_TRUE(matches(alone, "pencil") && !matches(alone, "secret"));
+    EXPECT_FALSE(parse_password_hash(describe(alone))) << "the settings file needs scrypt";
+}
+
+TEST(Password, AnUnknownUserHasALastingSaltOfTheUsualShape) {
+    const PasswordHash hash{.scram = {{.iterations = 8192, .salt = "abcdefghijklmnopqrstuvwxy"}}};
+    Users one({}), other({}), foreign({});
+    one.replace_lists({{"bob", {hash}}}, "secret");
+    other.replace_lists({{"bob", {hash}}}, "secret");
+    foreign.replace_lists({{"bob", {hash}}}, "another");
+    const ScramKeys decoy = one.scram_salt(256, "eve", "c");
+    EXPECT_EQ(decoy, other.scram_salt(256, "eve", "c"));
+    EXPECT_NE(decoy, foreign.scram_salt(256, "eve", "c"));
+    EXPECT_NE(decoy, one.scram_salt(256, "ann", "c"));
+    EXPECT_TRUE(decoy.iterations == 8192 && decoy.salt.size() == 25);
+    EXPECT_EQ(one.scram_salt(256, "bob", "c"), hash.scram[0]);
 }
 
 TEST(Password, TwoHashesOfOnePasswordDiffer) {

@@ -149,8 +149,9 @@ def test_no_request_passes_without_the_right_password(guarded):
         wire.send(asking)
         assert wire.is_closed()
     with Wire(guarded) as wire:
-        answer = wire.ask(admin.SaslHandShakeRequest[1]("SCRAM-SHA-256"))
-        assert (answer.error_code, answer.enabled_mechanisms) == (33, ["PLAIN"])
+        answer = wire.ask(admin.SaslHandShakeRequest[1]("GSSAPI"))
+        assert answer.error_code == 33
+        assert answer.enabled_mechanisms == ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]
     with Wire(guarded) as wire:
         wire.socket.sendall(struct.pack(">i", 20_000))
         assert wire.is_closed()
@@ -208,12 +209,12 @@ def test_a_user_that_asks_is_told_what_it_may_do(guarded):
             for bits in struct.unpack(">II", answer[-8:])
         ]
 
-    assert operations("root", True) == [[3, 4, 5, 6, 7, 8, 10, 11], [8, 10, 12]]
+    assert operations("root", True) == [[3, 4, 5, 6, 7, 8, 10, 11], [5, 7, 8, 9, 10, 11, 12]]
     assert operations("clerk", True) == [[3, 8, 10], [8, 10]]
     assert operations("clerk", False) == [[31], [31]]
     with wire_of(guarded, "root") as wire:
         group = b"\0\0\0\1\0\1g\1"
-        assert wire.ask_bytes(15, 3, group)[-4:] == struct.pack(">I", 1 << 3 | 1 << 6 | 1 << 8)
+        assert wire.ask_bytes(15, 3, group)[-4:] == struct.pack(">I", 0b1101_0100_1000)
 
 
 def test_a_change_of_a_user_reaches_its_waiting_fetch_and_its_connection(guarded):
