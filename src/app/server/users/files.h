@@ -11,7 +11,8 @@
 namespace asterias::app {
 
 // Replaces >password by #hash, and <password by !hash. A password that the user has in `known`
-// keeps its hash, and gets SCRAM credentials. Errors: InvalidArgument, Limit; Closed if `stops` becomes true.
+// keeps its hash, and gets SCRAM credentials.
+// Errors: InvalidArgument, Limit; Closed if `stops` becomes true.
 Result<users::Change> with_hashes(users::Change change, const edge::Directory& known,
                                   const std::atomic<bool>& stops);
 
