@@ -154,6 +154,14 @@ class Wire:
         return self.ask(request).topics[0][1][0][1:]
 
 
+def wait_for_brokers(cluster):
+    """Waits until the metadata of each node lists all nodes."""
+    count = len(cluster.nodes)
+    for node in cluster.nodes:
+        with Wire(node) as wire:
+            poll(lambda: len(wire.describe().brokers) == count, PATIENCE, "all brokers")
+
+
 @contextlib.contextmanager
 def serving_topics(nodes, **arguments):
     """A cluster for many tests, in which all groups of logs exist."""
@@ -161,9 +169,9 @@ def serving_topics(nodes, **arguments):
     with Cluster(nodes=nodes, kafka=True, **arguments) as cluster:
         with Wire(cluster.nodes[0]) as wire:
             wire.create(8, name="first")
+        wait_for_brokers(cluster)
         for node in cluster.nodes:
             with Wire(node) as wire:
-                poll(lambda: len(wire.describe("first").brokers) == nodes, PATIENCE, "all brokers")
                 for index in range(8):
                     poll(lambda: wire.fetch("first", 0, index)[0] == 0, PATIENCE, "a partition")
         yield cluster

@@ -139,7 +139,8 @@ class Tidy:
             if is_code and not table and len(line) > WIDTH_MAX and "://" not in line:
                 self.find(path, number, f"is {len(line)} columns wide. Break it at {WIDTH_MAX}.")
             if not testdata and path.name != "LICENSE":
-                if "\t" in line and not path.match("debian/rules"):  # a makefile needs them
+                # A makefile needs tabs, and gofmt writes them.
+                if "\t" in line and not path.match("debian/rules") and path.suffix != ".go":
                     self.find(path, number, "has a tab. Use spaces (./dev fmt).")
                 if line != line.rstrip():
                     self.find(path, number, "ends in blanks. Remove them (./dev fmt).")
