@@ -1,5 +1,6 @@
 """The tables of the foreign suites' tests: which count, and why the others do not."""
 import collections
+import re
 
 COUNTED = "counted"
 
@@ -76,6 +77,14 @@ def report(out, table, results, skipped):
         out.append(f"| `{unit}` | {len(found)} | {good} | {others or ''} |")
         total += len(found)
         passed += good
-    share = 100 * passed / total if total else 0
-    out += [f"| all | {total} | {passed} ({share:.1f} %) | |", ""]
+    out.append("")
     return total, passed
+
+
+def record(page, suite, passed, total):
+    """Writes the figures into the row of this suite in docs/compatibility.md."""
+    row = rf"^(\| {re.escape(suite)} \|[^|]*\|)[^|]*\|[^|]*"
+    text, rows = re.subn(row, rf"\1 {passed:,} | {total:,} ", page.read_text(), flags=re.M)
+    if rows != 1:
+        raise Unknown(f"{page.name} has {rows} rows for {suite}")
+    page.write_text(text)

@@ -20,11 +20,12 @@ sys.path.insert(0, str(HERE.parent))
 import _redis
 import _redis_py
 from _cluster import ROOT, Cluster
-from _table import Table, report
+from _table import Table, record, report
 
 SHARE_MIN = 0.98
 DOCUMENT = ROOT / "docs/internals/redis-suite.md"
 TABLES = {"redis": "redis-7.0.15.txt", "redis-py": "redis-py-4.3.4.txt"}
+ROWS = {"redis": "Redis", "redis-py": "redis-py"}  # in docs/compatibility.md
 TITLES = {
     "redis": "Redis 7.0.15: its own suite, against an external server",
     "redis-py": "redis-py 4.3.4: its own tests",
@@ -113,18 +114,21 @@ def folded(text, width=100):
 
 def main():
     found = options(sys.argv[1:])
-    out, enough = [], True
+    out, figures, enough = [], {}, True
     for name in [name for name in TABLES if name in found]:
         with server(found.get("against")) as (address, alive):  # a suite leaves users behind
             suite = run_suite(name, found[name], found["unit"], address, alive)
         lines, total, passed = chapter(name, *suite)
         out += lines
+        figures[ROWS[name]] = passed, total
         enough &= passed >= SHARE_MIN * total
         say(f"{name}: {passed} of {total} counted tests passed")
     if len(TABLES.keys() & found.keys()) == 2 and not found["unit"] and "against" not in found:
         head = (HERE / "redis-suite.head.md").read_text().rstrip("\n").splitlines()
         DOCUMENT.write_text("\n".join([*head, *out]) + "\n")
-        say(f"wrote {DOCUMENT.relative_to(ROOT)}")
+        for row, (passed, total) in figures.items():
+            record(ROOT / "docs/compatibility.md", row, passed, total)
+        say(f"wrote {DOCUMENT.relative_to(ROOT)} and docs/compatibility.md")
     sys.exit(0 if enough else 1)
 
 

@@ -9,7 +9,8 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import _redis  # noqa: E402
 import _redis_py  # noqa: E402
-from _table import Table, Unknown  # noqa: E402
+import librdkafka  # noqa: E402
+from _table import Table, Unknown, record  # noqa: E402
 
 TABLE = """# words
 reason list needs lists
@@ -128,7 +129,40 @@ class Suites(unittest.TestCase):
                 self.table.check_units(units)
 
 
+class Librdkafka(unittest.TestCase):
+    END = "[0001_a / 1s] ===== Test 0001_a PASSED =====\n"
+
+    def state(self, log, part=""):
+        return librdkafka.outcome(log, "0001_a", part)[0]
+
+    def test_only_a_test_that_ends_without_a_failure_passes(self):
+        failure = '### Test "0001_a (part:3)" failed at a.c:7:part() at noon: ###\nwrong\n'
+        self.assertEqual(self.state(self.END), "passed")
+        self.assertEqual(self.state(failure + self.END), "failed")
+        self.assertEqual(self.state(self.END.replace("0001_a", "0001_ab")), "failed")
+
+    def test_a_part_that_did_not_run_does_not_pass(self):
+        self.assertEqual(self.state("[ part:3: PASS (1s) ]\n" + self.END, "part"), "passed")
+        self.assertEqual(self.state("[ part_2:3: PASS (1s) ]\n" + self.END, "part"), "skipped")
+
+    def test_only_counted_tests_of_the_table_run(self):
+        table = Table(librdkafka.TABLE)
+        known = {name.split()[0]: "default" for names in table.units.values() for name in names}
+        runs = librdkafka.plan(table, known, ["0019", "0126"])
+        self.assertEqual([run.part for run in runs], ["do_test_list_groups"])
+        with self.assertRaises(Unknown):
+            librdkafka.plan(table, known | {"0019_new": "default"}, ["0019"])
+
+
 class Tables(unittest.TestCase):
+    def test_figures_go_into_the_row_of_their_suite(self):
+        with tempfile.NamedTemporaryFile() as file:
+            page = pathlib.Path(file.name)
+            page.write_text("| a | 1.0 | 1 | 2 | why |\n| ab | 2.0 | 3 | 4 | why |\n")
+            record(page, "a", 1000, 1001)
+            wanted = "| a | 1.0 | 1,000 | 1,001 | why |\n| ab | 2.0 | 3 | 4 | why |\n"
+            self.assertEqual(page.read_text(), wanted)
+
     def test_the_tables_can_be_read_and_name_their_reasons(self):
         for path in sorted(pathlib.Path(__file__).parent.glob("*.txt")):
             table = Table(path)
