@@ -1,5 +1,5 @@
-// TOPIC.APPEND and TOPIC.COMMIT go to the store through TopicRoutes. The other commands TOPIC.* run
-// in several steps.
+// TOPIC.APPEND, TOPIC.COMMIT and TOPIC.IMPORT go to the store through TopicRoutes. The other
+// commands TOPIC.* run in several steps.
 #include "edge/shared/gateway.h"
 #include "edge/topic/routes.h"
 #include "edge/topic/steps.h"
@@ -26,7 +26,7 @@ struct TopicFeature final : Feature {
 void TopicFeature::start(Client& client, const resp::CommandSpec& spec, kv::Command&& command,
                          Show show) {
     using enum resp::CommandId;
-    if (spec.id == TopicAppend || spec.id == TopicCommit)
+    if (spec.id == TopicAppend || spec.id == TopicCommit || spec.id == TopicImport)
         return client.send(std::move(command), show);
     const bool surveys = spec.id == TopicList || spec.id == TopicInfo || spec.id == TopicGroups;
     const bool is_numbered = !command.request.client.empty() || !client.may_wait;

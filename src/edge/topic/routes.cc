@@ -39,6 +39,21 @@ size_t most_bytes_of(const records::Record& record) {
     return bytes;
 }
 
+Result<kv::Command> import_of(const topic::Topic& topic, int32_t partition, topic::Import copy) {
+    TRY(check_partition(topic, partition));
+    const std::vector<Bytes> batches = records::split(copy.batches);
+    if (batches.size() > topic_commands::kImportBatchesMax)
+        return fail(Errc::Limit, "ERR the command has too many batches (topic-import-batches-max)");
+    for (size_t inflated = 0; const Bytes& batch : batches) {
+        const auto size = records::validate_copy(batch);
+        if (!size) return fail(size.error().code, "ERR " + size.error().context);
+        if ((inflated += *size) > records::kInflatedBytesMax)
+            return fail(Errc::Limit, "ERR the records are too large (topic-inflated-bytes-max)");
+    }
+    copy.partition = {topic.name, partition};
+    return topic::command_of(topic.group_of(partition), copy);
+}
+
 }  // namespace
 
 Result<> check_partition(const topic::Topic& topic, int32_t partition) {
@@ -49,13 +64,14 @@ Result<> check_partition(const topic::Topic& topic, int32_t partition) {
 }
 
 kv::Command commit_of(const topic::Topic& topic, const std::string& group,
-                      const topic_commands::Cursor& offsets,
-                      const topic_commands::Cursor& expected) {
+                      const topic_commands::Cursor& offsets, const topic_commands::Cursor& expected,
+                      const Bytes& metadata) {
     consumer::Commit commit{{group}};
     for (const auto& [partition, offset] : offsets) {
         consumer::Offset& one = commit.offsets.emplace_back();
         one.partition = {topic.name, partition, topic.id};
         one.offset = offset;
+        one.metadata = metadata;
         if (const auto before = expected.find(partition); before != expected.end())
             one.expected = before->second;
     }
@@ -83,7 +99,7 @@ void TopicRoutes::execute(execute::Request request, execute::Completion done) {
 bool TopicRoutes::is_cached(Held& held) const {
     return std::ranges::all_of(held.parts, [this](Part& part) {
         part.topic = topics_.cached(part.asked.name);
-        return part.topic && part.asked.command == resp::CommandId::TopicAppend &&
+        return part.topic && part.asked.command != resp::CommandId::TopicCommit &&
                part.asked.partition.value_or(0) < part.topic->partitions;
     });
 }
@@ -154,9 +170,12 @@ Result<> TopicRoutes::route(Held& held) {
         kv::Command call;
         if (asked.command == resp::CommandId::TopicAppend) {
             call = TRY(append_of(part, whole.request));
+        } else if (asked.command == resp::CommandId::TopicImport) {
+            call = TRY(import_of(*part.topic, *asked.partition, asked.copy));
         } else {
             TRY(check_partition(*part.topic, asked.offsets.rbegin()->first));
-            call = commit_of(*part.topic, asked.group, asked.offsets, asked.expected);
+            call =
+                commit_of(*part.topic, asked.group, asked.offsets, asked.expected, asked.metadata);
         }
         // Rewrite the command in place, so that it keeps its request ID, fence and trace.
         kv::Command& words = whole.op == kv::Op::Batch ? whole.batch[part.at] : whole;

@@ -1,5 +1,5 @@
-// edge/topic/routes.h: turns the words of TOPIC.APPEND and TOPIC.COMMIT, alone or in a
-// transaction, into calls to the groups that hold the partition or the offsets.
+// edge/topic/routes.h: turns the words of TOPIC.APPEND, TOPIC.COMMIT and TOPIC.IMPORT into calls to
+// the groups that hold the partition or the offsets. The first two may be part of a transaction.
 // 1. The commands of a connection reach the store in order, even while an earlier one waits for the
 //    list of topics.
 // 2. An append may use the cached topic, since its partition refuses a topic that it does not have.
@@ -63,6 +63,6 @@ Result<> check_partition(const topic::Topic& topic, int32_t partition);
 // Builds the command that stores `offsets`, provided that the stored offsets equal `expected`.
 kv::Command commit_of(const topic::Topic& topic, const std::string& group,
                       const topic_commands::Cursor& offsets,
-                      const topic_commands::Cursor& expected = {});
+                      const topic_commands::Cursor& expected = {}, const Bytes& metadata = {});
 
 }  // namespace asterias::edge

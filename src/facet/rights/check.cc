@@ -197,7 +197,7 @@ Verdict check_queue(const Grant& grant, const CommandSpec& spec, const Request& 
 Verdict check_topic(const Grant& grant, const CommandSpec& spec, const Request& request) {
     if (spec.first_key > 0)
         if (auto denial = check_keys(grant, spec, request)) return denial;
-    if (spec.id == CommandId::TopicAppend) return {};
+    if (spec.id == CommandId::TopicAppend || spec.id == CommandId::TopicImport) return {};
     const auto words = request.arguments().subspan(1);
     const auto read = topic_commands::read_request(spec.id, words);
     if (!read) return {};

@@ -2,6 +2,7 @@
 #include "core/collection/evaluate_call.h"
 #include "core/store/lease.h"
 #include "facet/topic/chores.h"
+#include "facet/topic/import.h"
 #include "facet/topic/producers.h"
 #include "facet/topic/reading.h"
 

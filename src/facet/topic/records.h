@@ -23,6 +23,7 @@ enum class Part : char {
     Block = 'b',      // last offset of a block of kBlockBatches batches -> their latest time
     Entry = 'e',      // last offset of a batch -> Entry
     Head = 'h',       // no further key -> Head
+    Import = 'i',     // no further key -> the origin and the end of an import (import.cc)
     Key = 'k',        // record key -> Latest
     Open = 'o',       // first offset of an open transaction -> its producer ID
     Producer = 'p',   // producer ID -> ProducerState

@@ -8,7 +8,8 @@ namespace asterias::topic_commands {
 namespace {
 
 using grammar::Argument, grammar::Given, grammar::kHidden, grammar::Kind, grammar::kPair,
-    grammar::kSwitch, grammar::kText, grammar::refuse, records::Record, resp::CommandId;
+    grammar::kSwitch, grammar::kText, grammar::refuse, records::Record, resp::CommandId,
+    topic::Import;
 
 constexpr int64_t kWaitMsMax = int64_t{365} * 24 * 3600 * 1000;
 constexpr size_t kKeyspaceNameBytesMax = 255;
@@ -114,6 +115,7 @@ constexpr Argument kReadOptions[] = {
 constexpr Argument kCommitOptions[] = {
     {"IF cursor", "if", kText, kInto<set_cursor<&Request::expected, kNoOffset>>,
      "The offsets that the group must have now; -1 for none"},
+    {"METADATA text", "metadata", kText, kInto<&Request::metadata>, "Text that Kafka's clients receive with these offsets"},
 };
 constexpr Argument kListOptions[] = {
     {"PREFIX prefix", "prefix", kText, kInto<&Request::prefix>, "List only the names with this prefix"},
@@ -126,6 +128,20 @@ constexpr Argument kGroupListOptions[] = {
     kPageSize,
 };
 constexpr Argument kPartitionOption[] = {kPartition};
+
+constexpr grammar::Type kImportedOffset{Kind::Count, 0, topic::kImportedOffsetMost, "an offset is a number from 0 to below 2^61"};
+constexpr Argument
+    kOrigin{"origin", "origin", {Kind::Text, 1, 255, "an origin has 1 to 255 bytes"}, kInto<&Request::copy, &Import::origin>,
+            "Name of the cluster that the records come from"},
+    kImportedPartition{"partition", "partition", kPartition.type, kInto<&Request::partition>, "The partition; the first is 0"};
+constexpr Argument kImportOptions[] = {
+    {"FROM offset", "from", kImportedOffset, kInto<&Request::copy, &Import::from>,
+     "The end that the partition must have now, or else nothing is appended; by default, 0"},
+    {"TO offset", "to", kImportedOffset, kInto<&Request::copy, &Import::to>, "The end of the partition afterwards; by default, 0"},
+    {"FIRST offset", "first", kImportedOffset, kInto<&Request::copy, &Import::start>, "Delete the records before this offset"},
+    {"BATCHES bytes", "batches", kText, kInto<&Request::copy, &Import::batches>,
+     "Record batches in Kafka's format 2, with their offsets and without a producer ID"},
+};
 
 constexpr grammar::Command kCommands[] = {
     {CommandId::TopicAppend, {kTopicName, kValue}, kAppendOptions, "topic append", {"/v1/topic/append"}},
@@ -140,6 +156,7 @@ constexpr grammar::Command kCommands[] = {
     {CommandId::TopicGroups, {kTopicName}, kGroupListOptions, "topic groups", {"/v1/topic/groups", "groups", "name"}},
     {CommandId::TopicReset, {kTopicName, kGroup, kPosition}, kPartitionOption, "topic reset", {"/v1/topic/reset"}},
     {CommandId::TopicForget, {kTopicName, kGroup}, {}, "topic forget", {"/v1/topic/forget"}},
+    {CommandId::TopicImport, {kTopicName, kOrigin, kImportedPartition}, kImportOptions},
 };
 // clang-format on
 
@@ -156,6 +173,10 @@ Result<Request> read_request(CommandId command, std::span<const Bytes> words) {
         if (!request.offsets.contains(partition))
             return refuse("IF names the partition " + std::to_string(partition) +
                           ", which the cursor to commit does not have");
+    if (command == CommandId::TopicImport && !topic::is_well_formed(request.copy))
+        return refuse(
+            "the BATCHES must be whole and lie in order between FROM and TO, and FIRST must not be "
+            "above TO");
     return request;
 }
 

@@ -7,6 +7,7 @@
 #include <span>
 
 #include "facet/parse/grammar.h"
+#include "facet/topic/import.h"
 #include "facet/topic_commands/cursor.h"
 #include "facet/topic_commands/limits.def"
 
@@ -29,6 +30,8 @@ struct Request {
     std::optional<int32_t> partition{}, partitions{};
     Place place{};
     Cursor offsets{}, expected{};  // used by TOPIC.COMMIT
+    Bytes metadata{};              // likewise
+    topic::Import copy{};          // used by TOPIC.IMPORT, without its partition
     size_t count = kCountUsual;
     std::optional<int64_t> wait_ms{};  // 0 means no timeout
     bool reads_committed = true;

@@ -8,7 +8,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     using namespace asterias;
     if (size == 0) return 0;
     constexpr int kFirst = std::to_underlying(resp::CommandId::TopicAppend);
-    constexpr int kCount = std::to_underlying(resp::CommandId::TopicForget) - kFirst + 1;
+    constexpr int kCount = std::to_underlying(resp::CommandId::TopicImport) - kFirst + 1;
     const std::string_view text(reinterpret_cast<const char*>(data) + 1, size - 1);
     std::vector<Bytes> words;
     for (const auto line : std::views::split(text, '\n'))

@@ -342,4 +342,50 @@ void append_at(BytesBuilder& out, std::string_view batch, int64_t base_offset) {
     set_field(out.data() + at, kLeaderEpochAt, int32_t{0});
 }
 
+Bytes build_copy(std::span<const Record> records, Codec codec) {
+    const Bytes numbered = build(records).bytes;
+    Head head = read_head(numbered.view()).value();
+    head.base_offset = records.front().offset;
+    head.last_offset_delta = static_cast<int32_t>(records.back().offset - head.base_offset);
+    head.codec = codec;
+    if (head.last_offset_delta == head.count - 1)
+        return assemble(head, compress(codec, numbered.suffix(kHeadBytes)).view());
+    BytesBuilder all(numbered.size()), one;
+    Cursor old{numbered.view().substr(kHeadBytes)};
+    for (const Record& record : records) {
+        const std::string_view fields = old.text().value();
+        Cursor in{fields.substr(1)};
+        in.number(10);
+        one.clear();
+        one.append(fields.substr(0, fields.size() - in.rest.size()));  // attributes and time
+        in.number();
+        put_number(one, record.offset - head.base_offset);
+        one.append(in.rest);
+        put_number(all, static_cast<int64_t>(one.size()));
+        all.append(one.view());
+    }
+    return assemble(head, compress(codec, all.take()).view());
+}
+
+Result<size_t> validate_copy(const Bytes& batch) {
+    if (batch.size() > kBatchBytesMax)
+        return fail(Errc::Limit, "the batch is too large (topic-batch-bytes-max)");
+    const Head head = TRY(read_head(batch.view()));
+    if (crc32c(batch.view().substr(kAttributesAt)) != field_at<uint32_t>(batch.view(), kChecksumAt))
+        return fail(Errc::Corrupt, "the checksum of the batch is wrong");
+    if (field_at<uint16_t>(batch.view(), kAttributesAt) >= kTransactionalBit ||
+        head.producer != Producer())
+        return fail(Errc::InvalidArgument, "a copied batch has no producer and no transaction");
+    const Opened opened = TRY(open_batch(batch));
+    int64_t last = -1, latest = INT64_MIN;
+    bool rises = true;
+    TRY(opened.walk([&](const Raw& raw) {
+        latest = std::max(latest, raw.timestamp);
+        return rises = std::exchange(last, raw.offset_delta) < raw.offset_delta;
+    }));
+    if (!rises || head.count < 1 || last != head.last_offset_delta || latest != head.max_timestamp)
+        return fail(Errc::InvalidArgument, "the records of the batch do not match its header");
+    return opened.plain.size();
+}
+
 }  // namespace asterias::records

@@ -105,4 +105,11 @@ Bytes with_append_time(const Bytes& batch, int64_t timestamp);
 // Appends the batch with this base offset and leader epoch 0. Requires: read_head() accepts it.
 void append_at(BytesBuilder& out, std::string_view batch, int64_t base_offset);
 
+// Builds a batch whose records keep their offsets, which may have gaps between them. Requires:
+// `records` is not empty, and their offsets rise and span less than INT32_MAX.
+Bytes build_copy(std::span<const Record> records, Codec codec);
+// Validates a batch of build_copy(), which may have an append time. Returns the uncompressed size
+// of its records. Errors: as for validate().
+Result<size_t> validate_copy(const Bytes& batch);
+
 }  // namespace asterias::records

@@ -74,7 +74,8 @@ COMMANDS = [
         file.put file.delete file.rename file.copy file.begin file.part file.complete file.abort
         file.create file.drop file.notify job.seen
         topic.append topic.commit topic.create topic.alter topic.delete topic.trim topic.reset
-        topic.forget flow.start flow.call flow.signal flow.cancel flow.delete service.call
+        topic.forget topic.import
+        flow.start flow.call flow.signal flow.cancel flow.delete service.call
         exchange.create exchange.delete exchange.bind exchange.unbind exchange.publish"""),
     (ADMIN, """
         acl|deluser acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|setuser
