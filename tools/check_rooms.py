@@ -34,6 +34,7 @@ HEAVY = {
         "tool/sql",
     },
     "curl/": {"client"},
+    "librdkafka/": {"tool/kafka"},
     "zstd": {"tool/archive", "tool/mapreduce", "proto/records"},
     "pugixml": {"proto/s3"},
     "zlib.h": {"proto/records", "proto/s3", "tool/mapreduce"},

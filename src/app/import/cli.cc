@@ -3,6 +3,7 @@
 #include "proto/cli/command.h"
 #include "tool/etcd/import.h"
 #include "tool/follow/follow.h"
+#include "tool/kafka/import.h"
 #include "tool/rabbitmq/import.h"
 #include "tool/transfer/transfer.h"
 
@@ -27,8 +28,8 @@ void add_source_options(cli::Command& command, SourceOptions& source) {
     };
     AccessOptions& access = source.access;
     add("--follow", source.follows,
-        "Make the cluster an exact copy of the Redis server, and apply its writes until Ctrl-C or "
-        "SIGTERM; a restarted import resumes");
+        "Make the cluster an exact copy of the Redis server or of Kafka's topics, and apply their "
+        "writes until Ctrl-C or SIGTERM; a restarted import resumes");
     add("--source-password-file", access.password_file,
         "File whose first line is the password of the source; by default, "
         "ASTERIAS_SOURCE_PASSWORD is used");
@@ -39,14 +40,38 @@ void add_source_options(cli::Command& command, SourceOptions& source) {
     add("--source-tls-no-verify", access.tls_no_verify, "Like --tls-no-verify, for the source");
 }
 
+void add_kafka_options(cli::Command& command, KafkaOptions& kafka) {
+    const auto add = [&](const char* name, auto& variable, const char* help) -> cli::Option& {
+        return command.option(name, variable, help).group("Kafka as the source");
+    };
+    add("--source-config", kafka.config,
+        "Properties file for TLS and SASL, as Kafka's tools or librdkafka take it");
+    add("--topic", kafka.topics, "Copy only the topics that match this pattern, such as 'shop.*'");
+    add("--skip-topic", kafka.skipped_topics, "Leave out the topics that match this pattern");
+    add("--group", kafka.groups, "Copy only the offsets of the groups that match this pattern");
+    add("--skip-group", kafka.skipped_groups, "Leave out the groups that match this pattern");
+    add("--compression", kafka.compression,
+        "Codec of the copied records, unless compression.type of their topic names one")
+        .shows_default()
+        .one_of({"none", "gzip", "snappy", "lz4", "zstd"});
+    add("--accept-deleted", kafka.accepts_deleted,
+        "Go on although Kafka has deleted records that were not copied yet");
+    add("--compare", kafka.compares,
+        "Copy nothing, and compare the records, settings and committed offsets of both sides");
+}
+
 int import_any(const TransferOptions& options, const SourceOptions& source,
-               const std::string& vhost) {
+               const KafkaOptions& kafka, const std::string& vhost) {
     const std::string& file = options.file;
     const Caller caller{"import", "--node", options.json};
+    if (!is_kafka_url(file) && kafka != KafkaOptions())
+        return caller.fail(kUsage, "the options for Kafka need kafka://HOST:PORT as the source");
     if (!source.follows && is_json_file(file)) return run_import_from_rabbitmq(options, vhost);
     if (!vhost.empty())
         return caller.fail(kUsage,
                            "--vhost needs a file with the definitions of RabbitMQ, which is JSON");
+    if (is_kafka_url(file))
+        return run_import_from_kafka(options, kafka, source.access, source.follows);
     if (is_etcd_url(file)) return run_import_from_etcd(options, source.access, source.follows);
     if (file.starts_with("http") && file.contains("://"))
         return caller.fail(kUsage,
@@ -60,14 +85,18 @@ int import_any(const TransferOptions& options, const SourceOptions& source,
 void declare_import(cli::Command& command) {
     auto& transfer = add_transfer_options(
         command,
-        "RDB file, RabbitMQ's definitions.json, or a running server: redis://[USER@]HOST[:PORT] "
-        "or etcd://[USER@]HOST[:PORT]; rediss:// and etcds:// use TLS");
+        "RDB file, RabbitMQ's definitions.json, or a running server: redis://[USER@]HOST[:PORT], "
+        "etcd://[USER@]HOST[:PORT] or kafka://[USER@]HOST[:PORT][,HOST[:PORT]]; rediss://, "
+        "etcds:// and kafkas:// use TLS");
     auto& source = command.state<SourceOptions>();
+    auto& kafka = command.state<KafkaOptions>();
     auto& vhost = command.state<std::string>();
     add_source_options(command, source);
+    add_kafka_options(command, kafka);
     command.option("--replace", transfer.replace,
                    "Overwrite keys that exist; by default, they are kept. With --follow, delete "
-                   "all keys of the cluster first");
+                   "all keys of the cluster first. For Kafka, overwrite committed offsets that are "
+                   "higher than Kafka's");
     command.option("--strict", transfer.strict,
                    "Write nothing unless everything in the file can be imported");
     command
@@ -77,15 +106,17 @@ void declare_import(cli::Command& command) {
         .not_empty();
     command.footer =
         "Exit code 2: the file is damaged or truncated, and nothing was written.\n"
-        "Exit code 4: the listed keys or definitions were not imported, and all others were.\n"
+        "Exit code 4: the listed items were not imported, and all others were; or --compare has "
+        "found differences.\n"
         "With --follow, exit code 4 means that the import was stopped before it had caught up.\n"
         "Exit code 5: --strict has found keys that cannot be imported, or the cluster refuses to "
         "write.\n"
         "Example: asterias import dump.rdb --node 10.0.0.1:6379,10.0.0.2:6379\n"
         "Example: asterias import redis://10.0.0.9:6379 --follow\n"
         "Example: asterias import etcd://10.0.0.9:2379\n"
+        "Example: asterias import kafka://10.0.0.9:9092 --follow\n"
         "Example: asterias import definitions.json";
-    command.run = [&] { return import_any(transfer, source, vhost); };
+    command.run = [&] { return import_any(transfer, source, kafka, vhost); };
 }
 
 void declare_export(cli::Command& command) {

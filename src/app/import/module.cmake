@@ -1,1 +1,2 @@
-module(COLD DEPS base proto/cli client/console tool/etcd tool/follow tool/rabbitmq tool/transfer)
+module(COLD DEPS base proto/cli client/console tool/etcd tool/follow tool/kafka tool/rabbitmq
+                 tool/transfer)

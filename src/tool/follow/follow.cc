@@ -1,31 +1,15 @@
 #include "tool/follow/follow.h"
 
-#include <csignal>
-
 #include "client/console/version.h"
 #include "tool/follow/follower.h"
 #include "tool/follow/source_dump.h"
 #include "tool/rdb/import.h"
+#include "tool/transfer/stop_signal.h"
 
 namespace asterias::app {
 namespace {
 
 using namespace follow;
-
-volatile std::sig_atomic_t stop_asked = 0;
-
-// A second signal ends the process at once, which loses nothing.
-void catch_first_stop_signal() {
-    struct sigaction action{};
-    action.sa_handler = [](int) {
-        stop_asked = 1;
-        std::signal(SIGINT, SIG_DFL);
-        std::signal(SIGTERM, SIG_DFL);
-    };
-    action.sa_flags = SA_RESTART;
-    for (const int signal : {SIGINT, SIGTERM})
-        ::sigaction(signal, &action, nullptr);
-}
 
 Result<TransferFile> one_snapshot(Source& source, const Caller& caller) {
     const StopAsked never = [] { return false; };
@@ -52,7 +36,7 @@ Result<int> import_from_redis(TransferOptions options, const SourceOptions& aske
     catch_first_stop_signal();
     auto scratch = TRY(scratch_file());
     Ledger no_problems(std::move(scratch), "");
-    Follower follower(source, *link, options, caller, [] { return stop_asked != 0; });
+    Follower follower(source, *link, options, caller, is_stop_asked);
     const Follower::Ending ending = TRY(follower.run());
     TRY(print_result(caller, no_problems, ending.summary));
     return ending.is_complete ? kDone : kCheckFailed;
@@ -67,7 +51,9 @@ bool is_redis_url(std::string_view text) {
 int run_import_from_redis(const TransferOptions& options, const SourceOptions& source) {
     const Caller caller{"import", "--node", options.json};
     if (!is_redis_url(options.file))
-        return caller.fail(kUsage, "--follow needs a running Redis server, as redis://HOST:PORT");
+        return caller.fail(
+            kUsage,
+            "--follow needs a running Redis server, as redis://HOST:PORT, or kafka://HOST:PORT");
     auto code = import_from_redis(options, source, caller);
     if (!code && code.error().code == kSourceLost)
         return caller.fail(kUnreachable, code.error().context);

@@ -1,0 +1,359 @@
+#include "tool/kafka/source.h"
+
+#include <algorithm>
+#include <fnmatch.h>
+#include <thread>
+
+#include "base/text.h"
+#include "tool/kafka/library_internal.h"
+
+namespace asterias::app::from_kafka {
+namespace {
+
+constexpr std::string_view kInternalTopics[] = {"__consumer_offsets", "__transaction_state",
+                                                "__share_group_state", "__remote_log_metadata"};
+constexpr Duration kBetweenSourceAttempts = milliseconds(200);
+constexpr int kGreetingMs = 500, kRequestMs = 15'000;
+constexpr size_t kGroupsAtOnce = 64, kConfigsAtOnce = 100, kRangesAtOnce = 1000;
+
+using AdminEvent = Owned<rd_kafka_event_t>;
+
+bool matches_any(const std::vector<std::string>& patterns, const std::string& name) {
+    return std::ranges::any_of(patterns, [&name](const std::string& pattern) {
+        return ::fnmatch(pattern.c_str(), name.c_str(), 0) == 0;
+    });
+}
+
+// Removes up to `most` items from the front, and returns them.
+template <typename Item>
+std::span<Item> take_front(std::span<Item>& rest, size_t most) {
+    const std::span<Item> first = rest.first(std::min(rest.size(), most));
+    rest = rest.subspan(first.size());
+    return first;
+}
+
+// A missing right is final. Any other error of Kafka may pass.
+std::unexpected<Error> kafka_error(rd_kafka_resp_err_t code, const std::string& subject) {
+    const bool is_denied = code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
+                           code == RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED;
+    return fail(is_denied ? Errc::Conflict : Errc::Unavailable,
+                subject + " cannot be read from Kafka: " + RD(err2str)(code));
+}
+
+SourceSettings settings_in(const rd_kafka_ConfigResource_t* resource) {
+    SourceSettings settings;
+    for (const rd_kafka_ConfigEntry_t* entry : items_of(RD(ConfigResource_configs), resource)) {
+        const rd_kafka_ConfigSource_t origin = RD(ConfigEntry_source)(entry);
+        if (const char* value = RD(ConfigEntry_value)(entry))
+            settings.push_back({.name = RD(ConfigEntry_name)(entry),
+                                .value = value,
+                                .is_own = origin == RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG,
+                                .is_default = origin == RD_KAFKA_CONFIG_SOURCE_DEFAULT_CONFIG});
+    }
+    std::ranges::sort(settings, {}, &SourceSetting::name);
+    return settings;
+}
+
+std::string text_of_acl(const rd_kafka_AclBinding_t* acl) {
+    const char* words[] = {RD(AclPermissionType_name)(RD(AclBinding_permission_type)(acl)),
+                           RD(AclBinding_principal)(acl),
+                           "from",
+                           RD(AclBinding_host)(acl),
+                           RD(AclOperation_name)(RD(AclBinding_operation)(acl)),
+                           RD(ResourceType_name)(RD(AclBinding_restype)(acl)),
+                           RD(ResourcePatternType_name)(RD(AclBinding_resource_pattern_type)(acl)),
+                           RD(AclBinding_name)(acl)};
+    return join_text(words, " ");
+}
+
+class LibrarySource final : public Source {
+public:
+    LibrarySource(std::unique_ptr<Handle> handle, Job& job)
+        : handle_(std::move(handle)),
+          queue_(RD(queue_new)(handle_->get()), RD(queue_destroy)),
+          job_(job) {}
+
+    // A refusal is final only here. Later, a broker that restarts can cause the same errors.
+    Result<> connect(const std::string& servers) {
+        return persist([&]() -> Result<> {
+            if (char* id = RD(clusterid)(handle_->get(), kGreetingMs)) {
+                cluster_id_ = id;
+                RD(mem_free)(handle_->get(), id);
+                return {};
+            }
+            handle_->poll();
+            if (handle_->trouble && handle_->trouble->code == Errc::Conflict)
+                return fail(Errc::Conflict, "the login to Kafka failed");
+            return fail(Errc::Unavailable, "no Kafka answers at " + servers);
+        });
+    }
+
+    const std::string& cluster_id() const override { return cluster_id_; }
+    Result<Survey> survey(const WantsSettings& wants_settings) override {
+        return persist([&] { return survey_once(wants_settings); });
+    }
+    Result<std::vector<Range>> ranges(const std::vector<Partition>& partitions) override {
+        return persist([&] { return ranges_once(partitions); });
+    }
+    void note_rights() override;
+
+private:
+    template <typename Attempt>
+    std::invoke_result_t<Attempt> persist(Attempt attempt);
+    bool chooses(const std::string& kind, const std::string& name);
+    Owned<rd_kafka_AdminOptions_t> admin_options(const void* subject = nullptr) const;
+    // librdkafka answers each admin request by its timeout at the latest.
+    AdminEvent await() const { return {RD(queue_poll)(queue_.get(), -1), RD(event_destroy)}; }
+
+    Result<Survey> survey_once(const WantsSettings& wants_settings);
+    Result<std::vector<Partition>> list_partitions();
+    Result<std::vector<Range>> ranges_once(std::span<const Partition> partitions);
+    Result<std::vector<int64_t>> list_offsets(std::span<const Partition> partitions, int64_t which);
+    Result<> add_settings(std::span<const std::string> topics, Survey& found);
+    Result<std::vector<std::string>> list_groups();
+    Result<> add_offsets(std::span<const std::string> groups, Offsets& offsets);
+    Result<> take_offsets(rd_kafka_event_t* event, Offsets& offsets);
+
+    std::unique_ptr<Handle> handle_;
+    Owned<rd_kafka_queue_t> queue_;
+    Job& job_;
+    std::string cluster_id_;
+};
+
+template <typename Attempt>
+std::invoke_result_t<Attempt> LibrarySource::persist(Attempt attempt) {
+    const Clock::time_point began = Clock::now();
+    for (bool has_told = false;;) {
+        auto result = attempt();
+        handle_->poll();
+        if (result) {
+            handle_->trouble.reset();
+            return result;
+        }
+        Error& error = result.error();
+        if (handle_->trouble) error.context += " (" + handle_->trouble->context + ")";
+        const Duration waited = Clock::now() - began;
+        if (error.code != Errc::Unavailable || waited > job_.timeout) return result;
+        if (waited > seconds(1) && !std::exchange(has_told, true))
+            job_.caller.tell("trying again until --timeout has passed: " + error.context);
+        std::this_thread::sleep_for(kBetweenSourceAttempts);
+    }
+}
+
+// `kind` is "topic" or "group".
+bool LibrarySource::chooses(const std::string& kind, const std::string& name) {
+    const KafkaOptions& options = job_.options;
+    const bool is_topic = kind == "topic";
+    const auto& wanted = is_topic ? options.topics : options.groups;
+    std::string reason;
+    if (is_topic && std::ranges::count(kInternalTopics, name) > 0)
+        reason = "it is internal to Kafka";
+    else if (!wanted.empty() && !matches_any(wanted, name))
+        reason = "no --" + kind + " matches it";
+    else if (matches_any(is_topic ? options.skipped_topics : options.skipped_groups, name))
+        reason = "--skip-" + kind + " matches it";
+    if (!reason.empty()) job_.left_out[{kind, name}] = reason;
+    return reason.empty();
+}
+
+Owned<rd_kafka_AdminOptions_t> LibrarySource::admin_options(const void* subject) const {
+    Owned<rd_kafka_AdminOptions_t> options(
+        RD(AdminOptions_new)(handle_->get(), RD_KAFKA_ADMIN_OP_ANY), RD(AdminOptions_destroy));
+    char error[128];
+    RD(AdminOptions_set_request_timeout)(options.get(), kRequestMs, error, sizeof error);
+    RD(AdminOptions_set_opaque)(options.get(), const_cast<void*>(subject));
+    return options;
+}
+
+// A topic that is deleted meanwhile fails this attempt, and the next attempt does not list it.
+Result<Survey> LibrarySource::survey_once(const WantsSettings& wants_settings) {
+    Survey found;
+    const std::vector<std::string> groups = TRY(list_groups());
+    for (std::span rest = groups; !rest.empty();)
+        TRY(add_offsets(take_front(rest, kGroupsAtOnce), found.offsets));
+    const std::vector<Partition> partitions = TRY(list_partitions());
+    const std::vector<Range> ends = TRY(ranges_once(partitions));
+    std::vector<std::string> described;
+    for (size_t i = 0; i < partitions.size(); ++i) {
+        const auto& [name, index] = partitions[i];
+        found.topics[name].partitions.push_back(ends[i]);
+        if (index == 0 && wants_settings(name)) described.push_back(name);
+    }
+    for (std::span<const std::string> rest = described; !rest.empty();)
+        TRY(add_settings(take_front(rest, kConfigsAtOnce), found));
+    for (auto& [subscription, offsets] : found.offsets) {
+        const auto topic = found.topics.find(subscription.topic);
+        const auto count = topic == found.topics.end() ? 0 : std::ssize(topic->second.partitions);
+        std::erase_if(offsets, [count](const auto& one) { return one.first >= count; });
+    }
+    std::erase_if(found.offsets, [](const auto& one) { return one.second.empty(); });
+    return found;
+}
+
+Result<std::vector<Partition>> LibrarySource::list_partitions() {
+    const rd_kafka_metadata_t* answer = nullptr;
+    if (const auto code = RD(metadata)(handle_->get(), 1, nullptr, &answer, kRequestMs))
+        return kafka_error(code, "the list of topics");
+    const Owned<const rd_kafka_metadata_t> metadata(answer, RD(metadata_destroy));
+    std::vector<Partition> partitions;
+    for (const auto& topic : std::span(metadata->topics, metadata->topic_cnt)) {
+        const std::string name = topic.topic;
+        if (!chooses("topic", name)) continue;
+        if (topic.err) return kafka_error(topic.err, "the topic " + name);
+        for (int32_t index = 0; index < topic.partition_cnt; ++index)
+            partitions.push_back({name, index});
+    }
+    return partitions;
+}
+
+Result<std::vector<Range>> LibrarySource::ranges_once(std::span<const Partition> partitions) {
+    std::vector<Range> found;
+    while (!partitions.empty()) {
+        const auto some = take_front(partitions, kRangesAtOnce);
+        const std::vector<int64_t> starts = TRY(list_offsets(some, RD_KAFKA_OFFSET_BEGINNING));
+        const std::vector<int64_t> ends = TRY(list_offsets(some, RD_KAFKA_OFFSET_END));
+        for (size_t i = 0; i < some.size(); ++i)
+            found.push_back({starts[i], ends[i]});
+    }
+    return found;
+}
+
+// The search by time passes the two logical offsets on to ListOffsets, with one request for each
+// broker. librdkafka 2.0 has no other call that asks for many partitions.
+Result<std::vector<int64_t>> LibrarySource::list_offsets(std::span<const Partition> partitions,
+                                                         int64_t which) {
+    const Owned<rd_kafka_topic_partition_list_t> list(
+        RD(topic_partition_list_new)(static_cast<int>(partitions.size())),
+        RD(topic_partition_list_destroy));
+    for (const auto& [name, index] : partitions)
+        RD(topic_partition_list_add)(list.get(), name.c_str(), index)->offset = which;
+    if (const auto code = RD(offsets_for_times)(handle_->get(), list.get(), kRequestMs))
+        return kafka_error(code, "the offsets of the partitions");
+    std::map<Partition, int64_t> found;
+    for (const rd_kafka_topic_partition_t& one : std::span(list->elems, list->cnt)) {
+        const Partition partition{one.topic, one.partition};
+        if (one.err || one.offset < 0)
+            return kafka_error(one.err ? one.err : RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE,
+                               "the offsets of " + name_of(partition));
+        found[partition] = one.offset;
+    }
+    std::vector<int64_t> offsets;
+    offsets.reserve(partitions.size());
+    for (const Partition& partition : partitions)
+        offsets.push_back(found.at(partition));
+    return offsets;
+}
+
+Result<> LibrarySource::add_settings(std::span<const std::string> topics, Survey& found) {
+    std::vector<rd_kafka_ConfigResource_t*> asked;
+    asked.reserve(topics.size());
+    for (const std::string& name : topics)
+        asked.push_back(RD(ConfigResource_new)(RD_KAFKA_RESOURCE_TOPIC, name.c_str()));
+    const auto options = admin_options();
+    RD(DescribeConfigs)(handle_->get(), asked.data(), asked.size(), options.get(), queue_.get());
+    RD(ConfigResource_destroy_array)(asked.data(), asked.size());
+    const AdminEvent event = await();
+    if (const auto code = RD(event_error)(event.get()))
+        return kafka_error(code, "the settings of topics");
+    const auto* result = RD(event_DescribeConfigs_result)(event.get());
+    for (const auto* resource : items_of(RD(DescribeConfigs_result_resources), result)) {
+        const std::string name = RD(ConfigResource_name)(resource);
+        if (const auto code = RD(ConfigResource_error)(resource))
+            return kafka_error(code, "the settings of " + name + " (DescribeConfigs)");
+        found.topics.at(name).settings = settings_in(resource);
+    }
+    return {};
+}
+
+Result<std::vector<std::string>> LibrarySource::list_groups() {
+    RD(ListConsumerGroups)(handle_->get(), admin_options().get(), queue_.get());
+    const AdminEvent event = await();
+    if (const auto code = RD(event_error)(event.get()))
+        return kafka_error(code, "the list of groups");
+    const auto* result = RD(event_ListConsumerGroups_result)(event.get());
+    if (const auto errors = items_of(RD(ListConsumerGroups_result_errors), result); !errors.empty())
+        return kafka_error(RD(error_code)(errors[0]), "the list of groups");
+    std::vector<std::string> groups;
+    for (const auto* listing : items_of(RD(ListConsumerGroups_result_valid), result))
+        if (std::string name = RD(ConsumerGroupListing_group_id)(listing); chooses("group", name))
+            groups.push_back(std::move(name));
+    return groups;
+}
+
+// A request names one group. All answers are awaited, so that none is left for a later call.
+Result<> LibrarySource::add_offsets(std::span<const std::string> groups, Offsets& offsets) {
+    for (const std::string& group : groups) {
+        auto* asked = RD(ListConsumerGroupOffsets_new)(group.c_str(), nullptr);
+        const auto options = admin_options(&group);
+        RD(ListConsumerGroupOffsets)(handle_->get(), &asked, 1, options.get(), queue_.get());
+        RD(ListConsumerGroupOffsets_destroy)(asked);
+    }
+    Result<> all;
+    for (size_t i = 0; i < groups.size(); ++i)
+        if (auto taken = take_offsets(await().get(), offsets); !taken) all = std::move(taken);
+    return all;
+}
+
+Result<> LibrarySource::take_offsets(rd_kafka_event_t* event, Offsets& offsets) {
+    const std::string& group = *static_cast<const std::string*>(RD(event_opaque)(event));
+    rd_kafka_resp_err_t code = RD(event_error)(event);
+    const rd_kafka_topic_partition_list_t* list = nullptr;
+    if (!code)
+        for (const auto* one : items_of(RD(ListConsumerGroupOffsets_result_groups),
+                                        RD(event_ListConsumerGroupOffsets_result)(event))) {
+            code = RD(error_code)(RD(group_result_error)(one));
+            list = RD(group_result_partitions)(one);
+        }
+    if (code == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED)
+        job_.problems[{"group", group}] = "the user of Kafka lacks the right Describe on it";
+    else if (code && code != RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND)
+        return kafka_error(code, "the offsets of the group " + without_controls(group));
+    if (code || !list) return {};
+    for (const rd_kafka_topic_partition_t& one : std::span(list->elems, list->cnt)) {
+        if (one.offset < 0 || one.partition < 0) continue;
+        Committed& committed = offsets[{group, one.topic}][one.partition];
+        committed.offset = one.offset;
+        if (one.metadata)
+            committed.metadata.assign(static_cast<const char*>(one.metadata), one.metadata_size);
+    }
+    return {};
+}
+
+void LibrarySource::note_rights() {
+    job_.left_out[{"quotas", "*"}] = "users and their quotas are neither read nor copied";
+    char error[128];
+    const Owned<rd_kafka_AclBinding_t> all(
+        RD(AclBindingFilter_new)(RD_KAFKA_RESOURCE_ANY, nullptr, RD_KAFKA_RESOURCE_PATTERN_ANY,
+                                 nullptr, nullptr, RD_KAFKA_ACL_OPERATION_ANY,
+                                 RD_KAFKA_ACL_PERMISSION_TYPE_ANY, error, sizeof error),
+        RD(AclBinding_destroy));
+    RD(DescribeAcls)(handle_->get(), all.get(), admin_options().get(), queue_.get());
+    const AdminEvent event = await();
+    if (const auto code = RD(event_error)(event.get())) {
+        if (code != RD_KAFKA_RESP_ERR_SECURITY_DISABLED)
+            job_.left_out[{"acl", "*"}] =
+                std::string("ACLs are not copied, and cannot be listed: ") + RD(err2str)(code);
+        return;
+    }
+    const auto* result = RD(event_DescribeAcls_result)(event.get());
+    for (const auto* acl : items_of(RD(DescribeAcls_result_acls), result))
+        job_.left_out[{"acl", text_of_acl(acl)}] = "ACLs are not copied";
+}
+
+}  // namespace
+
+// With read_uncommitted, the end of a partition includes the records of open transactions.
+Result<std::unique_ptr<Source>> Source::open(const Properties& properties, Job& job) {
+    auto handle = TRY(Handle::open({.tuning = {{"client.id", "asterias-import"}},
+                                    .given = properties,
+                                    .fixed = {{"isolation.level", "read_uncommitted"},
+                                              {"allow.auto.create.topics", "false"}}}));
+    if (!handle->ignored().empty())
+        job.caller.tell("ignoring properties that librdkafka does not know: " +
+                        without_controls(join_text(handle->ignored(), ", ")));
+    auto source = std::make_unique<LibrarySource>(std::move(handle), job);
+    TRY(source->connect(properties.at("bootstrap.servers")));
+    return source;
+}
+
+}  // namespace asterias::app::from_kafka

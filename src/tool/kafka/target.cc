@@ -1,0 +1,178 @@
+#include "tool/kafka/target.h"
+
+#include <algorithm>
+
+#include "client/reply_map.h"
+#include "facet/topic_commands/cursor.h"
+#include "wire/errors/kinds.h"
+
+namespace asterias::app::from_kafka {
+namespace {
+
+constexpr size_t kCommandsAtOnce = 256;
+constexpr const char* kWayOut =
+    ". To copy the topic anew, delete it with asterias topic delete. To leave it as it is, use "
+    "--skip-topic";
+
+std::optional<Bytes> bytes_or_null(const resp::Value& value) {
+    return value.is_null() ? std::nullopt : std::optional(value.text);
+}
+
+records::Record record_in(const resp::Value& fields) {
+    records::Record record{part_of(fields, "offset").integer, part_of(fields, "time_ms").integer,
+                           bytes_or_null(part_of(fields, "key")),
+                           bytes_or_null(part_of(fields, "value"))};
+    const std::vector<resp::Value>& headers = part_of(fields, "headers").items;
+    for (size_t i = 0; i + 1 < headers.size(); i += 2)
+        record.headers.push_back({headers[i].text, bytes_or_null(headers[i + 1])});
+    return record;
+}
+
+// A setting that Asterias does not know matters only if the operator of Kafka has chosen it.
+bool must_set(const SourceSetting& setting, const TargetTopic& topic) {
+    if (setting.is_own) return true;
+    if (const auto shown = topic.settings.find(setting.name); shown != topic.settings.end())
+        return shown->second != setting.value;
+    for (const topic::SettingRow& row : topic::setting_rows())
+        if (row.name == setting.name) return row.default_value != setting.value;
+    return !setting.is_default;
+}
+
+}  // namespace
+
+Result<std::vector<resp::Value>> ask_many(Link& link, std::vector<Link::Command> commands) {
+    std::vector<resp::Value> replies;
+    while (replies.size() < commands.size()) {
+        const auto some = std::span(commands).subspan(
+            replies.size(), std::min(commands.size() - replies.size(), kCommandsAtOnce));
+        auto answered = TRY(link.ask_all(
+            {std::make_move_iterator(some.begin()), std::make_move_iterator(some.end())}));
+        std::ranges::move(answered, std::back_inserter(replies));
+    }
+    return replies;
+}
+
+Link::Command import_command(const Partition& partition, const std::string& origin) {
+    return {"TOPIC.IMPORT", partition.topic, origin, std::to_string(partition.index)};
+}
+
+Result<int64_t> end_in_reply(const resp::Value& reply) {
+    if (errors::is(reply, errors::Conflict))
+        return fail(Errc::Conflict, "in the cluster, " +
+                                        std::string(errors::sentence(reply.text.view())) + kWayOut);
+    if (reply.kind != resp::ValueKind::Integer) return refusal(reply);
+    return reply.integer;
+}
+
+Result<std::optional<TargetTopic>> Target::describe(const std::string& name) {
+    const resp::Value reply = TRY(link_.ask({"TOPIC.INFO", name}));
+    if (errors::is(reply, errors::NotFound)) return std::nullopt;
+    if (reply.is_error()) return refusal(reply);
+    TargetTopic topic;
+    for (const resp::Value& log : part_of(reply, "logs").items)
+        topic.partitions.push_back({part_of(log, "first").integer, part_of(log, "end").integer});
+    const std::vector<resp::Value>& settings = part_of(reply, "settings").items;
+    for (size_t i = 0; i + 1 < settings.size(); i += 2)
+        topic.settings[settings[i].text.str()] = settings[i + 1].text.str();
+    return topic;
+}
+
+Result<TargetTopic> Target::describe_existing(const std::string& name) {
+    auto found = TRY(describe(name));
+    if (found) return std::move(*found);
+    return fail(Errc::Conflict,
+                "the cluster has lost the topic " + name + " or a partition of it" + kWayOut);
+}
+
+Result<TargetTopic> Target::claim(const std::string& name, size_t partitions,
+                                  const std::string& origin) {
+    const std::string count = std::to_string(partitions);
+    auto topic = TRY(describe(name));
+    if (!topic) {
+        TRY(link_.demand({"TOPIC.CREATE", name, "PARTITIONS", count}));
+        topic = TRY(describe_existing(name));
+    }
+    if (topic->partitions.size() > partitions)
+        return fail(
+            Errc::Conflict,
+            "the topic " + name + " has more partitions in the cluster than in Kafka" + kWayOut);
+    std::vector<Link::Command> checks;
+    for (int32_t index = 0; index < std::ssize(topic->partitions); ++index)
+        if (topic->partitions[index].end > 0)
+            checks.push_back(import_command({name, index}, origin));
+    const auto replies = TRY(ask_many(link_, std::move(checks)));
+    for (const resp::Value& reply : replies)
+        TRY(end_in_reply(reply));
+    if (topic->partitions.size() < partitions)
+        TRY(link_.demand({"TOPIC.ALTER", name, "PARTITIONS", count}));
+    topic->partitions.resize(partitions);
+    return std::move(*topic);
+}
+
+// The settings go in one command if they can, because a part of them might delete records.
+Result<> Target::configure(const std::string& name, const SourceSettings& settings,
+                           Reasons& problems) {
+    const TargetTopic topic = TRY(describe_existing(name));
+    SourceSettings wanted;
+    Link::Command all{"TOPIC.ALTER", name};
+    for (const SourceSetting& setting : settings) {
+        problems.erase({"setting", name + "/" + setting.name});
+        if (!must_set(setting, topic)) continue;
+        wanted.push_back(setting);
+        all.insert(all.end(), {"SET", setting.name, setting.value});
+    }
+    if (wanted.empty() || !TRY(link_.ask(std::move(all))).is_error()) return {};
+    Link::Command vital{"TOPIC.ALTER", name};
+    const auto is_vital = [](const SourceSetting& setting) {
+        return setting.name == "cleanup.policy" || setting.name.starts_with("retention.");
+    };
+    for (const SourceSetting& setting : wanted) {
+        if (is_vital(setting)) {
+            vital.insert(vital.end(), {"SET", setting.name, setting.value});
+            continue;
+        }
+        const auto reply =
+            TRY(link_.ask({"TOPIC.ALTER", name, "SET", setting.name, setting.value}));
+        if (!reply.is_error()) continue;
+        if (!errors::is(reply, errors::Err)) return refusal(reply);
+        problems[{"setting", name + "/" + setting.name}] = errors::sentence(reply.text.view());
+    }
+    if (vital.size() == 2) return {};
+    const auto altered = link_.demand(std::move(vital));
+    if (altered) return {};
+    return fail(
+        altered.error().code,
+        "the topic " + name + " cannot keep its records as in Kafka: " + altered.error().context);
+}
+
+Result<std::optional<Page>> Target::read(const Partition& partition, int64_t offset, size_t count) {
+    const resp::Value reply =
+        TRY(link_.ask({"TOPIC.READ", partition.topic, "PARTITION", std::to_string(partition.index),
+                       "FROM", std::to_string(offset), "COUNT", std::to_string(count)}));
+    if (errors::is(reply, errors::Compacted)) return std::nullopt;
+    const auto cursor = topic_commands::read_cursor(part_of(reply, "cursor").text.view());
+    if (!cursor) return refusal(reply);
+    Page page{.next = cursor->begin()->second};
+    for (const resp::Value& fields : part_of(reply, "records").items)
+        page.records.push_back(record_in(fields));
+    return page;
+}
+
+// A group that cannot be read counts as one without offsets. Its commit then fails with the reason.
+Result<std::vector<std::map<int32_t, int64_t>>> Target::committed(
+    const std::vector<Subscription>& all) {
+    std::vector<Link::Command> commands;
+    commands.reserve(all.size());
+    for (const auto& [group, name] : all)
+        commands.push_back({"TOPIC.GROUPS", name, "GROUP", group});
+    const auto replies = TRY(ask_many(link_, std::move(commands)));
+    std::vector<std::map<int32_t, int64_t>> found(all.size());
+    for (size_t i = 0; i < all.size(); ++i)
+        for (const resp::Value& group : replies[i].items)
+            for (const resp::Value& row : part_of(group, "offsets").items)
+                found[i][static_cast<int32_t>(part_of(row, "partition").integer)] =
+                    part_of(row, "offset").integer;
+    return found;
+}
+
+}  // namespace asterias::app::from_kafka

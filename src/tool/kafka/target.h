@@ -1,0 +1,55 @@
+// tool/kafka/target.h: the topics of the cluster, as the import reads and prepares them over the
+// Redis port. Errors: those of Link. Threading: one thread. The Link must outlive the Target.
+#pragma once
+
+#include <deque>
+
+#include "tool/kafka/source.h"
+#include "tool/transfer/transfer_link.h"
+
+namespace asterias::app::from_kafka {
+
+struct TargetTopic {
+    std::vector<Range> partitions{};
+    std::map<std::string, std::string> settings{};  // only those that have an effect
+};
+
+struct Page {
+    std::deque<records::Record> records{};
+    int64_t next = 0;  // the offset at which the next page begins
+};
+
+// Like Link::ask_all(), for any number of commands.
+Result<std::vector<resp::Value>> ask_many(Link& link, std::vector<Link::Command> commands);
+// Returns TOPIC.IMPORT without options, which changes nothing.
+Link::Command import_command(const Partition& partition, const std::string& origin);
+// Returns the end of the partition from the reply to TOPIC.IMPORT, or a Conflict with advice.
+Result<int64_t> end_in_reply(const resp::Value& reply);
+
+class Target {
+public:
+    explicit Target(Link& link) : link_(link) {}
+
+    // Returns nothing if the topic does not exist.
+    Result<std::optional<TargetTopic>> describe(const std::string& name);
+    // Makes sure that the topic exists with this many partitions, and has only records that were
+    // imported from `origin`. A topic that has other records or more partitions is not changed.
+    Result<TargetTopic> claim(const std::string& name, size_t partitions,
+                              const std::string& origin);
+    // Sets what the topic has of its own in Kafka, and whatever else differs from the cluster.
+    // Adds the refused settings to `problems`, but fails if the refusal could cost records.
+    Result<> configure(const std::string& name, const SourceSettings& settings, Reasons& problems);
+    // Reads at most `count` records. Returns nothing if the offset is before the partition's start.
+    Result<std::optional<Page>> read(const Partition& partition, int64_t offset, size_t count);
+    // Returns the committed offset in each partition that has one, for each subscription.
+    Result<std::vector<std::map<int32_t, int64_t>>> committed(const std::vector<Subscription>& all);
+
+    Link& link() const { return link_; }
+
+private:
+    Result<TargetTopic> describe_existing(const std::string& name);
+
+    Link& link_;
+};
+
+}  // namespace asterias::app::from_kafka
