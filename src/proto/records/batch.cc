@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <bit>
+#include <utility>
 
 #include "base/check.h"
 #include "base/checksum/crc32c.h"
+#include "base/text.h"
 
 namespace asterias::records {
 namespace {
@@ -66,12 +68,14 @@ using Text = std::optional<std::string_view>;
 struct Cursor {
     std::string_view rest;
     bool has_failed = false;
+    bool has_overflowed = false;  // a number had more than 64 bits
 
     int64_t number(size_t bytes_max = 5) {
         uint64_t bits = 0;
         for (size_t i = 0; i < bytes_max && i < rest.size(); ++i) {
             bits |= uint64_t{static_cast<uint8_t>(rest[i]) & 0x7Fu} << 7 * i;
             if (rest[i] & 0x80) continue;
+            has_overflowed |= i == 9 && rest[i] > 1;
             rest.remove_prefix(i + 1);
             return static_cast<int64_t>(bits >> 1 ^ -(bits & 1));
         }
@@ -95,10 +99,12 @@ struct Raw {
     Text key{}, value{};
     int64_t header_count = 0;
     std::string_view headers{};
+    bool has_overflowed = false;
 };
 
 std::unexpected<Error> malformed() {
-    return fail(Errc::Corrupt, "the records of the batch do not fit their lengths or their count");
+    return fail(Errc::InvalidArgument,
+                "the records do not fit their lengths or their count, or a header has no name");
 }
 
 Result<Raw> take_record(Cursor& all, const Head& head) {
@@ -114,14 +120,48 @@ Result<Raw> take_record(Cursor& all, const Head& head) {
     raw.value = in.text();
     raw.header_count = in.number();
     raw.headers = in.rest;
-    if (raw.header_count > static_cast<int64_t>(kHeadersMax))
-        return fail(Errc::Limit, "a record has more than 4096 headers (topic-headers-max)");
+    raw.has_overflowed = in.has_overflowed;
     for (int64_t i = 0; i < raw.header_count && !in.has_failed; ++i) {
         if (!in.text()) return malformed();
         in.text();
     }
     if (in.has_failed || raw.header_count < 0 || !in.rest.empty()) return malformed();
     return raw;
+}
+
+bool is_utf8(std::string_view text) {
+    for (size_t bytes = 0; !text.empty(); text.remove_prefix(bytes))
+        if (bytes = character_bytes(text); bytes == 0) return false;
+    return true;
+}
+
+// Sarama misplaces the end of a record whose length has more bytes than it needs.
+bool has_padded_length(std::string_view record) {
+    const auto last = std::ranges::find_if(record, [](char byte) { return !(byte & 0x80); });
+    return last != record.begin() && *last == 0;
+}
+
+// Only new batches get these checks, because stored ones must stay readable.
+Result<> check_record(const Raw& raw, const Demands& demands) {
+    if (raw.has_overflowed || has_padded_length(raw.whole))
+        return fail(Errc::InvalidArgument, "the length or the time of a record is badly encoded");
+    if (std::cmp_greater(raw.header_count, demands.headers_max))
+        return fail(Errc::Limit,
+                    demands.headers_max == kHeadersMax
+                        ? "a record has more than 100000 headers (kafka-headers-max)"
+                        : "a record has more than 4096 headers, which needs asterias upgrade "
+                          "finalize (topic-headers-max)");
+    for (Cursor in{raw.headers}; !in.rest.empty(); in.text())
+        if (!is_utf8(*in.text()))
+            return fail(Errc::InvalidArgument, "the name of a header is not UTF-8");
+    if (demands.needs_key && !raw.key)
+        return fail(Errc::InvalidArgument, "the topic is compacted, but the record has no key");
+    if (!demands.times.admits(raw.timestamp))
+        return fail(Errc::InvalidArgument, "the timestamp " + std::to_string(raw.timestamp) +
+                                               " is not between " +
+                                               std::to_string(demands.times.first) + " and " +
+                                               std::to_string(demands.times.last));
+    return {};
 }
 
 // A batch with its decompressed records.
@@ -168,33 +208,18 @@ void put_text(BytesBuilder& out, const std::optional<Bytes>& text) {
     if (text) out.append(text->view());
 }
 
-// It fills in the counts and the times of the header.
-Valid build_with(Head head, std::span<const Record> records) {
-    CHECK(!records.empty(), "a batch has a record");
-    head.base_timestamp = head.max_timestamp = records.front().timestamp;
-    Valid made;
-    BytesBuilder all, one;
-    for (const Record& record : records) {
-        one.clear();
-        one.push_back(0);
-        put_number(one, static_cast<int64_t>(static_cast<uint64_t>(record.timestamp) -
-                                             static_cast<uint64_t>(head.base_timestamp)));
-        put_number(one, head.last_offset_delta = head.count++);
-        put_text(one, record.key);
-        put_text(one, record.value);
-        put_number(one, std::ssize(record.headers));
-        for (const Header& header : record.headers) {
-            put_text(one, header.name);
-            put_text(one, header.value);
-        }
-        put_number(all, static_cast<int64_t>(one.size()));
-        all.append(one.view());
-        head.max_timestamp = std::max(head.max_timestamp, record.timestamp);
-        made.has_keyless |= !record.key;
-    }
-    made.inflated_bytes = all.size();
-    made.bytes = assemble(head, compress(head.codec, all.take()).view());
-    return made;
+Valid build_with(const Head& head, std::span<const Record> records) {
+    Builder builder(head);
+    for (const Record& record : records)
+        builder.add(record);
+    return builder.finish();
+}
+
+// Requires: all records are well formed.
+Bytes renumbered(const Opened& opened) {
+    Builder builder(opened.head);
+    opened.walk([&](const Raw& raw) { return builder.add(opened.record(raw)), true; }).value();
+    return builder.finish().bytes;
 }
 
 Result<> check_of_producer(const Head& head, size_t bytes) {
@@ -202,8 +227,6 @@ Result<> check_of_producer(const Head& head, size_t bytes) {
         return fail(Errc::InvalidArgument, "a request has exactly one batch for each partition");
     if (head.is_control)
         return fail(Errc::InvalidArgument, "a producer may not write a control batch");
-    if (head.has_append_time)
-        return fail(Errc::InvalidArgument, "a producer may not set the time of the append");
     if (head.count < 1 || head.last_offset_delta != head.count - 1)
         return fail(Errc::InvalidArgument, "the batch has no record, or not one for each offset");
     if (head.producer.id < 0 && head.is_transactional)
@@ -253,31 +276,55 @@ std::vector<Bytes> split(const Bytes& bytes) {
     return batches;
 }
 
-Result<Valid> validate(const Bytes& bytes) {
+Result<Valid> validate(const Bytes& bytes, size_t headers_max) {
     if (bytes.size() > kBatchBytesMax)
-        return fail(Errc::Limit, "the batch has more than 8388608 bytes (topic-batch-bytes-max)");
+        return fail(Errc::Limit, "the batch has more than 16777216 bytes (topic-batch-bytes-max)");
+    if (bytes.empty() || (bytes.size() > kMagicAt && bytes[kMagicAt] != kMagic))
+        return fail(Errc::InvalidArgument, "the request needs a record batch of format 2");
     Head head = TRY(read_head(bytes.view()));
     const std::string_view whole = bytes.view().substr(0, head.bytes);
     if (crc32c(whole.substr(kAttributesAt)) != field_at<uint32_t>(whole, kChecksumAt))
         return fail(Errc::Corrupt, "the checksum of the batch is wrong");
     TRY(check_of_producer(head, bytes.size()));
-    const Opened opened = TRY(open_batch(bytes));
+    TRY(check_framing(head.codec, whole.substr(kHeadBytes)));
+    auto plain = decompress(head.codec, bytes.suffix(kHeadBytes), kInflatedBytesMax);
+    if (!plain && plain.error().code == Errc::Corrupt) plain.error().code = Errc::InvalidArgument;
+    // Bits without a meaning are cleared, since a later client might give them one.
+    const bool has_wrong_bits = std::exchange(head.has_append_time, false) ||
+                                field_at<uint16_t>(whole, kAttributesAt) >= 2 * kControlBit;
+    const Opened opened{head, TRY(std::move(plain))};
     Valid valid{.bytes = bytes, .inflated_bytes = opened.plain.size()};
     int64_t next = 0, latest = INT64_MIN;
+    bool counts_up = true;
+    Result<> checked;
     TRY(opened.walk([&](const Raw& raw) {
-        if (raw.offset_delta != next) return false;
-        ++next;
+        counts_up &= raw.offset_delta == next++;
         valid.has_keyless |= !raw.key;
         latest = std::max(latest, raw.timestamp);
-        return true;
+        checked = check_record(raw, {.headers_max = headers_max});
+        return checked.has_value();
     }));
-    if (next != head.count)
-        return fail(Errc::InvalidArgument, "the offsets in the batch do not count up from 0");
-    // Bits without a meaning are cleared, since a later client might give them one.
-    const bool has_other_bits = field_at<uint16_t>(whole, kAttributesAt) >= 2 * kControlBit;
-    if (std::exchange(head.max_timestamp, latest) != latest || has_other_bits)
+    TRY(std::move(checked));
+    if (!counts_up) return validate(renumbered(opened), headers_max);
+    if (std::exchange(head.max_timestamp, latest) != latest || has_wrong_bits)
         valid.bytes = assemble(head, whole.substr(kHeadBytes));
     return valid;
+}
+
+std::vector<BadRecord> find_bad_records(const Bytes& batch, const Demands& demands,
+                                        size_t count_max) {
+    std::vector<BadRecord> bad;
+    const Result<Opened> opened = open_batch(batch);
+    if (!opened || count_max == 0) return bad;
+    int32_t index = 0;
+    const Result<> walked = opened->walk([&](const Raw& raw) {
+        if (const Result<> checked = check_record(raw, demands); !checked)
+            bad.push_back({index, checked.error().context});
+        ++index;
+        return bad.size() < count_max;
+    });
+    if (!walked && index < opened->head.count) bad.push_back({index, walked.error().context});
+    return bad;
 }
 
 Result<> for_each_record(const Bytes& batch, const std::function<bool(const Record&)>& visit) {
@@ -292,6 +339,32 @@ Result<std::vector<Record>> read_records(const Bytes& batch) {
         return true;
     }));
     return all;
+}
+
+void Builder::add(const Record& record) {
+    if (head_.count == 0) head_.base_timestamp = head_.max_timestamp = record.timestamp;
+    one_.clear();
+    one_.push_back(0);
+    put_number(one_, static_cast<int64_t>(static_cast<uint64_t>(record.timestamp) -
+                                          static_cast<uint64_t>(head_.base_timestamp)));
+    put_number(one_, head_.last_offset_delta = head_.count++);
+    put_text(one_, record.key);
+    put_text(one_, record.value);
+    put_number(one_, std::ssize(record.headers));
+    for (const Header& header : record.headers) {
+        put_text(one_, header.name);
+        put_text(one_, header.value);
+    }
+    put_number(all_, static_cast<int64_t>(one_.size()));
+    all_.append(one_.view());
+    head_.max_timestamp = std::max(head_.max_timestamp, record.timestamp);
+    has_keyless_ |= !record.key;
+}
+
+Valid Builder::finish() {
+    CHECK(head_.count > 0, "a batch has a record");
+    const Bytes plain = all_.take();
+    return {assemble(head_, compress(head_.codec, plain).view()), has_keyless_, plain.size()};
 }
 
 Valid build(std::span<const Record> records, const BuildOptions& options) {
@@ -325,6 +398,12 @@ Result<Bytes> filter(const Bytes& batch, const std::function<bool(const Record&)
     }));
     if (head.count == 0) return Bytes();
     return assemble(head, compress(head.codec, kept.take()).view());
+}
+
+Result<Bytes> recompress(const Bytes& batch, Codec codec, std::optional<int32_t> level) {
+    Opened opened = TRY(open_batch(batch));
+    opened.head.codec = codec;
+    return assemble(opened.head, compress(codec, opened.plain, level).view());
 }
 
 Bytes with_append_time(const Bytes& batch, int64_t timestamp) {

@@ -9,6 +9,7 @@
 #include <functional>
 #include <optional>
 #include <span>
+#include <string>
 #include <tuple>
 #include <vector>
 
@@ -20,6 +21,7 @@
 namespace asterias::records {
 
 inline constexpr size_t kHeadBytes = 61;
+inline constexpr int64_t kNoTime = -1;
 
 struct Producer {
     int64_t id = -1;  // negative if the batch has no sequence numbers
@@ -52,7 +54,7 @@ struct Header {
 
 struct Record {
     int64_t offset = 0;
-    int64_t timestamp = 0;  // milliseconds since 1970, or -1 for none
+    int64_t timestamp = 0;  // milliseconds since 1970, or kNoTime
     std::optional<Bytes> key{}, value{};
     std::vector<Header> headers{};
     bool operator==(const Record&) const = default;
@@ -70,20 +72,59 @@ struct Valid {
     bool has_keyless = false;   // at least one record has no key
     size_t inflated_bytes = 0;  // uncompressed size of the records, a measure of validation cost
 };
-// Validates the data that a producer has sent for one partition. If the header's max timestamp does
-// not match the records, the result is a corrected copy.
+// Validates the data that a producer has sent for one partition. Every usual consumer can decode an
+// accepted batch. As in Kafka, the result is a corrected copy if the producer has set the highest
+// timestamp, the kind of timestamps or the offsets of the records wrongly.
 // Errors, with Kafka's error for each:
-//   Corrupt          a checksum, a length or the compression is wrong (CORRUPT_MESSAGE)
+//   Corrupt          the checksum or the length of the batch is wrong (CORRUPT_MESSAGE)
 //   Limit            it is too large, before or after decompression (MESSAGE_TOO_LARGE)
-//   Unsupported      another format, or an unknown codec (UNSUPPORTED_FOR_MESSAGE_FORMAT)
-//   InvalidArgument  it is not one batch of a producer with consecutive records (INVALID_RECORD)
-Result<Valid> validate(const Bytes& bytes);
+//   Unsupported      the codec is unknown (UNSUPPORTED_COMPRESSION_TYPE)
+//   InvalidArgument  any other flaw, which sending the batch again cannot cure (INVALID_RECORD)
+Result<Valid> validate(const Bytes& bytes, size_t headers_max = kHeadersMax);
+
+struct TimeRange {
+    int64_t first = INT64_MIN, last = INT64_MAX;
+
+    bool admits(int64_t time) const { return time == kNoTime || (first <= time && time <= last); }
+    auto fields(this auto& self) { return std::tie(self.first, self.last); }
+};
+// What a node or a topic demands of each record.
+struct Demands {
+    size_t headers_max = kHeadersMax;
+    bool needs_key = false;
+    TimeRange times{};
+};
+struct BadRecord {
+    int32_t index = 0;  // in the batch
+    std::string why{};
+};
+// Returns the first `count_max` records that validate() refuses or that miss the demands. The
+// result is empty if the batch cannot be decompressed.
+std::vector<BadRecord> find_bad_records(const Bytes& batch, const Demands& demands,
+                                        size_t count_max);
 
 // Calls `visit` with each record of one batch, until it returns false. Keys and values are slices
 // of the batch or of its decompressed records. Errors: as for validate().
 Result<> for_each_record(const Bytes& batch, const std::function<bool(const Record&)>& visit);
 // Returns all records of one batch. Errors: as for validate().
 Result<std::vector<Record>> read_records(const Bytes& batch);
+
+// Builds a batch record by record, and numbers the records from 0.
+class Builder {
+public:
+    // Takes the codec, the flags and the producer from `head`.
+    explicit Builder(const Head& head) : head_(head) { head_.count = 0; }
+
+    void add(const Record& record);
+    size_t inflated_bytes() const { return all_.size(); }
+    // Requires: a record was added.
+    Valid finish();
+
+private:
+    Head head_;
+    bool has_keyless_ = false;
+    BytesBuilder all_, one_;
+};
 
 struct BuildOptions {
     Codec codec = Codec::None;
@@ -100,6 +141,8 @@ Bytes build_marker(Producer producer, bool commits, int64_t timestamp);
 // Returns the batch with only the records that `keeps` accepts, or empty bytes if none is left.
 // Offsets, timestamps and the header's offset range are preserved. Errors: as for validate().
 Result<Bytes> filter(const Bytes& batch, const std::function<bool(const Record&)>& keeps);
+// Returns the batch with another codec. Errors: as for validate().
+Result<Bytes> recompress(const Bytes& batch, Codec codec, std::optional<int32_t> level = {});
 // Returns a copy stamped with the log append time. Requires: read_head() accepts the batch.
 Bytes with_append_time(const Bytes& batch, int64_t timestamp);
 // Appends the batch with this base offset and leader epoch 0. Requires: read_head() accepts it.

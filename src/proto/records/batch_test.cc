@@ -72,26 +72,86 @@ TEST(Batch, AFlippedBitIsRefusedWhereverTheChecksumReaches) {
 }
 
 TEST(Batch, WhatNoProducerMaySendIsRefusedByItsCause) {
-    EXPECT_EQ(refusal_of(changed(16, 1, 1)), Errc::Unsupported);
+    EXPECT_EQ(refusal_of(changed(16, 1, 1)), Errc::InvalidArgument);
     EXPECT_EQ(refusal_of(changed(21, 2, 5)), Errc::Unsupported);
-    for (const uint64_t bit : {8u, 16u, 32u})
+    for (const uint64_t bit : {16u, 32u})
         EXPECT_EQ(refusal_of(changed(21, 2, bit)), Errc::InvalidArgument);
     EXPECT_EQ(refusal_of(changed(23, 4, 3)), Errc::InvalidArgument);
     EXPECT_EQ(refusal_of(changed(43, 8, 1)), Errc::InvalidArgument);
     EXPECT_EQ(refusal_of(changed(57, 4, 0x8000'0000)), Errc::InvalidArgument);
     const std::string good = build(sample()).bytes.str();
     EXPECT_EQ(refusal_of(text(good + good)), Errc::InvalidArgument);
-    EXPECT_EQ(refusal_of(sealed(good + "x")), Errc::Corrupt);
-    EXPECT_EQ(refusal_of(sealed(good.substr(0, good.size() - 1))), Errc::Corrupt);
+    EXPECT_EQ(refusal_of(sealed(good + "x")), Errc::InvalidArgument);
+    EXPECT_EQ(refusal_of(sealed(good.substr(0, good.size() - 1))), Errc::InvalidArgument);
     EXPECT_EQ(refusal_of(sealed(good + std::string(kBatchBytesMax, 'x'))), Errc::Limit);
-    EXPECT_EQ(refusal_of({}), Errc::Corrupt);
-    const Record crowded{.headers = std::vector<Header>(kHeadersMax + 1)};
-    EXPECT_EQ(refusal_of(build({&crowded, 1}).bytes), Errc::Limit);
+    EXPECT_EQ(refusal_of({}), Errc::InvalidArgument);
+    const Record crowded{.headers = std::vector<Header>(kFewHeadersMax + 1)};
+    EXPECT_EQ(refusal_of(build({&crowded, 1}).bytes), std::nullopt);
+    EXPECT_EQ(validate(build({&crowded, 1}).bytes, kFewHeadersMax).error().code, Errc::Limit);
+}
 
+TEST(Batch, WrongOffsetsAndAClaimedAppendTimeAreMended) {
+    EXPECT_EQ(validate(changed(21, 2, 8)).value().bytes, build(sample()).bytes);
     std::string gapped =
-        filter(text(good), [](const Record& one) { return one.offset != 1; })->str();
+        filter(build(sample()).bytes, [](const Record& one) { return one.offset != 1; })->str();
     set_number(gapped, 23, 4, 1);
-    EXPECT_EQ(refusal_of(sealed(gapped)), Errc::InvalidArgument);
+    EXPECT_EQ(validate(sealed(gapped)).value().bytes,
+              build(std::vector{sample()[0], sample()[2]}).bytes);
+}
+
+TEST(Batch, AFramingThatSomeConsumerCannotReadIsRefused) {
+    const std::string plain = build(sample()).bytes.str().substr(kHeadBytes);
+    const auto zstd = [](const std::string& part) {
+        return compress(Codec::Zstd, text(part)).str();
+    };
+    const Bytes two_frames =
+        with_body(Codec::Zstd, zstd(plain.substr(0, 9)) + zstd(plain.substr(9)));
+    EXPECT_TRUE(read_records(two_frames)) << "a stored batch stays readable";
+    EXPECT_EQ(refusal_of(two_frames), Errc::InvalidArgument);
+    // Each of these frames has one empty block.
+    const auto with_window = [](char window) {
+        return "\x28\xB5\x2F\xFD" + std::string{0, window, 1, 0, 0};
+    };
+    EXPECT_TRUE(check_framing(Codec::Zstd, with_window('\x88')));
+    EXPECT_FALSE(check_framing(Codec::Zstd, with_window('\x89')));
+    EXPECT_TRUE(check_framing(Codec::Lz4, "\x04\x22\x4D\x18\x60"));
+    EXPECT_FALSE(check_framing(Codec::Lz4, "\x04\x22\x4D\x18\x61"));
+    EXPECT_FALSE(check_framing(Codec::Snappy, {"\x82SNAPPY\0\1\0\0\0\1\0\0\0", 16}));
+}
+
+TEST(Batch, TheBadRecordsAreNamed) {
+    const auto bad_in = [](const Bytes& batch, const Demands& demands = {}) {
+        std::string indexes;
+        for (const BadRecord& one : find_bad_records(batch, demands, 2))
+            indexes += std::to_string(one.index);
+        return indexes;
+    };
+    std::vector<Record> all = sample();
+    EXPECT_EQ(bad_in(build(all).bytes), "");
+    EXPECT_EQ(bad_in(build(all).bytes, {.needs_key = true}), "2");
+    EXPECT_EQ(bad_in(build(all).bytes, {.times = {6000, 9000}}), "0");
+    EXPECT_EQ(bad_in(build(all).bytes, {.needs_key = true, .times = {0, 1}}), "01");
+    all[1].headers[1].name = text("\xFF");
+    EXPECT_EQ(refusal_of(build(all).bytes), Errc::InvalidArgument);
+    EXPECT_EQ(bad_in(build(all, {.codec = Codec::Gzip}).bytes), "1");
+
+    const std::string head = build(std::vector<Record>(1)).bytes.str().substr(0, kHeadBytes);
+    const std::string padded_length("\x8C\0\0\0\0\1\1\0", 8);
+    const std::string null_name("\x10\0\0\0\1\1\2\1\1", 9);
+    const std::string long_time =
+        std::string("\x1E\0", 2) + std::string(9, '\x80') + std::string("\2\0\1\1\0", 5);
+    for (const std::string& record : {padded_length, null_name, long_time}) {
+        EXPECT_EQ(refusal_of(sealed(head + record)), Errc::InvalidArgument);
+        EXPECT_EQ(bad_in(sealed(head + record)), "0");
+    }
+}
+
+TEST(Batch, RecompressionKeepsTheRecordsAndFollowsTheLevel) {
+    const Bytes gzip = build(sample(), {Codec::Gzip, {7, 2}, 40, true}).bytes;
+    for (const Codec codec : kCodecs)
+        EXPECT_EQ(recompress(gzip, codec).value(),
+                  build(sample(), {codec, {7, 2}, 40, true}).bytes);
+    EXPECT_GT(recompress(gzip, Codec::Gzip, 1)->size(), gzip.size());
 }
 
 TEST(Batch, DecompressionEndsAtItsLimit) {
@@ -103,7 +163,7 @@ TEST(Batch, DecompressionEndsAtItsLimit) {
         EXPECT_EQ(decompress(codec, packed, 69'999).error().code, Errc::Limit);
         for (const std::string& bad :
              {packed.str().substr(0, packed.size() - 1), packed.str() + "x", std::string()})
-            EXPECT_EQ(refusal_of(with_body(codec, bad)), Errc::Corrupt);
+            EXPECT_EQ(refusal_of(with_body(codec, bad)), Errc::InvalidArgument);
     }
 }
 
@@ -117,7 +177,7 @@ TEST(Batch, TheBlocksOfJavasSnappyAreRead) {
         stream += block.view();
     }
     EXPECT_TRUE(read_records(with_body(Codec::Snappy, stream)).value() == sample());
-    EXPECT_EQ(refusal_of(with_body(Codec::Snappy, stream + "\1")), Errc::Corrupt);
+    EXPECT_EQ(refusal_of(with_body(Codec::Snappy, stream + "\1")), Errc::InvalidArgument);
 }
 
 TEST(Batch, AWrongLatestTimeIsMended) {

@@ -4,6 +4,7 @@
 #include <snappy-c.h>
 #define ZLIB_CONST
 #include <algorithm>
+#include <bit>
 #include <memory>
 #include <zlib.h>
 #include <zstd.h>
@@ -17,10 +18,15 @@ namespace {
 
 // Java's clients put blocks of Snappy behind this and two versions, each block with its length.
 constexpr std::string_view kSnappyStream("\x82SNAPPY\0", 8);
+constexpr std::string_view kSnappyVersions("\0\0\0\1\0\0\0\1", 8);
 constexpr size_t kSnappyStreamHeadBytes = 16;
 constexpr std::string_view kLz4Frame = "\x04\x22\x4D\x18";  // its flags follow
-constexpr uint8_t kLz4IndependentBit = 0x20;
-constexpr int kGzipWindow = 15 + 16;  // the largest window, inside gzip's header
+constexpr uint8_t kLz4IndependentBit = 0x20, kLz4SizeBit = 0x08, kLz4DictionaryBit = 0x01;
+constexpr int32_t kLz4FastLevel = 9;  // in Kafka, only the other levels choose the slow compressor
+constexpr std::string_view kZstdFrame = "\x28\xB5\x2F\xFD";  // its flags and its window follow
+constexpr uint8_t kZstdNoWindowBit = 0x20;
+constexpr uint8_t kZstdWindowMost = 17 << 3;  // 128 MiB, the most that a stream decoder accepts
+constexpr int kGzipWindow = 15 + 16;          // the largest window, inside gzip's header
 
 std::unexpected<Error> damaged(Codec codec) {
     return fail(Errc::Corrupt, "the records of the batch are not valid " +
@@ -82,10 +88,6 @@ Result<Bytes> from_gzip(const Bytes& packed, size_t bytes_max) {
 }
 
 Result<Bytes> from_lz4(const Bytes& packed, size_t bytes_max) {
-    if (packed.view().starts_with(kLz4Frame) && packed.size() > kLz4Frame.size() &&
-        !(packed[kLz4Frame.size()] & kLz4IndependentBit))
-        return fail(Errc::InvalidArgument,
-                    "the blocks of LZ4 must be independent, since Java's clients read no others");
     LZ4F_dctx* context = nullptr;
     LZ4F_createDecompressionContext(&context, LZ4F_VERSION);
     CHECK(context != nullptr, "LZ4 gets its memory");
@@ -145,11 +147,49 @@ Result<Bytes> from_snappy(std::string_view packed, size_t bytes_max) {
     return out.take();
 }
 
+// Returns why a usual consumer cannot read this framing, or an empty text.
+std::string_view framing_flaw(Codec codec, std::string_view packed) {
+    const auto byte = [packed](size_t at) {
+        return at < packed.size() ? static_cast<uint8_t>(packed[at]) : 0;
+    };
+    if (codec == Codec::Snappy && packed.starts_with(kSnappyStream) &&
+        !packed.substr(kSnappyStream.size()).starts_with(kSnappyVersions))
+        return "a stream of Snappy must have version 1, since kafka-python reads no other";
+    if (codec == Codec::Lz4 && packed.starts_with(kLz4Frame) &&
+        (byte(4) & (kLz4IndependentBit | kLz4DictionaryBit)) != kLz4IndependentBit)
+        return "the blocks of LZ4 must be independent and have no dictionary, since Java's clients "
+               "read no others";
+    if (codec != Codec::Zstd) return {};
+    if (!packed.starts_with(kZstdFrame) ||
+        ZSTD_findFrameCompressedSize(packed.data(), packed.size()) != packed.size())
+        return "the records must be exactly one frame of zstd, since kafka-python reads no more";
+    if (!(byte(4) & kZstdNoWindowBit) && byte(5) > kZstdWindowMost)
+        return "the window of zstd must not exceed 128 MiB, since Java's clients read no larger";
+    return {};
+}
+
+// XXH32 with the seed 0, as its specification defines it. Requires: fewer than 16 bytes.
+uint32_t short_xxh32(std::span<const uint8_t> in) {
+    constexpr uint32_t kPrimes[] = {2654435761, 2246822519, 3266489917, 668265263, 374761393};
+    uint32_t hash = kPrimes[4] + static_cast<uint32_t>(in.size());
+    for (uint32_t word = 0; in.size() >= sizeof word; in = in.subspan(sizeof word)) {
+        std::memcpy(&word, in.data(), sizeof word);
+        hash = std::rotl(hash + word * kPrimes[2], 17) * kPrimes[3];
+    }
+    for (const uint8_t byte : in)
+        hash = std::rotl(hash + byte * kPrimes[4], 11) * kPrimes[0];
+    hash = (hash ^ hash >> 15) * kPrimes[1];
+    hash = (hash ^ hash >> 13) * kPrimes[2];
+    return hash ^ hash >> 16;
+}
+
+using CodecLevel = std::optional<int32_t>;
+
 // Each of these returns the size of what it has written.
-size_t to_gzip(const Bytes& plain, std::span<uint8_t> out) {
+size_t to_gzip(const Bytes& plain, std::span<uint8_t> out, CodecLevel level) {
     z_stream stream{};
-    const int opened = deflateInit2(&stream, Z_DEFAULT_COMPRESSION, Z_DEFLATED, kGzipWindow, 8,
-                                    Z_DEFAULT_STRATEGY);
+    const int opened = deflateInit2(&stream, level.value_or(Z_DEFAULT_COMPRESSION), Z_DEFLATED,
+                                    kGzipWindow, 8, Z_DEFAULT_STRATEGY);
     CHECK(opened == Z_OK, "zlib gets its memory");
     stream.next_in = plain.data();
     stream.avail_in = static_cast<uInt>(plain.size());
@@ -160,7 +200,7 @@ size_t to_gzip(const Bytes& plain, std::span<uint8_t> out) {
     return status == Z_STREAM_END ? out.size() - stream.avail_out : SIZE_MAX;
 }
 
-size_t to_snappy(const Bytes& plain, std::span<uint8_t> out) {
+size_t to_snappy(const Bytes& plain, std::span<uint8_t> out, CodecLevel) {
     size_t size = out.size();
     const snappy_status status =
         snappy_compress(reinterpret_cast<const char*>(plain.data()), plain.size(),
@@ -168,24 +208,26 @@ size_t to_snappy(const Bytes& plain, std::span<uint8_t> out) {
     return status == SNAPPY_OK ? size : SIZE_MAX;
 }
 
-size_t to_lz4(const Bytes& plain, std::span<uint8_t> out) {
+size_t to_lz4(const Bytes& plain, std::span<uint8_t> out, CodecLevel level) {
     LZ4F_preferences_t preferences{};
     preferences.frameInfo.blockMode = LZ4F_blockIndependent;  // Java's clients read no other
+    if (level && level != kLz4FastLevel) preferences.compressionLevel = *level;
     return LZ4F_compressFrame(out.data(), out.size(), plain.data(), plain.size(), &preferences);
 }
 
-size_t to_zstd(const Bytes& plain, std::span<uint8_t> out) {
-    return ZSTD_compress(out.data(), out.size(), plain.data(), plain.size(), ZSTD_CLEVEL_DEFAULT);
+size_t to_zstd(const Bytes& plain, std::span<uint8_t> out, CodecLevel level) {
+    return ZSTD_compress(out.data(), out.size(), plain.data(), plain.size(),
+                         level.value_or(ZSTD_CLEVEL_DEFAULT));
 }
 
 }  // namespace
 
-Bytes compress(Codec codec, const Bytes& plain) {
+Bytes compress(Codec codec, const Bytes& plain, std::optional<int32_t> level) {
     if (codec == Codec::None) return plain;
     constexpr decltype(&to_gzip) kWriters[] = {nullptr, to_gzip, to_snappy, to_lz4, to_zstd};
     const size_t room = plain.size() + plain.size() / 6 + 1024;  // Snappy needs the most
     BytesBuilder out(room);
-    const size_t size = kWriters[std::to_underlying(codec)](plain, {out.extend(room), room});
+    const size_t size = kWriters[std::to_underlying(codec)](plain, {out.extend(room), room}, level);
     CHECK(size <= room, "compression has the room that it needs");
     out.truncate(size);
     return out.take();
@@ -206,6 +248,23 @@ Result<Bytes> decompress(Codec codec, const Bytes& packed, size_t bytes_max) {
     }
     if (packed.size() > bytes_max) return inflates_beyond(bytes_max);
     return packed;
+}
+
+Result<> check_framing(Codec codec, std::string_view packed) {
+    const std::string_view flaw = framing_flaw(codec, packed);
+    if (flaw.empty()) return {};
+    return fail(Errc::InvalidArgument, std::string(flaw));
+}
+
+Bytes with_lz4_header_checksum(const Bytes& packed) {
+    constexpr size_t kFlagsAt = kLz4Frame.size();
+    const size_t covered = packed.size() > kFlagsAt && packed[kFlagsAt] & kLz4SizeBit ? 10 : 2;
+    if (packed.size() <= kFlagsAt + covered) return packed;
+    BytesBuilder out(packed.size());
+    out.append(packed.view());
+    out.data()[kFlagsAt + covered] =
+        static_cast<uint8_t>(short_xxh32(packed.span().subspan(kFlagsAt, covered)) >> 8);
+    return out.take();
 }
 
 }  // namespace asterias::records

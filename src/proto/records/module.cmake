@@ -1,1 +1,1 @@
-module(DEPS base HEAVY z snappy lz4 zstd)
+module(DEPS base wire HEAVY z snappy lz4 zstd)

@@ -18,7 +18,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
         set_number(17, crc32c(std::string_view(batch).substr(21)));
     }
     const auto valid = records::validate(Bytes::copy(batch));
+    const auto bad = records::find_bad_records(Bytes::copy(batch), {}, 4);
     if (!valid) return 0;
+    CHECK(bad.empty(), "a valid batch has no bad record");
     CHECK(records::validate(valid->bytes).value().bytes == valid->bytes, "one mending is enough");
     std::vector<records::Record> all = records::read_records(valid->bytes).value();
     const auto has_key = [](const records::Record& record) { return record.key.has_value(); };
