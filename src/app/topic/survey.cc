@@ -14,7 +14,7 @@ namespace {
 
 using Surveyed = std::expected<std::vector<resp::Value>, int>;
 
-constexpr size_t kTopicPage = 1000, kGroupPage = 16;  // a consumer group may have 4096 partitions
+constexpr size_t kTopicPage = 1000, kGroupPage = 6;  // a consumer group may have 10,000 partitions
 
 Surveyed all_rows(TopicSession& session, size_t count) {
     const auto ask = [&session](const auto& words) { return session.ask(words, Effect::Reads); };

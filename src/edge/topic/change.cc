@@ -3,6 +3,7 @@
 #include "edge/shared/gateway.h"
 #include "edge/topic/routes.h"
 #include "edge/topic/steps.h"
+#include "facet/consumer/calls.h"
 
 namespace asterias::edge {
 namespace {
@@ -82,8 +83,8 @@ void TopicChange::create(const std::string& feed_cursor) {
                               .source = request_.keyspace,
                               .owner = has_source ? std::string(client_.user.shown_name()) : ""};
     const auto compare = [this] {
-        const auto has = [this](const topic::Setting& one) {
-            return topic::value_of(topic_->settings, one.name) == one.value;
+        const auto has = [present = topic_->settings_in_effect()](const topic::Setting& one) {
+            return topic::value_of(present, one.name) == one.value;
         };
         if (request_.partitions.value_or(topic_->partitions) == topic_->partitions &&
             request_.keyspace == topic_->source && std::ranges::all_of(request_.settings, has))
@@ -141,7 +142,14 @@ void TopicChange::trim(const Cursor& targets) {
 }
 
 void TopicChange::commit(const Cursor& offsets, kv::Reply reply) {
-    topics_.run({commit_of(*topic_, request_.group, offsets)},
+    std::vector<kv::Command> commands;
+    for (auto next = offsets.begin(); next != offsets.end();) {
+        Cursor part;
+        while (next != offsets.end() && part.size() < consumer::kOffsetsMax)
+            part.insert(*next++);
+        commands.push_back(commit_of(*topic_, request_.group, part));
+    }
+    topics_.run(std::move(commands),
                 then([this, reply](const std::vector<kv::Reply>&) { finish(reply); }));
 }
 

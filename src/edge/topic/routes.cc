@@ -136,7 +136,7 @@ Result<kv::Command> TopicRoutes::append_of(Part& part, const kv::ClientRequest& 
     }
     TRY(check_partition(*part.topic, *partition));
     if (most_bytes_of(record) > records::kBatchBytesMax)
-        return fail(Errc::Limit, "ERR a record has less than 8 MiB (topic-batch-bytes-max)");
+        return fail(Errc::Limit, "ERR a record has less than 16 MiB (topic-batch-bytes-max)");
     if (record.timestamp < 0) record.timestamp = gateway_.shard.clock().wall().millis();
     const topic::Partition to{part.topic->name, *partition};
     const topic::Append append{{{to, records::build({&record, 1})}}, true};

@@ -91,10 +91,12 @@ void TopicSurvey::add_topics() {
 
 void TopicSurvey::describe() {
     kv::Reply settings = kv::Reply::list(kv::Reply::Kind::Map);
+    const topic::Settings in_effect = topic_->settings_in_effect();
     for (const topic::SettingRow& row : topic::setting_rows()) {
-        if (!row.has_effect) continue;
+        if (row.rank != topic::SettingRow::Rank::Main && !topic::given_value(in_effect, row.name))
+            continue;
         settings.items.push_back(bulk_of(row.name));
-        settings.items.push_back(bulk_of(topic::value_of(topic_->settings, row.name)));
+        settings.items.push_back(bulk_of(topic::value_of(in_effect, row.name)));
     }
     std::vector<topic::Position> all;
     for (const auto& [partition, at] : positions_) {

@@ -2,38 +2,19 @@
 
 #include "base/text.h"
 #include "edge/shared/gateway.h"
-#include "facet/consumer/calls.h"
-#include "facet/topic_commands/sources.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge {
 namespace {
 
-constexpr size_t kAskedByNameMost = 32;  // for more names, the whole list is read
-constexpr int kChangeTries = 8;
+constexpr size_t kAskedByNameMost = 32;                    // for more names, the whole list is read
 constexpr uint64_t kFirstTopicStream = uint64_t{1} << 62;  // clients' stream IDs start at 1
-
-Error error_in_reply(std::string_view text) {
-    if (errors::is(text, errors::Unknown)) return {Errc::Timeout, std::string(text)};
-    if (errors::is(text, errors::NotFound)) return {Errc::NotFound, std::string(text)};
-    return {errors::is(text, errors::TooManyTopics) ? Errc::Limit : Errc::Unavailable,
-            std::string(text)};
-}
 
 template <typename Answer>
 Result<Answer> read_answer(const kv::Reply& reply) {
     auto answer = kv::answer_in<Answer>(reply);
     if (!answer) return fail(Errc::Unavailable, "ERR this node cannot read a leader's answer");
     return std::move(*answer);
-}
-
-Result<> check_partitions(int32_t wanted, int32_t present) {
-    if (wanted < 1 || wanted > topic::kTopicPartitionsMax)
-        return fail(Errc::InvalidArgument,
-                    "ERR a topic has 1 to 4096 partitions (topic-partitions-max)");
-    if (wanted >= present) return {};
-    return fail(Errc::InvalidArgument, "ERR the topic has " + std::to_string(present) +
-                                           " partitions, and none can be taken away");
 }
 
 TopicPtr named_in(const std::vector<TopicPtr>& sorted, const std::string& name) {
@@ -46,6 +27,13 @@ TopicPtr named_in(const std::vector<TopicPtr>& sorted, const std::string& name) 
 
 Error no_topic(std::string_view name) {
     return {Errc::NotFound, "NOTFOUND there is no topic '" + without_controls(name) + "'"};
+}
+
+Error topics_error_in(std::string_view reply) {
+    if (errors::is(reply, errors::Unknown)) return {Errc::Timeout, std::string(reply)};
+    if (errors::is(reply, errors::NotFound)) return {Errc::NotFound, std::string(reply)};
+    return {errors::is(reply, errors::TooManyTopics) ? Errc::Limit : Errc::Unavailable,
+            std::string(reply)};
 }
 
 void Topics::run(std::vector<kv::Command> commands, Done<std::vector<kv::Reply>> done) {
@@ -61,7 +49,7 @@ void Topics::run(std::vector<kv::Command> commands, Done<std::vector<kv::Reply>>
         if (!self.get()) return;
         for (const kv::Reply& reply : running->replies)
             if (reply.kind == kv::Reply::Kind::Error)
-                return running->done(std::unexpected(error_in_reply(reply.text.view())));
+                return running->done(std::unexpected(topics_error_in(reply.text.view())));
         running->done(std::move(running->replies));
     };
     if (count == 0) return gateway_.shard.post(finish);
@@ -138,6 +126,10 @@ void Topics::fetch(const std::vector<TopicPtr>& topics, const topic::Fetch& fetc
 NodeId Topics::leader_of(kv::Facet group) const {
     return gateway_.about.feed ? gateway_.about.feed->leader_of(group).value_or(NodeId())
                                : NodeId();
+}
+
+bool Topics::is_upgraded() const {
+    return !gateway_.about.feed || gateway_.about.feed->layout().level() >= kv::Level::Packs;
 }
 
 TopicPtr Topics::cached(std::string_view name) const {
@@ -219,11 +211,12 @@ void Topics::look_up(std::vector<std::string> names, Done<std::vector<TopicPtr>>
     commands.reserve(names.size());
     for (const std::string& name : names)
         commands.push_back(topic::command_of(topic::List{name, 1}));
-    const auto read = [names](const Result<std::vector<kv::Reply>>& all) -> Found {
+    const auto read = [this, names](const Result<std::vector<kv::Reply>>& all) -> Found {
         if (!all) return std::unexpected(all.error());
         std::vector<TopicPtr> sorted;
         for (size_t i = 0; i < names.size(); ++i) {
             topic::Listing page = TRY(read_answer<topic::Listing>((*all)[i]));
+            defaults_ = std::move(page.defaults);
             if (!page.topics.empty() && page.topics[0].name == names[i])
                 sorted.push_back(std::make_shared<topic::Topic>(std::move(page.topics[0])));
         }
@@ -262,6 +255,7 @@ void Topics::read_list(std::unique_ptr<Listing> listing) {
         if (!replies) return own->done(std::unexpected(replies.error()));
         auto page = read_answer<topic::Listing>(replies->front());
         if (!page) return own->done(std::unexpected(page.error()));
+        defaults_ = std::move(page->defaults);
         if (own->next.count == 0) {
             if (page->version == listed_version_) return own->done(listed_);
             own->next = {};
@@ -280,115 +274,14 @@ void Topics::read_list(std::unique_ptr<Listing> listing) {
     });
 }
 
-struct Topics::Changing {
-    std::string name;
-    // Receives the current topic or null. Returns the new topic, or nothing to delete the topic.
-    std::function<Result<std::optional<topic::Topic>>(const TopicPtr&)> decide;
-    Mode mode;
-    Done<TopicPtr> done;
-    std::string feed_cursor{};
-    int tries = 0;
-};
-
-void Topics::create(topic::Topic wanted, Mode mode, Done<TopicPtr> done, std::string feed_cursor) {
-    wanted.id = gateway_.shard.entropy().next() | 1;
-    wanted.created_ms = gateway_.shard.clock().wall().millis();
-    const auto decide = [wanted](const TopicPtr& before) -> Result<std::optional<topic::Topic>> {
-        if (const auto valid = topic::check_name(wanted.name); !valid)
-            return fail(Errc::InvalidArgument, "ERR " + valid.error().context);
-        if (before)
-            return fail(Errc::AlreadyExists,
-                        "EXISTS the topic '" + wanted.name + "' exists already");
-        TRY(check_partitions(wanted.partitions, 0));
-        return wanted;
+void Topics::read_defaults(Done<> done) {
+    const auto take = [this](const Result<std::vector<kv::Reply>>& replies) -> Result<> {
+        if (!replies) return std::unexpected(replies.error());
+        defaults_ = TRY(read_answer<topic::Listing>(replies->front())).defaults;
+        return {};
     };
-    change(std::make_unique<Changing>(wanted.name, decide, mode, std::move(done),
-                                      std::move(feed_cursor)));
-}
-
-void Topics::alter(std::string name, Edit edit, Mode mode, Done<TopicPtr> done) {
-    const auto decide = [name,
-                         edit](const TopicPtr& before) -> Result<std::optional<topic::Topic>> {
-        if (!before) return std::unexpected(no_topic(name));
-        topic::Topic after = *before;
-        TRY(edit(after));
-        TRY(check_partitions(after.partitions, before->partitions));
-        return after;
-    };
-    change(std::make_unique<Changing>(std::move(name), decide, mode, std::move(done)));
-}
-
-void Topics::remove(std::string name, Done<TopicPtr> done, uint64_t id) {
-    const auto decide = [name, id](const TopicPtr& now) -> Result<std::optional<topic::Topic>> {
-        if (id != 0 && !(now && now->id == id)) return std::unexpected(no_topic(name));
-        return std::optional<topic::Topic>();
-    };
-    change(std::make_unique<Changing>(std::move(name), decide, Mode::Change, std::move(done)));
-}
-
-void Topics::change(std::unique_ptr<Changing> changing) {
-    std::vector<std::string> names{changing->name};
-    look_up(std::move(names), [this, own = std::move(changing)](const auto& found) mutable {
-        if (!found) return own->done(std::unexpected(found.error()));
-        commit(std::move(own), found->front());
-    });
-}
-
-void Topics::commit(std::unique_ptr<Changing> changing, const TopicPtr& before) {
-    auto after = changing->decide(before);
-    if (!after) return changing->done(std::unexpected(after.error()));
-    if (!before && !*after) return remove_unlisted(std::move(changing));
-    if (const int32_t present = before ? before->partitions : 0;
-        *after && (*after)->partitions > present)
-        (*after)->striping.widen(present, gateway_.bulk_group_count(kv::Facet::Log));
-    const topic::Change wanted{before ? std::optional(*before) : std::nullopt, std::move(*after)};
-    const TopicPtr result = wanted.after ? std::make_shared<topic::Topic>(*wanted.after) : before;
-    if (changing->mode == Mode::Trial || wanted.before == wanted.after)
-        return changing->done(result);
-    kv::Command command = topic::command_of(wanted);
-    if (!result->source.empty() && !before)
-        command.batch.push_back(
-            topic_commands::command_of({result->name, result->id, "", changing->feed_cursor}));
-    if (!wanted.after)
-        command.batch.push_back(consumer::deletion_of_offsets(result->name, result->id));
-    apply(std::move(changing), std::move(command), result);
-}
-
-// Only groups that exist are asked, so a mistyped name creates no keyspace.
-void Topics::remove_unlisted(std::unique_ptr<Changing> changing) {
-    std::vector<kv::Facet> groups;
-    std::vector<kv::Command> questions;
-    for (size_t i = 0; i < gateway_.bulk_group_count(kv::Facet::Log); ++i)
-        if (gateway_.about.feed && gateway_.about.feed->leader_of(topic::log_group(i)))
-            questions.push_back(topic::command_of(groups.emplace_back(topic::log_group(i)),
-                                                  topic::List{changing->name, 1}));
-    run(std::move(questions), [this, groups, own = std::move(changing)](auto replies) mutable {
-        if (!replies) return own->done(std::unexpected(replies.error()));
-        std::vector<kv::Facet> holders;
-        TopicPtr left;
-        for (size_t i = 0; i < groups.size(); ++i) {
-            const auto page = kv::answer_in<topic::Listing>((*replies)[i]);
-            if (!page || page->topics.empty() || page->topics[0].name != own->name) continue;
-            holders.push_back(groups[i]);
-            left = std::make_shared<topic::Topic>(page->topics[0]);
-        }
-        if (!left) return own->done(std::unexpected(no_topic(own->name)));
-        kv::Command command = topic::deletion_of_unlisted(left->name, holders);
-        command.batch.push_back(consumer::deletion_of_offsets(left->name, left->id));
-        apply(std::move(own), std::move(command), left);
-    });
-}
-
-void Topics::apply(std::unique_ptr<Changing> changing, kv::Command command, TopicPtr result) {
-    run({std::move(command)}, [this, result, own = std::move(changing)](auto replies) mutable {
-        forget();
-        if (const auto error = replies ? topic::error_in(replies->front()) : std::nullopt)
-            replies = std::unexpected(error_in_reply(*error));
-        if (replies) return own->done(result);
-        if (replies.error().context == topic::kChangedMeanwhile && ++own->tries < kChangeTries)
-            return change(std::move(own));
-        own->done(std::unexpected(replies.error()));
-    });
+    run({topic::command_of(topic::List{.count = 0})},
+        [take, then = std::move(done)](const auto& replies) mutable { then(take(replies)); });
 }
 
 }  // namespace asterias::edge

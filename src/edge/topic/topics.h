@@ -24,6 +24,17 @@ public:
     using Done = std::move_only_function<void(Result<T>)>;
     // Trial is a dry run. It makes all checks that need no write, and changes nothing.
     enum class Mode : uint8_t { Change, Trial };
+    // An edit changes the partitions or the settings of the current topic, and may run repeatedly.
+    using Edit = std::function<Result<>(topic::Topic&)>;
+    // A wanted change of one topic. creation(), alteration() and removal() make orders.
+    struct Order {
+        std::string name;
+        // Receives the current topic or null. Returns the new topic, or nothing to delete it.
+        std::function<Result<std::optional<topic::Topic>>(const TopicPtr&)> decide;
+        std::string feed_cursor{};
+    };
+    using Outcomes = std::vector<Result<TopicPtr>>;
+    static constexpr size_t kOrdersOfRound = 32;  // so many orders share one transaction
 
     explicit Topics(Context& gateway) : gateway_(gateway) {}
 
@@ -48,16 +59,36 @@ public:
     // Returns the leader of kv::Facet::Topics, Consumers or a log group, or 0 if it is unknown.
     NodeId leader_of(kv::Facet group) const;
 
+    // Returns false until `asterias upgrade finalize` has raised the cluster to kv::Level::Packs.
+    bool is_upgraded() const;
+
+    // Returns the defaults of the cluster as the last look-up or listing has found them.
+    const topic::Defaults& defaults() const { return defaults_; }
+    // Asks the leader of the list, so that defaults() is up to date.
+    void read_defaults(Done<> done);
+    // Reads, edits and stores the defaults. A worker then passes them on to the existing topics.
+    // Further errors: any error that `edit` returns.
+    using EditDefaults = std::function<Result<>(topic::Defaults&)>;
+    void alter_defaults(EditDefaults edit, Mode mode, Done<> done, int tries = 0);
+
+    // Each of the following changes can fail with Unsupported, which refuses the settings.
     // Fills in the ID and the creation time. A topic with a source needs that feed's cursor.
     // Further errors: InvalidArgument (name or partitions), AlreadyExists, Limit.
     void create(topic::Topic wanted, Mode mode, Done<TopicPtr> done, std::string feed_cursor = {});
-    // `edit` changes the partitions or the settings of the current topic, and may run repeatedly.
     // Further errors: NotFound, InvalidArgument (partitions), and any error that `edit` returns.
-    using Edit = std::function<Result<>(topic::Topic&)>;
     void alter(std::string name, Edit edit, Mode mode, Done<TopicPtr> done);
     // Deletes the topic and returns it. Also deletes partitions that were left behind when the
-    // topic list was dropped. Unless `id` is 0, the topic must have it. Further errors: NotFound.
-    void remove(std::string name, Done<TopicPtr> done, uint64_t id = 0);
+    // topic list was dropped. Further errors: NotFound.
+    void remove(std::string name, Done<TopicPtr> done);
+
+    // Defaults::partitions replaces the wanted number if `takes_default_partitions` is set.
+    Order creation(topic::Topic wanted, bool takes_default_partitions = false);
+    static Order alteration(std::string name, Edit edit);
+    // Unless `id` is 0, the topic must have it.
+    static Order removal(std::string name, uint64_t id = 0);
+    // Makes many changes in few transactions. Each order has its own outcome, so `done` never gets
+    // an error. Requires: the orders name different topics.
+    void change(std::vector<Order> orders, Mode mode, Done<Outcomes> done);
 
     // Runs the commands concurrently, within the budgets. Fails if any reply is an error.
     void run(std::vector<kv::Command> commands, Done<std::vector<kv::Reply>> done);
@@ -85,10 +116,14 @@ private:
     void forget();
     void remember(const TopicPtr& topic, uint64_t epoch);
     void read_list(std::unique_ptr<Listing> listing);
-    void change(std::unique_ptr<Changing> changing);
-    void commit(std::unique_ptr<Changing> changing, const TopicPtr& before);
+    // These are defined in changing.cc.
+    void change_one(Order order, Mode mode, Done<TopicPtr> done);
+    void begin_round(std::unique_ptr<Changing> changing);
+    Result<topic::Change> plan(const Order& order, const TopicPtr& before) const;
+    void commit(std::unique_ptr<Changing> changing, const std::vector<TopicPtr>& found);
     void remove_unlisted(std::unique_ptr<Changing> changing);
-    void apply(std::unique_ptr<Changing> changing, kv::Command command, TopicPtr result);
+    void apply(std::unique_ptr<Changing> changing, kv::Command command, Outcomes planned);
+    void end_round(std::unique_ptr<Changing> changing, Outcomes outcomes);
     template <typename Answer, typename Call, typename Item>
     void ask_groups(const std::vector<TopicPtr>& topics, const Call& call,
                     Done<std::vector<Item>> done);
@@ -102,6 +137,7 @@ private:
     uint64_t changes_ = 0;  // counts the notifications about the list
     std::vector<TopicPtr> listed_;
     std::optional<uint64_t> listed_version_;
+    topic::Defaults defaults_;
     uint64_t streams_ = 0;
     Anchor<Topics> anchor_{*this};
 };
@@ -110,5 +146,7 @@ Topics& topics_of(Gateway& gateway);
 
 // Returns the error for a topic that does not exist.
 Error no_topic(std::string_view name);
+// Converts the text of an error reply to an error of Topics.
+Error topics_error_in(std::string_view reply);
 
 }  // namespace asterias::edge

@@ -25,6 +25,11 @@ std::map<kv::Facet, int32_t> Topic::groups() const {
     return all;
 }
 
+Settings Defaults::inherited_by(const Topic* topic) const {
+    if (topic && !given_value(topic->inherited, kRetentionFrom)) return of_topics;
+    return overlaid(of_topics, {{std::string(kRetentionFrom), "record"}});
+}
+
 std::string_view describe(Refusal refusal) {
     switch (refusal) {
         case Refusal::None:
@@ -33,6 +38,11 @@ std::string_view describe(Refusal refusal) {
             return "the offset is before the start of the partition, or behind its end";
         case Refusal::UnknownPartition:
             return "there is no such topic, or it has no such partition";
+        case Refusal::Later:
+            return "too many batches had to be recompressed at once; send this one again";
+        case Refusal::BadTime:
+            return "the time of a record is further from the present than the topic's "
+                   "message.timestamp.before.max.ms or message.timestamp.after.max.ms allows";
         case Refusal::TooMuchWork:
             return "the request searches too many partitions by time; ask again for the others";
         case Refusal::TooLarge:
@@ -59,14 +69,20 @@ std::string_view describe(Refusal refusal) {
 kv::Command command_of(const Change& change) {
     const Topic& topic = change.after ? *change.after : change.before.value();
     Change whole = change;
-    if (change.before) whole.striping_before = change.before->striping;
-    if (change.after) whole.striping_after = change.after->striping;
+    if (change.before) {
+        whole.striping_before = change.before->striping;
+        whole.inherited_before = change.before->inherited;
+    }
+    if (change.after) {
+        whole.striping_after = change.after->striping;
+        whole.inherited_after = change.after->inherited;
+    }
     kv::Command all{.op = kv::Op::Batch};
     all.batch.push_back(kv::typed_call(kv::Facet::Topics, Call::ChangeList, whole));
     Definition definition{.name = topic.name,
                           .id = topic.id,
                           .partitions = change.after ? topic.partitions : 0,
-                          .policy = policy_of(topic.settings),
+                          .policy = policy_of(topic.settings_in_effect()),
                           .striping = topic.striping};
     for (const auto& [group, first] : topic.groups()) {
         definition.group = kv::bulk_number_of(group);
@@ -102,6 +118,8 @@ std::optional<std::string> error_in(const kv::Reply& reply) {
 void Listing::after_decoding() {
     for (size_t i = 0; i < std::min(stripings.size(), topics.size()); ++i)
         topics[i].striping = std::move(stripings[i]);
+    for (size_t i = 0; i < std::min(inherited.size(), topics.size()); ++i)
+        topics[i].inherited = std::move(inherited[i]);
 }
 
 kv::Command command_of(const List& list) {
@@ -173,6 +191,9 @@ int64_t Position::back_from(int64_t to, int64_t wanted) const {
 void Positions::after_decoding() {
     for (size_t i = 0; i < std::min(gaps.size(), partitions.size()); ++i)
         partitions[i].gaps = std::move(gaps[i]);
+    for (size_t next = 0; Position & position : partitions)
+        if (position.refusal == Refusal::BadTime && next < times.size())
+            position.times = times[next++];
 }
 
 }  // namespace asterias::topic

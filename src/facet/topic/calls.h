@@ -20,7 +20,8 @@
 
 namespace asterias::topic {
 
-inline constexpr size_t kListedMax = 1000;  // topics in one Listing
+inline constexpr size_t kListedMax = 1000;                    // topics in one Listing
+inline constexpr int32_t kPartitionsBeforeUpgradeMax = 4096;  // version 0.2 refuses more
 
 enum class Call : int16_t {
 #define ROWS_OF "facet/topic/commands.def"
@@ -49,9 +50,11 @@ enum class Refusal : int16_t {
     None = 0,
     OffsetOutOfRange = 1,
     UnknownPartition = 3,
+    Later = 6,        // the call has recompressed too much before this batch; send it again
     TooMuchWork = 7,  // the Look reached its search limit before this item; call again
     TooLarge = 10,
-    Policy = 44,  // records of a topic that is only compacted cannot be deleted
+    BadTime = 32,  // the time of a record is outside Position::times
+    Policy = 44,   // records of a topic that is only compacted cannot be deleted
     OutOfOrderSequence = 45,
     EarlierSequence = 46,  // older leaders send this in place of OutOfOrderSequence
     StaleEpoch = 47,
@@ -75,10 +78,14 @@ struct Topic {
     int64_t created_ms = 0;
     std::string source{};  // the keyspace whose changes the topic records, or empty
     std::string owner{};   // the user whose permissions are used to read `source`
-    // The striping by partition. Version 0.2 cannot skip a member of a nested struct, so each
-    // record that contains topics encodes their stripings at its own end.
+    // Version 0.2 cannot skip a member of a nested struct, so each record that contains topics
+    // encodes the following two members at its own end.
     kv::Striping striping{};
+    // The cluster's defaults as they apply to this topic. A topic that was created at
+    // kv::Level::Packs also has retention.from=record here.
+    Settings inherited{};
 
+    Settings settings_in_effect() const { return overlaid(inherited, settings); }
     kv::Facet group_of(int32_t index) const { return topic::group_of(name, striping, index); }
     // Returns each group that has partitions of this topic, with the first of them.
     std::map<kv::Facet, int32_t> groups() const;
@@ -87,16 +94,51 @@ struct Topic {
     WIRE_FIELDS(name, id, partitions, settings, created_ms, source, owner)
 };
 
+// The settings for the whole cluster, which Kafka's clients set on brokers
+// (docs/internals/adr/0060-settings-of-topics.md).
+struct Defaults {
+    struct Given {
+        std::string broker{};  // a node number, or empty for all brokers
+        Settings settings{};   // under the names of a broker, such as log.retention.ms
+        bool operator==(const Given&) const = default;
+        WIRE_FIELDS(broker, settings)
+    };
+    uint64_t version = 0;
+    std::vector<Given> given{};
+    // The next three members are derived from `given`.
+    Settings of_topics{};
+    std::optional<int32_t> partitions{};
+    std::optional<bool> creates_topics{};
+    bool is_spreading = false;  // some topics may not have inherited `of_topics` yet
+
+    // Returns what the topic has to inherit. `topic` is null for a new one.
+    Settings inherited_by(const Topic* topic) const;
+
+    bool operator==(const Defaults&) const = default;
+    WIRE_FIELDS(version, given, of_topics, partitions, creates_topics, is_spreading)
+};
+// Replaces the defaults. The reply is kChangedMeanwhile unless they have `version_before`.
+struct SetDefaults {
+    static constexpr Call kCall = Call::SetDefaults;
+    uint64_t version_before = 0;
+    Defaults defaults{};
+    WIRE_FIELDS(version_before, defaults)
+};
+
 // Creates (no `before`), deletes (no `after`), grows or configures a topic. The name and the ID
 // cannot change, the number of partitions cannot shrink, and only new partitions get a new
 // striping.
 struct Change {
     std::optional<Topic> before{}, after{};
-    std::string unlisted{};                            // set only by deletion_of_unlisted()
-    kv::Striping striping_before{}, striping_after{};  // set only by command_of()
-    WIRE_FIELDS(before, after, unlisted, striping_before, striping_after)
+    std::string unlisted{};         // set only by deletion_of_unlisted()
+    uint64_t defaults_version = 0;  // of the Defaults from which `after` has inherited
+    // Only command_of() sets the remaining members.
+    kv::Striping striping_before{}, striping_after{};
+    Settings inherited_before{}, inherited_after{};
+    WIRE_FIELDS(before, after, unlisted, striping_before, striping_after, inherited_before,
+                inherited_after, defaults_version)
 };
-// The error when `before` does not match the list. The caller must reread the list and retry.
+// The error when `before` or the defaults are out of date. The caller must reread them and retry.
 inline constexpr std::string_view kChangedMeanwhile =
     "CONFLICT the topic was created, changed or deleted meanwhile; try again";
 // Builds one transaction over the list and the topic's log groups. Requires: `before` or `after`.
@@ -122,8 +164,10 @@ struct Listing {
     std::vector<Topic> topics{};
     bool has_more = false;
     std::vector<kv::Striping> stripings{};  // one for each topic
-    WIRE_FIELDS(version, topics, has_more, stripings)
-    // Moves the stripings into their topics.
+    std::vector<Settings> inherited{};      // likewise
+    Defaults defaults{};
+    WIRE_FIELDS(version, topics, has_more, stripings, inherited, defaults)
+    // Moves the stripings and the inherited settings into their topics.
     void after_decoding();
 };
 kv::Command command_of(const List& list);
@@ -146,6 +190,7 @@ struct Position {
     uint64_t bytes = 0;  // the total size of the stored batches
     // Set only by Look, in ascending order. The last gap begins at `end` until a record follows it.
     std::vector<Gap> gaps{};
+    records::TimeRange times{};  // set only with Refusal::BadTime
 
     // Returns the number of offsets in [from, to) that are not in a gap.
     int64_t count(int64_t from, int64_t to) const;
@@ -161,8 +206,9 @@ struct Positions {
     std::vector<Position> partitions{};
     // The gaps are encoded after all positions, so that older versions ignore them.
     std::vector<std::vector<Gap>> gaps{};
-    WIRE_FIELDS(partitions, gaps)
-    // Moves the gaps into their positions.
+    std::vector<records::TimeRange> times{};  // one for each position with Refusal::BadTime
+    WIRE_FIELDS(partitions, gaps, times)
+    // Moves the gaps and the times into their positions.
     void after_decoding();
 };
 
@@ -229,6 +275,8 @@ struct At {
 
 // Reads the offsets of partitions. If `at` is not negative, it also finds the first record with a
 // timestamp of at least `at`. Position::offset is -1 if there is no such record.
+// With kHighestTime, which needs kv::Level::Packs, it finds the first record with the highest time.
+inline constexpr int64_t kHighestTime = -3;
 struct Look {
     static constexpr Call kCall = Call::Look;
     std::vector<At> items{};

@@ -14,7 +14,42 @@ constexpr int64_t kRetentionPauseMs = 1000;
 constexpr uint64_t kRangeBytesLeast = 256 * 1024;
 constexpr size_t kRangeBatchesLeast = 512;
 
-bool limits_age(const Policy& policy) { return policy.deletes && policy.retention_ms >= 0; }
+// Kafka looks for expired segments at this interval, so its clients can read an old record back.
+constexpr int64_t kShortestStayMs = 300'000;
+
+// Requires: the policy has segments.
+int64_t shortest_stay_ms(const Policy& policy) {
+    return std::min({kShortestStayMs, policy.segments->ms, policy.retention_ms});
+}
+
+// Computes when the batches of a partition expire. The entries must come in ascending order.
+class Expiry {
+public:
+    explicit Expiry(const Log& log) : log_(log) {}
+
+    int64_t of(const Entry& entry) {
+        const Policy& policy = log_.policy();
+        if (!policy.limits_age()) return kNeverMs;
+        if (!policy.segments) return entry.appended_ms + policy.retention_ms;
+        if (entry.last > segment_last_) find_segment(entry.last);
+        int64_t from_ms = entry.time();
+        if (segment_ && entry.last >= segment_->from)
+            from_ms = std::max(from_ms, std::min(entry.appended_ms, segment_->latest));
+        return std::max(from_ms + policy.retention_ms,
+                        entry.appended_ms + shortest_stay_ms(policy));
+    }
+
+private:
+    void find_segment(int64_t offset) {
+        const auto found = log_.range(Part::Segment, offset, log_.head.end, 1);
+        segment_last_ = found.empty() ? log_.head.end : last_number_in(found[0].key);
+        segment_ = found.empty() ? log_.head.segment : members::decode<Segment>(found[0].value);
+    }
+
+    const Log& log_;
+    std::optional<Segment> segment_;
+    int64_t segment_last_ = -1;
+};
 
 bool has_enough(const Policy& policy, uint64_t bytes) {
     return policy.deletes && policy.retention_bytes >= 0 &&
@@ -41,6 +76,13 @@ void delete_first(Log& log, const std::vector<Entry>& entries, uint64_t bytes) {
     }
     for (const kv::Pair& block : log.range(Part::Block, head.stored_from, to, kBatchesOfStep))
         store.remove(block.key.view());
+    const auto segments = log.range(Part::Segment, head.stored_from, to, kRangeBatchesLeast);
+    if (segments.size() == kRangeBatchesLeast)
+        store.remove_range(log.key(Part::Segment, head.stored_from), log.key(Part::Segment, to));
+    else
+        for (const kv::Pair& segment : segments)
+            store.remove(segment.key.view());
+    if (to == head.end) head.segment.reset();
     head.bytes -= bytes;
     head.stored_from = to;
     head.start = std::max(head.start, to);
@@ -54,9 +96,9 @@ int64_t retain(Log& log) {
     std::vector<Entry> old;
     uint64_t bytes = 0;
     int64_t due_ms = kNeverMs;
+    Expiry expiry(log);
     log.for_each_entry(head.stored_from, head.stable(), [&](const Entry& entry) {
-        const int64_t ends_ms =
-            limits_age(policy) ? entry.appended_ms + policy.retention_ms : kNeverMs;
+        const int64_t ends_ms = expiry.of(entry);
         if (entry.last >= head.start && ends_ms > now_ms &&
             !has_enough(policy, head.bytes - bytes - entry.bytes)) {
             due_ms = std::max(ends_ms, now_ms + kRetentionPauseMs);
@@ -76,7 +118,13 @@ int64_t retain(Log& log) {
 void plan_chores(Log& log) {
     const Policy& policy = log.policy();
     const int64_t now_ms = log.store().now_ms();
-    if (limits_age(policy)) log.wake_at(now_ms + std::max(policy.retention_ms, kRetentionPauseMs));
+    if (policy.limits_age()) {
+        int64_t stay_ms = policy.retention_ms;
+        if (policy.segments && log.head.segment)
+            stay_ms = std::clamp(log.head.segment->latest + policy.retention_ms - now_ms,
+                                 shortest_stay_ms(policy), policy.retention_ms);
+        log.wake_at(now_ms + std::max(stay_ms, kRetentionPauseMs));
+    }
     if (has_enough(policy, log.head.bytes)) log.wake_at(now_ms + kRetentionPauseMs);
     if (policy.compacts)
         log.wake_at(now_ms + std::max(compaction_lag_ms(policy), kRetentionPauseMs));
@@ -98,7 +146,7 @@ void run_chores(Log& log) {
 }
 
 Refusal trim(Log& log, int64_t offset) {
-    if (!log.policy().deletes) return Refusal::Policy;
+    if (log.policy().compacts && !log.policy().deletes) return Refusal::Policy;
     if (offset < -1 || offset > log.head.end) return Refusal::OffsetOutOfRange;
     const int64_t start = offset == -1 ? log.head.end : offset;
     if (start <= log.head.start) return Refusal::None;

@@ -1,7 +1,9 @@
 // facet/topic/chores.h: what a partition does by itself, and its retention.
 // 1. A step is bounded. The partition's timer runs the next one at once if work is left.
-// 2. Retention deletes whole batches from the front, by the time of their append or by the size of
-//    the partition. It never passes the stable offset.
+// 2. Retention deletes whole batches from the front, by their age or by the size of the partition.
+//    It never passes the stable offset.
+// 3. The age counts from the append, or from the records' times if the policy has segments. A batch
+//    with old times then goes earlier than it would by its append, but only with its whole Segment.
 #pragma once
 
 #include "facet/topic/log.h"

@@ -12,7 +12,7 @@ namespace {
 using kv::Reply;
 
 constexpr std::string_view kTooManyTopics =
-    "ERR the cluster has 10000 topics (topics-max); delete one first";
+    "ERR the cluster has 100000 topics (topics-max); delete one first";
 
 Reply bad_call() { return Reply::error(kv::kSyntaxError); }
 
@@ -27,10 +27,33 @@ bool is_possible(const Change& change) {
                        before->partitions <= after->partitions);
 }
 
+Defaults defaults_in(Store& store) {
+    return store.get_as<Defaults>(key_of(Table::Defaults)).value_or(Defaults());
+}
+
+Reply announce_change(Store& store) {
+    store.head.version = std::max(store.head.version + 1, store.run().context.commit_time.value);
+    kv::ring(store.run(), kListBell);
+    return Reply::ok();
+}
+
+Reply set_defaults(Logs& logs, const SetDefaults& call) {
+    if (defaults_in(logs.store).version != call.version_before)
+        return Reply::error(kChangedMeanwhile);
+    logs.store.put_as(key_of(Table::Defaults), call.defaults);
+    return announce_change(logs.store);
+}
+
 Reply change_list(Logs& logs, Change change) {
     Store& store = logs.store;
-    if (change.before) change.before->striping = change.striping_before;
-    if (change.after) change.after->striping = change.striping_after;
+    if (change.before) {
+        change.before->striping = change.striping_before;
+        change.before->inherited = change.inherited_before;
+    }
+    if (change.after) {
+        change.after->striping = change.striping_after;
+        change.after->inherited = change.inherited_after;
+    }
     if (check_name(change.unlisted))
         return store.get(key_of(Table::Name, change.unlisted)) ? Reply::error(kChangedMeanwhile)
                                                                : Reply::ok();
@@ -40,6 +63,8 @@ Reply change_list(Logs& logs, Change change) {
     const auto listed = store.get_as<Listed>(key);
     if (listed ? listed->topic != change.before : change.before.has_value())
         return Reply::error(kChangedMeanwhile);
+    if (change.after && change.defaults_version != defaults_in(store).version)
+        return Reply::error(kChangedMeanwhile);
     if (!change.before && store.head.topics++ >= kTopicsMax) return Reply::error(kTooManyTopics);
     if (change.after) {
         store.put(key, members::encode(Listed{*change.after}));
@@ -48,9 +73,7 @@ Reply change_list(Logs& logs, Change change) {
         store.remove(key_of(Table::Cursor, name));
         --store.head.topics;
     }
-    store.head.version = std::max(store.head.version + 1, store.run().context.commit_time.value);
-    kv::ring(store.run(), kListBell);
-    return Reply::ok();
+    return announce_change(store);
 }
 
 // The topic list and the partition groups share this code. Only the list has a version in its head.
@@ -63,10 +86,13 @@ Topic topic_in(const Bytes& stored, const StoreHead& head) {
 Listing read_list(Logs& logs, const List& list) {
     const auto page = logs.store.page_from(key_of(Table::Name), key_of(Table::Name, list.from),
                                            std::min<uint64_t>(list.count, kListedMax));
-    Listing listing{.version = logs.store.head.version, .has_more = page.has_more};
+    Listing listing{.version = logs.store.head.version,
+                    .has_more = page.has_more,
+                    .defaults = defaults_in(logs.store)};
     for (const kv::Pair& pair : page.items) {
         listing.topics.push_back(topic_in(pair.value, logs.store.head));
         listing.stripings.push_back(listing.topics.back().striping);
+        listing.inherited.push_back(listing.topics.back().inherited);
     }
     return listing;
 }
@@ -163,12 +189,14 @@ Reply append_batches(Logs& logs, const Appended& request) {
     const auto batches = std::span(logs.store.run().c.values).subspan(1);
     if (batches.size() != request.items.size() || !std::ranges::all_of(batches, is_of_producer))
         return bad_call();
-    const Positions answer = append_all(logs, request, batches);
-    for (const Position& position : answer.partitions)
+    Positions answer = append_all(logs, request, batches);
+    for (const Position& position : answer.partitions) {
+        if (position.refusal == Refusal::BadTime) answer.times.push_back(position.times);
         if (request.is_all_or_nothing && position.refusal != Refusal::None)
             return kv::error_of(
                 (position.refusal == Refusal::UnknownPartition ? "NOTFOUND " : "ERR ") +
                 std::string(describe(position.refusal)));
+    }
     return kv::reply_for(answer);
 }
 

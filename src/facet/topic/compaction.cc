@@ -83,15 +83,23 @@ public:
 private:
     bool is_spent() const { return records_ >= kRecordsOfStep || bytes_ >= kBytesOfStep; }
 
+    // As in Kafka, min.compaction.lag.ms also counts from a timestamp that lies in the future.
+    int64_t ripe_ms_of(const Entry& entry) const {
+        const int64_t ripe_ms = entry.appended_ms + compaction_lag_ms(policy_);
+        if (!policy_.segments || policy_.compaction_lag_ms_min == 0) return ripe_ms;
+        return std::max(ripe_ms, entry.time() + policy_.compaction_lag_ms_min);
+    }
+
     int64_t read() {
         const Head& head = log_.head;
         int64_t due_ms = kNeverMs;
         state_.read_to = std::max(state_.read_to, head.start);
         if (state_.unread > 0) return read_unread();
+        const int64_t last_base = log_.last_stable_base();
         log_.for_each_entry(state_.read_to, head.stable(), [&](const Entry& entry) {
-            if (entry.is_marker && entry.last + 1 == head.end) return false;
-            if (const int64_t ripe_ms = entry.appended_ms + compaction_lag_ms(policy_);
-                ripe_ms > now_ms_) {
+            if (entry.base() >= last_base && (entry.is_marker || log_.is_aborted(entry)))
+                return false;
+            if (const int64_t ripe_ms = ripe_ms_of(entry); ripe_ms > now_ms_) {
                 due_ms = std::max(ripe_ms, now_ms_ + kCompactionPauseMs);
                 return false;
             }
@@ -239,7 +247,7 @@ private:
 
     void set_horizon() {
         if (state_.horizon > 0 || state_.replaced > 0 || state_.tombstones == 0) return;
-        const int64_t horizon = std::min(state_.read_to, log_.head.last_base);
+        const int64_t horizon = std::min(state_.read_to, log_.last_stable_base());
         if (log_.range(Part::Tombstone, 0, horizon, 1).empty()) return;
         state_.horizon = horizon;
         state_.horizon_ms = now_ms_;

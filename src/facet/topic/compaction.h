@@ -5,7 +5,8 @@
 //    marked during a sweep, so a tombstone never goes before the value that it deletes.
 // 3. A tombstone stays for Policy::tombstone_ms after the last earlier record of its key has gone.
 // 4. Aborted records replace nothing. They and the markers go when they are read.
-// 5. The last batch always stays, so that a consumer can reach the end.
+// 5. The last batch before the stable offset always stays, so that a consumer can reach that offset
+//    and the end.
 // 6. A batch is opened once to be read and once in a sweep, however many steps its records take.
 #pragma once
 

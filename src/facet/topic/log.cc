@@ -92,6 +92,29 @@ bool Log::is_aborted(const Entry& entry) const {
     return entry.transaction && store_.get(key(Part::Aborted, *entry.transaction));
 }
 
+int64_t Log::last_stable_base() const {
+    if (head.open == 0) return head.last_base;
+    const auto found = store_.range(key(Part::Entry, head.stored_from),
+                                    key(Part::Entry, head.stable()), 1, kv::Direction::Down);
+    if (found.empty()) return head.stored_from;
+    return last_number_in(found[0].key) - members::decode<Entry>(found[0].value).value().last_delta;
+}
+
+// As in Kafka, a segment ends by its size, or by the timestamps in it, but not by the clock.
+void Log::add_to_segment(const Entry& entry) {
+    const SegmentSpan& most = *policy().segments;
+    std::optional<Segment>& segment = head.segment;
+    const auto bytes = static_cast<int64_t>(entry.bytes);
+    if (segment &&
+        (entry.time() - segment->first_time > most.ms || segment->bytes + bytes > most.bytes)) {
+        store_.put_as(key(Part::Segment, entry.base() - 1), *segment);
+        segment.reset();
+    }
+    if (!segment) segment = Segment{entry.base(), entry.time()};
+    segment->latest = std::max(segment->latest, entry.time());
+    segment->bytes += bytes;
+}
+
 int64_t Log::add(Bytes batch, std::optional<int64_t> transaction) {
     const records::Head told = records::read_head(batch.view()).value();
     if (next() > head.end) {
@@ -110,6 +133,7 @@ int64_t Log::add(Bytes batch, std::optional<int64_t> transaction) {
     store_.put(key(Part::Entry, entry.last), members::encode(entry, 32));
     store_.put(batch_key(entry.last), std::move(batch));
     head.bytes += entry.bytes;
+    if (policy().segments && policy().limits_age()) add_to_segment(entry);
     head.block_latest = std::max(head.block_latest, entry.latest);
     if (++head.block_batches == kBlockBatches) {
         store_.put(key(Part::Block, entry.last), members::encode(Number{head.block_latest}));

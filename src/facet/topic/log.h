@@ -59,6 +59,8 @@ public:
     // Returns the batch with its real base offset, for a command that decodes the records.
     Bytes batch_to_open(const Entry& entry) const;
     bool is_aborted(const Entry& entry) const;
+    // Returns the base offset of the last batch before the stable offset.
+    int64_t last_stable_base() const;
 
     // Appends the batch at the next offsets, and returns its base offset.
     int64_t add(Bytes batch, std::optional<int64_t> transaction);
@@ -71,6 +73,8 @@ public:
     Head head;
 
 private:
+    void add_to_segment(const Entry& entry);
+
     Store& store_;
     const Definition& topic_;
     const int32_t index_;

@@ -20,6 +20,8 @@ public:
                                                        : "compact"},
                           {"retention.ms", "20m"},
                           {"retention.bytes", seed % 2 ? "-1" : "3000"},
+                          {"retention.from", seed % 5 ? "append" : "record"},
+                          {"compression.type", seed % 7 ? "producer" : "lz4"},
                           {"delete.retention.ms", "2m"},
                           {"max.compaction.lag.ms", "3m"}});
     }
@@ -127,6 +129,7 @@ private:
             got[record.offset] = record;
             values[*record.key] = record.value;
         }
+        ASSERT_EQ(offset, stable) << "a consumer reaches the stable offset";
         for (auto at = committed_.lower_bound(position.start); at != committed_.lower_bound(stable);
              ++at) {
             ASSERT_TRUE(compacts_ || got.contains(at->first));
@@ -142,13 +145,18 @@ private:
         const auto time = static_cast<int64_t>(below(static_cast<uint64_t>(end_) + 40));
         const Bytes all = bench_.fetch(position.start, false).batches;
         int64_t first = -1;
-        for (const Bytes& batch : records::split(all))
-            if (!records::read_head(batch.view())->is_control)
-                for (const auto stored = records::read_records(batch);
-                     const Record& record : stored.value())
-                    if (first < 0 && record.offset >= position.start && record.timestamp >= time)
-                        first = record.offset;
+        Record highest{.offset = -1, .timestamp = -1};
+        for (const Bytes& batch : records::split(all)) {
+            if (records::read_head(batch.view())->is_control) continue;
+            for (const auto stored = records::read_records(batch);
+                 const Record& record : stored.value()) {
+                if (record.offset < position.start) continue;
+                if (first < 0 && record.timestamp >= time) first = record.offset;
+                if (record.timestamp > highest.timestamp) highest = record;
+            }
+        }
         ASSERT_EQ(bench_.look(time).offset, first);
+        ASSERT_EQ(bench_.look(kHighestTime).offset, highest.offset);
         if (!deletes_) ASSERT_EQ(position.bytes, all.size());
     }
 

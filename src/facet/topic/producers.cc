@@ -1,5 +1,6 @@
 #include "facet/topic/producers.h"
 
+#include "facet/topic/admission.h"
 #include "facet/topic/chores.h"
 
 namespace asterias::topic {
@@ -76,18 +77,12 @@ Position repeated(const Log& log, int64_t offset) {
     return position;
 }
 
-Refusal check_policy(const Policy& policy, const Bytes& batch, bool has_keyless) {
-    if (std::ssize(batch) > policy.batch_bytes_max) return Refusal::TooLarge;
-    return has_keyless && policy.compacts ? Refusal::Keyless : Refusal::None;
-}
-
 }  // namespace
 
 Position append(Log& log, const Bytes& batch, bool has_keyless, bool may_overtake) {
     const records::Head told = records::read_head(batch.view()).value();
-    Refusal refusal = check_policy(log.policy(), batch, has_keyless);
-    if (told.producer.id < 0)
-        return refusal == Refusal::None ? store_batch(log, batch, {}) : log.position(refusal);
+    const auto admitted = admit(log, batch, has_keyless);
+    if (told.producer.id < 0) return admitted ? store_batch(log, *admitted, {}) : admitted.error();
 
     KnownProducer producer(log, told.producer);
     ProducerState& state = producer.state;
@@ -99,10 +94,10 @@ Position append(Log& log, const Bytes& batch, bool has_keyless, bool may_overtak
     for (const ProducerState::Batch& known : state.batches)
         if (known.first == first && known.last == last) return repeated(log, known.offset);
     if (told.is_transactional ? !is_in_transaction : state.is_open)
-        refusal = Refusal::NoTransaction;
-    if (refusal == Refusal::None && !is_in_sequence(state, first, may_overtake))
-        refusal = Refusal::OutOfOrderSequence;
-    if (refusal != Refusal::None) return log.position(refusal);
+        return log.position(Refusal::NoTransaction);
+    if (!admitted) return admitted.error();
+    if (!is_in_sequence(state, first, may_overtake))
+        return log.position(Refusal::OutOfOrderSequence);
 
     if (told.is_transactional && !state.transaction) {
         state.transaction = log.next();
@@ -113,7 +108,7 @@ Position append(Log& log, const Bytes& batch, bool has_keyless, bool may_overtak
     if (state.batches.size() == kRememberedBatches) state.batches.erase(state.batches.begin());
     state.batches.push_back({first, last, log.next()});
     producer.save();
-    return store_batch(log, batch, state.transaction);
+    return store_batch(log, *admitted, state.transaction);
 }
 
 Refusal open_transaction(Log& log, const Open& open) {

@@ -1,5 +1,6 @@
 #include "facet/topic/reading.h"
 
+#include <queue>
 #include <set>
 
 #include "base/check.h"
@@ -68,9 +69,65 @@ public:
             }
         }
     }
+    // Finds the first record before `end` with the highest time. Blocks and entries only bound the
+    // times, because their records may be deleted. So the highest bound is refined each time.
+    void find_highest(const Log& log, int64_t end, Position& found) {
+        std::priority_queue<Candidate> best;
+        int64_t from = log.head.start;
+        for (bool goes_on = true; goes_on;) {
+            const auto blocks = log.range(Part::Block, from, log.head.end, 256);
+            work_ += blocks.size() * kWorkOfEntry;
+            for (const auto& [key, value] : blocks) {
+                const int64_t to = last_number_in(key) + 1;
+                best.push({members::decode<Number>(value).value().number, from, to});
+                from = to;
+            }
+            goes_on = !blocks.empty();
+        }
+        best.push({log.head.block_latest, from, end});
+        while (!best.empty() && best.top().time >= 0 && !best.top().is_record) {
+            const Candidate bound = best.top();
+            best.pop();
+            if (bound.entry) {
+                best.push(highest_in(log, *bound.entry));
+                continue;
+            }
+            log.for_each_entry(bound.from, std::min(bound.to, end), [&](const Entry& entry) {
+                work_ += kWorkOfEntry;
+                best.push({.time = entry.latest, .from = entry.base(), .entry = entry});
+                return true;
+            });
+        }
+        if (best.empty() || best.top().time < 0) return;
+        found.offset = best.top().from;
+        found.timestamp = best.top().time;
+    }
     bool is_spent() const { return work_ > kSearchBytesMax; }
 
 private:
+    // A block, a batch or a record. Of two with the same time, the earlier one ranks higher.
+    struct Candidate {
+        int64_t time = -1;
+        int64_t from = 0, to = 0;
+        std::optional<Entry> entry{};
+        bool is_record = false;
+
+        bool operator<(const Candidate& other) const {
+            return std::pair(time, other.from) < std::pair(other.time, from);
+        }
+    };
+
+    Candidate highest_in(const Log& log, const Entry& entry) {
+        Candidate highest;
+        records::for_each_record(log.batch_to_open(entry), [&](const records::Record& record) {
+            work_ += work_of(record);
+            if (record.timestamp > highest.time && record.offset >= log.head.start)
+                highest = {.time = record.timestamp, .from = record.offset, .is_record = true};
+            return true;
+        }).value();
+        return highest;
+    }
+
     void find_among(const Log& log, int64_t time, int64_t from, int64_t to, Position& found) {
         log.for_each_entry(from, to, [&](const Entry& entry) {
             work_ += kWorkOfEntry;
@@ -137,11 +194,14 @@ Positions look(Logs& logs, const Look& request) {
             answer.gaps.resize(answer.partitions.size());
             answer.gaps.back() = std::move(gaps);
         }
-        if (item.at < 0) continue;
+        if (item.at < 0 && item.at != kHighestTime) continue;
+        const int64_t end = visible_end(*log, request.reads_committed);
         if (search.is_spent())
             out.refusal = Refusal::TooMuchWork;
+        else if (item.at == kHighestTime)
+            search.find_highest(*log, end, out);
         else
-            search.find(*log, item.at, visible_end(*log, request.reads_committed), out);
+            search.find(*log, item.at, end, out);
     }
     return answer;
 }

@@ -10,11 +10,12 @@ namespace asterias::topic {
 
 // The first byte of a key, after the prefix of the collection.
 enum class Table : char {
-    Cursor = 'c',   // topic name -> position in the source's change feed (only in the list)
-    Deleted = 'd',  // topic name -> the highest producer ID that the deleted topic had seen
-    Name = 'n',     // topic name -> a Listed in the list, or a Definition in a log group
-    Small = 'p',    // topic ID, partition and Part -> see Part
-    Batch = 'z',    // topic ID, partition and last offset -> the batch
+    Cursor = 'c',    // topic name -> position in the source's change feed (only in the list)
+    Deleted = 'd',   // topic name -> the highest producer ID that the deleted topic had seen
+    Defaults = 'f',  // no further key -> Defaults (only in the list)
+    Name = 'n',      // topic name -> a Listed in the list, or a Definition in a log group
+    Small = 'p',     // topic ID, partition and Part -> see Part
+    Batch = 'z',     // topic ID, partition and last offset -> the batch
 };
 
 // In Table::Small, the key byte that follows the partition. Each comment gives key -> value.
@@ -27,6 +28,7 @@ enum class Part : char {
     Open = 'o',       // first offset of an open transaction -> its producer ID
     Producer = 'p',   // producer ID -> ProducerState
     Replaced = 'r',   // offset of a record that compaction will remove -> no value
+    Segment = 's',    // last offset of a finished segment -> Segment
     Tombstone = 't',  // offset of a record without a value -> its key in Part::Key
     Unread = 'u',     // offset of the last record in a Sightings -> that Sightings
 };
@@ -56,7 +58,7 @@ struct StoreHead {
 // A topic as the list stores it.
 struct Listed {
     Topic topic{};
-    WIRE_FIELDS(topic, topic.striping)
+    WIRE_FIELDS(topic, topic.striping, topic.inherited)
 };
 
 // A topic as a log group stores it, and the argument of Call::Define. A definition with no
@@ -77,7 +79,9 @@ struct Definition {
         return index >= 0 && index < partitions &&
                kv::bulk_number_of(group_of(name, striping, index)) == group;
     }
-    WIRE_FIELDS(name, id, partitions, group, policy, earlier_producer, must_exist, striping)
+    WIRE_FIELDS(name, id, partitions, group, policy, earlier_producer, must_exist, striping,
+                policy.segments, policy.time_before_ms, policy.time_after_ms, policy.codec,
+                policy.codec_level)
 };
 
 // The first argument of Call::Append. The remaining arguments are the batches.
@@ -103,9 +107,19 @@ struct Entry {
     bool is_marker = false;
 
     int64_t base() const { return last - last_delta; }
+    // Returns the highest timestamp, or the time of the append if the batch has no timestamp.
+    int64_t time() const { return latest < 0 ? appended_ms : std::min(latest, kLongestMs); }
     WIRE_FIELDS(last_delta, count, bytes, appended_ms, latest, transaction, is_marker)
 };
 inline constexpr int64_t kBlockBatches = 512;
+
+// The batches that Kafka would store in one segment file, and so would delete together.
+struct Segment {
+    int64_t from = 0;                    // the first offset
+    int64_t first_time = 0, latest = 0;  // Entry::time() of the first batch, and the highest one
+    int64_t bytes = 0;
+    WIRE_FIELDS(from, first_time, latest, bytes)
+};
 
 struct ProducerState {
     struct Batch {
@@ -178,11 +192,12 @@ struct Head {
     std::optional<Compaction> compaction{};
     int64_t jumped = 0;  // the part of StoreHead::jumped that this partition has accounted for
     std::vector<Gap> gaps{};
+    std::optional<Segment> segment{};  // the unfinished one
 
     int64_t stable() const { return open ? std::max(start, first_open) : end; }
     WIRE_FIELDS(start, end, stored_from, last_base, bytes, open, first_open, block_batches,
                 block_latest, armed_ms, is_held_up, producers, producers_due_ms, producers_from,
-                highest_producer, forgotten_producer, compaction, jumped, gaps)
+                highest_producer, forgotten_producer, compaction, jumped, gaps, segment)
 };
 
 }  // namespace asterias::topic

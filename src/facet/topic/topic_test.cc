@@ -32,8 +32,13 @@ TEST(TopicSettings, TakeWhatPeopleTypeAndNameWhatIsWrong) {
     for (const Setting& bad : Settings{{"retention.ms", "-2"},
                                        {"retention.ms", "9223372036854775807d"},
                                        {"retention.ms", "1MB"},
-                                       {"max.message.bytes", "9MiB"},
-                                       {"compression.type", "gzip"},
+                                       {"max.message.bytes", "2GiB"},
+                                       {"compression.type", "brotli"},
+                                       {"compression.gzip.level", "0"},
+                                       {"cleanup.policy", "compact,forget"},
+                                       {"leader.replication.throttled.replicas", "0:1,2"},
+                                       {"min.insync.replicas", "3"},
+                                       {"remote.storage.enable", "true"},
                                        {"min.cleanable.dirty.ratio", "nan"},
                                        {"retension.ms", "1"}})
         EXPECT_TRUE(set(settings, bad.name, bad.value).error().context.contains(bad.name));

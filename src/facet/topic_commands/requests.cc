@@ -37,7 +37,7 @@ Result<> set_place(Request& request, const Given& given) {
 }
 
 Result<> add_header(Request& request, const Given& given) {
-    if (request.record.headers.size() == records::kHeadersMax)
+    if (request.record.headers.size() == records::kFewHeadersMax)
         return refuse("a record has at most 4096 headers (topic-headers-max)");
     request.record.headers.push_back({given.words[0], given.words[1]});
     return {};
@@ -62,7 +62,7 @@ Result<> unset_setting(Request& request, const Given& given) {
 // clang-format off
 constexpr grammar::Type
     kGroupName{Kind::Text, 1, consumer::kNameBytesMax, "the name of a group has 1 to 255 bytes (consumer-name-bytes-max)"},
-    kPartitionCount{Kind::Count, 1, topic::kTopicPartitionsMax, "a topic has 1 to 4096 partitions (topic-partitions-max)"};
+    kPartitionCount{Kind::Count, 1, topic::kTopicPartitionsMax, "a topic has 1 to 10000 partitions (topic-partitions-max)"};
 
 constexpr Argument
     kTopicName{"key", "name", kText, kInto<set_topic>, "Name of the topic"},
@@ -73,7 +73,7 @@ constexpr Argument
               "Position: earliest, latest, an offset, -N for the last N records of each partition, "
               "@TIME in milliseconds since 1970, or a cursor such as 0:12,1:40", {.flag = kHidden}},
     kPartition{"PARTITION partition", "partition",
-               {Kind::Count, 0, topic::kTopicPartitionsMax - 1, "a partition is a number from 0 to 4095"},
+               {Kind::Count, 0, topic::kTopicPartitionsMax - 1, "a partition is a number from 0 to 9999"},
                kInto<&Request::partition>, "Use only this partition; the first is 0"},
     kSetting{"SET name value", "set", kPair, kInto<set_setting>, "Kafka setting, such as retention.ms", {.member = "settings"}},
     kPageSize{"COUNT count", "limit", {Kind::Count, 1, kCountMax, "COUNT is 1 to 1000 (topic-count-max)"},

@@ -18,7 +18,7 @@ Result<Request> read_line(resp::CommandId command, const std::string& line) {
 TEST(TopicRequests, ACursorIsWrittenInTheOrderOfItsPartitions) {
     EXPECT_EQ(text_of(read_cursor("10:0,2:9223372036854775807").value()),
               "2:9223372036854775807,10:0");
-    for (const char* wrong : {"", "0", "0:", ":1", "0:1,", "0:1,0:2", "0:-1", "4096:0", "0: 1"})
+    for (const char* wrong : {"", "0", "0:", ":1", "0:1,", "0:1,0:2", "0:-1", "10000:0", "0: 1"})
         EXPECT_FALSE(read_cursor(wrong)) << wrong;
     EXPECT_EQ(read_cursor("0:-1", kNoOffset).value().at(0), kNoOffset);
 }

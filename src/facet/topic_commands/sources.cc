@@ -27,6 +27,7 @@ Sources list_sources(topic::Store& store, const ReadSources&) {
         if (!listed) continue;
         found.all.push_back({listed->topic, pair.value.str()});
         found.stripings.push_back(listed->topic.striping);
+        found.inherited.push_back(listed->topic.inherited);
     }
     return found;
 }
@@ -49,6 +50,8 @@ kv::Reply move_source(topic::Store& store, const MoveSource& move) {
 void Sources::after_decoding() {
     for (size_t i = 0; i < std::min(stripings.size(), all.size()); ++i)
         all[i].topic.striping = std::move(stripings[i]);
+    for (size_t i = 0; i < std::min(inherited.size(), all.size()); ++i)
+        all[i].topic.inherited = std::move(inherited[i]);
 }
 
 kv::Command read_sources() {

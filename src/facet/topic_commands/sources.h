@@ -16,9 +16,10 @@ struct Source {
 };
 struct Sources {
     std::vector<Source> all{};
-    std::vector<kv::Striping> stripings{};  // one for each source
-    WIRE_FIELDS(all, stripings)
-    // Moves the stripings into their topics.
+    std::vector<kv::Striping> stripings{};     // one for each source
+    std::vector<topic::Settings> inherited{};  // likewise
+    WIRE_FIELDS(all, stripings, inherited)
+    // Moves the stripings and the inherited settings into their topics.
     void after_decoding();
 };
 // Decode the reply with kv::answer_in<Sources>().

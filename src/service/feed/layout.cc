@@ -9,6 +9,7 @@ namespace asterias::feed {
 Layout::Layout(router::Catalogue routes, const catalogue::Catalogue& known)
     : routes_(std::move(routes)),
       next_(known.next),
+      level_(known.level),
       log_groups_(catalogue::bulk_group_count(known, kv::Facet::Log)),
       chunk_groups_(catalogue::bulk_group_count(known, kv::Facet::Chunks)) {
     using enum catalogue::Tenure;

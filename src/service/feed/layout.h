@@ -8,6 +8,7 @@
 
 #include "core/catalogue/catalogue.h"
 #include "core/feed/filter.h"
+#include "core/store/level.h"
 #include "service/router/catalogue.h"
 
 namespace asterias::feed {
@@ -51,6 +52,7 @@ public:
     size_t bulk_group_count(kv::Facet kind) const {
         return kind == kv::Facet::Log ? log_groups_ : chunk_groups_;
     }
+    kv::Level level() const { return level_; }
     // Only a newer catalogue can have it.
     bool is_future(KeyspaceId part) const { return part >= next_; }
     bool has_same_parts(const Layout& other) const {
@@ -65,6 +67,7 @@ private:
     std::map<KeyspaceId, std::vector<Part>> parts_;  // by owner, ascending
     std::map<KeyspaceId, KeyspaceId> owners_;        // by part
     KeyspaceId next_;
+    kv::Level level_ = kv::Level::Strings;
     size_t log_groups_ = kv::kBulkGroupsLeast, chunk_groups_ = kv::kBulkGroupsLeast;
 };
 

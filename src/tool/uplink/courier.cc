@@ -34,6 +34,7 @@ Result<kv::Command> command_in(const Words& words) {
 bool proves_absence(std::string_view refusal) {
     return errors::is(refusal, errors::Full, errors::NotFound, errors::TooManyQueues) ||
            refusal.ends_with(topic::describe(topic::Refusal::TooLarge)) ||
+           refusal.ends_with(topic::describe(topic::Refusal::BadTime)) ||
            refusal.ends_with(topic::describe(topic::Refusal::Keyless));
 }
 

@@ -197,6 +197,8 @@ def test_a_topic_has_the_rights_of_a_key_of_its_name(guarded):
                 wire.ask_bytes(21, 1, trim)[-1],
             ]
         assert refused == len(refused) * [29]
+        defaults = admin.AlterConfigsRequest[0]([(4, "", [("log.retention.ms", "1")])], False)
+        assert [wire.ask(defaults).resources[0][0] for wire in (shop, clerk)] == [31, 31]
 
 
 def test_a_user_that_asks_is_told_what_it_may_do(guarded):

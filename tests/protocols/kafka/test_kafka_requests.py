@@ -46,7 +46,7 @@ def await_waiting(node, count):
 
 def test_a_later_version_of_api_versions_is_answered_in_version_0(wire):
     known = wire.ask(admin.ApiVersionRequest[0]())
-    assert known.error_code == 0 and (1, 4, 18) in known.api_versions
+    assert known.error_code == 0 and (1, 0, 18) in known.api_versions
     answer = admin.ApiVersionResponse[0].decode(wire.ask_bytes(18, 4, b"\0\2a\2b\0"))
     assert (answer.error_code, answer.api_versions) == (35, known.api_versions)
     flexible = wire.ask_bytes(18, 3, b"\0\2a\2b\0")
@@ -192,11 +192,12 @@ def test_a_time_finds_no_deleted_record_inside_a_compressed_batch(wire):
 
 
 def test_a_long_search_by_time_is_finished_by_the_node(wire):
-    topic = wire.create()
+    topic, of_one_group = wire.create(48), range(0, 48, 8)
     large = batch(bytes(15 << 20), b"found", codec=1, times=[10, 20])
-    assert wire.produce(topic, large) == (0, 0)
-    answer = wire.ask(offset.OffsetRequest[2](-1, 0, [(topic, 7 * [(0, 20)])]))
-    assert answer.topics[0][1] == 7 * [(0, 0, 20, 1)]
+    assert [wire.produce(topic, large, index) for index in of_one_group] == 6 * [(0, 0)]
+    asked = [(index, 20) for index in of_one_group]
+    answer = wire.ask(offset.OffsetRequest[2](-1, 0, [(topic, asked)]))
+    assert answer.topics[0][1] == [(index, 0, 20, 1) for index in of_one_group]
 
 
 def test_bad_batches_get_kafkas_errors_and_nothing_of_them_is_stored(wire):
@@ -210,9 +211,9 @@ def test_bad_batches_get_kafkas_errors_and_nothing_of_them_is_stored(wire):
         "cut off": (good[:-1], 2),
         "above the limit": (batch(100_000 * b"x", key=b"key"), 10),
         "without end": (with_records(good, 4, endless), 10),
-        "not compressed": (with_records(good, 1, good[61:]), 2),
+        "not compressed": (with_records(good, 1, good[61:]), 87),
         "no key": (batch(b"value"), 87),
-        "old format": (good[:16] + b"\1" + good[17:], 43),
+        "old format": (good[:16] + b"\1" + good[17:], 87),
     }
     found = {name: wire.produce(topic, data) for name, (data, _) in cases.items()}
     assert found == {name: (code, -1) for name, (_, code) in cases.items()}

@@ -81,7 +81,7 @@ def test_large_records_come_a_few_at_a_time(node, client):
     assert len(values(read(node, "large"))) <= 2
     assert sorted(record["value"][0] for record in read_all(node, "large")) == list(range(9))
     assert is_error(surely(node, "TOPIC.APPEND", "large", bytes(2**21)), "max.message.bytes")
-    assert is_error(surely(node, "TOPIC.APPEND", "large", bytes(2**23)), "topic-batch-bytes-max")
+    assert is_error(surely(node, "TOPIC.APPEND", "large", bytes(2**24)), "topic-batch-bytes-max")
 
 
 def wait_in(node, reader, name, *options):

@@ -1,5 +1,10 @@
-// DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. A broker reports the settings of its
-// node, which Kafka clients can read but not change.
+// DescribeConfigs, AlterConfigs and IncrementalAlterConfigs.
+#include "edge/kafka/cluster/configs.h"
+
+#include <map>
+#include <set>
+
+#include "base/text.h"
 #include "edge/kafka/cluster/listing.h"
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
@@ -8,29 +13,37 @@ namespace asterias::edge_kafka {
 namespace {
 
 constexpr int8_t kTopicResource = 2, kBrokerResource = 4;
-constexpr int8_t kFromTopic = 1, kFromBroker = 4, kFromDefault = 5;
-constexpr int8_t kSet = 0, kDelete = 1, kAppend = 2, kSubtract = 3;
 
-using kafka::describe_configs::ShownSetting;
-using kafka::incremental_alter_configs::AskedResource, kafka::incremental_alter_configs::Edit;
+using kafka::describe_configs::ShownSetting, kafka::describe_configs::Synonym;
+using kafka::incremental_alter_configs::AskedResource;
+using FoundTopics = std::map<std::string, Result<edge::TopicPtr>>;
 
-std::vector<ShownSetting> broker_settings(const Options& options) {
-    const auto fixed = [](std::string name, std::string value) {
-        return ShownSetting{std::move(name), std::move(value), true, false, kFromBroker};
-    };
-    return {fixed("auto.create.topics.enable", options.create_topics == "yes" ? "true" : "false"),
-            fixed("num.partitions", std::to_string(options.default_partitions))};
+// Looks up all topics of the request at once. The references must outlive the task.
+port::Task<FoundTopics> find_topics(Exchange& exchange,
+                                    const kafka::describe_configs::Request& request) {
+    std::vector<std::string> names;
+    for (const auto& resource : request.resources)
+        if (resource.type == kTopicResource && topic::check_name(resource.name))
+            names.push_back(resource.name);
+    const auto all = co_await ask_topics<std::vector<edge::TopicPtr>>(
+        exchange.parts, [&](auto& topics, auto done) { topics.look_up(names, std::move(done)); });
+    FoundTopics found;
+    for (size_t i = 0; i < names.size(); ++i)
+        if (all && (*all)[i])
+            found.emplace(names[i], (*all)[i]);
+        else
+            found.emplace(names[i], std::unexpected(all ? edge::no_topic(names[i]) : all.error()));
+    co_return found;
 }
 
 // Fills in the settings of the resource. The references must outlive the task.
-port::Task<Fault> look_at(Exchange& exchange, kafka::describe_configs::Resource& resource) {
+port::Task<Fault> look_at(Exchange& exchange, kafka::describe_configs::Resource& resource,
+                          const FoundTopics& topics) {
     if (exchange.held_bytes() > kMetadataBytesMax)
         co_return Fault{Code::PolicyViolation,
                         "the response is too large (kafka-metadata-bytes-max); ask for less"};
-    if (resource.type == kBrokerResource) {
-        resource.settings = broker_settings(exchange.parts.options);
-        co_return Fault{};
-    }
+    if (resource.type == kBrokerResource)
+        co_return co_await describe_broker(exchange, resource.name, resource.settings);
     if (resource.type != kTopicResource)
         co_return Fault{Code::InvalidRequest, "only topics and brokers have settings"};
     const std::string& name = resource.name;
@@ -38,107 +51,166 @@ port::Task<Fault> look_at(Exchange& exchange, kafka::describe_configs::Resource&
         co_return Fault{Code::InvalidTopic, valid.error().context};
     if (!exchange.sees(name) && !exchange.permits(resp::CommandId::TopicInfo, users::kAny, name))
         co_return Fault{Code::TopicAuthorizationFailed};
-    const auto found = co_await ask_topics<edge::TopicPtr>(
-        exchange.parts, [&](auto& topics, auto done) { topics.find(name, std::move(done)); });
-    if (found) resource.settings = settings_of(**found);
-    co_return fault_of(found, Code::InvalidTopic);
+    const Result<edge::TopicPtr>& found = topics.at(name);
+    if (!found) co_return fault_of(found.error(), Code::InvalidTopic);
+    resource.settings = settings_of(**found);
+    co_return Fault();
 }
 
-std::vector<std::string> items_in(std::string_view list) {
-    std::vector<std::string> items(1);
-    for (const char letter : list)
-        if (letter == ',')
-            items.emplace_back();
-        else if (letter != ' ')
-            items.back() += letter;
-    std::erase(items, "");
-    return items;
-}
-
-// Applies one edit. APPEND and SUBTRACT work only on cleanup.policy, the only list setting.
-Result<> apply_edit(topic::Settings& settings, const Edit& edit) {
-    const std::string_view name = edit.name;
-    if (edit.operation == kDelete || !edit.value) return topic::unset(settings, name);
-    if (edit.operation == kSet) return topic::set(settings, name, *edit.value);
-    const bool appends = edit.operation == kAppend;
-    if (name != "cleanup.policy" || (!appends && edit.operation != kSubtract))
-        return fail(Errc::InvalidArgument, "only cleanup.policy takes APPEND and SUBTRACT");
-    std::vector<std::string> items = items_in(topic::value_of(settings, name));
-    for (const std::string& item : items_in(edit.value->substr(0, 256))) {
-        std::erase(items, item);
-        if (appends) items.push_back(item);
+// Removes what the request has not asked for. Returns the memory of the rest.
+size_t keep_wanted(ShownSettings& settings, const kafka::describe_configs::Request& request,
+                   const kafka::Maybe<kafka::List<std::string>>& names) {
+    ShownSettings wanted;
+    wanted.reserve(names && !names->empty() ? 0 : settings.size());
+    size_t bytes = 0;
+    for (ShownSetting& one : settings) {
+        if (names && !names->empty() && std::ranges::count(*names, one.name) == 0) continue;
+        if (!request.shows_synonyms) std::vector<Synonym>().swap(one.synonyms);
+        if (!request.shows_help) std::string().swap(one.help);
+        bytes += sizeof one + one.synonyms.size() * sizeof(Synonym) + one.help.size() +
+                 one.value->size();
+        wanted.push_back(std::move(one));
     }
-    std::string list;
-    for (const std::string& item : items)
-        list += (list.empty() ? "" : ",") + item;
-    return topic::set(settings, name, list);
+    settings = std::move(wanted);
+    return bytes;
 }
 
-// Applies the edits of one resource. The references must outlive the task.
-port::Task<Fault> configure(Exchange& exchange, const AskedResource& resource,
-                            edge::Topics::Mode mode) {
-    if (resource.type != kTopicResource)
-        co_return Fault{
-            Code::InvalidRequest,
-            "only topics can be changed here; a node has its settings in asterias config"};
-    if (Fault fault = check_change(exchange, resp::CommandId::TopicAlter, resource.name))
-        co_return fault;
-    const bool replaces = exchange.header.key == ApiKey::AlterConfigs;
-    for (const Edit& one : resource.edits)
-        if (!replaces && !one.value && one.operation != kDelete)
-            co_return Fault{Code::InvalidRequest,
-                            "only DELETE may have null as the value of a setting"};
+Result<> apply_edit(topic::Topic& topic, const SettingEdit& edit) {
+    if (edit.operation == kDelete) return topic::unset(topic.settings, edit.name);
+    const auto rows = topic::setting_rows();
+    const auto row = std::ranges::find(rows, edit.name, &topic::SettingRow::name);
+    if (row == rows.end()) return topic::set(topic.settings, edit.name, *edit.value);
+    const topic::Settings present = topic.settings_in_effect();
+    return topic::set(topic.settings, edit.name,
+                      TRY(edited_value(edit, row->type, topic::value_of(present, edit.name))));
+}
+
+// AlterConfigs replaces all settings but retention.from, which Kafka's tools do not know.
+edge::Topics::Order order_for(const AskedResource& resource, bool replaces) {
     const auto edit = [replaces, edits = resource.edits](topic::Topic& topic) -> Result<> {
-        if (replaces) topic.settings.clear();
-        for (const Edit& one : edits)
-            if (const auto done = apply_edit(topic.settings, one); !done)
+        std::erase_if(topic.settings, [replaces](const topic::Setting& one) {
+            return replaces && one.name != topic::kRetentionFrom;
+        });
+        for (const SettingEdit& one : edits)
+            if (const auto done = apply_edit(topic, one); !done)
                 return fail(Errc::InvalidArgument, "ERR " + done.error().context);
         return {};
     };
-    const auto changed = co_await change_topic(exchange, [&](auto& topics, auto done) {
-        topics.alter(resource.name, edit, mode, std::move(done));
-    });
-    co_return fault_of(changed, Code::InvalidConfig);
+    return edge::Topics::alteration(resource.name, edit);
+}
+
+Fault check_edits(const std::vector<SettingEdit>& edits) {
+    std::set<std::string_view> names;
+    for (const SettingEdit& one : edits) {
+        if (one.operation < kSet || one.operation > kSubtract)
+            return {Code::InvalidRequest, "the operation is not SET, DELETE, APPEND or SUBTRACT"};
+        if (!one.value && one.operation != kDelete)
+            return {Code::InvalidRequest, "only DELETE may have null as the value of a setting"};
+        if (!names.insert(one.name).second)
+            return {Code::InvalidRequest, "the request names a setting twice"};
+    }
+    return {};
+}
+
+// Changes a resource other than a topic. The references must outlive the task.
+port::Task<Fault> configure(Exchange& exchange, const AskedResource& resource,
+                            bool only_validates) {
+    if (resource.type == kBrokerResource)
+        co_return co_await configure_broker(exchange, resource.name, resource.edits,
+                                            only_validates);
+    co_return Fault{Code::InvalidRequest, "only topics and brokers have settings"};
 }
 
 // The exchange must outlive the task.
 port::Task<std::vector<kafka::ResourceFault>> configure_all(
     Exchange& exchange, kafka::incremental_alter_configs::Request request) {
+    const std::vector<bool> is_repeated = drop_duplicates(
+        request.resources, [](const AskedResource& one) { return std::pair(one.type, one.name); });
     std::vector<kafka::ResourceFault> all;
+    std::vector<TopicChange> changes;
     for (const AskedResource& resource : request.resources) {
-        const Fault fault = co_await configure(exchange, resource, mode_of(request.only_validates));
+        Fault fault = is_repeated[all.size()]
+                          ? Fault{Code::InvalidRequest, "the request names this resource twice"}
+                          : check_edits(resource.edits);
+        if (resource.type == kTopicResource)
+            changes.push_back(
+                {fault ? fault : check_change(exchange, resp::CommandId::TopicAlter, resource.name),
+                 order_for(resource, exchange.header.key == ApiKey::AlterConfigs)});
+        else if (!fault)
+            fault = co_await configure(exchange, resource, request.only_validates);
         all.push_back({fault.code, fault.message, resource.type, resource.name});
+    }
+    co_await change_topics(exchange, changes, request.only_validates, Code::InvalidConfig);
+    for (auto change = changes.begin(); kafka::ResourceFault & one : all) {
+        if (one.type != kTopicResource) continue;
+        one.code = change->fault.code;
+        one.message = std::move(change++->fault.message);
     }
     co_return all;
 }
 
 }  // namespace
 
-std::vector<ShownSetting> settings_of(const topic::Topic& topic) {
-    std::vector<ShownSetting> all;
+ShownSetting shown_setting(std::string_view name, topic::SettingType type, std::string_view help,
+                           std::vector<Synonym> synonyms) {
+    const Synonym first = synonyms.front();
+    return {.name = std::string(name),
+            .value = first.value,
+            .is_default = first.source == kFromDefault,
+            .source = first.source,
+            .synonyms = std::move(synonyms),
+            .type = std::to_underlying(type),
+            .help = std::string(help)};
+}
+
+Result<std::string> edited_value(const SettingEdit& edit, topic::SettingType type,
+                                 std::string_view present) {
+    if (edit.operation == kSet) return *edit.value;
+    if (type != topic::SettingType::List || edit.value->size() > topic::kSettingBytesMax)
+        return fail(Errc::InvalidArgument,
+                    edit.name + " takes no APPEND or SUBTRACT, or the list is too long");
+    std::vector<std::string> items = topic::items_of(present);
+    for (const std::string& item : topic::items_of(*edit.value))
+        if (edit.operation == kSubtract)
+            std::erase(items, item);
+        else if (std::ranges::count(items, item) == 0)
+            items.push_back(item);
+    return join_text(items, ",");
+}
+
+// Kafka would refuse retention.from. So it is shown only where it differs from Kafka, and as
+// read-only, which keeps MirrorMaker from copying it.
+ShownSettings settings_of(const topic::Topic& topic) {
+    ShownSettings all;
     for (const topic::SettingRow& row : topic::setting_rows()) {
-        const bool is_given = std::ranges::find(topic.settings, row.name, &topic::Setting::name) !=
-                              topic.settings.end();
-        all.push_back({.name = std::string(row.name),
-                       .value = std::string(topic::value_of(topic.settings, row.name)),
-                       .is_default = !is_given,
-                       .source = is_given ? kFromTopic : kFromDefault});
+        const std::string name(row.name), broker_name(row.broker_name);
+        std::vector<Synonym> synonyms;
+        if (const std::string* value = topic::given_value(topic.settings, name))
+            synonyms.push_back({name, *value, kFromTopic});
+        if (const std::string* value = topic::given_value(topic.inherited, name))
+            synonyms.push_back({broker_name, *value, kFromCluster});
+        if (synonyms.empty() && row.rank == topic::SettingRow::Rank::Former) continue;
+        synonyms.push_back({broker_name.empty() ? name : broker_name,
+                            std::string(row.default_value), kFromDefault});
+        const bool is_ours = name == topic::kRetentionFrom;
+        if (is_ours && synonyms.front().value == "record") continue;
+        if (is_ours) synonyms = {{name, "append", kFromNode}};
+        all.push_back(shown_setting(name, row.type, row.help, std::move(synonyms)));
+        all.back().is_read_only = is_ours;
     }
     return all;
 }
 
 port::Task<kafka::describe_configs::Response> serve_describe_configs(
     Exchange& exchange, kafka::describe_configs::Request request) {
+    const FoundTopics topics = co_await find_topics(exchange, request);
     kafka::describe_configs::Response response;
     for (const auto& [type, name, asked] : request.resources) {
         kafka::describe_configs::Resource resource{.type = type, .name = name};
-        Fault fault = co_await look_at(exchange, resource);
+        Fault fault = co_await look_at(exchange, resource, topics);
         resource.code = fault.code;
         resource.message = std::move(fault.message);
-        std::erase_if(resource.settings, [&asked](const ShownSetting& one) {
-            return asked && !asked->empty() && std::ranges::count(*asked, one.name) == 0;
-        });
-        if (!exchange.may_add(sizeof resource + resource.settings.size() * sizeof(ShownSetting)))
+        if (!exchange.may_add(sizeof resource + keep_wanted(resource.settings, request, asked)))
             break;
         response.resources.push_back(std::move(resource));
     }

@@ -3,18 +3,77 @@
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
+namespace {
+
+// Returns false if time has run out. The references must outlive the task.
+port::Task<bool> change_round(Exchange& exchange, std::vector<TopicChange*> open,
+                              edge::Topics::Mode mode, Code invalid) {
+    for (const Instant deadline = exchange.now() + exchange.timeout;;) {
+        std::vector<edge::Topics::Order> orders;
+        orders.reserve(open.size());
+        for (const TopicChange* one : open)
+            orders.push_back(one->order);
+        const auto outcomes = co_await ask_topics<edge::Topics::Outcomes>(
+            exchange.parts,
+            [&](auto& topics, auto done) { topics.change(orders, mode, std::move(done)); },
+            deadline - exchange.now());
+        bool is_late = false;
+        for (size_t next = 0; TopicChange * one : std::exchange(open, {})) {
+            const Result<edge::TopicPtr> outcome =
+                outcomes ? (*outcomes)[next++] : std::unexpected(outcomes.error());
+            one->topic = outcome.value_or(nullptr);
+            one->fault = outcome ? Fault() : fault_of(outcome.error(), invalid);
+            if (outcome) continue;
+            exchange.parts.gateway.recorder.count_refusal(outcome.error().context);
+            is_late |= outcome.error().code == Errc::Timeout;
+            if (is_passing(outcome.error())) open.push_back(one);
+        }
+        if (open.empty()) co_return !is_late;
+        if (!co_await pause_for_retry(exchange, deadline)) co_return false;
+    }
+}
+
+}  // namespace
 
 bool is_passing(const Error& error) {
     return errors::is(error.context, errors::TryAgain, errors::ClusterDown, errors::Loading);
 }
 
-Fault fault_of(const Result<edge::TopicPtr>& result, Code invalid) {
-    if (result) return {};
-    const std::string& text = result.error().context;
+port::Task<bool> pause_for_retry(Exchange& exchange, Instant deadline) {
+    constexpr Duration kPause = milliseconds(100);
+    Wait wait = exchange.new_wait();
+    if (exchange.now() + 2 * kPause > deadline || !exchange.parts.brokers.beyond_reach().empty())
+        co_return false;
+    co_await wait.until(exchange.now() + kPause);
+    co_return !wait.has_ended();
+}
+
+port::Task<> change_topics(Exchange& exchange, std::vector<TopicChange>& changes,
+                           bool only_validates, Code invalid) {
+    std::vector<TopicChange*> round;
+    bool has_time = true;
+    for (TopicChange& one : changes) {
+        if (!one.fault) {
+            one.fault = {Code::RequestTimedOut, "nothing was done, since earlier topics timed out"};
+            if (has_time) round.push_back(&one);
+        }
+        if (round.empty()) continue;
+        if (round.size() == edge::Topics::kOrdersOfRound || &one == &changes.back())
+            has_time = co_await change_round(exchange, std::exchange(round, {}),
+                                             mode_of(only_validates), invalid);
+    }
+}
+
+Fault fault_of(const Error& error, Code invalid) {
+    const std::string& text = error.context;
     const auto with = [&text](Code code) { return Fault{code, text.substr(text.find(' ') + 1)}; };
-    switch (result.error().code) {
+    switch (error.code) {
         case Errc::InvalidArgument:
             return with(invalid);
+        case Errc::Unsupported:
+            return with(Code::InvalidConfig);
+        case Errc::Conflict:  // only an edit of CreatePartitions returns it
+            return with(Code::InvalidReplicaAssignment);
         case Errc::AlreadyExists:
             return with(Code::TopicAlreadyExists);
         case Errc::NotFound:

@@ -1,6 +1,8 @@
 // edge/kafka/cluster/listing.h: lets coroutines read and change the list of topics (edge/topic).
 #pragma once
 
+#include <map>
+
 #include "edge/kafka/exchange.h"
 #include "edge/shared/gateway.h"
 #include "edge/topic/topics.h"
@@ -28,31 +30,41 @@ port::Task<Result<T>> ask_topics(Parts& parts, Call call, Duration timeout = kRe
 
 // Whether nothing was done, for a reason that will pass.
 bool is_passing(const Error& error);
+// Waits briefly before a change that has found no leader is repeated. Returns false if the request
+// should give up instead. The exchange must outlive the task.
+port::Task<bool> pause_for_retry(Exchange& exchange, Instant deadline);
 
-// Like ask_topics(), but repeats a change that found no leader, until the timeout of the request.
-// The exchange must outlive the task.
-template <typename Call>
-port::Task<Result<edge::TopicPtr>> change_topic(Exchange& exchange, Call call) {
-    constexpr Duration kPause = milliseconds(100);
-    const Instant deadline = exchange.now() + exchange.timeout;
-    for (Wait wait = exchange.new_wait();;) {
-        auto result =
-            co_await ask_topics<edge::TopicPtr>(exchange.parts, call, deadline - exchange.now());
-        if (result || !is_passing(result.error()) || wait.has_ended() ||
-            exchange.now() + 2 * kPause > deadline ||
-            !exchange.parts.brokers.beyond_reach().empty())
-            co_return result;
-        co_await wait.until(exchange.now() + kPause);
-    }
-}
+// One topic of a request that changes topics.
+struct TopicChange {
+    Fault fault{};  // if it is set beforehand, the order is not carried out
+    edge::Topics::Order order{};
+    edge::TopicPtr topic{};  // the topic after the change, or the deleted one
+};
+// Carries out the orders, and repeats those that find no leader. Each round of orders gets the
+// timeout of the request, so that a long request that advances does not fail. `invalid` is the code
+// for a bad argument. The references must outlive the task.
+port::Task<> change_topics(Exchange& exchange, std::vector<TopicChange>& changes,
+                           bool only_validates, Code invalid);
 
-// Maps the result of a topic change to a Kafka error. `invalid` is the code for a bad argument.
-Fault fault_of(const Result<edge::TopicPtr>& result, Code invalid);
+// Maps the error of a topic change to a Kafka error. `invalid` is the code for a bad argument.
+Fault fault_of(const Error& error, Code invalid);
 // Returns an error if the topic name is invalid, or if the user may not run `command` on it.
 Fault check_change(Exchange& exchange, resp::CommandId command, const std::string& name);
 
-// Returns all settings of the topic, as Kafka shows them.
-std::vector<kafka::describe_configs::ShownSetting> settings_of(const topic::Topic& topic);
+// Kafka refuses the elements that have the same key, in one answer. This keeps the first
+// of them, and returns for each remaining element whether it had duplicates.
+template <typename Element>
+std::vector<bool> drop_duplicates(std::vector<Element>& all, auto key_of) {
+    std::map<decltype(key_of(all[0])), size_t> places;
+    std::vector<bool> is_repeated;
+    for (Element& one : std::exchange(all, {})) {
+        const auto [place, is_new] = places.try_emplace(key_of(one), all.size());
+        if (is_new) all.push_back(std::move(one));
+        is_repeated.resize(all.size());
+        is_repeated[place->second] = !is_new;
+    }
+    return is_repeated;
+}
 
 inline edge::Topics::Mode mode_of(bool only_validates) {
     return only_validates ? edge::Topics::Mode::Trial : edge::Topics::Mode::Change;

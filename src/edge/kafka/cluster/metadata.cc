@@ -1,4 +1,5 @@
 // Metadata, DescribeTopicPartitions and DescribeCluster.
+#include "edge/kafka/cluster/configs.h"
 #include "edge/kafka/cluster/placement.h"
 #include "edge/kafka/cluster/topic_ids.h"
 #include "edge/kafka/handlers.h"
@@ -23,9 +24,7 @@ struct Described {
 
 // Creates a topic with the default number of partitions. The references must outlive the task.
 port::Task<> create_on_first_use(Exchange& exchange, Described& one) {
-    const topic::Topic wanted{
-        .name = one.name,
-        .partitions = static_cast<int32_t>(exchange.parts.options.default_partitions)};
+    const topic::Topic wanted{.name = one.name, .partitions = default_partitions(exchange.parts)};
     auto made = co_await ask_topics<edge::TopicPtr>(exchange.parts, [&](auto& topics, auto done) {
         topics.create(wanted, edge::Topics::Mode::Change, std::move(done));
     });
@@ -71,7 +70,7 @@ port::Task<std::vector<Described>> describe_named(Exchange& exchange, std::vecto
         if (one.topic) continue;
         if (found && one.id)
             one.code = Code::UnknownTopicId;
-        else if (found && !may_create)
+        else if (found && !(may_create && creates_topics(exchange.parts)))
             one.code = Code::UnknownTopicOrPartition;
         else if (found && !exchange.permits(resp::CommandId::TopicCreate, users::kWrite, one.name))
             one.code = Code::TopicAuthorizationFailed;
@@ -170,8 +169,7 @@ port::Task<kafka::metadata::Response> serve_metadata(Exchange& exchange,
     } else {
         for (const auto& [id, name] : *request.topics)
             all.push_back(name && !name->empty() ? Described{*name} : Described{.id = id});
-        all = co_await describe_named(exchange, std::move(all),
-                                      request.may_create && parts.options.create_topics == "yes");
+        all = co_await describe_named(exchange, std::move(all), request.may_create);
     }
     // Clients forget unlisted brokers, so a node that is cut off lists those it cannot reach.
     std::vector<Broker> named;

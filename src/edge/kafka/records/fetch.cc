@@ -4,6 +4,7 @@
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
 #include "edge/kafka/records/fetch_session.h"
+#include "edge/kafka/records/formats.h"
 #include "edge/kafka/records/slots.h"
 #include "edge/shared/gateway.h"
 
@@ -232,12 +233,17 @@ port::Task<kafka::fetch::Response> serve_fetch(Exchange& exchange, kafka::fetch:
     const bool is_resumed = resting && resume(*resting, terms, exchange.now(), slots);
     if (!is_resumed) resting = std::make_shared<Resting>(exchange);
     co_await gather(exchange, terms, slots, resting->wait, is_resumed);
+    const bool is_old = exchange.version < kFirstFetchOfBatches;
+    while (is_old && skip_to_messages(slots))
+        co_await gather(exchange, terms, slots, resting->wait, false);
     co_await slots.confirm_unknown(exchange);
     if (rest(*resting, terms, slots)) exchange.line->resting = std::move(resting);
     // The user may have lost a right during the wait.
     if (exchange.line->user->restrictions())
         slots.check(exchange, resp::CommandId::TopicRead, users::kRead);
-    exchange.parts.metrics.fetched_bytes.add(cut_to_limit(slots, terms.bytes_max));
+    exchange.parts.metrics.fetched_bytes.add(
+        is_old ? convert_to_messages(exchange.version, slots, terms.bytes_max)
+               : cut_to_limit(slots, terms.bytes_max));
     Response response{.session = request.session};
     response.topics = slots.respond<kafka::fetch::Topic>(
         [&terms](Slot& slot) { return fetched(slot, terms.reads_committed); });

@@ -1,4 +1,6 @@
 // ListOffsets, OffsetForLeaderEpoch and DeleteRecords.
+#include <map>
+
 #include "edge/kafka/cluster/placement.h"
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/records/slots.h"
@@ -6,7 +8,10 @@
 namespace asterias::edge_kafka {
 namespace {
 
-constexpr int64_t kLatest = -1, kEarliest = -2;
+// ListOffsets takes these in place of a time. The last three are about tiered storage. Without it,
+// every record is local, and none is tiered or waits to be uploaded.
+constexpr int64_t kLatest = -1, kEarliest = -2, kHighestTime = topic::kHighestTime,
+                  kEarliestLocal = -4, kLatestTiered = -5, kEarliestPending = -6;
 // A look-up by time may decompress a batch, and the reply of a write has to be small.
 constexpr size_t kSoughtMax = 64;
 constexpr size_t kSharesOfRound = 16;  // the commands that one request has under way
@@ -34,10 +39,37 @@ bool is_unfinished(const Slot& slot) {
     return slot.position.refusal == topic::Refusal::TooMuchWork;
 }
 
+bool is_known_time(const Exchange& exchange, int64_t time) {
+    if (time == kHighestTime)
+        return exchange.version >= 7 && edge::topics_of(exchange.parts.gateway).is_upgraded();
+    return time >= kEarliest || (time == kEarliestLocal && exchange.version >= 8) ||
+           (time == kLatestTiered && exchange.version >= 9) ||
+           (time == kEarliestPending && exchange.version >= 11);
+}
+
+void refuse_repeated_slots(Slots& slots) {
+    std::map<std::pair<std::string_view, int32_t>, Slot*> first;
+    for (Slot& slot : slots.all)
+        if (const auto [known, is_new] = first.try_emplace({slot.topic, slot.index}, &slot);
+            !is_new)
+            slot.fault = known->second->fault = {Code::InvalidRequest};
+}
+
 int64_t offset_found(const Slot& slot, bool reads_committed) {
     if (slot.fault) return -1;
     if (slot.at == kLatest) return reads_committed ? slot.position.stable : slot.position.end;
-    return slot.at == kEarliest ? slot.position.start : slot.position.offset;
+    const bool is_start = slot.at == kEarliest || slot.at == kEarliestLocal;
+    return is_start ? slot.position.start : slot.position.offset;
+}
+
+// Version 0 lists the offsets at which a reader may begin, in descending order. Kafka lists the
+// starts of its segments, so a time after the last record yields the end.
+std::vector<int64_t> offsets_before(const Slot& slot, int64_t found) {
+    if (slot.fault) return {};
+    std::vector<int64_t> all{found < 0 ? slot.position.end : found};
+    if (all[0] > slot.position.start) all.push_back(slot.position.start);
+    all.resize(std::min(all.size(), slot.bytes));
+    return all;
 }
 
 // Reads the positions of the slots. The references outlive the task.
@@ -60,19 +92,20 @@ port::Task<kafka::list_offsets::Response> serve_list_offsets(Exchange& exchange,
                                                              kafka::list_offsets::Request request) {
     exchange.allow(request.timeout_ms);
     const bool reads_committed = request.isolation != 0;
-    Slots slots(std::move(request.topics), [](const auto& asked, Slot& slot) {
+    Slots slots(std::move(request.topics), [&exchange](const auto& asked, Slot& slot) {
         slot.at = asked.timestamp;
-        if (slot.at < kEarliest) slot.fault = {Code::UnsupportedVersion};
+        slot.bytes = static_cast<size_t>(std::max(asked.offsets_max, 0));
+        if (!is_known_time(exchange, slot.at)) slot.fault = {Code::UnsupportedVersion};
     });
+    if (exchange.version > 0) refuse_repeated_slots(slots);
     co_await look_up_slots(exchange, slots, reads_committed);
     const auto answer = [reads_committed](const Slot& slot) {
         kafka::list_offsets::Partition found{.index = slot.index,
                                              .code = slot.fault.code,
                                              .timestamp = slot.position.timestamp,
                                              .offset = offset_found(slot, reads_committed)};
-        if (found.offset < 0) return found;
-        found.offsets = {found.offset};
-        found.leader_epoch = kLeaderEpoch;
+        found.offsets = offsets_before(slot, found.offset);
+        if (found.offset >= 0) found.leader_epoch = kLeaderEpoch;
         return found;
     };
     co_return kafka::list_offsets::Response{.topics =

@@ -5,6 +5,7 @@
 #include "edge/kafka/cluster/topic_ids.h"
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
+#include "edge/kafka/records/formats.h"
 #include "edge/kafka/records/slots.h"
 #include "edge/shared/gateway.h"
 
@@ -18,7 +19,7 @@ constexpr Duration kEarlierLook = milliseconds(5);
 Fault fault_of_batch(const Error& error) {
     return {error.code == Errc::Corrupt       ? Code::CorruptMessage
             : error.code == Errc::Limit       ? Code::MessageTooLarge
-            : error.code == Errc::Unsupported ? Code::UnsupportedForMessageFormat
+            : error.code == Errc::Unsupported ? Code::UnsupportedCompressionType
                                               : Code::InvalidRecord,
             error.context};
 }
@@ -32,13 +33,13 @@ size_t check_batch(Exchange& exchange, const std::optional<std::string>& transac
         slot.fault = {Code::TransactionalIdAuthorizationFailed};
         return 0;
     }
-    auto valid = records::validate(slot.batches.bytes);
+    auto valid = accept_batch(exchange, slot.batches.bytes);
     if (valid) {
         slot.batches = std::move(*valid);
         return slot.batches.inflated_bytes;
     }
     slot.fault = fault_of_batch(valid.error());
-    return head && head->codec != records::Codec::None ? records::kInflatedBytesMax : slot.bytes;
+    return head && head->codec == records::Codec::None ? slot.bytes : records::kInflatedBytesMax;
 }
 
 // The references must outlive the task.
@@ -190,7 +191,11 @@ port::Task<kafka::produce::Response> serve_produce(Exchange& exchange,
     co_await slots.confirm_unknown(exchange);
 
     count_batches(exchange.parts, slots);
-    if (acks != 0) co_return Response{slots.respond<kafka::produce::Topic>(produced)};
+    if (acks != 0) {
+        Response response{slots.respond<kafka::produce::Topic>(produced)};
+        explain_refusals(exchange, slots, response);
+        co_return response;
+    }
     exchange.has_response = false;
     // As in Kafka, a producer with acks=0 learns of an error only by being disconnected.
     for (const Slot& slot : slots.all)

@@ -12,7 +12,7 @@ struct Slot {
     int32_t index = 0;
     kv::Facet group{};  // set by Slots::locate()
     int64_t at = 0;     // the offset or the time that is asked for
-    size_t bytes = 0;   // the size of `batches`, or its limit in a fetch
+    size_t bytes = 0;   // the size of `batches`, or the limit of a fetch or of a list of offsets
     records::Valid batches{};
     std::optional<Numbering> numbering{};  // of the batch of an idempotent producer
     std::vector<topic::Aborted> aborted{};

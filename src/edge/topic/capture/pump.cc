@@ -133,7 +133,7 @@ size_t Pump::add(Records& to, const std::optional<Bytes>& key, const std::string
 
 void Pump::append(const Records& all, const std::string& next, std::function<void()> on_stored) {
     const auto batch_bytes_max =
-        static_cast<size_t>(topic::policy_of(topic_.settings).batch_bytes_max);
+        static_cast<size_t>(topic::policy_of(topic_.settings_in_effect()).batch_bytes_max);
     std::map<kv::Facet, topic::Append> appends;
     for (const auto& [partition, records] : all)
         add_batches(appends[topic_.group_of(partition)], {topic_.name, partition}, records,

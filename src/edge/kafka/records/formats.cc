@@ -1,0 +1,98 @@
+#include "edge/kafka/records/formats.h"
+
+#include "edge/topic/topics.h"
+#include "proto/records/message_set.h"
+
+namespace asterias::edge_kafka {
+namespace {
+
+constexpr int16_t kFirstProduceOfBatches = 3, kFirstWithStorageError = 4, kFirstWithZstd = 7,
+                  kFirstWithBadRecords = 8, kFirstFetchWithTimes = 2;
+// Naming bad records decodes their batch again. Beyond these bounds, a batch gets only its code.
+constexpr size_t kNamedRecordsMost = 50'000, kExplainedBytesMost = 2 * records::kInflatedBytesMax;
+
+size_t headers_max(const Exchange& exchange) {
+    return edge::topics_of(exchange.parts.gateway).is_upgraded() ? records::kHeadersMax
+                                                                 : records::kFewHeadersMax;
+}
+
+// The decompressed size of a batch is unknown if its validation has failed.
+size_t work_of_decoding(const records::Valid& batch) {
+    if (batch.inflated_bytes > 0) return batch.inflated_bytes;
+    const auto head = records::read_head(batch.bytes.view());
+    return head && head->codec != records::Codec::None ? records::kInflatedBytesMax
+                                                       : batch.bytes.size();
+}
+
+}  // namespace
+
+Result<records::Valid> accept_batch(const Exchange& exchange, const Bytes& data) {
+    if (exchange.version < kFirstProduceOfBatches && records::is_message_set(data.view()))
+        return records::from_message_set(data);
+    if (exchange.version < kFirstWithZstd)
+        if (const auto head = records::read_head(data.view());
+            head && head->codec == records::Codec::Zstd)
+            return fail(Errc::Unsupported, "zstd needs version 7 of Produce (Kafka 2.1)");
+    return records::validate(data, headers_max(exchange));
+}
+
+void explain_refusals(const Exchange& exchange, const Slots& slots,
+                      kafka::produce::Response& response) {
+    size_t named = 0, work = 0;
+    auto next = slots.all.begin();
+    for (kafka::produce::Topic& topic : response.topics) {
+        for (kafka::produce::Partition& partition : topic.partitions) {
+            const Slot& slot = *next++;
+            Code& code = partition.code;
+            if (code == Code::KafkaStorageError && exchange.version < kFirstWithStorageError)
+                code = Code::NotLeaderOrFollower;
+            if ((code != Code::InvalidRecord && code != Code::InvalidTimestamp) ||
+                exchange.version < kFirstWithBadRecords || work >= kExplainedBytesMost)
+                continue;
+            work += work_of_decoding(slot.batches);
+            const records::Demands demands{
+                .needs_key = slot.position.refusal == topic::Refusal::Keyless,
+                .times = slot.position.times};
+            for (records::BadRecord& bad :
+                 records::find_bad_records(slot.batches.bytes, demands, kNamedRecordsMost - named))
+                partition.bad_records.push_back({bad.index, std::move(bad.why)});
+            named += partition.bad_records.size();
+        }
+    }
+}
+
+bool skip_to_messages(Slots& slots) {
+    bool has_advanced = false;
+    for (Slot& slot : slots.all) {
+        const auto end = records::end_without_messages(slot.batches.bytes, slot.at);
+        if (!end) continue;
+        slot.at = *end;
+        slot.batches = {};
+        has_advanced = true;
+    }
+    return has_advanced;
+}
+
+// A partition that gets no messages because of the limits is served by a later fetch.
+size_t convert_to_messages(int16_t version, Slots& slots, size_t bytes_max) {
+    size_t total = 0, work = 0;
+    for (Slot& slot : slots.all) {
+        const Bytes batches = std::exchange(slot.batches.bytes, {});
+        if (total > 0 && (total >= bytes_max || work >= records::kInflatedBytesMax)) continue;
+        const records::Conversion conversion{.format = version >= kFirstFetchWithTimes,
+                                             .from = slot.at,
+                                             .bytes_max = std::min(slot.bytes, bytes_max - total)};
+        auto converted = records::to_message_set(batches, conversion);
+        if (!converted) {
+            slot.fault = {Code::CorruptMessage};
+            continue;
+        }
+        work += converted->inflated_bytes;
+        if (total > 0 && converted->messages.size() > bytes_max - total) continue;
+        total += converted->messages.size();
+        slot.batches.bytes = std::move(converted->messages);
+    }
+    return total;
+}
+
+}  // namespace asterias::edge_kafka

@@ -1,0 +1,248 @@
+// The changes of the list of topics (topics.h). Each transaction locks the list, so the orders of
+// one round share a transaction. If that transaction is refused, each order is repeated alone.
+#include "edge/shared/gateway.h"
+#include "edge/topic/topics.h"
+#include "facet/consumer/calls.h"
+#include "facet/topic_commands/sources.h"
+#include "wire/errors/kinds.h"
+
+namespace asterias::edge {
+namespace {
+
+constexpr int kChangeTries = 8;
+
+Result<> check_partitions(int32_t wanted, int32_t present, bool is_upgraded) {
+    if (wanted < 1 || wanted > topic::kTopicPartitionsMax)
+        return fail(Errc::InvalidArgument,
+                    "ERR a topic has 1 to 10000 partitions (topic-partitions-max)");
+    if (wanted > topic::kPartitionsBeforeUpgradeMax && !is_upgraded)
+        return fail(Errc::InvalidArgument,
+                    "ERR more than 4096 partitions need asterias upgrade finalize");
+    if (wanted >= present) return {};
+    return fail(Errc::InvalidArgument, "ERR the topic has " + std::to_string(present) +
+                                           " partitions, and none can be taken away");
+}
+
+Result<> check_settings(const topic::Settings& settings, bool is_upgraded) {
+    Result<> checked = topic::check_together(settings);
+    if (checked && !is_upgraded) checked = topic::check_before_upgrade(settings);
+    return checked ? checked : fail(Errc::Unsupported, "ERR " + checked.error().context);
+}
+
+void add_calls(kv::Command& transaction, const topic::Change& change, const std::string& cursor) {
+    std::vector<kv::Command>& calls = transaction.batch;
+    for (kv::Command& call : topic::command_of(change).batch)
+        calls.push_back(std::move(call));
+    if (!change.after)
+        calls.push_back(consumer::deletion_of_offsets(change.before->name, change.before->id));
+    else if (!change.before && !change.after->source.empty())
+        calls.push_back(
+            topic_commands::command_of({change.after->name, change.after->id, "", cursor}));
+}
+
+// Whether the error is one of the cluster, which the following orders would meet too.
+bool concerns_all(const Error& error) {
+    return error.code == Errc::Timeout ||
+           errors::is(error.context, errors::TryAgain, errors::ClusterDown, errors::Loading);
+}
+
+}  // namespace
+
+struct Topics::Changing {
+    std::vector<Order> orders;
+    Mode mode;
+    Done<Outcomes> done;
+    Outcomes outcomes{};     // of the first orders
+    size_t alone_until = 0;  // each order before this one gets a round of its own
+    int tries = 0;
+
+    std::span<const Order> rest() const { return std::span(orders).subspan(outcomes.size()); }
+    void give_up(const Error& error) {
+        outcomes.resize(orders.size(), std::unexpected(error));
+        done(std::move(outcomes));
+    }
+};
+
+Topics::Order Topics::creation(topic::Topic wanted, bool takes_default_partitions) {
+    wanted.id = gateway_.shard.entropy().next() | 1;
+    wanted.created_ms = gateway_.shard.clock().wall().millis();
+    const auto decide = [this, wanted, takes_default_partitions](
+                            const TopicPtr& before) -> Result<std::optional<topic::Topic>> {
+        if (const auto valid = topic::check_name(wanted.name); !valid)
+            return fail(Errc::InvalidArgument, "ERR " + valid.error().context);
+        if (before)
+            return fail(Errc::AlreadyExists,
+                        "EXISTS the topic '" + wanted.name + "' exists already");
+        topic::Topic made = wanted;
+        if (takes_default_partitions)
+            made.partitions = defaults_.partitions.value_or(made.partitions);
+        return made;
+    };
+    return {wanted.name, decide};
+}
+
+Topics::Order Topics::alteration(std::string name, Edit edit) {
+    const auto decide = [name,
+                         edit](const TopicPtr& before) -> Result<std::optional<topic::Topic>> {
+        if (!before) return std::unexpected(no_topic(name));
+        topic::Topic after = *before;
+        TRY(edit(after));
+        return after;
+    };
+    return {std::move(name), decide};
+}
+
+Topics::Order Topics::removal(std::string name, uint64_t id) {
+    const auto decide = [name, id](const TopicPtr& now) -> Result<std::optional<topic::Topic>> {
+        if (id != 0 && !(now && now->id == id)) return std::unexpected(no_topic(name));
+        return std::optional<topic::Topic>();
+    };
+    return {std::move(name), decide};
+}
+
+void Topics::create(topic::Topic wanted, Mode mode, Done<TopicPtr> done, std::string feed_cursor) {
+    Order order = creation(std::move(wanted));
+    order.feed_cursor = std::move(feed_cursor);
+    change_one(std::move(order), mode, std::move(done));
+}
+
+void Topics::alter(std::string name, Edit edit, Mode mode, Done<TopicPtr> done) {
+    change_one(alteration(std::move(name), std::move(edit)), mode, std::move(done));
+}
+
+void Topics::remove(std::string name, Done<TopicPtr> done) {
+    change_one(removal(std::move(name)), Mode::Change, std::move(done));
+}
+
+void Topics::change_one(Order order, Mode mode, Done<TopicPtr> done) {
+    change({std::move(order)}, mode,
+           [then = std::move(done)](Result<Outcomes> all) mutable { then(all->front()); });
+}
+
+void Topics::change(std::vector<Order> orders, Mode mode, Done<Outcomes> done) {
+    begin_round(std::make_unique<Changing>(std::move(orders), mode, std::move(done)));
+}
+
+void Topics::begin_round(std::unique_ptr<Changing> changing) {
+    const size_t most = changing->outcomes.size() < changing->alone_until ? 1 : kOrdersOfRound;
+    std::vector<std::string> names;
+    for (const Order& order : changing->rest())
+        if (names.push_back(order.name); names.size() == most) break;
+    look_up(std::move(names), [this, own = std::move(changing)](const auto& found) mutable {
+        if (!found) return own->give_up(found.error());
+        commit(std::move(own), *found);
+    });
+}
+
+Result<topic::Change> Topics::plan(const Order& order, const TopicPtr& before) const {
+    topic::Change change{.before = before ? std::optional(*before) : std::nullopt,
+                         .defaults_version = defaults_.version};
+    change.after = TRY(order.decide(before));
+    if (!change.after) return change;
+    topic::Topic& after = *change.after;
+    const int32_t present = before ? before->partitions : 0;
+    TRY(check_partitions(after.partitions, present, is_upgraded()));
+    if (!before || before->settings != after.settings)
+        TRY(check_settings(after.settings, is_upgraded()));
+    if (after.partitions > present)
+        after.striping.widen(present, gateway_.bulk_group_count(kv::Facet::Log));
+    after.inherited =
+        is_upgraded() || before ? defaults_.inherited_by(before.get()) : defaults_.of_topics;
+    return change;
+}
+
+void Topics::commit(std::unique_ptr<Changing> changing, const std::vector<TopicPtr>& found) {
+    kv::Command transaction{.op = kv::Op::Batch};
+    Outcomes planned;
+    for (const TopicPtr& before : found) {
+        const Order& order = changing->rest()[planned.size()];
+        const Result<topic::Change> change = plan(order, before);
+        if (!change) {
+            planned.emplace_back(std::unexpected(change.error()));
+            continue;
+        }
+        if (!change->before && !change->after) {
+            if (planned.empty()) return remove_unlisted(std::move(changing));
+            break;
+        }
+        planned.emplace_back(change->after ? std::make_shared<topic::Topic>(*change->after)
+                                           : before);
+        if (changing->mode == Mode::Change && change->before != change->after)
+            add_calls(transaction, *change, order.feed_cursor);
+    }
+    if (transaction.batch.empty()) return end_round(std::move(changing), std::move(planned));
+    apply(std::move(changing), std::move(transaction), std::move(planned));
+}
+
+// Only groups that exist are asked, so a mistyped name creates no keyspace.
+void Topics::remove_unlisted(std::unique_ptr<Changing> changing) {
+    const std::string name = changing->rest().front().name;
+    std::vector<kv::Facet> groups;
+    std::vector<kv::Command> questions;
+    for (size_t i = 0; i < gateway_.bulk_group_count(kv::Facet::Log); ++i)
+        if (gateway_.about.feed && gateway_.about.feed->leader_of(topic::log_group(i)))
+            questions.push_back(
+                topic::command_of(groups.emplace_back(topic::log_group(i)), topic::List{name, 1}));
+    run(std::move(questions),
+        [this, name, groups, own = std::move(changing)](auto replies) mutable {
+            if (!replies) return own->give_up(replies.error());
+            std::vector<kv::Facet> holders;
+            TopicPtr left;
+            for (size_t i = 0; i < groups.size(); ++i) {
+                const auto page = kv::answer_in<topic::Listing>((*replies)[i]);
+                if (!page || page->topics.empty() || page->topics[0].name != name) continue;
+                holders.push_back(groups[i]);
+                left = std::make_shared<topic::Topic>(page->topics[0]);
+            }
+            if (!left)
+                return end_round(std::move(own), Outcomes(1, std::unexpected(no_topic(name))));
+            kv::Command command = topic::deletion_of_unlisted(left->name, holders);
+            command.batch.push_back(consumer::deletion_of_offsets(left->name, left->id));
+            apply(std::move(own), std::move(command), Outcomes(1, left));
+        });
+}
+
+void Topics::apply(std::unique_ptr<Changing> changing, kv::Command command, Outcomes planned) {
+    run({std::move(command)},
+        [this, outcomes = std::move(planned), own = std::move(changing)](auto replies) mutable {
+            forget();
+            if (const auto text = replies ? topic::error_in(replies->front()) : std::nullopt)
+                replies = std::unexpected(topics_error_in(*text));
+            if (replies) return end_round(std::move(own), std::move(outcomes));
+            const Error& error = replies.error();
+            if (concerns_all(error)) return own->give_up(error);
+            if (outcomes.size() > 1)
+                own->alone_until = own->outcomes.size() + outcomes.size();
+            else if (error.context != topic::kChangedMeanwhile || ++own->tries == kChangeTries)
+                return end_round(std::move(own), Outcomes(1, std::unexpected(error)));
+            begin_round(std::move(own));
+        });
+}
+
+void Topics::end_round(std::unique_ptr<Changing> changing, Outcomes outcomes) {
+    changing->tries = 0;
+    for (Result<TopicPtr>& one : outcomes)
+        changing->outcomes.push_back(std::move(one));
+    if (changing->rest().empty()) return changing->done(std::move(changing->outcomes));
+    begin_round(std::move(changing));
+}
+
+void Topics::alter_defaults(EditDefaults edit, Mode mode, Done<> done, int tries) {
+    read_defaults([this, edit, mode, tries, then = std::move(done)](Result<> read) mutable {
+        if (!read) return then(std::move(read));
+        topic::SetDefaults call{defaults_.version, defaults_};
+        const Result<> edited = edit(call.defaults);
+        if (!edited || mode == Mode::Trial || call.defaults == defaults_) return then(edited);
+        ++call.defaults.version;
+        call.defaults.is_spreading |= call.defaults.of_topics != defaults_.of_topics;
+        run({topic::command_of(kv::Facet::Topics, call)},
+            [this, edit, tries, last = std::move(then)](const auto& replies) mutable {
+                if (replies) return last(Result<>());
+                if (replies.error().context != topic::kChangedMeanwhile || tries == kChangeTries)
+                    return last(std::unexpected(replies.error()));
+                alter_defaults(edit, Mode::Change, std::move(last), tries + 1);
+            });
+    });
+}
+
+}  // namespace asterias::edge

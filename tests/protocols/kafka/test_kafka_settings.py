@@ -1,0 +1,174 @@
+"""The settings of topics and brokers, requests that name many topics, and old record formats."""
+import time
+
+import pytest
+from _kafka import PATIENCE, Wire, batch, new_name, records_in, serving_topics
+from _tap import poll
+from kafka.protocol import fetch
+from kafka.record.legacy_records import LegacyRecordBatchBuilder
+
+TOPIC, BROKER = 2, 4
+SET, DELETE = 0, 1
+FROM_TOPIC, FROM_CLUSTER, FROM_DEFAULT = 1, 3, 5
+INVALID_TIMESTAMP, UNSUPPORTED_VERSION, INVALID_ASSIGNMENT = 32, 35, 39
+INVALID_CONFIG, INVALID_REQUEST, UNSUPPORTED_CODEC, INVALID_RECORD = 40, 42, 76, 87
+
+
+@pytest.fixture(scope="module")
+def node():
+    with serving_topics(1) as cluster:
+        yield cluster.nodes[0]
+
+
+@pytest.fixture
+def wire(node):
+    with Wire(node) as connected:
+        yield connected
+
+
+def shown(wire, kind, name):
+    resources = [{"type": kind, "name": name}]
+    answer = wire.call("DescribeConfigs", 4, resources=resources, shows_synonyms=True)
+    return {one.name: one for one in answer.resources[0].settings}
+
+
+def alter(wire, kind, name, settings):
+    """A value of None deletes its setting. Returns the error code."""
+    edits = [
+        {"name": key, "operation": DELETE if value is None else SET, "value": value}
+        for key, value in settings.items()
+    ]
+    resources = [{"type": kind, "name": name, "edits": edits}]
+    return wire.call("IncrementalAlterConfigs", 1, resources=resources).resources[0].code
+
+
+def produce(wire, topic, data, version=9):
+    topics = [{"name": topic, "partitions": [{"index": 0, "records": data}]}]
+    return wire.call("Produce", version, acks=-1, topics=topics).topics[0].partitions[0]
+
+
+def create(wire, *topics):
+    asked = [{"partitions": -1, "replication_factor": -1} | one for one in topics]
+    return wire.call("CreateTopics", 7, topics=asked, timeout_ms=60_000).topics
+
+
+def test_every_shown_setting_can_be_given_and_a_broken_promise_is_refused(wire):
+    defaults = {name: one.value for name, one in shown(wire, TOPIC, "first").items()}
+    assert len(defaults) == 33
+    topic = wire.create(settings=defaults | {"message.format.version": "2.8-IV1"})
+    settings = shown(wire, TOPIC, topic)
+    assert {one.source for one in settings.values()} == {FROM_TOPIC}
+    assert [settings[name].type for name in ("preallocate", "retention.ms")] == [1, 5]
+    for wrong in (
+        {"remote.storage.enable": "true"},
+        {"min.insync.replicas": "3"},
+        {"min.compaction.lag.ms": "2", "max.compaction.lag.ms": "1"},
+    ):
+        code, message = wire.try_create(new_name(), settings=wrong)
+        assert code == INVALID_CONFIG and all(name in message for name in wrong)
+
+
+def test_defaults_reach_existing_topics_that_do_not_override_them(wire):
+    plain, own = wire.create(), wire.create(settings={"max.message.bytes": "5000"})
+    defaults = {"message.max.bytes": "100", "num.partitions": "3"}
+    assert alter(wire, BROKER, "", defaults) == 0
+    try:
+        assert {name: one.value for name, one in shown(wire, BROKER, "").items()} == defaults
+        poll(lambda: wire.produce(plain, batch(bytes(200)))[0] == 10, PATIENCE, "the default")
+        assert wire.produce(own, batch(bytes(200)))[0] == 0
+        synonyms = shown(wire, TOPIC, own)["max.message.bytes"].synonyms
+        assert [one.source for one in synonyms] == [FROM_TOPIC, FROM_CLUSTER, FROM_DEFAULT]
+        assert create(wire, {"name": new_name()})[0].partitions == 3
+        assert alter(wire, BROKER, "1", {"auto.create.topics.enable": "false"}) == 0
+        assert wire.describe(new_name(), creates=True).topics[0][0] == 3
+        assert alter(wire, BROKER, "", {"ssl.keystore.location": "/a"}) == INVALID_REQUEST
+    finally:
+        assert alter(wire, BROKER, "", dict.fromkeys(defaults)) == 0
+        assert alter(wire, BROKER, "1", {"auto.create.topics.enable": None}) == 0
+    poll(lambda: wire.produce(plain, batch(bytes(200)))[0] == 0, PATIENCE, "the built-in default")
+
+
+def test_a_new_topic_counts_retention_from_the_times_of_its_records(wire):
+    settings = {"retention.ms": "3600000", "segment.ms": "1"}
+    new = wire.create(settings=settings)
+    old = wire.create(settings=settings | {"retention.from": "append"})
+    for topic in (old, new):
+        wire.produce(topic, batch(b"x", times=[1000]))
+    poll(lambda: wire.offset_at(new, -2)[2] == 1, PATIENCE, "retention")
+    assert wire.offset_at(old, -2)[2] == 0
+    assert shown(wire, TOPIC, old)["retention.from"].is_read_only
+
+
+def test_a_refused_batch_names_its_bad_records(wire):
+    settings = {"cleanup.policy": "compact", "message.timestamp.before.max.ms": "3600000"}
+    topic, now = wire.create(settings=settings), int(time.time() * 1000)
+    for data, code, indexes in (
+        (batch(b"a", b"b"), INVALID_RECORD, [0, 1]),
+        (batch(b"a", b"b", b"c", key=b"k", times=[now, 5, now]), INVALID_TIMESTAMP, [1]),
+    ):
+        answer = produce(wire, topic, data)
+        assert (answer.code, [one.index for one in answer.bad_records]) == (code, indexes)
+    assert produce(wire, topic, batch(bytes(999), key=b"k", codec=4), 6).code == UNSUPPORTED_CODEC
+
+
+def test_a_batch_may_be_as_large_as_its_topic_allows(wire):
+    topic = wire.create(settings={"max.message.bytes": "2147483647"})
+    assert wire.produce(topic, batch(bytes(15 << 20))) == (0, 0)
+    assert len(wire.fetch(topic)[2][0].value) == 15 << 20
+
+
+@pytest.mark.parametrize("magic, codec", [(0, 0), (0, 1), (1, 2), (1, 3)])
+def test_old_clients_write_and_read_message_sets(wire, magic, codec):
+    topic, builder = wire.create(), LegacyRecordBatchBuilder(magic, codec, 1 << 20)
+    for number in range(3):
+        builder.append(number, 1000 + number, b"k", b"%d" % number)
+    assert produce(wire, topic, bytes(builder.build()), 2 * magic).code == 0
+    assert wire.produce(topic, batch(999 * b"3", key=b"k", codec=4)) == (0, 3)
+    answer = wire.ask(fetch.FetchRequest[2 * magic](-1, 0, 1, [(topic, [(0, 1, 10_000)])]))
+    data = answer.topics[0][1][0][-1]
+    found = records_in(data)
+    assert [(one.offset, one.value[:1]) for one in found] == [(1, b"1"), (2, b"2"), (3, b"3")]
+    assert (data[16], found[0].timestamp) == (magic, 1001 if magic else None)
+
+
+def test_list_offsets_takes_every_special_time(wire):
+    topic = wire.create()
+    wire.produce(topic, batch(b"a", b"b", b"c", times=[100, 400, 250]))
+
+    def ask(version, *times, **more):
+        topics = [{"name": topic, "partitions": [{"timestamp": at} | more for at in times]}]
+        return wire.call("ListOffsets", version, topics=topics).topics[0].partitions
+
+    found = [ask(11, at)[0] for at in (-3, -4, -5, -6)]
+    assert [(one.code, one.offset) for one in found] == [(0, 1), (0, 0), (0, -1), (0, -1)]
+    assert [ask(6, -3)[0].code, ask(11, -7)[0].code] == 2 * [UNSUPPORTED_VERSION]
+    assert [one.code for one in ask(1, -1, -2)] == 2 * [INVALID_REQUEST]
+    assert ask(0, -1, offsets_max=5)[0].offsets == [3, 0]
+
+
+def test_assigned_replicas_fix_the_partitions_and_duplicates_are_refused(wire):
+    good, twice = new_name(), new_name()
+    made = create(
+        wire,
+        {"name": good, "assignments": [{"index": at, "brokers": [1]} for at in (1, 0)]},
+        {"name": twice},
+        {"name": twice},
+        {"name": new_name(), "assignments": [{"index": 1, "brokers": [1]}]},
+        {"name": new_name(), "assignments": [{"index": 0, "brokers": [1, 1]}]},
+    )
+    assert [one.code for one in made] == [0, INVALID_REQUEST, *2 * [INVALID_ASSIGNMENT]]
+    assert made[0].partitions == 2
+    for count, code in ((4, INVALID_ASSIGNMENT), (3, 0)):
+        topics = [{"name": good, "partitions": count, "assignments": [{"brokers": [1]}]}]
+        assert wire.call("CreatePartitions", 3, topics=topics).topics[0].code == code
+
+
+def test_one_request_creates_and_deletes_many_topics_each_with_its_own_outcome(wire):
+    names = [new_name() for _ in range(200)]
+    made = create(wire, *({"name": name} for name in [*names[:40], "first", *names[40:]]))
+    assert [one.code for one in made] == 40 * [0] + [36] + 160 * [0]
+    assert wire.produce(names[-1], batch(b"x")) == (0, 0)
+    asked = [*names[:9], "missing", *names[9:]]
+    deleted = wire.call("DeleteTopics", 5, names=asked, timeout_ms=60_000).topics
+    assert [one.code for one in deleted] == 9 * [0] + [3] + 191 * [0]
+    assert not {one[1] for one in wire.describe().topics} & set(names)
