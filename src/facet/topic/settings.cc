@@ -34,12 +34,13 @@ struct Rule {
     Values values;
 };
 
-constexpr std::string_view
-    kNever = "9223372036854775807",
-    kAlwaysOnDisk = "It has no effect. Every record is on disk when it is acknowledged.",
-    kBalancerMoves = "It has no effect. balance-rate limits the copying of replicas.",
-    kNoSegmentFiles = "It has no effect. Partitions have no segment files.",
-    kNoTiers = "It has no effect. Asterias has no tiered storage.";
+constexpr std::string_view kNever = "9223372036854775807",
+                           kAlwaysOnDisk =
+                               "It has no effect. Every record is on disk when it is acknowledged.",
+                           kBalancerMoves =
+                               "It has no effect. balance-rate limits the copying of replicas.",
+                           kNoSegmentFiles = "It has no effect. Partitions have no segment files.",
+                           kNoTiers = "It has no effect. Asterias has no tiered storage.";
 
 // clang-format off
 constexpr Rule kRules[] = {
@@ -61,9 +62,9 @@ constexpr Rule kRules[] = {
       "Compaction keeps a record without a value for at least this time."}, millis(0)},
     {{"file.delete.delay.ms", "log.segment.delete.delay.ms", "60000", KafkaOnly,
       kNoSegmentFiles}, millis(0)},
-    {{"flush.messages", "log.flush.interval.messages", "1", KafkaOnly,
+    {{"flush.messages", "log.flush.interval.messages", kNever, KafkaOnly,
       kAlwaysOnDisk}, {Type::Long, Form::Count, 1}},
-    {{"flush.ms", "log.flush.interval.ms", "0", KafkaOnly, kAlwaysOnDisk}, millis(0)},
+    {{"flush.ms", "log.flush.interval.ms", kNever, KafkaOnly, kAlwaysOnDisk}, millis(0)},
     {{"follower.replication.throttled.replicas", "", "", KafkaOnly,
       kBalancerMoves}, {Type::List, Form::Replicas}},
     {{"index.interval.bytes", "log.index.interval.bytes", "4096", KafkaOnly,

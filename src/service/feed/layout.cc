@@ -9,9 +9,9 @@ namespace asterias::feed {
 Layout::Layout(router::Catalogue routes, const catalogue::Catalogue& known)
     : routes_(std::move(routes)),
       next_(known.next),
-      level_(known.level),
       log_groups_(catalogue::bulk_group_count(known, kv::Facet::Log)),
-      chunk_groups_(catalogue::bulk_group_count(known, kv::Facet::Chunks)) {
+      chunk_groups_(catalogue::bulk_group_count(known, kv::Facet::Chunks)),
+      level_(known.level) {
     using enum catalogue::Tenure;
     for (const router::Keyspace& owner : routes_.keyspaces)
         parts_[owner.id];

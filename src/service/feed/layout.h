@@ -8,7 +8,6 @@
 
 #include "core/catalogue/catalogue.h"
 #include "core/feed/filter.h"
-#include "core/store/level.h"
 #include "service/router/catalogue.h"
 
 namespace asterias::feed {
@@ -67,8 +66,8 @@ private:
     std::map<KeyspaceId, std::vector<Part>> parts_;  // by owner, ascending
     std::map<KeyspaceId, KeyspaceId> owners_;        // by part
     KeyspaceId next_;
-    kv::Level level_ = kv::Level::Strings;
     size_t log_groups_ = kv::kBulkGroupsLeast, chunk_groups_ = kv::kBulkGroupsLeast;
+    kv::Level level_ = kv::Level::Strings;
 };
 
 }  // namespace asterias::feed

@@ -42,14 +42,17 @@ port::Task<Fault> look_at(Exchange& exchange, kafka::describe_configs::Resource&
     if (exchange.held_bytes() > kMetadataBytesMax)
         co_return Fault{Code::PolicyViolation,
                         "the response is too large (kafka-metadata-bytes-max); ask for less"};
-    if (resource.type == kBrokerResource)
+    if (resource.type == kBrokerResource) {
+        if (!exchange.permits(Action::DescribeClusterSettings))
+            co_return Fault{Code::ClusterAuthorizationFailed};
         co_return co_await describe_broker(exchange, resource.name, resource.settings);
+    }
     if (resource.type != kTopicResource)
         co_return Fault{Code::InvalidRequest, "only topics and brokers have settings"};
     const std::string& name = resource.name;
     if (const auto valid = topic::check_name(name); !valid)
         co_return Fault{Code::InvalidTopic, valid.error().context};
-    if (!exchange.sees(name) && !exchange.permits(resp::CommandId::TopicInfo, users::kAny, name))
+    if (!exchange.permits(Action::DescribeTopicSettings, name))
         co_return Fault{Code::TopicAuthorizationFailed};
     const Result<edge::TopicPtr>& found = topics.at(name);
     if (!found) co_return fault_of(found.error(), Code::InvalidTopic);
@@ -134,7 +137,7 @@ port::Task<std::vector<kafka::ResourceFault>> configure_all(
                           : check_edits(resource.edits);
         if (resource.type == kTopicResource)
             changes.push_back(
-                {fault ? fault : check_change(exchange, resp::CommandId::TopicAlter, resource.name),
+                {fault ? fault : check_change(exchange, Action::AlterTopicSettings, resource.name),
                  order_for(resource, exchange.header.key == ApiKey::AlterConfigs)});
         else if (!fault)
             fault = co_await configure(exchange, resource, request.only_validates);

@@ -139,17 +139,6 @@ Fault check_broker_name(const Parts& parts, const std::string& broker) {
     return {Code::InvalidRequest, "the name of a broker is the number of a node, or empty for all"};
 }
 
-// The defaults change every topic, so the user needs the right to alter every topic.
-bool may_alter_defaults(Exchange& exchange) {
-    constexpr resp::CommandId kAlter = resp::CommandId::TopicAlter;
-    if (!exchange.permits(kAlter, users::kWrite, "*")) return false;
-    const users::Rights* rights = exchange.line->user->restrictions();
-    return !rights || std::ranges::any_of(rights->grants(), [](const users::Grant& grant) {
-        return grant.runs(static_cast<size_t>(kAlter)) &&
-               grant.covers(users::Space::Key, users::kWrite);
-    });
-}
-
 // `parts` must outlive the task.
 port::Task<Result<>> read_defaults(Parts& parts, Duration timeout) {
     return ask_topics<void>(
@@ -245,9 +234,8 @@ port::Task<Fault> describe_broker(Exchange& exchange, std::string broker, ShownS
 port::Task<Fault> configure_broker(Exchange& exchange, std::string broker,
                                    std::vector<SettingEdit> edits, bool only_validates) {
     Parts& parts = exchange.parts;
-    if (!may_alter_defaults(exchange))
-        co_return Fault{Code::ClusterAuthorizationFailed,
-                        "this user has no permission to run topic.alter on all topics"};
+    if (!exchange.permits(Action::AlterClusterSettings))
+        co_return Fault{Code::ClusterAuthorizationFailed};
     if (Fault fault = check_broker_name(parts, broker)) co_return fault;
     if (!edge::topics_of(parts.gateway).is_upgraded())
         co_return Fault{Code::InvalidRequest,

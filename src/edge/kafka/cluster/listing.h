@@ -48,8 +48,8 @@ port::Task<> change_topics(Exchange& exchange, std::vector<TopicChange>& changes
 
 // Maps the error of a topic change to a Kafka error. `invalid` is the code for a bad argument.
 Fault fault_of(const Error& error, Code invalid);
-// Returns an error if the topic name is invalid, or if the user may not run `command` on it.
-Fault check_change(Exchange& exchange, resp::CommandId command, const std::string& name);
+// Returns an error if the topic name is invalid, or if the user may not take the action on it.
+Fault check_change(Exchange& exchange, Action action, const std::string& name);
 
 // Kafka refuses the elements that have the same key, in one answer. This keeps the first
 // of them, and returns for each remaining element whether it had duplicates.

@@ -51,8 +51,7 @@ Fault check_replicas(const Parts& parts, const kafka::create_topics::AskedTopic&
 
 TopicChange creation_of(Exchange& exchange, const kafka::create_topics::AskedTopic& wanted) {
     Parts& parts = exchange.parts;
-    if (Fault fault = check_change(exchange, resp::CommandId::TopicCreate, wanted.name))
-        return {fault};
+    if (Fault fault = check_change(exchange, Action::CreateTopic, wanted.name)) return {fault};
     if (Fault fault = check_replicas(parts, wanted)) return {fault};
     topic::Topic topic{.name = wanted.name, .partitions = wanted.partitions};
     if (!wanted.assignments.empty())
@@ -68,8 +67,7 @@ TopicChange creation_of(Exchange& exchange, const kafka::create_topics::AskedTop
 }
 
 TopicChange growth_of(Exchange& exchange, const kafka::create_partitions::AskedTopic& wanted) {
-    if (Fault fault = check_change(exchange, resp::CommandId::TopicAlter, wanted.name))
-        return {fault};
+    if (Fault fault = check_change(exchange, Action::AlterTopic, wanted.name)) return {fault};
     const int64_t assigned = wanted.assignments ? std::ssize(*wanted.assignments) : 0;
     const auto edit = [count = wanted.partitions, assigned](topic::Topic& topic) -> Result<> {
         const int64_t added = int64_t{count} - std::exchange(topic.partitions, count);
@@ -88,7 +86,7 @@ TopicChange growth_of(Exchange& exchange, const kafka::create_partitions::AskedT
 TopicChange deletion_of(Exchange& exchange, const kafka::delete_topics::AskedTopic& wanted) {
     if (wanted.id && wanted.name.empty()) return {{Code::UnknownTopicId, "no topic has this ID"}};
     if (wanted.id && !exchange.sees(wanted.name)) return {{Code::TopicAuthorizationFailed}};
-    Fault fault = check_change(exchange, resp::CommandId::TopicDelete, wanted.name);
+    Fault fault = check_change(exchange, Action::DeleteTopic, wanted.name);
     // Code that cleans up ignores only this error, which Kafka gives for any unknown name.
     if (fault.code == Code::InvalidTopic) fault.code = Code::UnknownTopicOrPartition;
     return {fault, edge::Topics::removal(wanted.name, topic_id_in(wanted.id))};
@@ -143,6 +141,7 @@ port::Task<kafka::create_topics::Response> serve_create_topics(
         made.partitions = topic->partitions;
         made.replication_factor =
             static_cast<int16_t>(placement->of(*topic, 0).replicas.all.size());
+        if (!exchange.allows(Action::DescribeTopicSettings, topic->name)) continue;
         for (const auto& shown : settings_of(*topic))
             made.settings.push_back({shown.name, shown.value, shown.is_read_only, shown.source});
         if (!exchange.may_add(sizeof made + made.settings.size() * sizeof made.settings[0])) break;
