@@ -121,8 +121,5 @@ def test_sarama_works_with_each_pinned_version(sarama: pathlib.Path) -> None:
         words = ("sarama", "versions", "unused", servers(*cluster.nodes))
         done = run(*words, program=str(sarama), timeout=PATIENCE, code=0)
     found = dict(line.split(": ") for line in done.stdout.splitlines())
-    # As in Kafka 4, a fetch cannot return the message formats from before version 0.11.
-    old = {version for version in found if version.startswith(("0.8.", "0.9.", "0.10."))}
-    wanted = {one: "connects produces" + ("" if one in old else " consumes") for one in found}
-    assert found and found == wanted, done.stderr
-    print(f"figure: {len(found)} versions connect and produce, and {len(found) - len(old)} consume")
+    assert set(found.values()) == {"connects produces consumes"}, done.stderr
+    print(f"figure: {len(found)} versions connect, produce and consume")

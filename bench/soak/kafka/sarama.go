@@ -211,10 +211,11 @@ func tryVersion(servers []string, version sarama.KafkaVersion) (string, error) {
 	if err != nil {
 		return "connects", err
 	}
-	if !version.IsAtLeast(sarama.V0_11_0_0) {
-		return "connects produces", nil
-	}
 	read := readInGroup
+	// Sarama has consumer groups from version 0.10.2 on.
+	if !version.IsAtLeast(sarama.V0_10_2_0) {
+		read = readAlone
+	}
 	// With version 3.1, Sarama refuses to send its own JoinGroup request, whatever the broker is.
 	if version.IsAtLeast(sarama.V3_1_0_0) && !version.IsAtLeast(sarama.V3_2_0_0) {
 		read = readAlone
