@@ -105,7 +105,7 @@ bool has_bad_time(const Log& log, const Bytes& batch, const records::Head& told,
     return !records::find_bad_records(batch, {.times = times}, 1).empty();
 }
 
-// Returns the batch with the codec of the topic, or else the position with the refusal. As in Kafka,
+// Returns the batch with the codec of the topic, or the position with the refusal. As in Kafka,
 // max.message.bytes applies both before and after recompression.
 std::expected<Bytes, Position> admit(const Log& log, const Bytes& batch, bool has_keyless) {
     const Policy& policy = log.policy();
