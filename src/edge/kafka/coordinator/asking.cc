@@ -74,7 +74,7 @@ Code coordinator_code(Exchange& exchange, const kv::Reply& reply) {
 
 port::Task<kv::Reply> run_if_released(Exchange& exchange, kv::Command command) {
     if (kv::find_call(command.number)->level >= kv::Level::Packs &&
-        !edge::topics_of(exchange.parts.gateway).is_finalized())
+        !edge::topics_of(exchange.parts.gateway).is_upgraded())
         co_return kv::Reply::error(kv::kNotReleased);
     co_return co_await exchange.run(std::move(command));
 }
