@@ -39,6 +39,7 @@ HEAVY = {
     "zlib.h": {"proto/records", "proto/s3", "tool/mapreduce"},
     "lz4frame.h": {"proto/records"},
     "snappy-c.h": {"proto/records"},
+    "re2/": {"proto/regex"},
     "lua5.1/": {"facet/lua"},
     "nghttp2/": {"proto/grpc"},
     "protozero/": {"proto/etcd"},

@@ -1,0 +1,1 @@
+module(COLD DEPS base HEAVY re2)

@@ -1,0 +1,32 @@
+// proto/regex/pattern.h: a regular expression from a client, in the syntax of RE2.
+//
+// 1. A match takes time linear in the length of the text, for every pattern.
+// 2. A compiled pattern has bounded memory (limits.def).
+#pragma once
+
+#include <memory>
+#include <string_view>
+#include <utility>
+
+#include "base/result.h"
+
+namespace asterias::regex {
+
+// Copies share the compiled program.
+class Pattern {
+public:
+    // Fails with Errc::InvalidArgument if the syntax is wrong or the program would be too large.
+    static Result<Pattern> compile(std::string_view source);
+
+    // Whether the pattern matches the whole of `text`.
+    bool matches(std::string_view text) const;
+
+private:
+    struct Program;
+
+    explicit Pattern(std::shared_ptr<const Program> program) : program_(std::move(program)) {}
+
+    std::shared_ptr<const Program> program_;
+};
+
+}  // namespace asterias::regex
