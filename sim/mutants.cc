@@ -56,6 +56,8 @@ constexpr Planted kPlanted[] = {
     {"across_error_leaves_message", "broker"},
     {"flow_lost_call_not_compensated", "flows"},
     {"kafka_complete_without_markers", "topics"},
+    {"consumer_freed_before_given_up", "topics"},
+    {"consumer_commit_ignores_epoch", "topics"},
     {"edge_file_committed_before_chunks", "files"},
     {"job_copy_outlives_lease", "programs"},
     {"job_lost_copy_starts_again", "programs"},

@@ -1,4 +1,4 @@
 module(DEPS base wire wire/admin wire/errors port core/store core/feed core/users facet/topic
-            facet/consumer proto/resp proto/kafka proto/records service/execute service/feed
-            edge/shared edge/topic
+            facet/consumer proto/resp proto/kafka proto/records proto/regex service/execute
+            service/feed edge/shared edge/topic
        TEST_DEPS runtime/sim)

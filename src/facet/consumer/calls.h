@@ -33,6 +33,12 @@ enum class Refusal : uint8_t {
     FencedInstance,
     IllegalGeneration,
     Rebalancing,
+    FencedEpoch,
+    StaleEpoch,
+    UnreleasedInstance,
+    NotUpgradable,
+    TooManyPartitions,
+    InvalidHeartbeat,
     GroupFull,
     TooManyGroups,
     NoGroup,
@@ -67,9 +73,23 @@ struct Locate {
     WIRE_FIELDS()
 };
 
-enum class Phase : uint8_t { Empty, Joining, Assigning, Stable };
-inline constexpr std::string_view kPhaseNames[] = {"Empty", "PreparingRebalance",
-                                                   "CompletingRebalance", "Stable"};
+// The first four are the phases of a classic group, and the others those of the consumer protocol.
+enum class Phase : uint8_t {
+    Empty,
+    Joining,
+    Assigning,
+    Stable,
+    Vacant,
+    Targeting,
+    Reconciling,
+    Reconciled
+};
+inline constexpr std::string_view kPhaseNames[] = {
+    "Empty", "PreparingRebalance", "CompletingRebalance", "Stable",
+    "Empty", "Assigning",          "Reconciling",         "Stable"};
+constexpr bool has_epochs(Phase phase) { return phase >= Phase::Vacant; }
+
+inline constexpr std::string_view kConsumerProtocolType = "consumer";
 
 // The sender of a request. A client outside the group has no member ID and the generation -1.
 struct Sender {
@@ -267,8 +287,11 @@ struct ReadOffsets {
     std::vector<Partition> partitions{};
     std::string topic{};
     Bytes from{};
+    // A group of the consumer protocol checks these unless the epoch is negative.
+    std::string member{};
+    int32_t member_epoch = -1;
 
-    WIRE_FIELDS(group, partitions, topic, from)
+    WIRE_FIELDS(group, partitions, topic, from, member, member_epoch)
 };
 
 struct Producer {

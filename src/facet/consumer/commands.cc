@@ -1,5 +1,7 @@
 // The calls that the leader of @consumers evaluates. A call that is refused changes nothing.
 #include "core/collection/evaluate_call.h"
+#include "facet/consumer/epochs/handlers.h"
+#include "facet/consumer/epochs/mixed.h"
 #include "facet/consumer/group.h"
 #include "facet/consumer/offsets.h"
 #include "facet/consumer/transactions.h"
@@ -7,28 +9,41 @@
 namespace asterias::consumer {
 namespace {
 
+// Runs a call of the classic protocol on the class that is in charge of the group.
+auto on_group(Store& store, const std::string& name, auto call) {
+    Group group(store, name);
+    if (group.record.epoch_members == 0) return call(group);
+    epochs::MixedGroup mixed(store, group);
+    return call(mixed);
+}
+
 Answer<Admission> join_group(Store& store, const Join& request) {
-    return Group(store, request.sender.group).join(request);
+    return on_group(store, request.sender.group, [&](auto& group) { return group.join(request); });
 }
 
 Answer<Generation> await_join(Store& store, const AwaitJoin& request) {
-    return Group(store, request.sender.group).generation_for(request.sender);
+    return on_group(store, request.sender.group,
+                    [&](auto& group) { return group.generation_for(request.sender); });
 }
 
 Answer<Done> assign_shares(Store& store, const Assign& request) {
-    return Group(store, request.sender.group).assign(request);
+    return on_group(store, request.sender.group,
+                    [&](auto& group) { return group.assign(request); });
 }
 
 Answer<Assignment> await_assignment(Store& store, const AwaitAssignment& request) {
-    return Group(store, request.sender.group).assignment_for(request.sender);
+    return on_group(store, request.sender.group,
+                    [&](auto& group) { return group.assignment_for(request.sender); });
 }
 
 Answer<Done> check_heartbeat(Store& store, const Heartbeat& request) {
-    return Group(store, request.sender.group).heartbeat(request.sender);
+    return on_group(store, request.sender.group,
+                    [&](auto& group) { return group.heartbeat(request.sender); });
 }
 
 Answer<Done> leave_group(Store& store, const Leave& request) {
-    return Group(store, request.sender.group).leave(request.sender);
+    return on_group(store, request.sender.group,
+                    [&](auto& group) { return group.leave(request.sender); });
 }
 
 Answer<GroupView> describe_group(Store& store, const Describe& request) {
@@ -62,7 +77,9 @@ kv::Reply on_lease_end(kv::Run& run) {
     const std::string name = take_name(rest);
     Store store(run);
     if (table == Table::Member)
-        Group(store, name).on_session_end(take_name(rest));
+        on_group(store, name, [&](auto& group) { group.on_session_end(take_name(rest)); });
+    else if (table == Table::Deadline)
+        epochs::on_deadline(store, name, take_name(rest));
     else if (table == Table::Group)
         Group(store, name).on_round_end();
     else if (table == Table::Transaction)

@@ -1,6 +1,7 @@
 #include "facet/consumer/going_back.h"
 
 #include "core/recovery/restored_lease.h"
+#include "facet/consumer/epochs/records.h"
 
 namespace asterias::consumer {
 namespace {
@@ -36,6 +37,8 @@ kv::Item restored(kv::Item item, int64_t age_ms) {
     if (item.space != kv::Space::Elements || item.key.empty()) return item;
     const auto table = static_cast<Table>(item.key[0]);
     if (table == Table::Transaction) rewrite<TransactionRecord>(item, retire);
+    if (table == Table::Consumer)
+        rewrite<epochs::Consumer>(item, [](epochs::Consumer& member) { member.has_left = true; });
     if (table == Table::Group)
         rewrite<GroupRecord>(item, [age_ms](GroupRecord& group) { jump(group, age_ms); });
     return item;

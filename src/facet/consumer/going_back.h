@@ -5,6 +5,7 @@
 //    open transaction can only be aborted, and its next producer gets a new ID.
 // 2. A restore does that as it loads the records. It also ends all timers, which aborts the open
 //    transactions and removes the members, and it moves the generations of groups far ahead.
+//    Members of the consumer protocol have epochs of their own, so it marks them as having left.
 // 3. A recovery writes nothing, so Store derives it from the jump of the log's index.
 // Threading: pure functions.
 #pragma once

@@ -163,11 +163,12 @@ Answer<std::optional<Member>> Group::former_self(const Sender& sender) {
 // Requires: the member is not counted.
 Answer<Done> Group::check_fit(const Member& member, std::string_view protocol_type) const {
     size_t protocols = record.supports.size();
+    const uint64_t classic_members = record.members - record.epoch_members;
     bool has_common = false;
     for (const Protocol& protocol : member.protocols) {
         const auto at = std::ranges::find(record.supports, protocol.name, &Support::protocol);
         protocols += at == record.supports.end();
-        has_common |= (at == record.supports.end() ? 0 : at->members) == record.members;
+        has_common |= (at == record.supports.end() ? 0 : at->members) == classic_members;
     }
     if (!has_common || protocols > kProtocolsMax ||
         (record.members > 0 && protocol_type != record.protocol_type))
@@ -189,7 +190,7 @@ bool Group::needs_round(const Member& before, const Member& now) const {
     return record.phase != Phase::Stable || !old || !next ||
            !std::ranges::equal(before.protocols, now.protocols, {}, &Protocol::name,
                                &Protocol::name) ||
-           (record.protocol_type == "consumer" &&
+           (record.protocol_type == kConsumerProtocolType &&
             topics_in(old->metadata.view()) != topics_in(next->metadata.view()));
 }
 
@@ -254,7 +255,7 @@ void Group::set_phase(Phase phase) {
 }
 
 void Group::begin_round() {
-    if (record.phase != Phase::Joining) set_phase(Phase::Joining);
+    if (record.phase != Phase::Joining && record.epoch_members == 0) set_phase(Phase::Joining);
 }
 
 // Each member votes for the first of its protocols that all members have.

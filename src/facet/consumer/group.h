@@ -11,6 +11,11 @@
 
 namespace asterias::consumer {
 
+namespace epochs {
+class EpochGroup;
+class MixedGroup;
+}  // namespace epochs
+
 class Group {
 public:
     // Requires: is_name(name). A group that does not exist is empty.
@@ -38,6 +43,10 @@ public:
     GroupRecord record;
 
 private:
+    // These run the group while it has members of the consumer protocol.
+    friend class epochs::EpochGroup;
+    friend class epochs::MixedGroup;
+
     std::string key(Table table, std::string_view part) const { return key_of(table, name_, part); }
     std::optional<std::string> holder_of(std::string_view instance);
     Answer<Member> find(const Sender& sender);

@@ -3,6 +3,7 @@
 #include <map>
 
 #include "base/big_endian.h"
+#include "facet/consumer/epochs/handlers.h"
 #include "facet/consumer/group.h"
 
 namespace asterias::consumer {
@@ -11,8 +12,16 @@ namespace {
 constexpr size_t kHeldBytesMost = 1024 * 1024;
 constexpr size_t kGroupsOfStep = 256;
 
-bool is_outside(const Sender& sender) {
-    return sender.generation < 0 && sender.member.empty() && sender.instance.empty();
+// A client of the consumer protocol has a member ID even if it never joins.
+bool is_outside(const Group& group, const Sender& sender) {
+    return sender.generation < 0 &&
+           (group.record.members == 0 || (sender.member.empty() && sender.instance.empty()));
+}
+
+Answer<Done> check_committer(Store& store, Group& group, const Sender& sender) {
+    if (has_epochs(group.record.phase)) return epochs::check_epoch(store, sender);
+    if (const auto member = group.current_member(sender); !member) return refuse(member.error());
+    return Done{};
 }
 
 Answer<Done> check_offsets(const Group& group, const std::vector<Offset>& offsets) {
@@ -71,9 +80,9 @@ Partition partition_in(std::string_view key) {
 
 Answer<Done> commit_offsets(Store& store, const Commit& request) {
     Group group(store, request.sender.group);
-    if (is_outside(request.sender)) {
+    if (is_outside(group, request.sender)) {
         if (group.record.members > 0) return refuse(Refusal::HasMembers);
-    } else if (const auto member = group.current_member(request.sender); !member) {
+    } else if (const auto member = check_committer(store, group, request.sender); !member) {
         return refuse(member.error());
     } else if (group.record.phase == Phase::Assigning) {
         return refuse(Refusal::Rebalancing);
@@ -93,6 +102,12 @@ Answer<Done> commit_offsets(Store& store, const Commit& request) {
 
 Answer<Offsets> read_offsets(Store& store, const ReadOffsets& request) {
     if (request.partitions.size() > kPageItems) return refuse(Refusal::InvalidRequest);
+    // A classic member has no answer to a wrong generation here, so it may read with any.
+    if (request.member_epoch >= 0 && has_epochs(Group(store, request.group).record.phase)) {
+        const auto member =
+            epochs::check_epoch(store, {request.group, request.member, {}, request.member_epoch});
+        if (!member && member.error() != Refusal::IllegalGeneration) return refuse(member.error());
+    }
     Offsets result;
     for (const Partition& partition : request.partitions) {
         const auto found =
@@ -157,9 +172,12 @@ void delete_offsets_of_topic(Store& store, const std::string& topic, const std::
 // Early clients do not say which member has read the records, so only the epoch fences them.
 Answer<Done> hold_offsets(Store& store, const Commit& request, std::vector<PendingOffset>& held) {
     Group group(store, request.sender.group);
-    if (request.sender.generation >= 0 || !request.sender.member.empty())
-        if (const auto member = group.current_member(request.sender); !member)
-            return refuse(member.error());
+    // Producers do not know the code for a stale epoch.
+    if (request.sender.generation >= 0 ||
+        (!request.sender.member.empty() && group.record.members > 0))
+        if (const auto member = check_committer(store, group, request.sender); !member)
+            return refuse(member.error() == Refusal::StaleEpoch ? Refusal::IllegalGeneration
+                                                                : member.error());
     if (const auto fits = check_offsets(group, request.offsets); !fits) return fits;
     std::map<Bytes, Position> all;
     for (PendingOffset& one : std::exchange(held, {}))

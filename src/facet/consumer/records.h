@@ -10,6 +10,16 @@ namespace asterias::consumer {
 
 // A key begins with its table's letter. Each comment gives the rest of the key, then the value.
 enum class Table : char {
+    // epochs/records.h has the values of these eight.
+    Plan = 'A',             // by group
+    Topics = 'B',           // by group
+    Consumer = 'C',         // by group and member
+    Deadline = 'D',         // by group and member: only a lease
+    Settings = 'E',         // by group
+    Subscription = 'F',     // by group and a decimal number
+    SubscriptionUse = 'G',  // by group and the same number
+    Holdings = 'H',         // by group and decimal topic ID
+
     Share = 'a',         // by group and member: the assignment
     Decided = 'd',       // by transactional ID: no value
     Group = 'g',         // by name
@@ -68,9 +78,10 @@ struct GroupRecord {
     uint64_t pending = 0;      // counts the group's offsets in open transactions
     int32_t rebalance_ms = 0;  // the members' longest rebalance timeout, as of the last generation
     std::vector<Support> supports;
+    uint64_t epoch_members = 0;  // those of `members` that use the consumer protocol
 
     WIRE_FIELDS(phase, generation, protocol_type, protocol, leader, members, joined, member_bytes,
-                offsets, pending, rebalance_ms, supports)
+                offsets, pending, rebalance_ms, supports, epoch_members)
 };
 
 struct Member {

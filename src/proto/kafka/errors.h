@@ -66,8 +66,13 @@ enum class Code : int16_t {
     ProducerFenced = 90,
     UnknownTopicId = 100,
     FetchSessionTopicIdError = 106,
+    FencedMemberEpoch = 110,
+    UnreleasedInstanceId = 111,
+    UnsupportedAssignor = 112,
+    StaleMemberEpoch = 113,
     MismatchedEndpointType = 114,
     UnsupportedEndpointType = 115,
+    InvalidRegularExpression = 128,
 };
 
 // An error code with a message. Only some response types have a field for the message.

@@ -69,6 +69,7 @@ constexpr Phrase kPhrases[] = {
     {Moved, Start, "MOVED"},
     {Internal, Start, "ERR nothing was done: the command met an internal error"},
     {NotFinalized, Anywhere, "upgrade finalize"},
+    {NotFinalized, Start, "ERR the leader of this key runs a version that does not know"},
     {NotSupported, Anywhere, "not supported"},
     {ChangeInDoubt, Start, "it is unknown"},
     {OverLimit, Anywhere, "-max)", Err},

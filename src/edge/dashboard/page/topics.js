@@ -30,6 +30,8 @@ const STATES = {
   Stable: "stable",
   PreparingRebalance: "rebalancing",
   CompletingRebalance: "rebalancing",
+  Assigning: "rebalancing",
+  Reconciling: "rebalancing",
 };
 
 const run = runIn(0);

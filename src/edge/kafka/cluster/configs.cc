@@ -1,6 +1,7 @@
 // DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. A broker reports the settings of its
 // node, which Kafka clients can read but not change.
 #include "edge/kafka/cluster/listing.h"
+#include "edge/kafka/coordinator/group_settings.h"
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
 
@@ -27,12 +28,13 @@ port::Task<Fault> look_at(Exchange& exchange, kafka::describe_configs::Resource&
     if (exchange.held_bytes() > kMetadataBytesMax)
         co_return Fault{Code::PolicyViolation,
                         "the response is too large (kafka-metadata-bytes-max); ask for less"};
+    if (resource.type == kGroupResource) co_return co_await show_group_settings(exchange, resource);
     if (resource.type == kBrokerResource) {
         resource.settings = broker_settings(exchange.parts.options);
         co_return Fault{};
     }
     if (resource.type != kTopicResource)
-        co_return Fault{Code::InvalidRequest, "only topics and brokers have settings"};
+        co_return Fault{Code::InvalidRequest, "only topics, groups and brokers have settings"};
     const std::string& name = resource.name;
     if (const auto valid = topic::check_name(name); !valid)
         co_return Fault{Code::InvalidTopic, valid.error().context};
@@ -77,6 +79,9 @@ Result<> apply_edit(topic::Settings& settings, const Edit& edit) {
 // Applies the edits of one resource. The references must outlive the task.
 port::Task<Fault> configure(Exchange& exchange, const AskedResource& resource,
                             edge::Topics::Mode mode) {
+    if (resource.type == kGroupResource)
+        co_return co_await change_group_settings(exchange, resource,
+                                                 mode == edge::Topics::Mode::Trial);
     if (resource.type != kTopicResource)
         co_return Fault{
             Code::InvalidRequest,

@@ -14,6 +14,7 @@ Code coordinator_code(Exchange& exchange, const kv::Reply& reply) {
         case Refusal::InvalidGroup:
             return Code::InvalidGroupId;
         case Refusal::InvalidRequest:
+        case Refusal::InvalidHeartbeat:
             return Code::InvalidRequest;
         case Refusal::InvalidSession:
             return Code::InvalidSessionTimeout;
@@ -28,13 +29,21 @@ Code coordinator_code(Exchange& exchange, const kv::Reply& reply) {
             return Code::IllegalGeneration;
         case Refusal::Rebalancing:
             return Code::RebalanceInProgress;
+        case Refusal::FencedEpoch:
+            return Code::FencedMemberEpoch;
+        case Refusal::StaleEpoch:
+            return Code::StaleMemberEpoch;
+        case Refusal::UnreleasedInstance:
+            return Code::UnreleasedInstanceId;
         case Refusal::GroupFull:
+        case Refusal::TooManyPartitions:
             return Code::GroupMaxSizeReached;
         case Refusal::TooManyGroups:
         case Refusal::TooManyIds:
         case Refusal::TransactionTooLarge:
             return Code::PolicyViolation;
         case Refusal::NoGroup:
+        case Refusal::NotUpgradable:
             return Code::GroupIdNotFound;
         case Refusal::CommitTooLarge:
             return Code::InvalidCommitOffsetSize;

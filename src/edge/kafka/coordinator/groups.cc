@@ -1,11 +1,11 @@
 // DescribeGroups, ListGroups and DeleteGroups.
 #include "base/ascii.h"
 #include "edge/kafka/coordinator/asking.h"
+#include "edge/kafka/coordinator/descriptions.h"
 #include "edge/kafka/handlers.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
-namespace {
 
 // Returns a bit mask of the Kafka ACL operations that the user may run on the group.
 int32_t operations_on_group(const Exchange& exchange, std::string_view name) {
@@ -15,6 +15,8 @@ int32_t operations_on_group(const Exchange& exchange, std::string_view name) {
            bit_if(exchange.allows(TopicForget, users::kWrite, name), AclOperation::Delete) |
            bit_if(exchange.allows(TopicGroups, users::kRead, name), AclOperation::Describe);
 }
+
+namespace {
 
 kafka::describe_groups::Group describe_group(Exchange& exchange, const std::string& name,
                                              const Coded<consumer::GroupView>& found) {
@@ -87,6 +89,7 @@ port::Task<kafka::describe_groups::Response> serve_describe_groups(
         } else {
             consumer::Describe describe{name};
             found = co_await consult(exchange, std::move(describe));
+            if (found && has_epochs(found->phase)) found = co_await view_as_classic(exchange, name);
         }
         auto& group = response.groups.emplace_back(describe_group(exchange, name, found));
         if (!exchange.may_add(sizeof group)) break;
@@ -103,8 +106,9 @@ port::Task<kafka::list_groups::Response> serve_list_groups(Exchange& exchange,
     Response response;
     for (const consumer::GroupView& group : *groups) {
         const std::string state(consumer::kPhaseNames[std::to_underlying(group.phase)]);
-        if (passes(request.states, state) && passes(request.types, "classic"))
-            response.groups.push_back({group.name, group.protocol_type, state, "classic"});
+        const std::string type = has_epochs(group.phase) ? "consumer" : "classic";
+        if (passes(request.states, state) && passes(request.types, type))
+            response.groups.push_back({group.name, group.protocol_type, state, type});
     }
     co_return response;
 }

@@ -101,8 +101,8 @@ using FetchedOffsets = std::map<std::string, FetchedTopic>;
 class OffsetReader {
 public:
     // The references must outlive the reader.
-    OffsetReader(Exchange& exchange, std::string group, FetchedOffsets& result)
-        : exchange_(exchange), call_{std::move(group)}, result_(result) {}
+    OffsetReader(Exchange& exchange, consumer::ReadOffsets call, FetchedOffsets& result)
+        : exchange_(exchange), call_(std::move(call)), result_(result) {}
 
     port::Task<Code> read_all() {
         Code code = co_await read_page();
@@ -158,10 +158,11 @@ private:
 
 // `result` must outlive the task. The topics are read after the offsets, so an offset with a
 // different topic ID belongs to a deleted topic.
-port::Task<Code> fetch_offsets(Exchange& exchange, std::string group, bool wants_all,
+port::Task<Code> fetch_offsets(Exchange& exchange, consumer::ReadOffsets call, bool wants_all,
                                FetchedOffsets& result) {
-    if (!OffsetReader::may_read_offsets(exchange, group)) co_return Code::GroupAuthorizationFailed;
-    OffsetReader reader(exchange, std::move(group), result);
+    if (!OffsetReader::may_read_offsets(exchange, call.group))
+        co_return Code::GroupAuthorizationFailed;
+    OffsetReader reader(exchange, std::move(call), result);
     port::Task<Code> reading = wants_all ? reader.read_all() : reader.read_named();
     if (const Code code = co_await std::move(reading); code != Code::None) co_return code;
     KnownTopics names;
@@ -205,7 +206,9 @@ port::Task<kafka::offset_fetch::Group> answer_group(Exchange& exchange,
                 result[name].partitions[index];
         if (id && !is_unknown) result[name].id = id;
     }
-    Code& whole = group.code = co_await fetch_offsets(exchange, asked.name, !asked.topics, result);
+    const consumer::ReadOffsets call{
+        .group = asked.name, .member = asked.member, .member_epoch = asked.member_epoch};
+    Code& whole = group.code = co_await fetch_offsets(exchange, call, !asked.topics, result);
     // The Java consumer of Kafka 3 fails on CoordinatorNotAvailable. After NotCoordinator,
     // librdkafka never starts the partitions, so only a node without a majority sends that code.
     if (whole == Code::CoordinatorNotAvailable)

@@ -1,0 +1,113 @@
+// facet/consumer/epochs/calls.h: the calls of the consumer protocol (KIP-848), in which the
+// coordinator assigns the partitions and each member has an epoch. facet/consumer/calls.h says how
+// calls are sent. These calls need kv::Level::Packs.
+// Threading: values.
+#pragma once
+
+#include "facet/consumer/calls.h"
+#include "facet/consumer/epochs/assignors.h"
+
+namespace asterias::consumer::epochs {
+
+// In place of its epoch, a member sends these. Only a static member may leave for a while.
+inline constexpr int32_t kJoinEpoch = 0, kLeaveEpoch = -1, kPauseEpoch = -2;
+
+// The answer to a Beat. The store does not know topics, so it may ask a question instead. The
+// caller then repeats the Beat with what was asked for.
+struct Pulse {
+    int32_t epoch = 0, heartbeat_ms = 0;
+    std::optional<Partitions> assignment{};  // omitted if the member is known to have it
+    std::string wanted_pattern{};            // if not empty, asks for Beat::matches
+    std::optional<Names> wanted_topics{};    // asks for Beat::topics
+
+    bool is_question() const { return !wanted_pattern.empty() || wanted_topics; }
+    WIRE_FIELDS(epoch, heartbeat_ms, assignment, wanted_pattern, wanted_topics)
+};
+// A heartbeat, which also joins and leaves. If it changes nothing, it needs no log entry. As for a
+// classic member, a separate command from renewal_of() keeps the session alive.
+struct Beat {
+    static constexpr Call kCall = Call::Beat;
+    using Result = Pulse;
+    Sender sender;  // its generation is the member's epoch
+    std::string client{}, host{}, user{};
+    // A member omits those of the next six that have not changed since its last heartbeat.
+    std::string rack{};
+    int32_t rebalance_ms = -1;
+    std::optional<Names> names{};
+    std::optional<std::string> pattern{};
+    std::optional<Assignor> assignor{};
+    std::optional<Partitions> owned{};
+    // The version of the list of topics, read before the next two. Without it, no target changes.
+    std::optional<uint64_t> list_version{};
+    std::optional<Names> matches{};  // the topics that match the pattern and that the user may see
+    std::optional<Topics> topics{};  // an entry for each wanted name
+
+    WIRE_FIELDS(sender, client, host, user, rack, rebalance_ms, names, pattern, assignor, owned,
+                list_version, matches, topics)
+};
+
+struct SubscriptionView {
+    Names names;
+    std::string pattern;
+
+    WIRE_FIELDS(names, pattern)
+};
+struct ConsumerView {
+    std::string id, instance, rack, client, host;
+    bool is_classic = false;
+    int32_t epoch = 0;
+    uint64_t subscription = 0;  // an index of Description::subscriptions
+    Partitions assigned, target;
+
+    WIRE_FIELDS(id, instance, rack, client, host, is_classic, epoch, subscription, assigned, target)
+};
+struct Description {
+    Phase phase = Phase::Vacant;
+    int32_t epoch = 0, assignment_epoch = 0;
+    Assignor assignor = Assignor::Uniform;
+    Topics topics{};  // as of the last assignment
+    std::vector<SubscriptionView> subscriptions{};
+    std::vector<ConsumerView> members{};
+
+    WIRE_FIELDS(phase, epoch, assignment_epoch, assignor, topics, subscriptions, members)
+};
+// Refused with NoGroup unless the group exists and uses the consumer protocol.
+struct Inspect {
+    static constexpr Call kCall = Call::Inspect;
+    using Result = Description;
+    std::string group;
+
+    WIRE_FIELDS(group)
+};
+
+inline constexpr int32_t kDefaultSessionMs = 45'000, kDefaultHeartbeatMs = 5000;
+
+// As in Kafka, the settings of a group do not depend on its existence. 0 stands for the default.
+struct Settings {
+    int32_t session_ms = 0, heartbeat_ms = 0;
+
+    int32_t session_or_default() const { return session_ms ? session_ms : kDefaultSessionMs; }
+    int32_t heartbeat_or_default() const {
+        return heartbeat_ms ? heartbeat_ms : kDefaultHeartbeatMs;
+    }
+    WIRE_FIELDS(session_ms, heartbeat_ms)
+};
+struct ReadSettings {
+    static constexpr Call kCall = Call::ReadSettings;
+    using Result = Settings;
+    std::string group;
+
+    WIRE_FIELDS(group)
+};
+// Changes the settings that are given. Each member follows with its next heartbeat.
+struct Configure {
+    static constexpr Call kCall = Call::Configure;
+    using Result = Done;
+    std::string group;
+    std::optional<int32_t> session_ms{}, heartbeat_ms{};
+    bool only_validates = false;
+
+    WIRE_FIELDS(group, session_ms, heartbeat_ms, only_validates)
+};
+
+}  // namespace asterias::consumer::epochs
