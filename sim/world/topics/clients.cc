@@ -1,5 +1,6 @@
 #include "sim/world/topics/clients.h"
 
+#include "sim/world/topics/epoch_member.h"
 #include "sim/world/topics/producers.h"
 #include "sim/world/topics/readers.h"
 
@@ -25,6 +26,8 @@ void TopicClients::start(Cluster& cluster, uint64_t each) {
         add<GroupMember>(cluster);
     }
     add<LogAuditor>(cluster);
+    for (uint64_t i = 0; i <= each; ++i)
+        add<EpochMember>(cluster);
 }
 
 std::string TopicClients::missing() const {
@@ -37,6 +40,9 @@ std::string TopicClients::missing() const {
         if (books_.committed.lower_bound({partition, books_.ends[partition]}) ==
             books_.committed.lower_bound({partition + 1, 0}))
             return "the group does not commit the end of partition " + std::to_string(partition);
+    for (int32_t partition = 0; partition < kSimPartitions; ++partition)
+        if (!books_.calm_since || !books_.ownership.is_owned_since(partition, *books_.calm_since))
+            return "partition " + std::to_string(partition) + " gets no owner";
     return {};
 }
 

@@ -1,6 +1,7 @@
 // sim/world/topics/clients.h: all clients of the Kafka port in a run (`world topics=N`). There are
-// N idempotent producers, N transactional ones and N members of a group. If nodes join, the topic
-// gets half of its partitions only during the run.
+// N idempotent producers, N transactional ones, N members of a classic group, and N + 1 members of
+// a group of the consumer protocol. If nodes join, the topic gets half of its partitions only
+// during the run.
 #pragma once
 
 #include "sim/world/cluster.h"
@@ -15,7 +16,8 @@ public:
 
     void start(Cluster& cluster, uint64_t each);
     bool has_log() const { return books_.ends.size() == kSimPartitions; }
-    // Empty once the log is read, and the group has committed its end.
+    // Empty once the log is read, the classic group has committed its end, and each partition has
+    // an owner in the other group.
     std::string missing() const;
     const TopicBooks& books() const { return books_; }
 

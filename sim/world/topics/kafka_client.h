@@ -10,6 +10,7 @@
 #include "sim/world/client.h"
 #include "sim/world/talkers/talker.h"
 #include "sim/world/topics/history.h"
+#include "sim/world/topics/ownership.h"
 
 namespace asterias::sim {
 
@@ -30,6 +31,10 @@ struct TopicBooks {
     // Partitions with offsets that the group has tried to commit, and that it has committed.
     std::set<std::pair<int32_t, int64_t>> offered{}, committed{};
     std::vector<int64_t> ends{};  // of the partitions that are in the log of the history
+    // The group of the consumer protocol. `calm_since` is set when the faults have ended.
+    bool has_group_settings = false;
+    Ownership ownership{};
+    std::optional<Ownership::Tick> calm_since{};
 };
 
 class KafkaClient : protected Roamer {
