@@ -129,13 +129,15 @@ port::Task<bool> answer_question(Exchange& exchange, const epochs::Pulse& pulse,
 // If the topics are not available, the member goes on with the group's present assignment.
 // The references outlive the task.
 port::Task<std::expected<epochs::Pulse, Fault>> take_pulse(Exchange& exchange, epochs::Beat& beat) {
+    const bool joins = beat.sender.generation == epochs::kJoinEpoch;
     for (int questions = 0;; ++questions) {
-        const kv::Reply reply = co_await exchange.run(consumer::command_of(beat));
+        port::Task<kv::Reply> running =
+            joins ? run_call(exchange, beat) : exchange.run(consumer::command_of(beat));
+        const kv::Reply reply = co_await std::move(running);
         auto pulse = consumer::result_of<epochs::Beat>(reply);
         if (!pulse) {
             Fault fault = fault_of_beat(exchange, reply);
-            if (pulse.error() != consumer::Refusal::TooManyPartitions ||
-                beat.sender.generation == epochs::kJoinEpoch)
+            if (pulse.error() != consumer::Refusal::TooManyPartitions || joins)
                 co_return std::unexpected(std::move(fault));
         } else if (!pulse->is_question()) {
             co_return std::move(*pulse);

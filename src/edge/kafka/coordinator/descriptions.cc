@@ -18,8 +18,8 @@ constexpr int8_t kClassicMemberType = 0, kConsumerMemberType = 1;
 // Clients ask with DescribeGroups after GroupIdNotFound. Before an upgrade is finalized, all groups
 // are classic.
 port::Task<Coded<epochs::Description>> inspect_group(Exchange& exchange, std::string name) {
-    kv::Command command = consumer::command_of(epochs::Inspect{std::move(name)});
-    const kv::Reply reply = co_await exchange.run(std::move(command));
+    const epochs::Inspect call{std::move(name)};
+    const kv::Reply reply = co_await run_call(exchange, call);
     if (errors::is(reply, errors::NotFinalized)) co_return std::unexpected(Code::GroupIdNotFound);
     co_return coded_result<epochs::Inspect>(exchange, reply);
 }

@@ -49,8 +49,8 @@ port::Task<Fault> show_group_settings(Exchange& exchange,
                                       kafka::describe_configs::Resource& resource) {
     if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, resource.name))
         co_return Fault{Code::GroupAuthorizationFailed};
-    kv::Command command = consumer::command_of(epochs::ReadSettings{resource.name});
-    const kv::Reply reply = co_await exchange.run(std::move(command));
+    const epochs::ReadSettings call{resource.name};
+    const kv::Reply reply = co_await run_call(exchange, call);
     const auto stored = consumer::result_of<epochs::ReadSettings>(reply);
     if (!stored && !errors::is(reply, errors::NotFinalized))
         co_return fault_of_settings(exchange, reply);
@@ -71,7 +71,7 @@ port::Task<Fault> change_group_settings(
     if (exchange.header.key == ApiKey::AlterConfigs) call.session_ms = call.heartbeat_ms = 0;
     for (const auto& edit : resource.edits)
         if (Fault fault = edit_group_setting(edit, call)) co_return fault;
-    const kv::Reply reply = co_await exchange.run(consumer::command_of(call));
+    const kv::Reply reply = co_await run_call(exchange, call);
     const auto done = consumer::result_of<epochs::Configure>(reply);
     if (done) co_return Fault{};
     if (errors::is(reply, errors::NotFinalized))

@@ -26,7 +26,7 @@ struct Pulse {
 // A heartbeat, which also joins and leaves. If it changes nothing, it needs no log entry. As for a
 // classic member, a separate command from renewal_of() keeps the session alive.
 struct Beat {
-    static constexpr Call kCall = Call::Beat;
+    static constexpr Call kCall = Call::Beat, kGrowingCall = Call::GrowingBeat;
     using Result = Pulse;
     Sender sender;  // its generation is the member's epoch
     std::string client{}, host{}, user{};
@@ -41,9 +41,10 @@ struct Beat {
     std::optional<uint64_t> list_version{};
     std::optional<Names> matches{};  // the topics that match the pattern and that the user may see
     std::optional<Topics> topics{};  // an entry for each wanted name
+    std::optional<Terms> terms{};    // only a join has them
 
     WIRE_FIELDS(sender, client, host, user, rack, rebalance_ms, names, pattern, assignor, owned,
-                list_version, matches, topics)
+                list_version, matches, topics, terms)
 };
 
 struct SubscriptionView {

@@ -181,6 +181,29 @@ TEST_F(Epochs, AnEmptyGroupChangesItsProtocolAndKeepsItsOffsets) {
     EXPECT_EQ(offset("g", {"t", 0, 7}).offset, 5);
 }
 
+TEST_F(Epochs, OffsetsExpireOnlyAfterTheLastSubscriberHasLeft) {
+    const int32_t epoch = join("a").epoch;
+    Commit commit{{"g", "a", "", epoch}, {{{"t", 0, 7}, 5}, {{"other", 0, 8}, 6}}};
+    commit.kept_ms = kUsualTime;
+    call(commit).value();
+    EXPECT_EQ(call(DeleteOffsets{"g", {{"t", 0}}}).value().is_subscribed.at(0), 1);
+    pass(2 * kWeekMs);
+    EXPECT_EQ(offset("g", {"other", 0, 8}).offset, -1);
+    pulse("a", kLeaveEpoch).value();
+    pass(kWeekMs - 1);
+    EXPECT_EQ(offset("g", {"t", 0, 7}).offset, 5);
+    pass(2);
+    EXPECT_EQ(tables(), "");
+}
+
+TEST_F(Epochs, WithoutRoomOnlyAnExistingGroupTakesMembers) {
+    Beat beat = joining("b");
+    beat.terms = Terms{.may_create = false};
+    EXPECT_EQ(send(beat).error(), Refusal::NoRoom);
+    join("a");
+    EXPECT_TRUE(send(beat));
+}
+
 TEST_F(Epochs, AClassicMemberKeepsItsPartitionsThroughAnUpgradeAndADowngrade) {
     Sender classic = begin_classic();
     const Pulse b = join("b");
@@ -250,8 +273,9 @@ TEST_F(Epochs, NoRequestFromBeforeARestoreSucceeds) {
     const int32_t epoch = join("a").epoch;
     for (auto& [key, value] : store.state)
         if (kv::is_element(key.view()))
-            value = restored({kv::Space::Elements, key.suffix(kv::kElementPrefixBytes), value}, 0)
-                        .value;
+            value =
+                restored({kv::Space::Elements, key.suffix(kv::kElementPrefixBytes), value}, 0, 0)
+                    .value;
     EXPECT_EQ(commit("a", epoch), Refusal::StaleEpoch);
     EXPECT_EQ(pulse("a", epoch).error(), Refusal::FencedEpoch);
     EXPECT_GT(join("a").epoch, epoch + 1000);

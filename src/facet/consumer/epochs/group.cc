@@ -66,6 +66,7 @@ void EpochGroup::open(Topics topics) {
     record_.protocol.clear();
     record_.leader.clear();
     record_.joined = 0;
+    record_.gathers_until_ms = 0;
     raise_epoch();
     plan_.epoch = record_.generation;
     group_.set_phase(Phase::Targeting);

@@ -8,6 +8,9 @@
 namespace asterias::consumer::epochs {
 namespace {
 
+// An assignment reads all members, so the texts that only describe a member are cut.
+constexpr size_t kDetailBytesMax = 255;
+
 Settings settings_of(Store& store, const std::string& group) {
     return store.get_as<Settings>(key_of(Table::Settings, group)).value_or(Settings());
 }
@@ -94,7 +97,7 @@ Answer<Consumer*> Beating::admit() {
     if (former && !former->has_left && !former->is_classic)
         return refuse(Refusal::UnreleasedInstance);
     if (!former && group_.record.members >= kConsumerMembersMax) return refuse(Refusal::GroupFull);
-    if (!group_.has_room()) return refuse(Refusal::TooManyGroups);
+    if (!group_.has_room()) return refuse(Refusal::NoRoom);
     Consumer& member = epoch_group_.add(sender_.member, sender_.instance, false);
     if (former) epoch_group_.replace(*former, member);
     return &member;
@@ -116,9 +119,9 @@ Answer<Consumer*> Beating::recognize() {
 
 void Beating::update(Consumer& member, const Settings& settings) {
     member.has_left = false;
-    member.client = request_.client.substr(0, kNameBytesMax);
+    member.client = request_.client.substr(0, kDetailBytesMax);
     member.host = request_.host;
-    if (!request_.rack.empty()) member.rack = request_.rack.substr(0, kNameBytesMax);
+    if (!request_.rack.empty()) member.rack = request_.rack.substr(0, kDetailBytesMax);
     if (request_.rebalance_ms >= 0) member.rebalance_ms = request_.rebalance_ms;
     if (joins_ || member.session_ms != settings.session_or_default()) {
         member.session_ms = settings.session_or_default();
@@ -192,6 +195,7 @@ Answer<Pulse> Beating::stay() {
 // An error takes back the changes of records by itself, but not those of leases.
 Answer<Pulse> beat(Store& store, Beat request) {
     if (const auto valid = prepare(request); !valid) return refuse(valid.error());
+    store.take_terms(request.terms);
     auto& writes = store.run().writes;
     const auto writes_before = std::ssize(writes);
     auto pulse = Beating(store, request).run();
