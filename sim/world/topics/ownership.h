@@ -1,6 +1,6 @@
 // sim/world/topics/ownership.h: judges which member of a consumer group owns a partition. It uses
 // only the order of the members' requests and answers, and no clock.
-// 1. A claim lasts from the answer that assigns a partition until the member gives the partition up.
+// 1. A claim lasts from the answer that assigns a partition until the member gives it up.
 // 2. A claim is superseded when another member receives the partition, in answer to a request that
 //    it sent after the claim began.
 // 3. A member that still has a superseded claim must have been removed from the group. So if a

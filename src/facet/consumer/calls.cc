@@ -24,8 +24,8 @@ constexpr std::string_view kRefusalTexts[] = {
     "CONFLICT the member has another epoch; give up all partitions and join again",
     "CONFLICT the member has another epoch; send a heartbeat and try again",
     "CONFLICT the member with this instance ID has not left the group",
-    "CONFLICT the group's members are no plain consumers, so it cannot change its protocol while "
-    "they run",
+    "CONFLICT the group's members are not plain consumers, so it cannot change its protocol "
+    "while they run",
     "ERR the topics of a group have at most 500000 partitions (group-partitions-max)",
     "ERR the interval of heartbeats must be shorter than the session",
     "ERR a group has at most 32768 members (consumer-members-max), and 8388608 bytes each of "

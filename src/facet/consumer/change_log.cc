@@ -32,7 +32,7 @@ int64_t search_by_time(Store& store, int64_t low, int64_t since_ms) {
     return low;
 }
 
-// Only a classic group that had members has metadata, and an offset that is only pending has no value.
+// Only a classic group that had members has metadata. An offset that is only pending has no value.
 bool has_logged_value(Table table, const Bytes& stored) {
     if (table != Table::Group) return members::decode<OffsetRecord>(stored)->committed.has_value();
     const GroupRecord group = members::decode<GroupRecord>(stored).value();

@@ -20,6 +20,7 @@ struct EpochBench : Bench {
     }
     Topics all_topics() const {
         Topics all;
+        all.reserve(topics.size());
         for (const auto& [name, topic] : topics)
             all.push_back(topic);
         return all;

@@ -14,7 +14,7 @@ class MixedGroup {
 public:
     // Opens `epoch_group` with the classic members of `group`, which keep their partitions. If the
     // request lacks their topics, this changes nothing and returns the names to ask for.
-    // Refused with NotUpgradable if the members are no plain consumers.
+    // Refused with NotUpgradable if the members are not plain consumers.
     static Answer<std::optional<Names>> upgrade(Group& group, EpochGroup& epoch_group,
                                                 const Beat& request);
 
