@@ -140,11 +140,11 @@ Code refuse_by_setting(Exchange& exchange, Code code, std::string_view what,
 }
 
 bool may_use_group(Exchange& exchange, std::string_view group) {
-    return exchange.permits(resp::CommandId::TopicCommit, users::kRead, group);
+    return exchange.permits(Action::JoinGroup, group);
 }
 
 bool may_use_transactions(Exchange& exchange, std::string_view transactional_id) {
-    return exchange.permits(resp::CommandId::TopicAppend, users::kWrite, transactional_id);
+    return exchange.permits(Action::WriteTransaction, transactional_id);
 }
 
 // The Locate call creates @consumers if necessary, and makes the router find its leader.

@@ -45,8 +45,7 @@ Fault check_subscription(Exchange& exchange, const BeatRequest& request) {
     for (size_t i = 0; request.topics && i < request.topics->size(); ++i) {
         const std::string& name = (*request.topics)[i];
         bytes += name.size() + 1;
-        if (!exchange.sees(name) &&
-            !exchange.permits(resp::CommandId::TopicInfo, users::kAny, name))
+        if (!exchange.permits(Action::DescribeTopic, name))
             return {Code::TopicAuthorizationFailed, "the user may not see a subscribed topic"};
     }
     if (bytes > consumer::kGroupBytesMax)

@@ -106,7 +106,7 @@ port::Task<described::Response> serve_consumer_group_describe(Exchange& exchange
     for (const std::string& name : request.groups) {
         if (exchange.line->is_gone || code_in(found) == Code::CoordinatorNotAvailable)
             found = std::unexpected(Code::CoordinatorNotAvailable);
-        else if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, name))
+        else if (!exchange.permits(Action::DescribeGroup, name))
             found = std::unexpected(Code::GroupAuthorizationFailed);
         else
             found = co_await inspect_group(exchange, name);

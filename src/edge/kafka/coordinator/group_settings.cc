@@ -47,7 +47,7 @@ Fault fault_of_settings(Exchange& exchange, const kv::Reply& reply) {
 
 port::Task<Fault> show_group_settings(Exchange& exchange,
                                       kafka::describe_configs::Resource& resource) {
-    if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, resource.name))
+    if (!exchange.permits(Action::DescribeGroupSettings, resource.name))
         co_return Fault{Code::GroupAuthorizationFailed};
     const epochs::ReadSettings call{resource.name};
     const kv::Reply reply = co_await run_call(exchange, call);
@@ -65,7 +65,7 @@ port::Task<Fault> show_group_settings(Exchange& exchange,
 port::Task<Fault> change_group_settings(
     Exchange& exchange, const kafka::incremental_alter_configs::AskedResource& resource,
     bool only_validates) {
-    if (!exchange.permits(resp::CommandId::TopicAlter, users::kWrite, resource.name))
+    if (!exchange.permits(Action::AlterGroupSettings, resource.name))
         co_return Fault{Code::GroupAuthorizationFailed};
     epochs::Configure call{.group = resource.name, .only_validates = only_validates};
     if (exchange.header.key == ApiKey::AlterConfigs) call.session_ms = call.heartbeat_ms = 0;

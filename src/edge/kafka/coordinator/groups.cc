@@ -9,11 +9,7 @@ namespace asterias::edge_kafka {
 
 // Returns a bit mask of the Kafka ACL operations that the user may run on the group.
 int32_t operations_on_group(const Exchange& exchange, std::string_view name) {
-    using enum resp::CommandId;
-    using kafka::AclOperation;
-    return bit_if(exchange.allows(TopicCommit, users::kRead, name), AclOperation::Read) |
-           bit_if(exchange.allows(TopicForget, users::kWrite, name), AclOperation::Delete) |
-           bit_if(exchange.allows(TopicGroups, users::kRead, name), AclOperation::Describe);
+    return exchange.subject().operations_on(users::Resource::Group, name);
 }
 
 namespace {
@@ -53,7 +49,7 @@ port::Task<bool> describe_named_group(Exchange& exchange, kafka::describe_groups
                                       bool shows_operations) {
     const consumer::Describe describe{group.name};
     Coded<consumer::GroupView> found;
-    if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, describe.group))
+    if (!exchange.permits(Action::DescribeGroup, describe.group))
         found = std::unexpected(Code::GroupAuthorizationFailed);
     else if (exchange.held_bytes() > kRequestBytesMax)
         found = std::unexpected(Code::MessageTooLarge);
@@ -68,7 +64,7 @@ port::Task<bool> describe_named_group(Exchange& exchange, kafka::describe_groups
 
 // The exchange must outlive the task.
 port::Task<Code> delete_group(Exchange& exchange, consumer::Delete request) {
-    if (!exchange.permits(resp::CommandId::TopicForget, users::kWrite, request.group))
+    if (!exchange.permits(Action::DeleteGroup, request.group))
         co_return Code::GroupAuthorizationFailed;
     for (;;) {
         const kv::Reply reply = co_await run_call(exchange, request);
@@ -91,13 +87,12 @@ port::Task<bool> delete_named_group(Exchange& exchange, kafka::delete_groups::Gr
 // outlive the task.
 port::Task<Code> delete_offsets(Exchange& exchange, std::string group,
                                 std::vector<kafka::TopicCodes>& topics) {
-    if (!exchange.permits(resp::CommandId::TopicForget, users::kWrite, group))
-        co_return Code::GroupAuthorizationFailed;
+    if (!exchange.permits(Action::DeleteGroup, group)) co_return Code::GroupAuthorizationFailed;
     const auto known = co_await learn_topics(exchange, names_in(topics));
     if (!known) co_return known.error();
     std::vector<std::pair<const std::string*, kafka::PartitionCode*>> accepted;
     for (auto& [name, id, items] : topics) {
-        const bool may_read = exchange.permits(resp::CommandId::TopicForget, users::kRead, name);
+        const bool may_read = exchange.permits(Action::CommitOffsetsOfTopic, name);
         for (kafka::PartitionCode& item : items)
             if (!may_read)
                 item.code = Code::TopicAuthorizationFailed;
@@ -143,8 +138,7 @@ port::Task<kafka::describe_groups::Response> serve_describe_groups(
 port::Task<kafka::list_groups::Response> serve_list_groups(Exchange& exchange,
                                                            kafka::list_groups::Request request) {
     using kafka::list_groups::Response;
-    if (!exchange.permits(resp::CommandId::TopicGroups, users::kRead, std::nullopt))
-        co_return Response{.code = Code::ClusterAuthorizationFailed};
+    const bool sees_all = exchange.allows(Action::ListAllNames);
     const auto lists = co_await is_coordinator(exchange);
     if (!lists) co_return Response{.code = lists.error()};
     Response response;
@@ -155,8 +149,8 @@ port::Task<kafka::list_groups::Response> serve_list_groups(Exchange& exchange,
         for (consumer::GroupView& group : page->groups) {
             const std::string state(consumer::kPhaseNames[std::to_underlying(group.phase)]);
             const std::string type = has_epochs(group.phase) ? "consumer" : "classic";
-            if (exchange.sees(group.name) && passes(request.states, state) &&
-                passes(request.types, type) &&
+            if ((sees_all || exchange.allows(Action::DescribeGroup, group.name)) &&
+                passes(request.states, state) && passes(request.types, type) &&
                 exchange.may_add(sizeof response.groups[0] + group.name.size()))
                 response.groups.push_back(
                     {std::move(group.name), std::move(group.protocol_type), state, type});

@@ -37,7 +37,7 @@ port::Task<bool> describe_transaction(Exchange& exchange,
                                       kafka::describe_transactions::Transaction& transaction) {
     const consumer::DescribeTransaction question{transaction.transactional_id};
     const std::string& id = question.transactional_id;
-    if (!exchange.sees(id) && !may_use_transactions(exchange, id)) {
+    if (!exchange.permits(Action::DescribeTransaction, id)) {
         transaction.code = Code::TransactionalIdAuthorizationFailed;
         co_return true;
     }
@@ -119,7 +119,8 @@ port::Task<kafka::list_transactions::Response> serve_list_transactions(
         const auto page = co_await consult(exchange, list);
         if (!page) co_return Response{.code = page.error()};
         for (const consumer::TransactionView& view : page->items)
-            if (filter.passes(view) && exchange.sees(view.transactional_id) &&
+            if (filter.passes(view) &&
+                exchange.allows(Action::DescribeTransaction, view.transactional_id) &&
                 exchange.may_add(sizeof response.transactions[0] + view.transactional_id.size()))
                 response.transactions.push_back(
                     {view.transactional_id, view.producer.id, state_name(view)});
@@ -151,7 +152,7 @@ port::Task<kafka::describe_producers::Response> serve_describe_producers(
         auto& partitions = response.topics.emplace_back(name).partitions;
         if (!exchange.may_add(indexes.size() * sizeof partitions[0])) co_return response;
         partitions.reserve(indexes.size());
-        const bool may_read = exchange.permits(resp::CommandId::TopicRead, users::kRead, name);
+        const bool may_read = exchange.permits(Action::ReadTopic, name);
         for (const int32_t index : indexes) {
             auto& partition = partitions.emplace_back(index, Code::NotLeaderOrFollower);
             if (!may_read)

@@ -13,9 +13,13 @@ constexpr int16_t kOffsetKeyVersion = 1, kGroupKeyVersion = 2, kValueVersion = 3
 constexpr int64_t kNewestRecord = -3;  // as a time in ListOffsets
 constexpr std::string_view kLogIsFilling = "TRYAGAIN the topic __consumer_offsets is being filled";
 
+// As in Kafka, an ACL on the topic is enough. A key pattern for its name alone is not.
 bool sees_all_groups(const Exchange& exchange) {
-    const users::Rights* rights = exchange.line->user->restrictions();
-    return !rights || std::ranges::any_of(rights->grants(), [](const users::Grant& grant) {
+    const auto [rules, acls, address] = exchange.subject();
+    if (acls &&
+        acls->decide(Action::ReadTopic, topic::kOffsetsTopic, address) == rights::Decision::Allow)
+        return true;
+    return !rules || std::ranges::any_of(rules->grants(), [](const users::Grant& grant) {
         return grant.runs(static_cast<size_t>(resp::CommandId::TopicGroups)) &&
                grant.covers(users::Space::Key, users::kRead);
     });
