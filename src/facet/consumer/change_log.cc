@@ -32,10 +32,11 @@ int64_t search_by_time(Store& store, int64_t low, int64_t since_ms) {
     return low;
 }
 
-// A group that only commits has no metadata, and an offset that is only pending has no value.
+// Only a classic group that had members has metadata. An offset that is only pending has no value.
 bool has_logged_value(Table table, const Bytes& stored) {
-    if (table == Table::Group) return !members::decode<GroupRecord>(stored)->protocol_type.empty();
-    return members::decode<OffsetRecord>(stored)->committed.has_value();
+    if (table != Table::Group) return members::decode<OffsetRecord>(stored)->committed.has_value();
+    const GroupRecord group = members::decode<GroupRecord>(stored).value();
+    return !group.protocol_type.empty() && !has_epochs(group.phase);
 }
 
 Change change_of(Store& store, const kv::Pair& pair) {

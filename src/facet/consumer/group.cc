@@ -6,6 +6,7 @@
 
 #include "base/big_endian.h"
 #include "facet/consumer/change_log.h"
+#include "facet/consumer/epochs/records.h"
 
 namespace asterias::consumer {
 namespace {
@@ -117,7 +118,7 @@ void Group::file_at(int64_t since_ms) {
 }
 
 std::optional<std::set<std::string>> Group::subscribed_topics() {
-    if (record.members > 0 && record.protocol_type != "consumer") return std::nullopt;
+    if (record.members > 0 && record.protocol_type != kConsumerProtocolType) return std::nullopt;
     std::set<std::string> all;
     for (const Member& member : all_members())
         for (const Protocol& protocol : member.protocols) {
@@ -126,6 +127,12 @@ std::optional<std::set<std::string>> Group::subscribed_topics() {
             for (const std::string_view topic : *topics)
                 all.emplace(topic);
         }
+    for (const kv::Pair& pair :
+         store_.with_prefix(key_of(Table::Subscription, name_), record.members)) {
+        const auto subscription = members::decode<epochs::Subscription>(pair.value).value();
+        all.insert(subscription.names.begin(), subscription.names.end());
+        all.insert(subscription.matches.begin(), subscription.matches.end());
+    }
     return all;
 }
 
@@ -197,11 +204,12 @@ Answer<std::optional<Member>> Group::former_self(const Sender& sender) {
 // Requires: the member is not counted.
 Answer<Done> Group::check_fit(const Member& member, std::string_view protocol_type) const {
     size_t protocols = record.supports.size();
+    const uint64_t classic_members = record.members - record.epoch_members;
     bool has_common = false;
     for (const Protocol& protocol : member.protocols) {
         const auto at = std::ranges::find(record.supports, protocol.name, &Support::protocol);
         protocols += at == record.supports.end();
-        has_common |= (at == record.supports.end() ? 0 : at->members) == record.members;
+        has_common |= (at == record.supports.end() ? 0 : at->members) == classic_members;
     }
     if (!has_common || protocols > kProtocolsMax ||
         (record.members > 0 && protocol_type != record.protocol_type))
@@ -223,7 +231,7 @@ bool Group::needs_round(const Member& before, const Member& now) const {
     return record.phase != Phase::Stable || !old || !next ||
            !std::ranges::equal(before.protocols, now.protocols, {}, &Protocol::name,
                                &Protocol::name) ||
-           (record.protocol_type == "consumer" &&
+           (record.protocol_type == kConsumerProtocolType &&
             !have_same_topics(old->metadata.view(), next->metadata.view()));
 }
 
@@ -266,7 +274,7 @@ Answer<Admission> Group::join(const Join& request) {
     }
     record.protocol_type = request.protocol_type;
     record.rebalance_ms = std::max(record.rebalance_ms, member->rebalance_ms);
-    const bool is_first = record.phase == Phase::Empty;
+    const bool is_first = record.phase == Phase::Empty || record.phase == Phase::Vacant;
     if (is_change) begin_round();
     const int32_t delay_ms = request.terms.value_or(Terms()).initial_delay_ms;
     if (is_first && delay_ms > 0) record.gathers_until_ms = store_.now_ms() + record.rebalance_ms;
@@ -286,7 +294,7 @@ Answer<Admission> Group::join(const Join& request) {
 void Group::set_phase(Phase phase) {
     record.phase = phase;
     has_settled_ = phase == Phase::Stable || phase == Phase::Empty;
-    if (phase == Phase::Empty) record.emptied_ms = store_.now_ms();
+    if (phase == Phase::Empty || phase == Phase::Vacant) record.emptied_ms = store_.now_ms();
     kv::Run& run = store_.run();
     kv::ring(run, bell_of(name_));
     if (phase == Phase::Joining || phase == Phase::Assigning)
@@ -296,7 +304,7 @@ void Group::set_phase(Phase phase) {
 }
 
 void Group::begin_round() {
-    if (record.phase != Phase::Joining) set_phase(Phase::Joining);
+    if (record.phase != Phase::Joining && record.epoch_members == 0) set_phase(Phase::Joining);
 }
 
 // Each new member makes the round wait for another one.

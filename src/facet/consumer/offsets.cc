@@ -4,6 +4,7 @@
 #include <set>
 
 #include "facet/consumer/change_log.h"
+#include "facet/consumer/epochs/handlers.h"
 #include "facet/consumer/group.h"
 
 namespace asterias::consumer {
@@ -79,8 +80,16 @@ bool for_each_offset(Store& store, const std::string& prefix, auto visit) {
     }
 }
 
-bool is_outside(const Sender& sender) {
-    return sender.generation < 0 && sender.member.empty() && sender.instance.empty();
+// A client of the consumer protocol has a member ID even if it never joins.
+bool is_outside(const Group& group, const Sender& sender) {
+    return sender.generation < 0 &&
+           (group.record.members == 0 || (sender.member.empty() && sender.instance.empty()));
+}
+
+Answer<Done> check_committer(Store& store, Group& group, const Sender& sender) {
+    if (has_epochs(group.record.phase)) return epochs::check_epoch(store, sender);
+    if (const auto member = group.current_member(sender); !member) return refuse(member.error());
+    return Done{};
 }
 
 Answer<Done> check_offsets(const Group& group, const std::vector<Offset>& offsets) {
@@ -127,9 +136,9 @@ Answer<Done> commit_offsets(Store& store, const Commit& request) {
     store.take_terms(request.terms);
     OffsetEditor editor(store, request.sender.group);
     Group& group = editor.group;
-    if (is_outside(request.sender)) {
+    if (is_outside(group, request.sender)) {
         if (group.record.members > 0) return refuse(Refusal::HasMembers);
-    } else if (const auto member = group.current_member(request.sender); !member) {
+    } else if (const auto member = check_committer(store, group, request.sender); !member) {
         return refuse(member.error());
     } else if (group.record.phase == Phase::Assigning) {
         return refuse(Refusal::Rebalancing);
@@ -155,6 +164,12 @@ Answer<Done> commit_offsets(Store& store, const Commit& request) {
 
 Answer<Offsets> read_offsets(Store& store, const ReadOffsets& request) {
     if (request.partitions.size() > kPageItems) return refuse(Refusal::InvalidRequest);
+    // A classic member has no answer to a wrong generation here, so it may read with any.
+    if (request.member_epoch >= 0 && has_epochs(Group(store, request.group).record.phase)) {
+        const auto member =
+            epochs::check_epoch(store, {request.group, request.member, {}, request.member_epoch});
+        if (!member && member.error() != Refusal::IllegalGeneration) return refuse(member.error());
+    }
     Offsets result;
     size_t bytes = 0;
     const auto add = [&](Partition partition, const OffsetRecord& record) {
@@ -211,7 +226,7 @@ Answer<Spared> delete_offsets(Store& store, const DeleteOffsets& request) {
     OffsetEditor editor(store, request.group);
     Group& group = editor.group;
     if (!group.exists()) return refuse(Refusal::NoGroup);
-    if (group.record.members > 0 && group.record.protocol_type != "consumer")
+    if (group.record.members > 0 && group.record.protocol_type != kConsumerProtocolType)
         return refuse(Refusal::HasMembers);
     const auto subscribed = group.subscribed_topics();
     Spared result;
@@ -271,13 +286,13 @@ void delete_offsets_of_topic(Store& store, const std::string& topic, const std::
     kv::end_lease(store.run(), own);
 }
 
-// As in Kafka, no offset expires during a rebalance, in a subscribed topic, or while it is pending.
+// As in Kafka, no offset expires during a round, in a subscribed topic, or while it is pending.
 void expire_offsets(Store& store, const std::string& name) {
     OffsetEditor editor(store, name);
     Group& group = editor.group;
     const int64_t now_ms = store.now_ms(), kept_ms = store.kept_ms(Table::IdleGroup);
     const bool is_settled =
-        group.record.phase == Phase::Empty || group.record.phase == Phase::Stable;
+        group.record.phase != Phase::Joining && group.record.phase != Phase::Assigning;
     const auto subscribed = is_settled ? group.subscribed_topics() : std::nullopt;
     int64_t next_ms = now_ms + kept_ms;
     const auto examine = [&](std::string_view key, const OffsetRecord& offset) {
@@ -302,9 +317,12 @@ void expire_offsets(Store& store, const std::string& name) {
 // Early clients do not say which member has read the records, so only the epoch fences them.
 Answer<Done> hold_offsets(Store& store, const Commit& request, TransactionRecord& transaction) {
     OffsetEditor editor(store, request.sender.group);
-    if (request.sender.generation >= 0 || !request.sender.member.empty())
-        if (const auto member = editor.group.current_member(request.sender); !member)
-            return refuse(member.error());
+    // Producers do not know the code for a stale epoch.
+    if (request.sender.generation >= 0 ||
+        (!request.sender.member.empty() && editor.group.record.members > 0))
+        if (const auto member = check_committer(store, editor.group, request.sender); !member)
+            return refuse(member.error() == Refusal::StaleEpoch ? Refusal::IllegalGeneration
+                                                                : member.error());
     if (const auto fits = check_offsets(editor.group, request.offsets); !fits) return fits;
     std::map<Bytes, std::pair<Position, int32_t>> all;
     for (size_t i = 0; PendingOffset & one : std::exchange(transaction.offsets, {}))

@@ -10,6 +10,16 @@ namespace asterias::consumer {
 
 // A key begins with its table's letter. Each comment gives the rest of the key, then the value.
 enum class Table : char {
+    // epochs/records.h has the values of these eight.
+    Plan = 'A',             // by group
+    Topics = 'B',           // by group
+    Consumer = 'C',         // by group and member
+    Deadline = 'D',         // by group and member: only a lease
+    Settings = 'E',         // by group
+    Subscription = 'F',     // by group and a decimal number
+    SubscriptionUse = 'G',  // by group and the same number
+    Holdings = 'H',         // by group and decimal topic ID
+
     ChangeNumber = 'N',  // by the key of a group or an offset: the number of its last change
     Log = 'P',           // one record: the key at which the filling of the change log resumes
     IdleGroup = 'Q',     // by time and group: no value
@@ -120,9 +130,11 @@ struct GroupRecord {
     int64_t emptied_ms = 0;  // when its last member left
     // If not 0, the round waits for more members, at most until this time.
     int64_t gathers_until_ms = 0;
+    uint64_t epoch_members = 0;  // those of `members` that use the consumer protocol
 
     WIRE_FIELDS(phase, generation, protocol_type, protocol, leader, members, joined, member_bytes,
-                offsets, pending, rebalance_ms, supports, filed_ms, emptied_ms, gathers_until_ms)
+                offsets, pending, rebalance_ms, supports, filed_ms, emptied_ms, gathers_until_ms,
+                epoch_members)
 };
 
 struct Member {

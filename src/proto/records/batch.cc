@@ -459,6 +459,7 @@ Result<size_t> validate_copy(const Bytes& batch) {
     int64_t last = -1, latest = INT64_MIN;
     bool rises = true;
     TRY(opened.walk([&](const Raw& raw) {
+        if (std::cmp_greater(raw.header_count, kHeadersMax)) return rises = false;
         latest = std::max(latest, raw.timestamp);
         return rises = std::exchange(last, raw.offset_delta) < raw.offset_delta;
     }));

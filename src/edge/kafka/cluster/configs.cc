@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "edge/kafka/cluster/listing.h"
+#include "edge/kafka/coordinator/group_settings.h"
 #include "edge/kafka/handlers.h"
 #include "edge/kafka/limits.def"
 
@@ -42,13 +43,14 @@ port::Task<Fault> look_at(Exchange& exchange, kafka::describe_configs::Resource&
     if (exchange.held_bytes() > kMetadataBytesMax)
         co_return Fault{Code::PolicyViolation,
                         "the response is too large (kafka-metadata-bytes-max); ask for less"};
+    if (resource.type == kGroupResource) co_return co_await show_group_settings(exchange, resource);
     if (resource.type == kBrokerResource) {
         if (!exchange.permits(Action::DescribeClusterSettings))
             co_return Fault{Code::ClusterAuthorizationFailed};
         co_return co_await describe_broker(exchange, resource.name, resource.settings);
     }
     if (resource.type != kTopicResource)
-        co_return Fault{Code::InvalidRequest, "only topics and brokers have settings"};
+        co_return Fault{Code::InvalidRequest, "only topics, groups and brokers have settings"};
     const std::string& name = resource.name;
     if (const auto valid = topic::check_name(name); !valid)
         co_return Fault{Code::InvalidTopic, valid.error().context};
@@ -121,7 +123,9 @@ port::Task<Fault> configure(Exchange& exchange, const AskedResource& resource,
     if (resource.type == kBrokerResource)
         co_return co_await configure_broker(exchange, resource.name, resource.edits,
                                             only_validates);
-    co_return Fault{Code::InvalidRequest, "only topics and brokers have settings"};
+    if (resource.type == kGroupResource)
+        co_return co_await change_group_settings(exchange, resource, only_validates);
+    co_return Fault{Code::InvalidRequest, "only topics, groups and brokers have settings"};
 }
 
 // The exchange must outlive the task.

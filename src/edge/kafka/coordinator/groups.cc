@@ -1,16 +1,18 @@
 // DescribeGroups, ListGroups, DeleteGroups and OffsetDelete.
 #include "base/ascii.h"
 #include "edge/kafka/coordinator/asking.h"
+#include "edge/kafka/coordinator/descriptions.h"
 #include "edge/kafka/handlers.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_kafka {
-namespace {
 
 // Returns a bit mask of the Kafka ACL operations that the user may run on the group.
 int32_t operations_on_group(const Exchange& exchange, std::string_view name) {
     return exchange.subject().operations_on(users::Resource::Group, name);
 }
+
+namespace {
 
 kafka::describe_groups::Group describe_group(Exchange& exchange, const std::string& name,
                                              const Coded<consumer::GroupView>& found) {
@@ -53,6 +55,8 @@ port::Task<bool> describe_named_group(Exchange& exchange, kafka::describe_groups
         found = std::unexpected(Code::MessageTooLarge);
     else
         found = co_await consult(exchange, describe);
+    if (found && has_epochs(found->phase))
+        found = co_await view_as_classic(exchange, describe.group);
     group = describe_group(exchange, describe.group, found);
     if (shows_operations) group.operations = operations_on_group(exchange, describe.group);
     co_return !is_of_cluster(group.code);
@@ -144,11 +148,12 @@ port::Task<kafka::list_groups::Response> serve_list_groups(Exchange& exchange,
         if (!page) co_return Response{.code = page.error()};
         for (consumer::GroupView& group : page->groups) {
             const std::string state(consumer::kPhaseNames[std::to_underlying(group.phase)]);
+            const std::string type = has_epochs(group.phase) ? "consumer" : "classic";
             if ((sees_all || exchange.allows(Action::DescribeGroup, group.name)) &&
-                passes(request.states, state) && passes(request.types, "classic") &&
+                passes(request.states, state) && passes(request.types, type) &&
                 exchange.may_add(sizeof response.groups[0] + group.name.size()))
                 response.groups.push_back(
-                    {std::move(group.name), std::move(group.protocol_type), state, "classic"});
+                    {std::move(group.name), std::move(group.protocol_type), state, type});
         }
         has_more = page->has_more;
         list.after = page->last;
