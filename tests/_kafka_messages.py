@@ -27,7 +27,7 @@ def table():
     for path in paths:
         for macro, rest in re.findall(r"^ *([A-Z_]+)\(([^()\n]*)", path.read_text(), re.M):
             words = rest.replace(",", " ").split()
-            if macro in ("API", "PLANNED"):
+            if macro == "API":
                 structs = dict(shared)
                 apis[words[1]] = int(words[0]), constant(words[5]), structs
             elif macro in ("STRUCT", "REQUEST", "RESPONSE"):

@@ -25,7 +25,6 @@ port::Task<> serve(Exchange& exchange) {
 #define SHARED(...)
 #define API(number, name, space, ...) \
     if (exchange.api.key == ApiKey::name) return serve_with(serve_##space, exchange);
-#define PLANNED(...)
 #include "proto/kafka/messages.def"
     std::unreachable();
 }

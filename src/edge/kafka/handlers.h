@@ -9,7 +9,6 @@ namespace asterias::edge_kafka {
 #define SHARED(...)
 #define API(key, name, space, ...) \
     port::Task<kafka::space::Response> serve_##space(Exchange&, kafka::space::Request);
-#define PLANNED(...)
 #include "proto/kafka/messages.def"
 
 // Reads the request, runs its handler, and writes the response to Exchange::out. If the request

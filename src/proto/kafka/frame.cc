@@ -12,7 +12,6 @@ std::span<const Api> all_apis() {
 #define SHARED(...)
 #define API(key, name, space, version_min, version_max, flexible_from, ...) \
     {ApiKey::name, #name, version_min, version_max, flexible_from},
-#define PLANNED(...)
 #include "proto/kafka/messages.def"
         });
         std::ranges::sort(all, {}, &Api::key);

@@ -13,7 +13,6 @@ inline constexpr size_t kLengthBytes = 4;
 enum class ApiKey : int16_t {
 #define SHARED(...)
 #define API(key, name, ...) name = (key),
-#define PLANNED API
 #include "proto/kafka/messages.def"
 };
 

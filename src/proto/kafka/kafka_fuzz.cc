@@ -33,7 +33,6 @@ void check_request(Reader in) {
         check_round_trip<space::Request>(in, header.version, is_flexible);  \
         check_round_trip<space::Response>(in, header.version, is_flexible); \
     }
-#define PLANNED API
 #include "proto/kafka/messages.def"
 }
 

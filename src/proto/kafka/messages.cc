@@ -128,7 +128,6 @@ void move_tags(const Codec& codec) {
     __VA_ARGS__                                                             \
     }
 // NOLINTEND(bugprone-macro-parentheses)
-#define PLANNED API
 #include "proto/kafka/messages.def"
 #undef FIELD
 #undef PRESET

@@ -52,7 +52,6 @@ struct Codec {
     __VA_ARGS__                                                             \
     }
 // NOLINTEND(bugprone-macro-parentheses)
-#define PLANNED API
 #include "proto/kafka/messages.def"
 #undef FIELD
 #undef PRESET

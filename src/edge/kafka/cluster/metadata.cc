@@ -69,7 +69,8 @@ port::Task<std::vector<Described>> describe_named(Exchange& exchange, std::vecto
         if (one.topic) continue;
         if (found && one.id)
             one.code = Code::UnknownTopicId;
-        else if (found && (!may_create || !creates_topics(exchange.parts) || topic::is_reserved(one.name)))
+        else if (found &&
+                 (!may_create || !creates_topics(exchange.parts) || topic::is_reserved(one.name)))
             one.code = Code::UnknownTopicOrPartition;
         else if (found && !exchange.permits(Action::CreateTopic, one.name))
             one.code = Code::TopicAuthorizationFailed;
