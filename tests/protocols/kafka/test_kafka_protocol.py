@@ -99,7 +99,8 @@ def test_the_partitions_of_topics_come_in_pages(wire):
     cursor, seen = None, []
     while cursor or not seen:
         topics = [{"name": name} for name in names]
-        page = wire.call("DescribeTopicPartitions", 0, topics=topics, partitions_max=2, cursor=cursor)
+        fields = {"topics": topics, "partitions_max": 2, "cursor": cursor}
+        page = wire.call("DescribeTopicPartitions", 0, **fields)
         seen.append([(one.name, part.index) for one in page.topics for part in one.partitions])
         cursor = page.next and vars(page.next)
     assert sum(seen, []) == [(name, index) for name in names for index in range(3)]
@@ -115,7 +116,8 @@ def test_tools_see_the_replicas_their_sizes_and_a_node_that_is_down(nodes, wire)
 
     poll(lambda: sorted(partition().in_sync) == [1, 2, 3], PATIENCE, "three replicas in sync")
     assert [one.id for one in wire.call("DescribeCluster", 2).brokers] == [1, 2, 3]
-    (disk,) = wire.call("DescribeLogDirs", 5, topics=[{"name": name, "partitions": [0]}]).directories
+    topics = [{"name": name, "partitions": [0]}]
+    (disk,) = wire.call("DescribeLogDirs", 5, topics=topics).directories
     assert disk.topics[0].partitions[0].bytes == len(data) and disk.total_bytes > 0
     nodes[2].kill()
     poll(lambda: partition().offline == [3], PATIENCE, "an offline replica")
