@@ -57,9 +57,9 @@ def framed(key, version, body=b"", correlation=0):
     return struct.pack(">i", len(request)) + request
 
 
-def produce_request(topic, data, partition=0, acks=-1, version=7):
+def produce_request(topic, data, partition=0, acks=-1, version=7, timeout=30_000):
     first = [None] if version >= 3 else []
-    return produce.ProduceRequest[version](*first, acks, 30_000, [(topic, [(partition, data)])])
+    return produce.ProduceRequest[version](*first, acks, timeout, [(topic, [(partition, data)])])
 
 
 def fetch_request(topic, offsets, wait=0, least=1, most=1 << 24, each=1 << 20):
@@ -139,9 +139,9 @@ class Wire:
     def describe(self, *names, creates=False):
         return self.ask(metadata.MetadataRequest[5](list(names) if names else None, creates))
 
-    def produce(self, topic, data, partition=0):
+    def produce(self, topic, data, partition=0, timeout=30_000):
         """Returns the error code and the base offset."""
-        return self.ask(produce_request(topic, data, partition)).topics[0][1][0][1:3]
+        return self.ask(produce_request(topic, data, partition, timeout=timeout)).topics[0][1][0][1:3]
 
     def fetch(self, topic, at=0, partition=0, **limits):
         """Returns the error code, the high watermark and the records."""

@@ -156,7 +156,8 @@ def test_the_internal_topic_cannot_be_changed(nodes, wire):
     assert wire.call("DeleteTopics", 3, names=[OFFSETS], timeout_ms=30_000).topics[0].code == 17
     with nodes[0].resp_client() as client:
         for words in (["TOPIC.APPEND", OFFSETS, "forged"], ["TOPIC.READ", OFFSETS]):
-            assert "is internal" in str(client.call(*words))
+            with pytest.raises(Error, match="is internal"):
+                client.call(*words)
     assert wire.describe("__transaction_state", creates=True).topics[0][0] == 3
 
 

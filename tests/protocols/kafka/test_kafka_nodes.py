@@ -55,7 +55,7 @@ def test_a_write_without_a_majority_has_an_unknown_outcome():
             poll(lambda: wire.produce(topic, batch(b"first"))[0] == 0, PATIENCE, "a record")
             cluster.nodes[1].stop()
             os.waitid(os.P_PID, cluster.nodes[1].process.pid, os.WSTOPPED)
-            code, at = wire.produce(topic, batch(b"second"))
+            code, at = wire.produce(topic, batch(b"second"), timeout=1000)
             cluster.nodes[1].carry_on()
             records = poll(lambda: wire.fetch(topic)[2], PATIENCE, "the records")
             # Only REQUEST_TIMED_OUT leaves it open whether the record is stored.

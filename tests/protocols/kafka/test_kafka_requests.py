@@ -47,7 +47,7 @@ def await_waiting(node, count):
 def test_a_later_version_of_api_versions_is_answered_in_version_0(wire):
     known = wire.ask(admin.ApiVersionRequest[0]())
     assert known.error_code == 0 and (1, 0, 18) in known.api_versions
-    answer = admin.ApiVersionResponse[0].decode(wire.ask_bytes(18, 4, b"\0\2a\2b\0"))
+    answer = admin.ApiVersionResponse[0].decode(wire.ask_bytes(18, 99, b"\0\2a\2b\0"))
     assert (answer.error_code, answer.api_versions) == (35, known.api_versions)
     flexible = wire.ask_bytes(18, 3, b"\0\2a\2b\0")
     assert len(flexible) == 2 + 1 + 7 * len(known.api_versions) + 4 + 1

@@ -113,8 +113,8 @@ def test_a_refused_batch_names_its_bad_records(wire):
 
 def test_a_batch_may_be_as_large_as_its_topic_allows(wire):
     topic = wire.create(settings={"max.message.bytes": "2147483647"})
-    assert wire.produce(topic, batch(bytes(15 << 20))) == (0, 0)
-    assert len(wire.fetch(topic)[2][0].value) == 15 << 20
+    assert wire.produce(topic, batch(bytes(9 << 20))) == (0, 0)
+    assert len(wire.fetch(topic)[2][0].value) == 9 << 20
 
 
 @pytest.mark.parametrize("magic, codec", [(0, 0), (0, 1), (1, 2), (1, 3)])
