@@ -4,6 +4,7 @@ import struct
 import pytest
 from _cluster import fetch
 from _kafka import PATIENCE, Wire, batch, kcat, new_name, serving_topics, text
+from _resp import Error
 from _tap import poll
 from _users import close, logged_in, password_of
 
