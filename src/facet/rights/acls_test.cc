@@ -77,6 +77,16 @@ TEST(KafkaAcls, ADenialWinsExceptForTheRoleAdmin) {
     EXPECT_TRUE(Ann(file, "role=admin").runs("TOPIC.READ t"));
 }
 
+TEST(KafkaAcls, AnImportWritesAndWithFirstAlsoDeletes) {
+    const char *appends = "TOPIC.IMPORT t old 0 TO 5", *trims = "TOPIC.IMPORT t old 0 TO 5 FIRST 3";
+    EXPECT_FALSE(Ann("acl ann deny write topic literal t *", "role=writer").runs(appends));
+    EXPECT_FALSE(Ann("acl ann deny delete topic literal t *", "role=writer").runs(trims));
+    const Ann producer("acl ann allow write topic literal t *");
+    EXPECT_TRUE(producer.runs(appends));
+    EXPECT_FALSE(producer.runs(trims));
+    EXPECT_TRUE(Ann("acl ann allow all topic literal t *").runs(trims));
+}
+
 TEST(KafkaAcls, AHostMatchesHoweverItIsWritten) {
     const Ann ann(
         "acl ann allow write topic literal t 0:0:0:0:0:0:0:1\n"

@@ -348,6 +348,9 @@ std::vector<std::pair<Action, size_t>> actions_of(const CommandSpec& spec, const
             return {{DeleteTopic, 1}};
         case CommandId::TopicTrim:
             return {{TrimTopic, 1}};
+        case CommandId::TopicImport:
+            if (read.copy.start == 0) return {{WriteTopic, 1}};
+            return {{WriteTopic, 1}, {TrimTopic, 1}};
         case CommandId::TopicInfo:
             return {{ListOffsets, 1}, {DescribeTopicSettings, 1}};
         case CommandId::TopicAlter:

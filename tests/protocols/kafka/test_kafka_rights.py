@@ -171,6 +171,23 @@ def test_a_connection_logs_in_again_but_not_as_another_user(node, root):
         assert 0 < answer.session_ms <= 3_600_000
 
 
+def test_a_second_login_has_the_size_limit_of_the_first(root):
+    answer = challenge(root, 16384 * "x")
+    assert answer.code == 58 and "kafka-login-bytes-max" in answer.message
+
+
+def test_a_denial_of_read_closes_the_offsets_topic(node, root):
+    def list_offsets():
+        topics = [{"name": "__consumer_offsets", "partitions": [{"index": 0, "timestamp": -1}]}]
+        return wire.call("ListOffsets", 5, topics=topics).topics[0].partitions[0].code
+
+    add_user(node, "monitor", "--role", "reader")
+    with wire_of(node, "monitor") as wire:
+        assert root.call("FindCoordinator", 3, key="any").code == 0 and list_offsets() != 29
+        assert create(root, acl("monitor", READ, "__consumer_offsets", permission=DENY)) == [0]
+        assert list_offsets() == 29
+
+
 def test_kafkas_tools_create_and_remove_a_user(node, root):
     def described():
         (user,) = root.call("DescribeUserScramCredentials", 0, users=[{"name": "made"}]).users

@@ -120,7 +120,7 @@ port::Task<bool> answer_question(Exchange& exchange, const epochs::Pulse& pulse,
     if (!all || !pattern) co_return false;
     beat.matches = epochs::Names();
     for (const edge::TopicPtr& topic : *all)
-        if (pattern->matches(topic->name) && exchange.sees(topic->name))
+        if (exchange.sees(topic->name) && pattern->matches(topic->name))
             beat.matches->push_back(topic->name);
     co_return true;
 }

@@ -119,8 +119,8 @@ port::Task<kafka::list_transactions::Response> serve_list_transactions(
         const auto page = co_await consult(exchange, list);
         if (!page) co_return Response{.code = page.error()};
         for (const consumer::TransactionView& view : page->items)
-            if (filter.passes(view) &&
-                exchange.allows(Action::DescribeTransaction, view.transactional_id) &&
+            if (exchange.allows(Action::DescribeTransaction, view.transactional_id) &&
+                filter.passes(view) &&
                 exchange.may_add(sizeof response.transactions[0] + view.transactional_id.size()))
                 response.transactions.push_back(
                     {view.transactional_id, view.producer.id, state_name(view)});

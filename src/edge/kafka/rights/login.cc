@@ -5,6 +5,7 @@
 #include "base/ascii.h"
 #include "base/big_endian.h"
 #include "edge/kafka/handlers.h"
+#include "edge/kafka/limits.def"
 #include "edge/kafka/rights/quotas.h"
 #include "edge/shared/gateway.h"
 
@@ -172,6 +173,8 @@ port::Task<kafka::sasl_authenticate::Response> serve_sasl_authenticate(
     SaslStep step;
     if (!is_due)
         step = std::unexpected(std::string("SaslAuthenticate must follow SaslHandshake"));
+    else if (token.size() > kLoginBytesMax)  // the connection checks this only for the first login
+        step = login_failure("the token has more than 16384 bytes (kafka-login-bytes-max)");
     else if (line.mechanism == "PLAIN")
         step = co_await log_in_with_plain(exchange, std::move(token));
     else if (line.scram)
