@@ -14,6 +14,7 @@
 #include "client/console/json_output.h"
 #include "client/console/secret.h"
 #include "client/operate.h"
+#include "core/users/kafka.h"
 #include "core/users/rules.h"
 #include "runtime/epoll/password.h"
 #include "wire/json/json.h"
@@ -24,6 +25,8 @@ namespace {
 
 constexpr Duration kResetLook = milliseconds(50);
 constexpr Duration kResetPickUp = seconds(5), kResetPatience = seconds(30);
+// A node of 0.2.0 ends its answer with these words if the hash has SCRAM credentials.
+constexpr std::string_view kHashOfLaterVersion = "this is no hash of asterias user hash";
 
 Result<std::string> hash_of_input(const std::string& prompt) {
     const auto password = read_secret(STDIN_FILENO, prompt);
@@ -51,9 +54,14 @@ bool leave_request(const std::string& path, const struct stat& directory, const 
 }
 
 // Returns the exit code.
-int await_reset(const UserOptions& options, const Caller& caller) {
+int reset_with(const UserOptions& options, const Caller& caller, const struct stat& directory,
+               std::string_view hash) {
     const std::string request = options.data + config::kResetRequestFile;
     const std::string answer = options.data + config::kResetAnswerFile;
+    ::unlink(answer.c_str());
+    if (!leave_request(request, directory, options.user + " " + std::string(hash) + "\n"))
+        return caller.fail(kRefused, options.data + ": " + std::strerror(errno) +
+                                         ". Run this as root, or as the user that runs the node");
     for (Duration waited{}; ::access(answer.c_str(), F_OK) != 0; waited += kResetLook) {
         if (waited >= kResetPickUp && ::unlink(request.c_str()) == 0)
             return caller.fail(kUnreachable,
@@ -67,6 +75,8 @@ int await_reset(const UserOptions& options, const Caller& caller) {
     std::ifstream file(answer);
     std::getline(file, error);
     ::unlink(answer.c_str());
+    if (error.ends_with(kHashOfLaterVersion) && hash != users::first_part_of(hash))
+        return reset_with(options, caller, directory, users::first_part_of(hash));
     if (!error.empty()) return caller.fail(kFailed, error);
     if (options.json)
         print_json(json::Object().add("user", options.user).add("outcome", "reset"));
@@ -99,12 +109,7 @@ int run_user_reset(const UserOptions& options) {
                                        std::strerror(errno) + "). Name its directory with --data");
     const auto hash = hash_of_input("New password of " + options.user);
     if (!hash) return caller.fail(kUsage, hash.error().context);
-    ::unlink((options.data + config::kResetAnswerFile).c_str());
-    if (!leave_request(options.data + config::kResetRequestFile, directory,
-                       options.user + " " + *hash + "\n"))
-        return caller.fail(kRefused, options.data + ": " + std::strerror(errno) +
-                                         ". Run this as root, or as the user that runs the node");
-    return await_reset(options, caller);
+    return reset_with(options, caller, directory, *hash);
 }
 
 }  // namespace asterias::app

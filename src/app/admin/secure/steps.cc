@@ -9,6 +9,7 @@
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/login.h"
+#include "core/users/kafka.h"
 #include "service/cluster/health/findings.h"
 #include "wire/admin/trust.h"
 
@@ -140,9 +141,13 @@ private:
         next.password = password.text;
         if (const auto kept = write_profile(path_, next); !kept)
             return refuse(kFailed, kept.error().context);
-        const auto answer = http_ask(
-            address_, "POST", "/v1/secure?op=administrator&admin=" + percent_encoded(next.user),
-            kStepTime, password.hash);
+        const std::string target =
+            "/v1/secure?op=administrator&admin=" + percent_encoded(next.user);
+        auto answer = http_ask(address_, "POST", target, kStepTime, password.hash);
+        // A node of 0.2.0 refuses a hash that has SCRAM credentials.
+        if (answer && answer->code == 400)
+            answer = http_ask(address_, "POST", target, kStepTime,
+                              std::string(users::first_part_of(password.hash)));
         const bool refused = answer && answer->code / 100 == 4;
         if (!refused) profile_ = std::move(next);
         TRY(keep_profile(state_.certificates));
