@@ -121,6 +121,47 @@ kv::Reply on_lease_end(kv::Run& run) {
     return kv::Reply::ok();
 }
 
+// Version 0.2 refuses longer names, and its gateways know these two refusals only by their texts.
+constexpr size_t kOldNameBytesMax = 255;
+constexpr std::string_view kOldInvalidGroup =
+    "ERR the name of a consumer group has 1 to 255 bytes (consumer-name-bytes-max), and no zero "
+    "byte";
+constexpr std::string_view kOldInvalidRequest =
+    "ERR a name has 1 to 255 bytes (consumer-name-bytes-max) and no zero byte, and a partition is "
+    "not negative";
+
+// Returns the refusal of a request that would store a name which version 0.2 does not serve.
+std::optional<Refusal> check_old_names(const kv::Run& run) {
+    const auto check = [](const Sender& sender) -> std::optional<Refusal> {
+        if (sender.group.size() > kOldNameBytesMax) return Refusal::InvalidGroup;
+        if (sender.instance.size() > kOldNameBytesMax) return Refusal::InvalidRequest;
+        return std::nullopt;
+    };
+    // Join and Commit begin with their Sender, and InitProducer with its Writer.
+    const auto call = static_cast<Call>(run.c.number);
+    const Bytes& request = run.c.values[0];
+    if (call == Call::Join || call == Call::Commit)
+        return members::decode<Sender>(request).and_then(check);
+    if (call == Call::CommitLater)
+        return check(members::decode<CommitLater>(request).value_or(CommitLater()).commit.sender);
+    if (call == Call::InitProducer &&
+        members::decode<Writer>(request).value_or(Writer()).transactional_id.size() >
+            kOldNameBytesMax)
+        return Refusal::InvalidRequest;
+    return std::nullopt;
+}
+
+// Until the upgrade is finalized, a node of version 0.2 may have sent the call, and may lead next.
+kv::Reply evaluate_consumer_call(kv::Run& run, auto handler) {
+    if (run.context.level >= kv::Level::Packs) return kv::evaluate_call(run, handler);
+    const auto early = check_old_names(run);
+    kv::Reply reply = early ? reply_of(*early) : kv::evaluate_call(run, handler);
+    if (reply.kind != kv::Reply::Kind::Error) return reply;
+    if (refusal_in(reply) == Refusal::InvalidGroup) return kv::Reply::error(kOldInvalidGroup);
+    if (refusal_in(reply) == Refusal::InvalidRequest) return kv::Reply::error(kOldInvalidRequest);
+    return reply;
+}
+
 }  // namespace
 }  // namespace asterias::consumer
 
@@ -130,7 +171,7 @@ Reply consumer_timer(Run& run) { return consumer::on_lease_end(run); }
 
 #define ROWS_OF "facet/consumer/commands.def"
 #define HANDLER(name, handler) \
-    Reply name(Run& run) { return evaluate_call(run, consumer::handler); }
+    Reply name(Run& run) { return consumer::evaluate_consumer_call(run, consumer::handler); }
 #include "facet/all/commands.def"
 
 }  // namespace asterias::kv

@@ -214,7 +214,8 @@ Answer<Done> Group::check_fit(const Member& member, std::string_view protocol_ty
     if (!has_common || protocols > kProtocolsMax ||
         (record.members > 0 && protocol_type != record.protocol_type))
         return refuse(Refusal::InconsistentProtocol);
-    if (record.members >= kConsumerMembersMax ||
+    // An assignment writes a key for each member, and each key has the name of the group.
+    if (record.members >= kConsumerMembersMax || record.members * name_.size() > kGroupBytesMax ||
         record.member_bytes + bytes_of(member) > kGroupBytesMax)
         return refuse(Refusal::GroupFull);
     if (!has_room()) return refuse(Refusal::NoRoom);

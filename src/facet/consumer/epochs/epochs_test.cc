@@ -245,6 +245,30 @@ TEST_F(Epochs, AGroupOfOtherClientsIsNotUpgraded) {
     EXPECT_EQ(send(joining("a")).error(), Refusal::NotUpgradable);
 }
 
+TEST_F(Epochs, OnlyTheUserDataOfAStickyAssignorMayBeLostInAnUpgrade) {
+    std::string share = write_assignment({{"t", {0, 1}}}).str();
+    share.replace(share.size() - 4, 4, std::string("\0\0\0\1x", 5));
+    for (const std::string protocol : {"own", "cooperative-sticky"}) {
+        Join classic = classic_join({"g"}, {"t"});
+        classic.protocols[0].name = protocol;
+        Sender sender{"g", call(classic).value().member};
+        sender.generation = call(AwaitJoin{sender}).value().number;
+        call(Assign{sender, {{sender.member, Bytes::copy(share)}}}).value();
+        EXPECT_EQ(send(joining("a")).has_value(), protocol != "own");
+        call(Leave{sender}).value();
+    }
+}
+
+TEST_F(Epochs, TheIdsOfMembersCountTowardsTheSizeOfTheGroup) {
+    const auto long_id = [](size_t i) { return std::to_string(i) + std::string(30'000, 'm'); };
+    const size_t fitting = kGroupBytesMax / 30'003;
+    for (size_t i = 0; i < fitting; ++i)
+        join(long_id(i));
+    EXPECT_EQ(refusal(joining(long_id(fitting))), Refusal::GroupFull);
+    pulse(long_id(0), kLeaveEpoch).value();
+    EXPECT_EQ(refusal(joining(long_id(fitting))), std::nullopt);
+}
+
 TEST_F(Epochs, AMemberFollowsTheSettingsOfItsGroup) {
     const Pulse first = join("a");
     EXPECT_EQ(first.heartbeat_ms, kDefaultHeartbeatMs);

@@ -135,6 +135,7 @@ Consumer& EpochGroup::add(const std::string& id, const std::string& instance, bo
     member.is_classic = is_classic;
     record_.members += !is_classic;
     record_.epoch_members += !is_classic;
+    if (!is_classic) record_.member_bytes += id.size() + instance.size();
     if (!instance.empty()) store_.put(key(Table::Instance, instance), Bytes::copy(id));
     return member;
 }
@@ -152,6 +153,7 @@ void EpochGroup::remove(Consumer& member) {
     if (!member.is_classic) {
         --record_.members;
         --record_.epoch_members;
+        record_.member_bytes -= member.id.size() + member.instance.size();
         kv::end_lease(store_.run(), own_key);
         if (!member.instance.empty()) store_.remove(key(Table::Instance, member.instance));
     } else if (const auto classic = store_.get_as<Member>(own_key)) {

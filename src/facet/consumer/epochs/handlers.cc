@@ -96,10 +96,15 @@ Answer<Consumer*> Beating::admit() {
     Consumer* former = epoch_group_.holder_of(sender_.instance);
     if (former && !former->has_left && !former->is_classic)
         return refuse(Refusal::UnreleasedInstance);
-    if (!former && group_.record.members >= kConsumerMembersMax) return refuse(Refusal::GroupFull);
+    // An assignment rewrites the names of all members, and each key has the name of the group.
+    const GroupRecord& record = group_.record;
+    if (!former && (record.members >= kConsumerMembersMax ||
+                    record.members * sender_.group.size() > kGroupBytesMax))
+        return refuse(Refusal::GroupFull);
     if (!group_.has_room()) return refuse(Refusal::NoRoom);
     Consumer& member = epoch_group_.add(sender_.member, sender_.instance, false);
     if (former) epoch_group_.replace(*former, member);
+    if (record.member_bytes > kGroupBytesMax) return refuse(Refusal::GroupFull);
     return &member;
 }
 

@@ -12,6 +12,12 @@ void copy_details(const Member& from, Consumer& to) {
     to.rebalance_ms = from.rebalance_ms;
 }
 
+// With these assignors, librdkafka and Sarama put a member's earlier partitions into the user data
+// of its assignment. That is only a hint for the next assignment, so it may be lost.
+bool is_sticky(std::string_view protocol) {
+    return protocol == "sticky" || protocol == "cooperative-sticky";
+}
+
 }  // namespace
 
 // A cooperative member may still be giving up what it owned at its last join, so it holds that too.
@@ -25,7 +31,7 @@ Answer<std::optional<Names>> MixedGroup::upgrade(Group& group, EpochGroup& epoch
         auto subscription = read_subscription(member.protocols.front().metadata);
         auto share = read_assignment(group.share_of(member.id));
         if (group.record.protocol_type != kConsumerProtocolType || !subscription || !share ||
-            share->has_user_data)
+            (share->has_user_data && !is_sticky(group.record.protocol)))
             return refuse(Refusal::NotUpgradable);
         names.insert(names.end(), subscription->names.begin(), subscription->names.end());
         for (const auto& [name, indexes] : share->partitions)
