@@ -16,6 +16,12 @@ int32_t tiny_count(const Bytes& batch) {
     return is_plain && !head.has_append_time && head.count <= kTinyRecordsMost ? head.count : 0;
 }
 
+// A batch stores each time as the distance from its first one. Some clients misread a long
+// distance, or one from kNoTime. So batches are joined only within a period of 18 hours.
+int64_t period_of(const Bytes& batch) {
+    return records::read_head(batch.view()).value().base_timestamp >> 26;
+}
+
 // Returns the item `first`, and the following ones for its partition that can be joined with it.
 std::vector<size_t> joinable_from(size_t first, const Appended& request,
                                   std::span<const Bytes> batches) {
@@ -24,6 +30,7 @@ std::vector<size_t> joinable_from(size_t first, const Appended& request,
     for (size_t i = first, bytes = 0; i < end; ++i) {
         if (request.items[i].partition != request.items[first].partition) continue;
         if (tiny_count(batches[i]) == 0 || (bytes += batches[i].size()) > kJoinedBytesMost) break;
+        if (period_of(batches[i]) != period_of(batches[first])) break;
         run.push_back(i);
     }
     return run;

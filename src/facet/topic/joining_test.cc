@@ -28,7 +28,7 @@ TEST_F(TopicJoining, TinyBatchesBecomeOneAndKeepTheirOrderAndTimes) {
     configure({});
     const auto offsets =
         append_each({batch_of({keyed("a", "1", now_ms + 7)}),
-                     batch_of({keyed("b", "2", -1), keyed("c", "3", now_ms)}),
+                     batch_of({keyed("b", "2", now_ms), keyed("c", "3", -1)}),
                      batch_of({keyed("d", "4")}, {.producer = {1, 0}, .base_sequence = 0}),
                      batch_of({keyed("e", "5")}), batch_of({keyed("f", std::nullopt)})});
     EXPECT_EQ(offsets, (std::vector<int64_t>{0, 1, 3, 4, 5}));
@@ -36,7 +36,15 @@ TEST_F(TopicJoining, TinyBatchesBecomeOneAndKeepTheirOrderAndTimes) {
     EXPECT_EQ(stored_batches(), 3);
     int64_t from = 0;
     const std::vector<records::Record> all = consume_from(from);
-    EXPECT_TRUE(all[0].timestamp == now_ms + 7 && all[1].timestamp == -1);
+    EXPECT_TRUE(all[0].timestamp == now_ms + 7 && all[2].timestamp == -1);
+}
+
+TEST_F(TopicJoining, ABatchWithoutATimeOrWithADistantOneStaysAlone) {
+    configure({});
+    const auto at = [](int64_t time) { return batch_of({keyed("k", "v", time)}); };
+    EXPECT_EQ(append_each({at(records::kNoTime), at(now_ms), at(now_ms + 1), at(INT64_MAX)}),
+              (std::vector<int64_t>{0, 1, 2, 3}));
+    EXPECT_EQ(stored_batches(), 3);
 }
 
 TEST_F(TopicJoining, ARefusalHitsOnlyTheBatchThatDeservesIt) {
