@@ -103,7 +103,9 @@ bool has_bad_time(const Log& log, const Bytes& batch, const records::Head& told,
     if (!times.admits(told.max_timestamp)) return true;
     if (times.first == INT64_MIN) return false;
     log.store().expect(work_of_opening(told));
-    return !records::find_bad_records(batch, {.times = times}, 1).empty();
+    bool is_admitted = true;
+    const auto look = [&](const auto& one) { return is_admitted = times.admits(one.timestamp); };
+    return !records::for_each_record(batch, look) || !is_admitted;
 }
 
 // Returns the batch with the codec of the topic, or the position with the refusal. As in Kafka,

@@ -391,6 +391,13 @@ TEST_F(TopicSetting, TimesBeyondTheBoundsAreRefused) {
     EXPECT_EQ(append_aged(kDay).offset, 3);
 }
 
+TEST_F(TopicSetting, ABoundOfTimesDoesNotRefuseABinaryNameOfAHeader) {
+    configure({{"message.timestamp.before.max.ms", "1h"}});
+    records::Record record = keyed("k", "v", now_ms);
+    record.headers.push_back({Bytes::copy("\xFF")});
+    EXPECT_EQ(append({record}).offset, 0);
+}
+
 TEST_F(TopicSetting, ABatchGetsTheCodecOfItsTopicAndMustStillFit) {
     const std::vector<records::Record> all{keyed("k", std::string(5000, 'x'))};
     const records::BuildOptions gzip{.codec = records::Codec::Gzip};
