@@ -10,6 +10,15 @@ constexpr int16_t kFirstProduceOfBatches = 3, kFirstWithStorageError = 4, kFirst
                   kFirstWithBadRecords = 8, kFirstFetchWithTimes = 2;
 // Naming bad records decodes their batch again. Beyond these bounds, a batch gets only its code.
 constexpr size_t kNamedRecordsMost = 50'000, kExplainedBytesMost = 2 * records::kInflatedBytesMax;
+// One pass of skip_to_messages() decompresses at most this many batches.
+constexpr size_t kSearchedBatchesMost = 4;
+
+// Whether only the compressed records of the first batch show if it has one from the slot's offset.
+bool needs_decompression(const Slot& slot) {
+    const auto head = records::read_head(slot.batches.bytes.view());
+    return head && head->codec != records::Codec::None &&
+           head->base_offset + head->count <= slot.at;
+}
 
 size_t headers_max(const Exchange& exchange) {
     return edge::topics_of(exchange.parts.gateway).is_upgraded() ? records::kHeadersMax
@@ -61,9 +70,11 @@ void explain_refusals(const Exchange& exchange, const Slots& slots,
     }
 }
 
+// A partition that loses its batches because of the limit is served by a later pass or fetch.
 bool skip_to_messages(Slots& slots) {
     bool has_advanced = false;
-    for (Slot& slot : slots.all) {
+    for (size_t searched = 0; Slot & slot : slots.all) {
+        if (needs_decompression(slot) && ++searched > kSearchedBatchesMost) slot.batches = {};
         const auto end = records::end_without_messages(slot.batches.bytes, slot.at);
         if (!end) continue;
         slot.at = *end;

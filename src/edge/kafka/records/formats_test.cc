@@ -1,0 +1,26 @@
+#include "edge/kafka/records/formats.h"
+
+#include <gtest/gtest.h>
+
+namespace asterias::edge_kafka::formats_test {
+namespace {
+
+TEST(KafkaFormats, AnOldFetchDecompressesFewBatchesToFindItsMessages) {
+    const std::vector<records::Record> sparse{{.offset = 0}, {.offset = 9}};
+    const Bytes batch = records::build_copy(sparse, records::Codec::Zstd);
+    std::vector<kafka::fetch::AskedTopic> asked(1);
+    asked[0].partitions.resize(100);
+    Slots slots(std::move(asked), [&batch](const auto&, Slot& slot) {
+        slot.at = 5;
+        slot.batches.bytes = batch;
+    });
+    slots.all.back().at = 0;
+    EXPECT_FALSE(skip_to_messages(slots));
+    const auto is_served = [](const Slot& slot) { return !slot.batches.bytes.empty(); };
+    EXPECT_EQ(std::ranges::count_if(slots.all, is_served), 5);
+    EXPECT_TRUE(is_served(slots.all.front()) && is_served(slots.all.back()));
+    EXPECT_EQ(slots.all[50].at, 5);
+}
+
+}  // namespace
+}  // namespace asterias::edge_kafka::formats_test
