@@ -28,7 +28,8 @@ STEPS = """TOPIC.APPEND {key} {value}; TOPIC.APPEND {key}-table {value} KEY {new
     TOPIC.READ {key}-table FROM earliest COUNT 5; TOPIC.COMMIT {key} g 0:{size}"""
 SETTINGS = {
     "": ("retention.bytes", 100_000),
-    "-table": ("cleanup.policy", "compact", "SET", "delete.retention.ms", 1000),
+    "-table": ("cleanup.policy", "compact", "SET", "delete.retention.ms", 1000)
+    + ("SET", "max.compaction.lag.ms", 30_000),
 }
 
 

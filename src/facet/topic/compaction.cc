@@ -7,7 +7,7 @@
 namespace asterias::topic {
 namespace {
 
-// Consumers that keep up see every record, as they do in the active segment of Kafka.
+// Consumers that keep up see every record, also in a topic without segments.
 constexpr int64_t kUsualLagMs = 30'000, kCompactionPauseMs = 1000;
 constexpr int64_t kRecordsOfStep = 4096, kMarksOfStep = 16'384;
 constexpr uint64_t kBytesOfStep = 4 * 1024 * 1024;
@@ -83,9 +83,13 @@ public:
 private:
     bool is_spent() const { return records_ >= kRecordsOfStep || bytes_ >= kBytesOfStep; }
 
-    // As in Kafka, min.compaction.lag.ms also counts from a timestamp that lies in the future.
+    // As in Kafka, the unfinished segment waits for the longest lag, and min.compaction.lag.ms also
+    // counts from a timestamp that lies in the future.
     int64_t ripe_ms_of(const Entry& entry) const {
-        const int64_t ripe_ms = entry.appended_ms + compaction_lag_ms(policy_);
+        int64_t ripe_ms = entry.appended_ms + compaction_lag_ms(policy_);
+        if (const auto& last = log_.head.segment;
+            policy_.segments && last && entry.last >= last->from)
+            ripe_ms = std::max(ripe_ms, entry.appended_ms + policy_.compaction_lag_ms_max);
         if (!policy_.segments || policy_.compaction_lag_ms_min == 0) return ripe_ms;
         return std::max(ripe_ms, entry.time() + policy_.compaction_lag_ms_min);
     }

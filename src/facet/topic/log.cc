@@ -107,7 +107,7 @@ void Log::add_to_segment(const Entry& entry) {
     const auto bytes = static_cast<int64_t>(entry.bytes);
     if (segment &&
         (entry.time() - segment->first_time > most.ms || segment->bytes + bytes > most.bytes)) {
-        store_.put_as(key(Part::Segment, entry.base() - 1), *segment);
+        if (policy().limits_age()) store_.put_as(key(Part::Segment, entry.base() - 1), *segment);
         segment.reset();
     }
     if (!segment) segment = Segment{entry.base(), entry.time()};
@@ -133,7 +133,7 @@ int64_t Log::add(Bytes batch, std::optional<int64_t> transaction) {
     store_.put(key(Part::Entry, entry.last), members::encode(entry, 32));
     store_.put(batch_key(entry.last), std::move(batch));
     head.bytes += entry.bytes;
-    if (policy().segments && policy().limits_age()) add_to_segment(entry);
+    if (policy().segments && (policy().limits_age() || policy().compacts)) add_to_segment(entry);
     head.block_latest = std::max(head.block_latest, entry.latest);
     if (++head.block_batches == kBlockBatches) {
         store_.put(key(Part::Block, entry.last), members::encode(Number{head.block_latest}));

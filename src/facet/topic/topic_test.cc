@@ -458,6 +458,22 @@ TEST_F(TopicSetting, TheHighestTimeIsFoundAcrossBlocksAndBehindDeletedRecords) {
     EXPECT_EQ(look(kHighestTime).offset, 399);
 }
 
+TEST_F(TopicSetting, CompactionSparesTheUnfinishedSegment) {
+    configure({{"cleanup.policy", "compact"},
+               {"retention.from", "record"},
+               {"min.cleanable.dirty.ratio", "0"},
+               {"segment.bytes", "150"}});
+    append({keyed("k", "1", now_ms)});
+    append({keyed("k", "2", now_ms)});
+    pass(3'600'000);
+    EXPECT_EQ(shown(), "0:k=1 1:k=2");
+    append({keyed("k", "3", now_ms)});
+    pass(60'000);
+    EXPECT_EQ(shown(), "1:k=2 2:k=3");
+    pass(8 * int64_t{86'400'000});
+    EXPECT_EQ(shown(), "2:k=3");
+}
+
 TEST_F(TopicSetting, AChangeThatHasMissedNewDefaultsIsRefused) {
     const Defaults defaults{.version = 1, .of_topics = {{"retention.ms", "1000"}}};
     const kv::Command setting = command_of(kv::Facet::Topics, SetDefaults{0, defaults});
