@@ -102,7 +102,7 @@ Result<void> remove_user(Table& table, const std::string& name, const UserMap& c
         return fail(Errc::Conflict, "user " + in_quotes(name) +
                                         " is in [users] of the settings file. Remove it there "
                                         "first, or disable it on all nodes with the rule off");
-    if (table.users.erase(name) == 0 || name == kEvery) return {};
+    if (table.users.erase(name) == 0 || name == kEvery || name == kAnonymous) return {};
     std::erase_if(table.acls, [&name](const Acl& acl) { return acl.user == name; });
     std::erase_if(table.quotas, [&name](const auto& one) { return one.first.user == name; });
     return {};

@@ -26,6 +26,12 @@ Result<catalogue::Catalogue> with_users(const catalogue::Catalogue& catalogue, T
         remove_scram(user);
         needs_level |= user.passwords.size() < passwords;
     }
+    constexpr size_t kEarlierBytesMax = 512 * 1024;
+    if (!needs_level && encode(table).size() > kEarlierBytesMax)
+        return fail(
+            Errc::Conflict,
+            "this cluster was upgraded, and the earlier version takes only 512 KiB of users "
+            "and roles. Run asterias upgrade finalize first");
     if (!needs_level) return with_section(catalogue, Section::Users, encode(table));
     return fail(Errc::Conflict,
                 "this cluster was upgraded, and the earlier version cannot read ACLs, quotas or "

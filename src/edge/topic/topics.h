@@ -110,11 +110,11 @@ private:
     struct Changing;
     struct Listing;
 
-    void on_event(KeyspaceId, const feed::Event&) override {
+    void on_event(KeyspaceId id, const feed::Event&) override { on_open(id); }
+    void on_open(KeyspaceId) override {
         ++changes_;
         forget();
     }
-    void on_open(KeyspaceId) override { forget(); }
     void on_moved() override { forget(); }
     void forget();
     void remember(const TopicPtr& topic, uint64_t epoch);
@@ -137,7 +137,7 @@ private:
     uint64_t epoch_ = 0;  // increases each time the cache is cleared
     // An ID keeps its name for ever. The number is `changes_` when the topic was last seen.
     std::map<uint64_t, std::pair<std::string, uint64_t>> names_;
-    uint64_t changes_ = 0;  // counts the notifications about the list
+    uint64_t changes_ = 0;  // counts the notifications about the list, and their gaps
     std::vector<TopicPtr> listed_;
     std::optional<uint64_t> listed_version_;
     topic::Defaults defaults_;

@@ -184,6 +184,10 @@ def test_a_denial_of_read_closes_the_offsets_topic(node, root):
     add_user(node, "monitor", "--role", "reader")
     with wire_of(node, "monitor") as wire:
         assert root.call("FindCoordinator", 3, key="any").code == 0 and list_offsets() != 29
+        assert create(root, acl("monitor", READ, "hidden", permission=DENY)) == [0]
+        assert list_offsets() == 29
+        assert create(root, acl("monitor", READ, "__consumer_offsets")) == [0]
+        assert list_offsets() != 29
         assert create(root, acl("monitor", READ, "__consumer_offsets", permission=DENY)) == [0]
         assert list_offsets() == 29
 

@@ -1,5 +1,5 @@
-// edge/kafka/cluster/brokers.h: the nodes that have a Kafka port and are up. The ID of a broker is the
-// number of its node. Threading: one shard.
+// edge/kafka/cluster/brokers.h: the nodes that have a Kafka port and are up. The ID of a broker is
+// the number of its node. Threading: one shard.
 #pragma once
 
 #include "edge/kafka/bells.h"

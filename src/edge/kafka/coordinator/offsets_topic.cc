@@ -16,10 +16,10 @@ constexpr std::string_view kLogIsFilling = "TRYAGAIN the topic __consumer_offset
 // As in Kafka, an ACL on the topic is enough. A key pattern for its name alone is not.
 bool sees_all_groups(const Exchange& exchange) {
     const auto [rules, acls, address] = exchange.subject();
-    const rights::Decision decision =
-        acls ? acls->decide(Action::ReadTopic, topic::kOffsetsTopic, address)
-             : rights::Decision::None;
-    if (decision != rights::Decision::None) return decision == rights::Decision::Allow;
+    // Any other ACL might deny a group or a topic that the records would show.
+    if (acls)
+        return acls->decide(Action::ReadTopic, topic::kOffsetsTopic, address) ==
+               rights::Decision::Allow;
     return !rules || std::ranges::any_of(rules->grants(), [](const users::Grant& grant) {
         return grant.runs(static_cast<size_t>(resp::CommandId::TopicGroups)) &&
                grant.covers(users::Space::Key, users::kRead);

@@ -1,6 +1,7 @@
-// edge/kafka/records/intake.h: bounds the bytes of the batches that a shard has sent to a group. Further
-// Produce requests wait here in turn, and their connections are not read meanwhile. So the queue
-// of the leader stays short, and a fetch or the creation of a topic does not wait behind a flood.
+// edge/kafka/records/intake.h: bounds the bytes of the batches that a shard has sent to a group.
+// Further Produce requests wait here in turn, and their connections are not read meanwhile. So the
+// queue of the leader stays short, and a fetch or the creation of a topic does not wait behind a
+// flood.
 // A request may also wait for another group, which is stalled. So if no request ends for
 // kStuckAfter, those that are under way no longer count.
 // Threading: one shard.

@@ -1,6 +1,7 @@
-// edge/kafka/records/refusals.h: the batches of idempotent producers that one connection has lately had
-// refused. A partition that has forgotten a producer takes any sequence number from it. So only the
-// door can keep a batch from overtaking a refused one, which librdkafka would report as delivered.
+// edge/kafka/records/refusals.h: the batches of idempotent producers that one connection has lately
+// had refused. A partition that has forgotten a producer takes any sequence number from it. So only
+// the door can keep a batch from overtaking a refused one, which librdkafka would report as
+// delivered.
 // Threading: a value.
 #pragma once
 

@@ -1,5 +1,5 @@
-// edge/kafka/records/slots.h: the partitions that a request names, on their way to the groups of logs and
-// back into the response.
+// edge/kafka/records/slots.h: the partitions that a request names, on their way to the groups of
+// logs and back into the response.
 #pragma once
 
 #include "edge/kafka/exchange.h"
