@@ -141,7 +141,8 @@ class Wire:
 
     def produce(self, topic, data, partition=0, timeout=30_000):
         """Returns the error code and the base offset."""
-        return self.ask(produce_request(topic, data, partition, timeout=timeout)).topics[0][1][0][1:3]
+        request = produce_request(topic, data, partition, timeout=timeout)
+        return self.ask(request).topics[0][1][0][1:3]
 
     def fetch(self, topic, at=0, partition=0, **limits):
         """Returns the error code, the high watermark and the records."""
