@@ -89,7 +89,7 @@ Result<std::string> checked_value(const topic::Defaults& defaults, std::string_v
         TRY(topic::set(one, row->name, wanted));
         return one.front().value;
     }
-    const std::string value = TRY(edited_value(edit, SettingType::String, ""));
+    std::string value = TRY(edited_value(edit, SettingType::String, ""));
     const auto number = whole_number_in(value);
     if (edit.name == kCreatesTopicsName) {
         if (value == "true" || value == "false") return value;
