@@ -72,7 +72,7 @@ def look_at_everything(node: Node) -> None:
 
 @pytest.mark.soak("kafka-months", build="asterias")
 def test_kafka_months(claims: Claims, chosen: argparse.Namespace) -> None:
-    """A million transactional IDs and a million groups come and go in flat memory (5 min)."""
+    """A million transactional IDs and a million groups come and go in flat memory (12 min)."""
     count, most = chosen.size, CACHE_MIB + BESIDE_CACHE_MIB
     sample = range(0, count, max(count // 1000, 1))
     with new_cluster(chosen, "--cache", f"{CACHE_MIB}MiB", kafka=True) as cluster:
