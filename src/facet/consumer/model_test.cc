@@ -21,7 +21,7 @@ struct ModelWriter {
     Stage stage = Stage::None;
     bool is_marking = false;
     std::set<Partition> partitions;
-    std::map<int32_t, int64_t> offsets;
+    std::map<int32_t, std::pair<int64_t, int>> offsets;  // each with the number of its request
     uint64_t number = 0;
 };
 
@@ -158,7 +158,10 @@ private:
         return {prng_.chance(0.4) ? Sender{"g"} : some_sender(),
                 {{some_partition(), static_cast<int64_t>(prng_.below(4)) - 1}}};
     }
-    void set_offset(int32_t index, int64_t offset) {
+    // Of all commits for a partition, the one that was sent last wins.
+    void set_offset(int32_t index, int64_t offset, int sent) {
+        if (sent < last_sent_[index]) return;
+        last_sent_[index] = sent;
         offset == -1 ? void(offsets_.erase(index)) : void(offsets_[index] = offset);
     }
     void commit() {
@@ -168,7 +171,8 @@ private:
         if (request.sender.member.empty())
             wanted = members_.empty() ? Expected() : Refusal::HasMembers;
         ASSERT_EQ(refusal(request), wanted);
-        if (!wanted) set_offset(request.offsets[0].partition.index, request.offsets[0].offset);
+        if (!wanted)
+            set_offset(request.offsets[0].partition.index, request.offsets[0].offset, ++sent_);
     }
 
     std::string some_id() { return prng_.chance(0.5) ? "x" : "y"; }
@@ -182,8 +186,8 @@ private:
         return {writer, Refusal::FencedProducer};
     }
     void conclude(ModelWriter& writer, Stage stage) {
-        for (const auto& [index, offset] : std::exchange(writer.offsets, {}))
-            if (stage == Stage::Committed) set_offset(index, offset);
+        for (const auto& [index, held] : std::exchange(writer.offsets, {}))
+            if (stage == Stage::Committed) set_offset(index, held.first, held.second);
         writer.stage = stage;
         writer.is_marking = !writer.partitions.empty();
     }
@@ -219,7 +223,8 @@ private:
         if (!wanted && writer.stage != Stage::Open) wanted = Refusal::InvalidState;
         if (!wanted && !later.sender.member.empty()) wanted = check(later.sender);
         ASSERT_EQ(refusal(CommitLater{sender, later}), wanted);
-        if (!wanted) writer.offsets[later.offsets[0].partition.index] = later.offsets[0].offset;
+        if (!wanted)
+            writer.offsets[later.offsets[0].partition.index] = {later.offsets[0].offset, ++sent_};
     }
     void decide() {
         auto [sender, wanted] = some_writer();
@@ -294,6 +299,8 @@ private:
     }
 
     Prng prng_;
+    int sent_ = 0;
+    std::map<int32_t, int> last_sent_;
     Phase phase_ = Phase::Empty;
     int32_t generation_ = 0;
     std::string leader_;

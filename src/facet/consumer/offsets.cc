@@ -22,18 +22,32 @@ public:
     OffsetRecord read(std::string_view key) {
         return store_.get_as<OffsetRecord>(key).value_or(OffsetRecord());
     }
-    // In the next three, `old` is the stored record. The offset -1 deletes the committed one.
-    void commit(std::string_view key, const OffsetRecord& old, OffsetRecord next) {
+    // In the next four, `old` is the stored record. The offset -1 deletes the committed one. Only
+    // the commit of a transaction has a `turn` already.
+    void commit(std::string_view key, const OffsetRecord& old, OffsetRecord next,
+                uint64_t turn = 0) {
         if (next.committed && next.committed->offset == -1) next = {.pending = next.pending};
+        if (next.pending > 0) {
+            next.deciding_turn = turn > 0 ? turn : old.turns + 1;
+            next.turns = std::max(old.turns, next.deciding_turn);
+        }
         if (old.committed || next.committed) note_change(store_, key, !next.committed);
         write(key, old, next);
     }
     void erase(std::string_view key, const OffsetRecord& old) {
         commit(key, old, {.pending = old.pending});
     }
-    void add_pending(std::string_view key, const OffsetRecord& old, int64_t sign) {
+    // Returns the turn of the offset. `is_new` is false if its transaction has sent one before.
+    uint64_t hold(std::string_view key, const OffsetRecord& old, bool is_new) {
         OffsetRecord next = old;
-        next.pending += static_cast<uint64_t>(sign);
+        next.pending += uint64_t{is_new};
+        ++next.turns;
+        write(key, old, next);
+        return store_.is_upgraded() ? next.turns : 0;  // an earlier version would lose the count
+    }
+    void drop_pending(std::string_view key, const OffsetRecord& old) {
+        OffsetRecord next = old;
+        --next.pending;
         write(key, old, next);
     }
     // Call this after the last change.
@@ -121,6 +135,25 @@ int64_t end_of_retention(Store& store, const GroupRecord& group, const OffsetRec
     if (offset.kept_ms != kUsualTime) return since_ms + offset.kept_ms;
     return std::max(since_ms, group.members == 0 ? group.emptied_ms : 0) +
            store.kept_ms(Table::IdleGroup);
+}
+
+struct HeldOffset {
+    Position position;
+    int32_t leader_epoch = -1;
+    uint64_t turn = 0;  // 0 before the upgrade is finalized
+};
+
+// Removes the offsets from the transaction, and returns them by key.
+std::map<Bytes, HeldOffset> take_held(TransactionRecord& transaction) {
+    const auto leader_epochs = std::exchange(transaction.leader_epochs, {});
+    const auto turns = std::exchange(transaction.turns, {});
+    std::map<Bytes, HeldOffset> all;
+    for (size_t i = 0; PendingOffset & one : std::exchange(transaction.offsets, {})) {
+        all[one.key] = {std::move(one.position), epoch_at(leader_epochs, i),
+                        i < turns.size() ? turns[i] : 0};
+        ++i;
+    }
+    return all;
 }
 
 }  // namespace
@@ -324,36 +357,34 @@ Answer<Done> hold_offsets(Store& store, const Commit& request, TransactionRecord
             return refuse(member.error() == Refusal::StaleEpoch ? Refusal::IllegalGeneration
                                                                 : member.error());
     if (const auto fits = check_offsets(editor.group, request.offsets); !fits) return fits;
-    std::map<Bytes, std::pair<Position, int32_t>> all;
-    for (size_t i = 0; PendingOffset & one : std::exchange(transaction.offsets, {}))
-        all[one.key] = {std::move(one.position), epoch_at(transaction.leader_epochs, i++)};
+    std::map<Bytes, HeldOffset> all = take_held(transaction);
     for (size_t i = 0; const Offset& offset : request.offsets) {
-        const std::string key = key_of(Table::Offset, request.sender.group, offset.partition);
-        std::pair held{position_of(store, offset), epoch_at(request.leader_epochs, i++)};
-        if (all.insert_or_assign(Bytes::copy(key), std::move(held)).second)
-            editor.add_pending(key, editor.read(key), 1);
+        const Bytes key =
+            Bytes::copy(key_of(Table::Offset, request.sender.group, offset.partition));
+        const uint64_t turn = editor.hold(key.view(), editor.read(key.view()), !all.contains(key));
+        all[key] = {position_of(store, offset), epoch_at(request.leader_epochs, i++), turn};
     }
-    transaction.leader_epochs.clear();
     for (auto& [key, held] : all) {
-        transaction.offsets.push_back({key, std::move(held.first)});
-        transaction.leader_epochs.push_back(held.second);
+        transaction.offsets.push_back({key, std::move(held.position)});
+        transaction.leader_epochs.push_back(held.leader_epoch);
+        transaction.turns.push_back(held.turn);
     }
     editor.save();
     return Done{true};
 }
 
 void release_offsets(Store& store, TransactionRecord& transaction, bool commits) {
-    const auto epochs = std::exchange(transaction.leader_epochs, {});
     std::map<std::string, OffsetEditor> editors;
-    for (size_t i = 0; const auto& [key, position] : std::exchange(transaction.offsets, {})) {
+    for (const auto& [key, held] : take_held(transaction)) {
         const std::string name = first_name_in(key.view());
         OffsetEditor& editor = editors.try_emplace(name, store, name).first->second;
         const OffsetRecord old = editor.read(key.view());
-        if (commits)
+        if (commits && (held.turn == 0 || held.turn > old.deciding_turn))
             editor.commit(key.view(), old,
-                          {position, old.pending - 1, kUsualTime, epoch_at(epochs, i++)});
+                          {held.position, old.pending - 1, kUsualTime, held.leader_epoch},
+                          held.turn);
         else
-            editor.add_pending(key.view(), old, -1);
+            editor.drop_pending(key.view(), old);
     }
     for (auto& [name, editor] : editors)
         editor.save();

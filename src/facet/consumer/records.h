@@ -166,8 +166,11 @@ struct OffsetRecord {
     uint64_t pending = 0;  // counts the open transactions with an offset for this partition
     int64_t kept_ms = 0;   // as in Commit
     int32_t leader_epoch = -1;
+    // While a transaction is pending, each commit or deletion takes the next turn when it arrives.
+    // As in Kafka, the latest turn wins, in whatever order the transactions end.
+    uint64_t turns = 0, deciding_turn = 0;
 
-    WIRE_FIELDS(committed, pending, kept_ms, leader_epoch)
+    WIRE_FIELDS(committed, pending, kept_ms, leader_epoch, turns, deciding_turn)
 };
 
 struct PendingOffset {
@@ -193,10 +196,11 @@ struct TransactionRecord {
     std::vector<int32_t> leader_epochs;  // of `offsets`
     int64_t started_ms = 0;              // 0 if this epoch has had no transaction
     int64_t used_ms = 0;
-    bool is_filed = false;  // the ID has an entry in Table::IdleId
+    bool is_filed = false;        // the ID has an entry in Table::IdleId
+    std::vector<uint64_t> turns;  // of `offsets`, as in OffsetRecord
 
     WIRE_FIELDS(producer, previous, timeout_ms, number, stage, marking, partitions, offsets,
-                connections, leader_epochs, started_ms, used_ms, is_filed)
+                connections, leader_epochs, started_ms, used_ms, is_filed, turns)
 };
 
 struct ChangeRecord {
