@@ -77,6 +77,13 @@ TEST(KafkaAcls, ADenialWinsExceptForTheRoleAdmin) {
     EXPECT_TRUE(Ann(file, "role=admin").runs("TOPIC.READ t"));
 }
 
+TEST(KafkaAcls, AnAppendThatAnAclAllowsMayHaveAnIdentity) {
+    const Ann ann("acl ann allow write topic literal t *");
+    EXPECT_TRUE(ann.runs("ASTERIAS.REQUEST me 1 TOPIC.APPEND t v"));
+    EXPECT_FALSE(ann.runs("ASTERIAS.REQUEST me 1 TOPIC.APPEND u v"));
+    EXPECT_FALSE(ann.runs("ASTERIAS.REQUEST me 1 SET t v"));
+}
+
 TEST(KafkaAcls, AnImportWritesAndWithFirstAlsoDeletes) {
     const char *appends = "TOPIC.IMPORT t old 0 TO 5", *trims = "TOPIC.IMPORT t old 0 TO 5 FIRST 3";
     EXPECT_FALSE(Ann("acl ann deny write topic literal t *", "role=writer").runs(appends));

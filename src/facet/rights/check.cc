@@ -380,12 +380,21 @@ Verdict check_with_acls(const Subject& subject, const CommandSpec& spec, const R
     return {};
 }
 
+// ASTERIAS.REQUEST adds no right, so an ACL that allows an append also allows a safe retry of it.
+bool numbers_topic_command(const CommandSpec& spec, const Request& request) {
+    return spec.id == CommandId::AsteriasRequest && request.size() > spec.wrapped_at() &&
+           (is(request[spec.wrapped_at()], "topic.append") ||
+            is(request[spec.wrapped_at()], "topic.commit"));
+}
+
 }  // namespace
 
 Verdict check(const Subject& subject, const CommandSpec& spec, const Request& request) {
     if (spec.flags & resp::kNoAuth) return {};
     if (subject.acls && spec.group == resp::CommandGroup::Topic)
         return check_with_acls(subject, spec, request);
+    if (subject.acls && numbers_topic_command(spec, request))
+        return check_inner(subject, spec, request);
     return check_by_rules(subject, spec, request);
 }
 
