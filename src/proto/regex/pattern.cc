@@ -5,6 +5,22 @@
 #include "proto/regex/limits.def"
 
 namespace asterias::regex {
+namespace {
+
+std::unexpected<Error> too_large() {
+    return fail(Errc::InvalidArgument, "the pattern is too large (pattern-memory-bytes-max)");
+}
+
+// RE2 expands each class such as \pL before it checks its memory, which takes seconds for thousands.
+bool has_many_unicode_classes(std::string_view source) {
+    constexpr size_t kClassesMost = 64;
+    size_t classes = 0;
+    for (size_t at = 0; at + 1 < source.size(); ++at)
+        if (source[at] == '\\') classes += (source[++at] | 0x20) == 'p';
+    return classes > kClassesMost;
+}
+
+}  // namespace
 
 // Newer versions of RE2 take Abseil's string view and older ones their own, so the arguments below
 // name no type. Abseil needs no linking as long as this file avoids RE2's templates.
@@ -16,16 +32,24 @@ struct Pattern::Program {
 };
 
 Result<Pattern> Pattern::compile(std::string_view source) {
+    if (source.size() > kSourceBytesMax)
+        return fail(Errc::InvalidArgument, "the pattern has more than 32 KiB (pattern-bytes-max)");
+    if (has_many_unicode_classes(source)) return too_large();
     RE2::Options options;
     options.set_log_errors(false);
     options.set_never_capture(true);
     options.set_max_mem(kMemoryBytesMax);
     auto program = std::make_shared<const Program>(source, options);
     const RE2& expression = program->expression;
-    if (expression.error_code() == RE2::ErrorPatternTooLarge)
-        return fail(Errc::InvalidArgument, "the pattern is too large (pattern-memory-bytes-max)");
+    if (expression.error_code() == RE2::ErrorPatternTooLarge) return too_large();
     if (!expression.ok()) return fail(Errc::InvalidArgument, expression.error());
     return Pattern(std::move(program));
+}
+
+// In the worst case, each instruction of the program looks at each byte of the text.
+bool Pattern::is_quick_for(std::string_view text) const {
+    constexpr size_t kStepsMost = size_t{16} * 1024 * 1024;
+    return static_cast<size_t>(program_->expression.ProgramSize()) * text.size() <= kStepsMost;
 }
 
 bool Pattern::matches(std::string_view text) const {

@@ -20,6 +20,8 @@ public:
 
     // Whether the pattern matches the whole of `text`.
     bool matches(std::string_view text) const;
+    // Whether a match is sure to be brief. That holds for every pattern and a topic's name.
+    bool is_quick_for(std::string_view text) const;
 
 private:
     struct Program;

@@ -2,6 +2,7 @@
 #include "edge/kafka/cluster/topic_ids.h"
 #include "edge/kafka/coordinator/asking.h"
 #include "edge/kafka/handlers.h"
+#include "edge/kafka/pacer.h"
 #include "facet/consumer/epochs/calls.h"
 #include "proto/regex/pattern.h"
 #include "wire/errors/kinds.h"
@@ -118,10 +119,14 @@ port::Task<bool> answer_question(Exchange& exchange, const epochs::Pulse& pulse,
         exchange.parts, [](edge::Topics& list, auto done) { list.list(std::move(done)); });
     const auto pattern = regex::Pattern::compile(pulse.wanted_pattern);
     if (!all || !pattern) co_return false;
-    beat.matches = epochs::Names();
-    for (const edge::TopicPtr& topic : *all)
+    epochs::Names matches;
+    for (Pacer pacer(exchange.parts.gateway.shard); const edge::TopicPtr& topic : *all) {
+        if (pacer.is_due()) co_await pacer.pause();
+        if (exchange.line->is_gone) co_return false;
         if (exchange.sees(topic->name) && pattern->matches(topic->name))
-            beat.matches->push_back(topic->name);
+            matches.push_back(topic->name);
+    }
+    beat.matches = std::move(matches);
     co_return true;
 }
 

@@ -2,6 +2,7 @@
 // that blocks readers.
 #include "edge/kafka/coordinator/asking.h"
 #include "edge/kafka/handlers.h"
+#include "edge/kafka/pacer.h"
 #include "edge/shared/gateway.h"
 #include "facet/topic/producer_list.h"
 #include "proto/regex/pattern.h"
@@ -31,6 +32,23 @@ struct TransactionFilter {
                (!pattern || pattern->matches(view.transactional_id));
     }
 };
+
+// The references must outlive the task.
+port::Task<Code> add_transactions(Exchange& exchange, const TransactionFilter& filter,
+                                  const std::vector<consumer::TransactionView>& views,
+                                  kafka::list_transactions::Response& response) {
+    for (Pacer pacer(exchange.parts.gateway.shard); const consumer::TransactionView& view : views) {
+        if (pacer.is_due()) co_await pacer.pause();
+        if (exchange.line->is_gone) co_return Code::CoordinatorNotAvailable;
+        const std::string& id = view.transactional_id;
+        if (!exchange.allows(Action::DescribeTransaction, id)) continue;
+        if (filter.pattern && !filter.pattern->is_quick_for(id))
+            co_return Code::InvalidRegularExpression;
+        if (filter.passes(view) && exchange.may_add(sizeof response.transactions[0] + id.size()))
+            response.transactions.push_back({id, view.producer.id, state_name(view)});
+    }
+    co_return Code::None;
+}
 
 // `transaction` comes with its ID. The references must outlive the task.
 port::Task<bool> describe_transaction(Exchange& exchange,
@@ -118,12 +136,8 @@ port::Task<kafka::list_transactions::Response> serve_list_transactions(
     for (bool has_more = *lists; has_more && exchange.has_response;) {
         const auto page = co_await consult(exchange, list);
         if (!page) co_return Response{.code = page.error()};
-        for (const consumer::TransactionView& view : page->items)
-            if (exchange.allows(Action::DescribeTransaction, view.transactional_id) &&
-                filter.passes(view) &&
-                exchange.may_add(sizeof response.transactions[0] + view.transactional_id.size()))
-                response.transactions.push_back(
-                    {view.transactional_id, view.producer.id, state_name(view)});
+        const Code code = co_await add_transactions(exchange, filter, page->items, response);
+        if (code != Code::None) co_return Response{.code = code};
         has_more = page->has_more;
         if (has_more) list.after = page->items.back().transactional_id;
     }

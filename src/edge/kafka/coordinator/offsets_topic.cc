@@ -97,24 +97,22 @@ topic::Position position_in(const consumer::Changes& log) {
     return {.start = log.start, .stable = log.end, .end = log.end};
 }
 
-// The exchange must outlive the task.
+// The topic has one partition, so further items repeat the first, and get no records. The exchange
+// must outlive the task.
 port::Task<kv::Reply> fetch_changes(Exchange& exchange, topic::Fetch fetch) {
+    const topic::Fetch::Item& item = fetch.items.at(0);
+    const uint64_t room = std::max<uint64_t>(std::min(fetch.bytes_max, item.bytes_max), 1);
+    const auto log = co_await read_changes(exchange, {item.offset, room});
+    if (!log) co_return log.error();
     topic::Fetched fetched;
-    uint64_t room = std::max<uint64_t>(fetch.bytes_max, 1);
-    for (const topic::Fetch::Item& item : fetch.items) {
-        const consumer::ReadLog read{item.offset,
-                                     std::min(room, std::max<uint64_t>(item.bytes_max, 1))};
-        const auto log = co_await read_changes(exchange, read);
-        if (!log) co_return log.error();
-        auto& answer = fetched.partitions.emplace_back(position_in(*log));
-        // A reader that returns after the log was dropped goes on at its new start, if it has one.
-        const bool is_lost = item.offset < log->start && log->start == log->end;
-        if (item.offset < 0 || item.offset > log->next || is_lost)
-            answer.position.refusal = topic::Refusal::OffsetOutOfRange;
-        else
-            answer.batches = batches_of_changes(log->changes);
-        room -= std::min<uint64_t>(room, answer.batches.size());
-    }
+    fetched.partitions.assign(fetch.items.size(), {position_in(*log)});
+    topic::Fetched::Item& answer = fetched.partitions[0];
+    // A reader that returns after the log was dropped goes on at its new start, if it has one.
+    const bool is_lost = item.offset < log->start && log->start == log->end;
+    if (item.offset < 0 || item.offset > log->next || is_lost)
+        answer.position.refusal = topic::Refusal::OffsetOutOfRange;
+    else
+        answer.batches = batches_of_changes(log->changes);
     co_return kv::Reply::bulk(members::encode(fetched));
 }
 

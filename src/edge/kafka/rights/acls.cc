@@ -6,6 +6,7 @@
 #include "base/ascii.h"
 #include "core/users/roles.h"
 #include "edge/kafka/handlers.h"
+#include "edge/kafka/pacer.h"
 #include "edge/kafka/rights/changes.h"
 
 namespace asterias::edge_kafka {
@@ -102,16 +103,19 @@ kafka::delete_acls::Deleted deleted_acl_of(const users::Acl& stored, Fault fault
 }
 
 // Lists the ACLs that each filter matches, and returns the edits that delete the stored ones.
-std::vector<users::Edit> select_acls(Exchange& exchange,
-                                     const std::vector<kafka::AclFilter>& filters,
-                                     std::vector<kafka::delete_acls::Outcome>& outcomes) {
+// The references must outlive the task.
+port::Task<std::vector<users::Edit>> select_acls(
+    Exchange& exchange, const std::vector<kafka::AclFilter>& filters,
+    std::vector<kafka::delete_acls::Outcome>& outcomes) {
     const edge::DirectoryPtr known = exchange.parts.logins.directory();
     const std::set<users::Acl> in_rules = acls_in_rules(known->table());
     const Fault stays{Code::PolicyViolation,
                       "the user has this right through a role or a rule; change it with asterias "
                       "user set"};
     std::set<users::Acl> doomed;
-    for (const kafka::AclFilter& filter : filters) {
+    std::vector<users::Edit> edits;
+    for (Pacer pacer(exchange.parts.gateway.shard); const kafka::AclFilter& filter : filters) {
+        if (pacer.is_due()) co_await pacer.pause();
         const Fault fault = check_acl_filter(filter);
         auto& listed = outcomes.emplace_back(fault.code, fault.message).acls;
         if (fault) continue;
@@ -122,13 +126,12 @@ std::vector<users::Edit> select_acls(Exchange& exchange,
         }
         for (const users::Acl& acl : in_rules)
             if (matches_filter(filter, acl)) listed.push_back(deleted_acl_of(acl, stays));
-        if (!exchange.may_add(listed.size() * sizeof listed[0])) return {};
+        if (!exchange.may_add(listed.size() * sizeof listed[0])) co_return edits;
     }
-    std::vector<users::Edit> edits;
     edits.reserve(doomed.size());
     for (const users::Acl& acl : doomed)
         edits.push_back({.kind = users::Edit::Kind::RemoveAcl, .acl = acl});
-    return edits;
+    co_return edits;
 }
 
 }  // namespace
@@ -186,7 +189,7 @@ port::Task<kafka::delete_acls::Response> serve_delete_acls(Exchange& exchange,
     Fault fault = check_users_access(exchange, Action::AlterUsers);
     if (!fault) fault = co_await edit_users(exchange, {});
     std::vector<users::Edit> edits;
-    if (!fault) edits = select_acls(exchange, request.filters, response.outcomes);
+    if (!fault) edits = co_await select_acls(exchange, request.filters, response.outcomes);
     if (!edits.empty()) fault = co_await edit_users(exchange, std::move(edits));
     if (fault) response.outcomes.assign(request.filters.size(), {fault.code, fault.message});
     co_return response;
