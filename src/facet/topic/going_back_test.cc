@@ -76,7 +76,7 @@ TEST_F(GoingBack, ATransactionBeginsBehindTheGap) {
         .producer = {1, 0}, .base_sequence = 0, .is_transactional = true};
     for (int time = 0; time < 2; ++time)
         EXPECT_EQ(bench.append({keyed("k", "aborted")}, options).offset, kOffsetJump);
-    EXPECT_EQ(bench.look().stable, kOffsetJump);
+    EXPECT_EQ(bench.look().stable, 0);  // a reader at offset 0 has reached it
     bench.ask(End{own, {1, 0}, 1, false});
     append();
     EXPECT_EQ(bench.shown(), std::to_string(kOffsetJump + 2) + ":k=v");

@@ -197,7 +197,12 @@ struct Head {
     std::vector<Gap> gaps{};
     std::optional<Segment> segment{};  // the unfinished one
 
-    int64_t stable() const { return open ? std::max(start, first_open) : end; }
+    // A reader cannot cross a gap without a record, so a transaction behind one holds it back too.
+    int64_t stable() const {
+        if (open == 0) return end;
+        const auto gap = std::ranges::find(gaps, first_open, &Gap::to);
+        return std::max(start, gap == gaps.end() ? first_open : gap->from);
+    }
     WIRE_FIELDS(start, end, stored_from, last_base, bytes, open, first_open, block_batches,
                 block_latest, armed_ms, is_held_up, producers, producers_due_ms, producers_from,
                 highest_producer, forgotten_producer, compaction, jumped, gaps, segment)
