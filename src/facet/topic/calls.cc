@@ -38,8 +38,6 @@ std::string_view describe(Refusal refusal) {
             return "the offset is before the start of the partition, or behind its end";
         case Refusal::UnknownPartition:
             return "there is no such topic, or it has no such partition";
-        case Refusal::Later:
-            return "too many batches had to be recompressed at once; send this one again";
         case Refusal::BadTime:
             return "the time of a record is further from the present than the topic's "
                    "message.timestamp.before.max.ms or message.timestamp.after.max.ms allows";

@@ -61,7 +61,6 @@ enum class Refusal : int16_t {
     None = 0,
     OffsetOutOfRange = 1,
     UnknownPartition = 3,
-    Later = 6,        // the call has recompressed too much before this batch; send it again
     TooMuchWork = 7,  // the Look reached its search limit before this item; call again
     TooLarge = 10,
     BadTime = 32,  // the time of a record is outside Position::times

@@ -81,8 +81,6 @@ Position repeated(const Log& log, int64_t offset) {
 
 // The leader does not know the decompressed size, so it estimates the work from the batch's size.
 constexpr uint64_t kUsualInflation = 16, kWorkOfCompressing = 8;
-// Recompression can enlarge each batch of a command, whose writes must fit into one log entry.
-constexpr size_t kWrittenBytesMost = 8 * 1024 * 1024;
 
 uint64_t work_of_opening(const records::Head& told) {
     return told.bytes * (told.codec == records::Codec::None ? 1 : kUsualInflation);
@@ -123,8 +121,6 @@ std::expected<Bytes, Position> admit(const Log& log, const Bytes& batch, bool ha
         return refusal;
     }
     if (policy.codec.value_or(told.codec) == told.codec) return batch;
-    if (told.codec != records::Codec::None && log.store().written_bytes() > kWrittenBytesMost)
-        return refused(Refusal::Later);
     log.store().expect(kWorkOfCompressing * work_of_opening(told));
     Bytes changed = records::recompress(batch, *policy.codec, policy.codec_level).value();
     if (std::ssize(changed) > policy.batch_bytes_max || changed.size() > records::kBatchBytesMax)

@@ -152,6 +152,7 @@ TEST(Batch, RecompressionKeepsTheRecordsAndFollowsTheLevel) {
         EXPECT_EQ(recompress(gzip, codec).value(),
                   build(sample(), {codec, {7, 2}, 40, true}).bytes);
     EXPECT_GT(recompress(gzip, Codec::Gzip, 1)->size(), gzip.size());
+    EXPECT_EQ(recompress(gzip, Codec::Zstd, 22).value(), recompress(gzip, Codec::Zstd, 12).value());
 }
 
 TEST(Batch, DecompressionEndsAtItsLimit) {

@@ -184,6 +184,8 @@ uint32_t short_xxh32(std::span<const uint8_t> in) {
 }
 
 using CodecLevel = std::optional<int32_t>;
+// Higher levels can take seconds for each MiB, and the other appends of the group would wait.
+constexpr int32_t kLz4LevelMost = 9, kZstdLevelMost = 12;
 
 // Each of these returns the size of what it has written.
 size_t to_gzip(const Bytes& plain, std::span<uint8_t> out, CodecLevel level) {
@@ -211,13 +213,14 @@ size_t to_snappy(const Bytes& plain, std::span<uint8_t> out, CodecLevel) {
 size_t to_lz4(const Bytes& plain, std::span<uint8_t> out, CodecLevel level) {
     LZ4F_preferences_t preferences{};
     preferences.frameInfo.blockMode = LZ4F_blockIndependent;  // Java's clients read no other
-    if (level && level != kLz4FastLevel) preferences.compressionLevel = *level;
+    if (level && level != kLz4FastLevel)
+        preferences.compressionLevel = std::min(*level, kLz4LevelMost);
     return LZ4F_compressFrame(out.data(), out.size(), plain.data(), plain.size(), &preferences);
 }
 
 size_t to_zstd(const Bytes& plain, std::span<uint8_t> out, CodecLevel level) {
     return ZSTD_compress(out.data(), out.size(), plain.data(), plain.size(),
-                         level.value_or(ZSTD_CLEVEL_DEFAULT));
+                         std::min(level.value_or(ZSTD_CLEVEL_DEFAULT), kZstdLevelMost));
 }
 
 }  // namespace

@@ -2,7 +2,7 @@
 import time
 
 import pytest
-from _kafka import PATIENCE, Wire, batch, new_name, records_in, serving_topics
+from _kafka import PATIENCE, Wire, batch, new_name, produce_request, records_in, serving_topics
 from _tap import poll
 from kafka.protocol import fetch
 from kafka.record.legacy_records import LegacyRecordBatchBuilder
@@ -172,3 +172,16 @@ def test_one_request_creates_and_deletes_many_topics_each_with_its_own_outcome(w
     deleted = wire.call("DeleteTopics", 5, names=asked, timeout_ms=60_000).topics
     assert [one.code for one in deleted] == 9 * [0] + [3] + 191 * [0]
     assert not {one[1] for one in wire.describe().topics} & set(names)
+
+
+def test_batches_that_grow_by_recompression_are_all_stored_in_order(wire):
+    topic = wire.create(settings={"compression.type": "uncompressed"})
+    request = produce_request(topic, batch(bytes(900_000), codec=1))
+    request.topics[0][1].extend(request.topics[0][1] * 15)
+    answers = wire.ask(request).topics[0][1]
+    assert [tuple(answer[1:3]) for answer in answers] == [(0, offset) for offset in range(16)]
+
+
+def test_no_partition_needs_an_election(wire):
+    answer = wire.call("ElectLeaders", 2, topics=[{"name": wire.create(), "partitions": [0, 1]}])
+    assert [partition.code for partition in answer.topics[0].partitions] == [84, 3]

@@ -115,7 +115,7 @@ std::vector<Share> Slots::shares(size_t slots_max, size_t bytes_max,
         if (is_new) divided.push_back({slot.group});
         Share& share = divided[place->second];
         share.slots.push_back(&slot);
-        share.bytes += slot.bytes;
+        share.bytes += slot.weight();
         if (share.slots.size() >= slots_max || share.bytes >= bytes_max) open.erase(place);
     }
     return divided;

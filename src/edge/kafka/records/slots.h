@@ -20,6 +20,9 @@ struct Slot {
     Fault fault{};
 
     topic::Partition partition() const { return {std::string(topic), index}; }
+    // A batch counts as at least a quarter of its decompressed size. That bounds what a topic with
+    // compression.type has to recompress and to write for one command.
+    size_t weight() const { return std::max(bytes, batches.inflated_bytes / 4); }
     void take(const topic::Position& answer);
 };
 
@@ -27,7 +30,7 @@ struct Slot {
 struct Share {
     kv::Facet group{};
     std::vector<Slot*> slots{};
-    size_t bytes = 0;
+    size_t bytes = 0;  // the sum of Slot::weight()
 
     // The reply is topic::Positions, or an error.
     void take(const kv::Reply& reply) const;
