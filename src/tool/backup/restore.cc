@@ -141,8 +141,8 @@ std::unexpected<Error> in_use(std::string_view keyspace) {
         Errc::Conflict,
         fmt::format("keyspace {} is in use, and a restore overwrites nothing. Restore into a "
                     "new cluster, which may be a single node, and copy from there what you "
-                    "need. To replace all of {} instead, see the section on files and topics "
-                    "in docs/operate/backup.md",
+                    "need. If running clients have filled a new cluster, or to replace all of "
+                    "{}, see the section on files and topics in docs/operate/backup.md",
                     keyspace, catalogue::unit_of(keyspace)));
 }
 

@@ -199,8 +199,11 @@ void Comparison::judge_ends(const Partition& partition, Range before, Range afte
     const bool is_written = before.end != after.end;
     compared_.is_still_written |= is_written;
     if (target.end > after.end || (target.end < after.end && !is_written))
-        job_.problems[subject] = "it ends at " + std::to_string(after.end) + " in Kafka, and at " +
-                                 std::to_string(target.end) + " in the cluster";
+        job_.problems[subject] =
+            "it ends at " + std::to_string(after.end) + " in Kafka, and at " +
+            std::to_string(target.end) + " in the cluster" +
+            (target.end < after.end ? ". The import is behind, or waits for an open transaction"
+                                    : "");
     if (target.start <= after.start) return;
     expired_[partition] = {after.start, target.start};
     job_.left_out[subject] = "the cluster has deleted the offsets " + std::to_string(after.start) +

@@ -143,6 +143,19 @@ def test_records_keep_their_offsets_and_groups_go_on(source, target, topic, word
     assert resumed(target, topic, f"{topic}.at-tail") == [9]
 
 
+def test_a_restored_import_keeps_its_gaps_and_resumes(source, start_node, topic, words, tmp_path):
+    append(source, topic, "trimmed", "a", "b")
+    source.call("TOPIC.TRIM", topic, "0:1")
+    first, second = start_node(kafka=True), start_node(kafka=True)
+    told(first, *words)
+    told(first, "backup", tmp_path / "backup")
+    told(second, "restore", tmp_path / "backup")
+    append(source, topic, "c")
+    assert told(second, *words)["imported"] == 1
+    assert sorted(content(second, topic)) == [(0, 1), (0, 2), (0, 3)]
+    assert content(second, topic) == content(source, topic)
+
+
 def test_following_resumes_after_a_kill_and_picks_up_every_change(source, target, topic, words):
     line = line_of(target, *words, "--follow", "--json")[1:]
     append(source, topic, "a", "b")
