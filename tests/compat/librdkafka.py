@@ -106,6 +106,7 @@ def brokers(scenario):
     """A cluster with the defaults that the suite expects."""
     creates = "no" if scenario == "noautocreate" else "yes"
     options = ["--kafka-partitions", "4", "--kafka-create-topics", creates]
+    options += ["--kafka-initial-rebalance-delay", "3s"]
     with Cluster(kafka=True, options=options) as cluster:
         wait_for_brokers(cluster)
         yield cluster
@@ -205,7 +206,7 @@ def main():
     counts, unexplained = collections.Counter(), []
     for name, (state, why) in results(suite, runs, int(found["jobs"])):
         counts[state] += 1
-        if name in table.failures:
+        if name in table.failures and state == FAILED:
             why = f"expected to fail: {table.failures[name]}"
         elif state == FAILED:
             unexplained.append(name)

@@ -11,7 +11,7 @@ std::unexpected<Error> too_large() {
     return fail(Errc::InvalidArgument, "the pattern is too large (pattern-memory-bytes-max)");
 }
 
-// RE2 expands each class such as \pL before it checks its memory, which takes seconds for thousands.
+// RE2 expands each class such as \pL before it checks its memory, so thousands take seconds.
 bool has_many_unicode_classes(std::string_view source) {
     constexpr size_t kClassesMost = 64;
     size_t classes = 0;
