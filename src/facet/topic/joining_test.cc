@@ -13,6 +13,7 @@ struct TopicJoining : testing::Test, Bench {
             request.items.push_back({own, batch});
         const Positions answer = kv::answer_in<Positions>(run(command_of(group, request))).value();
         std::vector<int64_t> offsets;
+        offsets.reserve(answer.partitions.size());
         for (const Position& position : answer.partitions)
             offsets.push_back(position.offset);
         return offsets;
