@@ -35,7 +35,7 @@ Checked<Page> page_of(Call& call, std::string_view count_parameter) {
     page.is_encoded = request.parameter("encoding-type").has_value();
     if (page.is_encoded && request.text("encoding-type") != "url")
         return s3::invalid("the only encoding-type is url");
-    TRY(call.permit(Right::List, {request.name.bucket, page.prefix}, true));
+    TRY(call.permit(Action::ListBucket, {request.name.bucket, page.prefix}, true));
     return page;
 }
 
@@ -62,10 +62,19 @@ void add_items(s3::Document& document, const Page& page, const file::Listing& li
         document.open("CommonPrefixes").text("Prefix", page.shown(prefix)).close();
 }
 
+// As in S3, the existence of a bucket is not secret, so any right on files is enough.
+Served check_existence(Call& call) {
+    if (!call.allows(Action::GetObject) && !call.allows(Action::PutObject) &&
+        !call.allows(Action::ListBucket))
+        co_return call.permit(Action::ListBucket, call.path(), true);
+    CO_TRY(checked(co_await call.files.ask(file::FindBucket{call.request.name.bucket})));
+    co_return Checked<>();
+}
+
 }  // namespace
 
 Served list_buckets(Call& call) {
-    if (!call.allows(Right::List)) co_return call.permit(Right::List, {"*"}, true);
+    if (!call.allows(Action::ListBucket)) co_return call.permit(Action::ListBucket, {"*"}, true);
     const std::string prefix = call.request.text("prefix");
     uint64_t left = CO_TRY(call.request.number("max-buckets", UINT64_MAX));
     if (left == 0) co_return s3::invalid("max-buckets must be at least 1");
@@ -78,7 +87,8 @@ Served list_buckets(Call& call) {
         const file::Buckets page = CO_TRY(checked(co_await call.files.ask(question)));
         for (const file::Bucket& bucket : page.items) {
             question.after = bucket.name;
-            if (!bucket.name.starts_with(prefix) || !call.allows(Right::List, {bucket.name}, true))
+            if (!bucket.name.starts_with(prefix) ||
+                !call.allows(Action::ListBucket, {bucket.name}, true))
                 continue;
             if (left-- == 0)
                 co_return call.respond(
@@ -97,10 +107,10 @@ Served list_buckets(Call& call) {
 Served create_bucket(Call& call) {
     const std::string& bucket = call.request.name.bucket;
     // rclone creates the bucket before an upload, even if the user may write only part of it.
-    if (!call.allows(Right::MakeBucket, call.path(), true) && call.allows(Right::Put))
+    if (!call.allows(Action::CreateBucket, call.path(), true) && call.allows(Action::PutObject))
         if (co_await call.files.ask(file::FindBucket{bucket}))
             co_return std::unexpected(fault_of(file::failure_of(file::Refusal::BucketExists)));
-    CO_TRY(call.permit(Right::MakeBucket, call.path(), true));
+    CO_TRY(call.permit(Action::CreateBucket, call.path(), true));
     const std::string text = CO_TRY(co_await call.read_document());
     CO_TRY(s3::check_bucket_configuration(text));
     // As in Amazon's region us-east-1, creating an existing bucket is not an error.
@@ -111,19 +121,25 @@ Served create_bucket(Call& call) {
 }
 
 Served delete_bucket(Call& call) {
-    CO_TRY(call.permit(Right::RemoveBucket, call.path(), true));
+    CO_TRY(call.permit(Action::DeleteBucket, call.path(), true));
     CO_TRY(checked(co_await call.files.ask(file::RemoveBucket{call.request.name.bucket})));
     co_return call.respond(204);
 }
 
-// As in S3, the existence of a bucket is not secret, so any right on files is enough.
-Served describe_bucket(Call& call, s3::Operation operation) {
-    if (!call.allows(Right::Get) && !call.allows(Right::Put) && !call.allows(Right::List))
-        co_return call.permit(Right::List, call.path(), true);
-    CO_TRY(checked(co_await call.files.ask(file::FindBucket{call.request.name.bucket})));
-    if (operation == s3::Operation::HeadBucket) co_return call.respond(200);
-    s3::Document empty(operation == s3::Operation::GetBucketLocation ? "LocationConstraint"
-                                                                     : "VersioningConfiguration");
+Served head_bucket(Call& call) {
+    CO_TRY(co_await check_existence(call));
+    co_return call.respond(200);
+}
+
+Served get_bucket_location(Call& call) {
+    CO_TRY(co_await check_existence(call));
+    s3::Document empty("LocationConstraint");
+    co_return call.respond(empty);
+}
+
+Served get_bucket_versioning(Call& call) {
+    CO_TRY(co_await check_existence(call));
+    s3::Document empty("VersioningConfiguration");
     co_return call.respond(empty);
 }
 

@@ -9,10 +9,18 @@ namespace {
 // An XML request body up to this size is read even if the door has reached kDocumentsBytesMax.
 constexpr size_t kSmallDocumentBytes = size_t{16} * 1024;
 
+Right right_of(Action action) {
+    constexpr Right kRights[] = {
+#define ACTION(name, right, subject) Right::right,
+#include "proto/s3/actions.def"
+    };
+    return kRights[std::to_underlying(action)];
+}
+
 const resp::CommandSpec& command_of(Right right) {
     using enum resp::CommandId;
-    constexpr resp::CommandId kCommands[] = {FileGet,  FilePut,    FileDelete,
-                                             FileList, FileCreate, FileDrop};
+    constexpr resp::CommandId kCommands[] = {FileGet,    FilePut,  FileDelete, FileList,
+                                             FileCreate, FileDrop, FileCreate};
     return resp::command_spec(kCommands[std::to_underlying(right)]);
 }
 
@@ -27,6 +35,12 @@ Checked<> Call::log_in() {
     user_ = TRY(claim ? user_of(*claim, second) : guest());
     if (exchange.admit(user_)) return {};
     return s3::fault(503, "SlowDown", "this user is at its connections-max or commands-per-second");
+}
+
+Served Call::read_settings() {
+    if (request.name.bucket.empty()) co_return Checked<>();
+    settings = CO_TRY(checked(co_await files.ask(file::ReadSettings{request.name.bucket})));
+    co_return Checked<>();
 }
 
 Checked<edge::User> Call::guest() const {
@@ -60,14 +74,16 @@ Checked<edge::User> Call::user_of(const s3::Claim& claim, int64_t second) {
     return std::move(*user);
 }
 
-bool Call::allows(Right right) const {
+bool Call::allows(Action action) const {
+    const Right right = right_of(action);
     if (user_.reads_only && !is_reading(right)) return false;
     return !user_.restrictions() ||
            user_.restrictions()->runs(static_cast<size_t>(command_of(right).id));
 }
 
-bool Call::allows(Right right, const file::Path& path, bool is_prefix) const {
-    if (!user_.restrictions()) return allows(right);
+bool Call::allows(Action action, const file::Path& path, bool is_prefix) const {
+    if (!user_.restrictions()) return allows(action);
+    const Right right = right_of(action);
     const std::string name = path.bucket + "/" + path.key;
     const users::Access access = is_reading(right) ? users::kRead : users::kWrite;
     return std::ranges::any_of(user_.restrictions()->grants(), [&](const users::Grant& grant) {
@@ -77,14 +93,14 @@ bool Call::allows(Right right, const file::Path& path, bool is_prefix) const {
     });
 }
 
-Checked<> Call::permit(Right right, const file::Path& path, bool is_prefix) {
-    if (allows(right, path, is_prefix)) return {};
+Checked<> Call::permit(Action action, const file::Path& path, bool is_prefix) {
+    if (allows(action, path, is_prefix)) return {};
     const std::string name = path.bucket + "/" + path.key + (is_prefix ? "*" : "");
-    const std::string command(command_of(right).name);
+    const std::string command(command_of(right_of(action)).name);
     if (!std::exchange(has_recorded_, true))
         parts_.logins.record_refusal(exchange.peer(),
-                                     {allows(right) ? "key" : "command", "toplevel",
-                                      allows(right) ? name : command, user_name(), ""});
+                                     {allows(action) ? "key" : "command", "toplevel",
+                                      allows(action) ? name : command, user_name(), ""});
     return s3::fault(403, "AccessDenied",
                      "the user " + user_name() + " has no right to " + command + " for " + name);
 }

@@ -5,10 +5,12 @@
 #include "edge/file/files.h"
 #include "edge/shared/users/logins.h"
 #include "edge/web/exchange.h"
+#include "facet/file/settings.h"
 #include "proto/s3/xml.h"
 
 namespace asterias::edge_s3 {
 
+using s3::Action;
 using s3::Checked;
 using Served = port::Task<Checked<>>;
 
@@ -21,7 +23,7 @@ struct Parts {
 };
 
 // Each right corresponds to a FILE.* command that the user's rules must allow.
-enum class Right : uint8_t { Get, Put, Delete, List, MakeBucket, RemoveBucket };
+enum class Right : uint8_t { Get, Put, Delete, List, MakeBucket, RemoveBucket, Configure };
 
 class Call {
 public:
@@ -32,14 +34,16 @@ public:
 
     // Identifies the user by the request's signature. The methods below require its success.
     Checked<> log_in();
+    // Fills in `settings`. They stay empty if the request names no bucket, or a missing one.
+    Served read_settings();
     std::string user_name() const { return std::string(user_.shown_name()); }
 
     // With `is_prefix`, the right is needed for all keys that begin with the key of the path.
-    bool allows(Right right, const file::Path& path, bool is_prefix = false) const;
-    // Returns true if the user may run the right's command at all, regardless of the name.
-    bool allows(Right right) const;
+    bool allows(Action action, const file::Path& path, bool is_prefix = false) const;
+    // Returns true if the user may run the action's command at all, regardless of the name.
+    bool allows(Action action) const;
     // Like allows(), but returns an error. A call's first denial is written to the audit log.
-    Checked<> permit(Right right, const file::Path& path, bool is_prefix = false);
+    Checked<> permit(Action action, const file::Path& path, bool is_prefix = false);
 
     file::Path path() const { return {request.name.bucket, request.name.key}; }
     Checked<s3::Payload> payload(s3::Payload::Options options = {}) const;
@@ -55,6 +59,7 @@ public:
     edge::Files& files;
     edge_web::Exchange& exchange;
     const s3::Request request;
+    file::Settings settings;  // of the request's bucket
 
 private:
     Checked<edge::User> user_of(const s3::Claim& claim, int64_t second);

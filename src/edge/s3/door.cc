@@ -11,50 +11,10 @@
 namespace asterias::edge_s3 {
 namespace {
 
-Served start(Call& call, s3::Operation operation) {
-    using enum s3::Operation;
-    switch (operation) {
-        case ListBuckets:
-            return list_buckets(call);
-        case CreateBucket:
-            return create_bucket(call);
-        case DeleteBucket:
-            return delete_bucket(call);
-        case HeadBucket:
-        case GetBucketLocation:
-        case GetBucketVersioning:
-            return describe_bucket(call, operation);
-        case ListObjects:
-            return list_objects(call);
-        case DeleteObjects:
-            return delete_objects(call);
-        case ListUploads:
-            return list_uploads(call);
-        case PutObject:
-            return put_object(call);
-        case CopyObject:
-            return copy_object(call);
-        case GetObject:
-            return get_object(call);
-        case GetObjectTagging:
-            return get_object_tagging(call);
-        case DeleteObject:
-            return delete_object(call);
-        case CreateUpload:
-            return create_upload(call);
-        case UploadPart:
-            return upload_part(call);
-        case UploadPartCopy:
-            return upload_part_copy(call);
-        case CompleteUpload:
-            return complete_upload(call);
-        case AbortUpload:
-            return abort_upload(call);
-        case ListParts:
-            return list_parts(call);
-    }
-    std::unreachable();
-}
+constexpr Served (*kHandlers[])(Call&) = {
+#define OPERATION(id, handler, ...) handler,
+#include "proto/s3/operations.def"
+};
 
 // Refuses an ambiguous request, in which an unknown host name begins with one bucket and the path
 // with another. The references must outlive the task.
@@ -123,7 +83,8 @@ private:
         const s3::Operation operation = CO_TRY(s3::operation_of(call.request));
         if (call.request.name.key.size() > file::kKeyBytesMax)
             co_return std::unexpected(fault_of(file::failure_of(file::Refusal::BadKey)));
-        co_return co_await start(call, operation);
+        CO_TRY(co_await call.read_settings());
+        co_return co_await kHandlers[std::to_underlying(operation)](call);
     }
 
     edge::Recorder& recorder_;

@@ -14,7 +14,7 @@ bool is_crc(s3::Algorithm algorithm) { return algorithm < s3::Algorithm::Sha1; }
 
 // Returns the request's upload ID, after checking the user's right to write the object.
 Checked<uint64_t> upload_id_of(Call& call) {
-    TRY(call.permit(Right::Put, call.path()));
+    TRY(call.permit(Action::PutObject, call.path()));
     const auto id = http::number_of(call.request.text("uploadId"));
     if (id && *id > 0 && *id <= INT64_MAX) return *id;
     return std::unexpected(fault_of(file::failure_of(file::Refusal::NoMultipart)));
@@ -191,7 +191,7 @@ Served repeat_completion(Call& call, const file::CompleteMultipart& completion) 
 }  // namespace
 
 Served create_upload(Call& call) {
-    CO_TRY(call.permit(Right::Put, call.path()));
+    CO_TRY(call.permit(Action::PutObject, call.path()));
     file::BeginMultipart question{call.path(), headers_to_store(call.request), call.user_name()};
     const file::Condition condition = CO_TRY(condition_of(call.request));
     keep_condition(question.headers, condition);

@@ -34,7 +34,7 @@ Checked<std::optional<s3::Range>> wanted_range(const s3::Request& request,
 }  // namespace
 
 Served put_object(Call& call) {
-    CO_TRY(call.permit(Right::Put, call.path()));
+    CO_TRY(call.permit(Action::PutObject, call.path()));
     file::Commit commit{.path = call.path(), .headers = headers_to_store(call.request)};
     commit.condition = CO_TRY(condition_of(call.request));
     s3::Payload payload = CO_TRY(call.payload());
@@ -54,7 +54,7 @@ Served put_object(Call& call) {
 }
 
 Served copy_object(Call& call) {
-    CO_TRY(call.permit(Right::Put, call.path()));
+    CO_TRY(call.permit(Action::PutObject, call.path()));
     const std::string_view directive =
         call.request.header("x-amz-metadata-directive").value_or("COPY");
     if (directive != "COPY" && directive != "REPLACE")
@@ -84,7 +84,7 @@ Served copy_object(Call& call) {
 
 Served get_object(Call& call) {
     const s3::Request& request = call.request;
-    CO_TRY(call.permit(Right::Get, call.path()));
+    CO_TRY(call.permit(Action::GetObject, call.path()));
     file::Object object = CO_TRY(checked(co_await call.files.ask(file::Stat{call.path()})));
     const file::Entry entry = object.entry;
     http::Pairs fields = fields_of(object, request);
@@ -108,15 +108,17 @@ Served get_object(Call& call) {
     co_return Checked<>();
 }
 
+Served head_object(Call& call) { return get_object(call); }
+
 // Returns an empty tag set, because the AWS CLI asks for tags before it copies a large object.
 Served get_object_tagging(Call& call) {
-    CO_TRY(call.permit(Right::Get, call.path()));
+    CO_TRY(call.permit(Action::GetObject, call.path()));
     CO_TRY(checked(co_await call.files.ask(file::Stat{call.path()})));
     co_return call.respond(s3::Document("Tagging").open("TagSet"));
 }
 
 Served delete_object(Call& call) {
-    CO_TRY(call.permit(Right::Delete, call.path()));
+    CO_TRY(call.permit(Action::DeleteObject, call.path()));
     file::Remove removal{call.request.name.bucket, {call.request.name.key}};
     removal.condition = CO_TRY(condition_of(call.request));
     CO_TRY(checked(co_await call.files.ask(removal)));
@@ -125,12 +127,13 @@ Served delete_object(Call& call) {
 
 Served delete_objects(Call& call) {
     file::Remove removal{call.request.name.bucket};
-    if (!call.allows(Right::Delete)) co_return call.permit(Right::Delete, call.path(), true);
+    if (!call.allows(Action::DeleteObject))
+        co_return call.permit(Action::DeleteObject, call.path(), true);
     const std::string text = CO_TRY(co_await call.read_document());
     const s3::Deletion deletion = CO_TRY(s3::read_deletion(text));
     s3::Document result("DeleteResult");
     for (const std::string& key : deletion.keys) {
-        Checked<> allowed = call.permit(Right::Delete, {removal.bucket, key});
+        Checked<> allowed = call.permit(Action::DeleteObject, {removal.bucket, key});
         if (key.size() > file::kKeyBytesMax)
             allowed = std::unexpected(fault_of(file::failure_of(file::Refusal::BadKey)));
         if (allowed) removal.keys.push_back(key);

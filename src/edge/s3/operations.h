@@ -6,28 +6,7 @@
 
 namespace asterias::edge_s3 {
 
-// buckets.cc
-Served list_buckets(Call& call);
-Served create_bucket(Call& call);
-Served delete_bucket(Call& call);
-Served describe_bucket(Call& call, s3::Operation operation);
-Served list_objects(Call& call);
-Served list_uploads(Call& call);
-
-// objects.cc
-Served put_object(Call& call);
-Served copy_object(Call& call);
-Served get_object(Call& call);
-Served get_object_tagging(Call& call);
-Served delete_object(Call& call);
-Served delete_objects(Call& call);
-
-// multipart.cc
-Served create_upload(Call& call);
-Served upload_part(Call& call);
-Served upload_part_copy(Call& call);
-Served complete_upload(Call& call);
-Served abort_upload(Call& call);
-Served list_parts(Call& call);
+#define OPERATION(id, handler, ...) Served handler(Call& call);
+#include "proto/s3/operations.def"
 
 }  // namespace asterias::edge_s3

@@ -112,7 +112,7 @@ port::Task<Checked<s3::Payload::Summary>> receive(Call& call, s3::Payload& paylo
 port::Task<Checked<Source>> find_source(Call& call) {
     const s3::Name name = CO_TRY(s3::copy_source_of(call.request));
     Source source{{name.bucket, name.key}};
-    CO_TRY(call.permit(Right::Get, source.path));
+    CO_TRY(call.permit(Action::GetObject, source.path));
     source.object = CO_TRY(checked(co_await call.files.ask(file::Stat{source.path})));
     const file::Entry& entry = source.object.entry;
     if (s3::precondition_of(call.request, "x-amz-copy-source-", entry.etag,

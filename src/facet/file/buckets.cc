@@ -49,6 +49,7 @@ Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call) {
     const StoredBucket* bucket = TRY(store.bucket(call.bucket));
     if (bucket->shown.objects > 0) return refuse(Refusal::BucketNotEmpty);
     store.remove(key_of(Table::Bucket, call.bucket));
+    store.remove(key_of(Table::Documents, bucket->id));
     --store.head.totals.buckets;
     abort_all(store, bucket->id);
     return Nothing();
@@ -56,6 +57,22 @@ Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call) {
 
 Outcome<Bucket> find_bucket(Store& store, const FindBucket& call) {
     return TRY(store.bucket(call.bucket))->shown;
+}
+
+Outcome<Nothing> set_document(Store& store, const SetDocument& call) {
+    const std::string key = key_of(Table::Documents, TRY(store.bucket(call.bucket))->id);
+    Settings settings = store.get_as<Settings>(key).value_or(Settings());
+    std::erase_if(settings.documents,
+                  [&call](const Document& old) { return old.kind == call.document.kind; });
+    if (!call.document.text.empty()) settings.documents.push_back(call.document);
+    store.put_as(key, settings);
+    return Nothing();
+}
+
+Outcome<Settings> read_settings(Store& store, const ReadSettings& call) {
+    const auto bucket = store.bucket(call.bucket);
+    if (!bucket) return Settings();
+    return store.get_as<Settings>(key_of(Table::Documents, (*bucket)->id)).value_or(Settings());
 }
 
 Outcome<Buckets> list_buckets(Store& store, const ListBuckets& call) {

@@ -1,6 +1,7 @@
 // facet/file/buckets.h: buckets, their rules, and the listing of their objects.
 #pragma once
 
+#include "facet/file/settings.h"
 #include "facet/file/store.h"
 
 namespace asterias::file {
@@ -25,6 +26,8 @@ Outcome<Nothing> make_bucket(Store& store, const MakeBucket& call);
 Outcome<Count> set_arrivals(Store& store, const SetArrivals& call);
 Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call);
 Outcome<Bucket> find_bucket(Store& store, const FindBucket& call);
+Outcome<Nothing> set_document(Store& store, const SetDocument& call);
+Outcome<Settings> read_settings(Store& store, const ReadSettings& call);
 Outcome<Buckets> list_buckets(Store& store, const ListBuckets& call);
 Outcome<Listing> list_objects(Store& store, const List& call);
 

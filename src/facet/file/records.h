@@ -9,6 +9,7 @@ namespace asterias::file {
 enum class Table : char {
     Arrival = 'a',     // by outbox ID and number
     Bucket = 'b',      // by name
+    Documents = 'd',   // by bucket ID
     Garbage = 'g',     // by number
     Held = 'h',        // by blob
     UploadName = 'i',  // by bucket ID, key and upload ID

@@ -56,28 +56,9 @@ constexpr std::string_view kReadParameters =
     "response-cache-control response-content-disposition response-content-encoding";
 
 constexpr Route kRoutes[] = {
-    {Level::Service, "GET", "", Operation::ListBuckets, "prefix max-buckets continuation-token"},
-    {Level::Bucket, "PUT", "", Operation::CreateBucket},
-    {Level::Bucket, "DELETE", "", Operation::DeleteBucket},
-    {Level::Bucket, "HEAD", "", Operation::HeadBucket},
-    {Level::Bucket, "POST", "delete", Operation::DeleteObjects},
-    {Level::Bucket, "GET", "location", Operation::GetBucketLocation},
-    {Level::Bucket, "GET", "versioning", Operation::GetBucketVersioning},
-    {Level::Bucket, "GET", "uploads", Operation::ListUploads,
-     "prefix delimiter max-uploads key-marker upload-id-marker encoding-type"},
-    {Level::Bucket, "GET", "", Operation::ListObjects,
-     "list-type prefix delimiter max-keys marker start-after continuation-token encoding-type "
-     "fetch-owner"},
-    {Level::Object, "PUT", "uploadId", Operation::UploadPart, "partNumber"},
-    {Level::Object, "PUT", "", Operation::PutObject},
-    {Level::Object, "POST", "uploads", Operation::CreateUpload},
-    {Level::Object, "POST", "uploadId", Operation::CompleteUpload},
-    {Level::Object, "GET", "uploadId", Operation::ListParts, "max-parts part-number-marker"},
-    {Level::Object, "GET", "tagging", Operation::GetObjectTagging, "versionId"},
-    {Level::Object, "GET", "", Operation::GetObject, kReadParameters},
-    {Level::Object, "HEAD", "", Operation::GetObject, kReadParameters},
-    {Level::Object, "DELETE", "uploadId", Operation::AbortUpload},
-    {Level::Object, "DELETE", "", Operation::DeleteObject, "versionId"},
+#define OPERATION(id, handler, level, method, selector, parameters) \
+    {Level::level, method, selector, Operation::id, parameters},
+#include "proto/s3/operations.def"
 };
 
 // Those of signatures, and those that S3 leaves to clients.

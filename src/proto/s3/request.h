@@ -36,27 +36,14 @@ struct Request {
 
 Checked<Request> read_request(const http::Head& head, const Hosts& hosts = {});
 
+enum class Action : uint8_t {
+#define ACTION(name, ...) name,
+#include "proto/s3/actions.def"
+};
+
 enum class Operation : uint8_t {
-    ListBuckets,
-    CreateBucket,
-    DeleteBucket,
-    HeadBucket,
-    GetBucketLocation,
-    GetBucketVersioning,
-    ListObjects,
-    DeleteObjects,
-    ListUploads,
-    PutObject,
-    CopyObject,
-    GetObject,  // and HeadObject
-    GetObjectTagging,
-    DeleteObject,
-    CreateUpload,
-    UploadPart,
-    UploadPartCopy,
-    CompleteUpload,
-    AbortUpload,
-    ListParts,
+#define OPERATION(id, ...) id,
+#include "proto/s3/operations.def"
 };
 Checked<Operation> operation_of(const Request& request);
 

@@ -1,0 +1,37 @@
+// facet/file/settings.h: the settings of a bucket that only gateways interpret, such as its policy.
+// The store keeps each as a text. These calls need kv::Level::Packs.
+#pragma once
+
+#include "facet/file/calls.h"
+
+namespace asterias::file {
+
+struct Document {
+    enum class Kind : uint8_t { Policy, Acl, PublicAccess, Ownership, Cors, Encryption, Tags };
+    Kind kind = Kind::Policy;
+    std::string text{};
+    WIRE_FIELDS(kind, text)
+};
+
+struct Settings {
+    std::vector<Document> documents{};
+    // Returns an empty text if the bucket has no such document.
+    std::string_view text_of(Document::Kind kind) const {
+        const auto found = std::ranges::find(documents, kind, &Document::kind);
+        return found == documents.end() ? std::string_view() : found->text;
+    }
+    WIRE_FIELDS(documents)
+};
+
+// Replaces a document, or removes it if the text is empty. The caller has checked the text.
+struct SetDocument {
+    static constexpr Call kCall = Call::SetDocument;
+    using Answer = Nothing;
+    std::string bucket{};
+    Document document{};
+    WIRE_FIELDS(bucket, document)
+};
+// A bucket that does not exist has empty settings.
+using ReadSettings = OnBucket<Call::ReadSettings, Settings>;
+
+}  // namespace asterias::file
