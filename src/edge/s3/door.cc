@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "edge/s3/operations.h"
+#include "edge/s3/request_ids.h"
 #include "edge/shared/gateway.h"
 #include "edge/web/server.h"
 #include "edge/webhdfs/handler.h"
@@ -46,38 +47,63 @@ Served check_host(Call& call, const s3::Hosts& hosts) {
     co_return Checked<>();
 }
 
+// Load balancers and `mc ready` send MinIO's health probes, which have no signature.
+bool is_probe(const s3::Request& request) {
+    constexpr std::string_view kProbes[] = {"/minio/health/live", "/minio/health/ready",
+                                            "/minio/health/cluster", "/minio/health/cluster/read"};
+    return std::ranges::count(kProbes, request.path) > 0 && !request.has_bucket_in_host &&
+           (request.method == "GET" || request.method == "HEAD") && request.query.empty() &&
+           !request.header("authorization");
+}
+
+// A read succeeds only if a majority of the replicas confirms its leader.
+// The call must outlive the task.
+Served answer_probe(Call& call) {
+    if (!call.request.path.contains("cluster")) co_return call.respond(200);
+    const file::ListBuckets question{.count = 1};
+    const auto found = co_await call.files.ask(question);
+    co_return call.respond(found ? 200 : 503);
+}
+
 class S3Handler final : public edge_web::Handler {
 public:
     S3Handler(edge::Gateway& gateway, const edge_web::Options& options)
         : recorder_(gateway.recorder),
+          ids_(gateway),
           parts_{edge::files_of(gateway),
                  {gateway.shard, gateway.options.guard, "s3"},
                  edge::WrongPasswordLog(gateway.log.named("s3"))},
           hosts_{options.domains, options.names + "," + options.advertised_host} {}
 
     port::Task<> serve(edge_web::Exchange& exchange) override {
+        const std::string id = ids_.assign(exchange);
         const Checked<> served = co_await run(exchange);
-        if (!served) send_fault(exchange, served.error());
+        if (!served) send_fault(exchange, id, served.error());
     }
 
     void refuse(edge_web::Exchange& exchange, int status, std::string_view why) override {
         const std::string_view code = status == 403   ? "AccessDenied"
                                       : status == 408 ? "RequestTimeout"
                                                       : "InvalidRequest";
-        send_fault(exchange, {status, code, std::string(why)});
+        send_fault(exchange, ids_.assign(exchange), {status, code, std::string(why)});
     }
 
 private:
-    void send_fault(edge_web::Exchange& exchange, const s3::Fault& fault) {
+    void send_fault(edge_web::Exchange& exchange, const std::string& id, const s3::Fault& fault) {
         if (fault.status != 404) recorder_.count_refusal(fault.message);
+        ids_.log(id, exchange.head(), fault);
+        const auto request = s3::read_request(exchange.head(), hosts_);
+        const s3::Occasion occasion{exchange.head().path, request ? request->name : s3::Name(), id,
+                                    ids_.host()};
         exchange.respond(fault.status, {{"Content-Type", "application/xml"}},
-                         s3::document_of(fault, exchange.head().path));
+                         s3::document_of(fault, occasion));
     }
 
     // The exchange must outlive the task.
     Served run(edge_web::Exchange& exchange) {
         s3::Request request = CO_TRY(s3::read_request(exchange.head(), hosts_));
         Call call(parts_, exchange, std::move(request));
+        if (is_probe(call.request)) co_return co_await answer_probe(call);
         CO_TRY(call.log_in());
         CO_TRY(co_await check_host(call, hosts_));
         const s3::Operation operation = CO_TRY(s3::operation_of(call.request));
@@ -88,6 +114,7 @@ private:
     }
 
     edge::Recorder& recorder_;
+    RequestIds ids_;
     Parts parts_;
     const s3::Hosts hosts_;
 };

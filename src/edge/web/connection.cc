@@ -1,5 +1,7 @@
 #include "edge/web/connection.h"
 
+#include <utility>
+
 #include "proto/http/host.h"
 
 namespace asterias::edge_web {
@@ -111,9 +113,10 @@ void Connection::begin(int status, const http::Pairs& fields, uint64_t length) {
     std::string head;
     http::put_status(head, status, http::reason_of(status));
     http::put_header(head, "Date", http::date_of(parts_.shard.clock().wall().millis() / 1000));
-    for (const auto& [name, value] : fields)
-        if (http::is_token(name) && http::is_header_value(value))
-            http::put_header(head, name, value);
+    for (const http::Pairs* some : {&std::as_const(request_.added_fields), &fields})
+        for (const auto& [name, value] : *some)
+            if (http::is_token(name) && http::is_header_value(value))
+                http::put_header(head, name, value);
     http_.begin_response(socket_->out(), head, status,
                          http::has_body(status) ? std::optional(length) : std::nullopt);
 }

@@ -50,6 +50,7 @@ private:
     // The state of one request.
     struct Request {
         http::Head head;
+        http::Pairs added_fields;  // of the response
         std::deque<Bytes> pieces;
         size_t ahead_bytes = 0;  // the bytes received for `pieces`, including framing
         std::optional<Error> broken;
@@ -71,6 +72,9 @@ private:
     bool admit(const edge::User& user) override;
     void be_patient(Duration stall) override { request_.patience = stall; }
     port::Task<Result<Bytes>> read() override;
+    void add_field(std::string name, std::string value) override {
+        request_.added_fields.emplace_back(std::move(name), std::move(value));
+    }
     void begin(int status, const http::Pairs& fields, uint64_t length) override;
     port::Task<bool> write(Bytes piece) override;
     void respond(int status, const http::Pairs& fields, std::string_view body) override;

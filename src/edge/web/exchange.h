@@ -36,6 +36,8 @@ public:
     // Errors: Closed, Corrupt (the framing is broken).
     virtual port::Task<Result<Bytes>> read() = 0;
 
+    // Adds a field to the response, whatever its status will be.
+    virtual void add_field(std::string name, std::string value) = 0;
     // The server adds Date, Content-Length and Connection. It leaves out a field whose value has
     // control characters, and the body of a response to HEAD, or with the status 204 or 304.
     virtual void begin(int status, const http::Pairs& fields, uint64_t length) = 0;

@@ -65,7 +65,9 @@ Checked<> Payload::read_framing(const Request& request) {
             return invalid("x-amz-decoded-content-length must be a number of bytes");
         return {};
     }
-    if (request.header("content-encoding").value_or("").contains("aws-chunked"))
+    // Content-Encoding alone does not show that the body has the framing.
+    if (request.header("content-encoding").value_or("").contains("aws-chunked") &&
+        request.header("x-amz-decoded-content-length"))
         return invalid("aws-chunked needs x-amz-content-sha256 with a value STREAMING-...");
     length_ = request.length;
     if (mode == "UNSIGNED-PAYLOAD") return {};

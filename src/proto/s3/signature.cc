@@ -25,6 +25,12 @@ std::unexpected<Fault> malformed(const Claim& claim, std::string why) {
         std::move(why));
 }
 
+std::unexpected<Fault> undated() {
+    return fault(403, "AccessDenied", "the request needs a valid Date or X-Amz-Date");
+}
+
+std::unexpected<Fault> expired() { return fault(403, "AccessDenied", "Request has expired"); }
+
 // --- claims --------------------------------------------------------------------------------------
 
 // `life` is how long the signature holds after its date.
@@ -32,6 +38,7 @@ Checked<Claim> finish_claim(Claim claim, std::string_view credential, int64_t li
     claim.key_id = http::cut(credential, "/");
     claim.scope = credential;
     const auto second = parse_compact_date(claim.date);
+    if (!second && !claim.is_presigned) return undated();
     if (!second) return malformed(claim, "X-Amz-Date must have the form 20130524T000000Z");
     if (!credential.starts_with(claim.date.substr(0, 8) + "/") ||
         !credential.ends_with("/s3/aws4_request") || std::ranges::count(credential, '/') != 3)
@@ -57,20 +64,20 @@ std::string signed_date_of(const Request& request) {
 Checked<Claim> claim_in_header(const Request& request, std::string_view header) {
     const std::string_view scheme = http::cut(header, " ");
     if (scheme == "AWS") {
+        if (!header.contains(':')) return invalid("Authorization must be AWS KEY:SIGNATURE");
         const std::string key_id(http::cut(header, ":"));
         Claim claim{2, false, key_id, std::string(header)};
         const auto own_date = request.header("x-amz-date");
         if (!own_date) claim.date = request.header("date").value_or("");
         const auto second = parse_http_date(own_date.value_or(claim.date));
-        if (!second) return malformed(claim, "the request needs a valid Date or X-Amz-Date");
+        if (!second || *second < 0) return undated();
         claim.not_before = *second - kSkewSecondsMax;
         claim.not_after = *second + kSkewSecondsMax;
         return claim;
     }
     Claim claim{.date = signed_date_of(request)};
     if (scheme != kScheme)
-        return malformed(claim,
-                         "sign the request with AWS4-HMAC-SHA256, and a key of asterias user key");
+        return invalid("sign the request with AWS4-HMAC-SHA256, and a key of asterias user key");
     std::string_view credential;
     for (std::string_view value : http::items_of(header)) {
         const std::string_view name = http::cut(value, "=");
@@ -96,12 +103,12 @@ Checked<Claim> claim_in_query(const Request& request) {
                 .signed_headers = request.text("X-Amz-SignedHeaders")};
     if (request.text("X-Amz-Algorithm") != kScheme)
         return malformed(claim, "X-Amz-Algorithm must be AWS4-HMAC-SHA256");
-    const auto life = http::number_of(request.text("X-Amz-Expires"));
+    const auto life = to_number<int64_t>(request.text("X-Amz-Expires"));
+    if (life && *life <= 0) return expired();
     if (!life || *life > kPresignedSecondsMax)
         return malformed(claim,
                          "X-Amz-Expires must be at most 604800 seconds (s3-presigned-time-max)");
-    return finish_claim(std::move(claim), request.text("X-Amz-Credential"),
-                        static_cast<int64_t>(*life));
+    return finish_claim(std::move(claim), request.text("X-Amz-Credential"), *life);
 }
 
 // --- version 4 -----------------------------------------------------------------------------------
@@ -231,19 +238,18 @@ Checked<std::optional<SignatureChain>> verify_2(const Request& request, const Cl
 }  // namespace
 
 Checked<std::optional<Claim>> claim_of(const Request& request) {
-    const auto header = request.header("authorization");
+    const std::string_view header = request.header("authorization").value_or("");
     const bool is_presigned =
         request.parameter("X-Amz-Algorithm") || request.parameter("AWSAccessKeyId");
-    if (header && is_presigned)
+    if (!header.empty() && is_presigned)
         return invalid("a presigned URL must be sent without the header Authorization");
-    if (!header && !is_presigned) return std::nullopt;
-    return TRY(header ? claim_in_header(request, *header) : claim_in_query(request));
+    if (header.empty() && !is_presigned) return std::nullopt;
+    return TRY(is_presigned ? claim_in_query(request) : claim_in_header(request, header));
 }
 
 Checked<> check_time(const Claim& claim, int64_t second) {
     if (second >= claim.not_before && second <= claim.not_after) return {};
-    if (claim.is_presigned && second > claim.not_after)
-        return fault(403, "AccessDenied", "Request has expired");
+    if (claim.is_presigned && second > claim.not_after) return expired();
     return fault(403, "RequestTimeTooSkewed",
                  "the time of the request is more than 15 minutes from that of the node, " +
                      iso_date_of(second) + " (s3-clock-skew-max)");

@@ -98,12 +98,18 @@ std::string Document::finish() {
     return std::move(out_);
 }
 
-std::string document_of(const Fault& fault, std::string_view resource) {
-    return Document("Error")
-        .text("Code", fault.code)
-        .text("Message", without_controls(fault.message))
-        .text("Resource", resource)
-        .finish();
+std::string document_of(const Fault& fault, const Occasion& occasion) {
+    Document error("Error");
+    error.text("Code", fault.code).text("Message", without_controls(fault.message));
+    const std::pair<std::string_view, std::string_view> members[] = {
+        {"Key", occasion.name.key},
+        {"BucketName", occasion.name.bucket},
+        {"Resource", occasion.resource},
+        {"RequestId", occasion.request_id},
+        {"HostId", occasion.host_id}};
+    for (const auto& [name, value] : members)
+        if (!value.empty()) error.text(name, value);
+    return error.finish();
 }
 
 Checked<Deletion> read_deletion(std::string_view text) {

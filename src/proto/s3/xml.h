@@ -33,7 +33,13 @@ private:
     std::vector<std::string_view> open_;
 };
 
-std::string document_of(const Fault& fault, std::string_view resource);
+// The request that an error document answers. Empty members are left out.
+struct Occasion {
+    std::string_view resource;
+    Name name;
+    std::string_view request_id, host_id;
+};
+std::string document_of(const Fault& fault, const Occasion& occasion);
 
 struct Deletion {
     std::vector<std::string> keys;
