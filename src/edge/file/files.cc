@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "base/backoff.h"
+#include "core/store/evaluation.h"
 #include "edge/file/limits.def"
 #include "edge/shared/gateway.h"
+#include "service/feed/channel.h"
 
 namespace asterias::edge {
 namespace {
@@ -15,6 +17,14 @@ constexpr size_t kChunkWritesMax = 4;
 constexpr Duration kPatience = seconds(20);
 constexpr Duration kFirstPause = milliseconds(10), kLongestPause = milliseconds(500);
 constexpr uint64_t kFirstFileStream = uint64_t{3} << 61;  // clients' stream IDs start at 1
+
+// A leader of an earlier version would not know the call, and so could not name the remedy. A
+// gateway sends ReadSettings only after Refusal::Stale, which proves that the upgrade is complete.
+bool needs_upgrade(const kv::Command& command) {
+    const kv::CallRow* row = command.op == kv::Op::Call ? kv::find_call(command.number) : nullptr;
+    return row && row->level >= kv::Level::Packs &&
+           command.number != std::to_underlying(file::Call::ReadSettings);
+}
 
 }  // namespace
 
@@ -45,12 +55,52 @@ Files::Files(Context& gateway) : figures(gateway.registry), gateway_(gateway) {}
 
 Files::~Files() = default;
 
+bool Files::is_upgraded() const {
+    return !gateway_.about.feed || gateway_.about.feed->layout().level() >= kv::Level::Packs;
+}
+
+kv::Command Files::with_premise(kv::Command command, const file::Premise& premise) {
+    if (!premise.bucket.empty()) command.values.push_back(members::encode(premise));
+    return command;
+}
+
+// The documents travel only after a change, and all versions understand FindBucket.
+Pending<BucketSettings> Files::current_settings(const std::string& bucket) {
+    return Pending<BucketSettings>([this, bucket](Pending<BucketSettings>::Done done) {
+        const BucketSettings known = settings.presumed(bucket);
+        ask(file::FindBucket{bucket}, known.premise(bucket))
+            .then([this, bucket, same = known, then = std::move(done)](const auto& found) mutable {
+                same.is_missing = !found && found.error().why == file::Refusal::NoBucket;
+                if (found || same.is_missing) return then(std::move(same));
+                if (found.error().why != file::Refusal::Stale)
+                    return then(std::unexpected(found.error()));
+                read_settings(bucket, std::move(then));
+            });
+    });
+}
+
+void Files::read_settings(const std::string& bucket, Pending<BucketSettings>::Done done) {
+    ask(file::ReadSettings{bucket})
+        .then([this, bucket, then = std::move(done)](file::Outcome<file::Settings> stored) mutable {
+            if (!stored) return then(std::unexpected(std::move(stored.error())));
+            BucketSettings fresh(std::move(*stored));
+            settings.remember(bucket, fresh);
+            // A stamp of 0 means that the bucket was removed, and perhaps created again.
+            if (fresh.stamp() == 0) return current_settings(bucket).then(std::move(then));
+            then(std::move(fresh));
+        });
+}
+
 bool Files::has_room(size_t chunks) const {
     return chunks == 0 || (chunks < kChunksOfStream && held_chunks < kChunksOfShard);
 }
 
 void Files::send(kv::Command command, Manner manner, Replied replied,
                  std::move_only_function<bool()> is_wanted) {
+    if (needs_upgrade(command) && !is_upgraded())
+        return shard().post([self = anchor_.weak(), then = std::move(replied)]() mutable {
+            if (self.get()) then(kv::Reply::error(kv::kNotReleased));
+        });
     const Duration patience =
         manner == Manner::Plain ? gateway_.options.command_timeout : kPatience;
     auto sending = std::make_unique<Sending>(std::move(command), manner, std::move(replied),

@@ -14,6 +14,7 @@
 #include <memory>
 
 #include "edge/file/pending.h"
+#include "edge/file/settings.h"
 #include "edge/shared/context.h"
 
 namespace asterias::edge {
@@ -26,15 +27,24 @@ public:
 
     // Sends `question`, one of the calls in facet/file/calls.h, to the store.
     template <typename Question>
-    Pending<typename Question::Answer> ask(const Question& question) {
+    Pending<typename Question::Answer> ask(const Question& question,
+                                           const file::Premise& premise = {}) {
         using Answer = Question::Answer;
-        return Pending<Answer>([this, command = file::command_of(question)](auto done) mutable {
-            send(std::move(command), Manner::Plain,
-                 [then = std::move(done)](const kv::Reply& reply) mutable {
-                     then(file::read<Answer>(reply));
-                 });
-        });
+        return Pending<Answer>(
+            [this, command = with_premise(file::command_of(question), premise)](auto done) mutable {
+                send(std::move(command), Manner::Plain,
+                     [then = std::move(done)](const kv::Reply& reply) mutable {
+                         then(file::read<Answer>(reply));
+                     });
+            });
     }
+
+    // Returns settings that include every change that was acknowledged before this call.
+    Pending<BucketSettings> current_settings(const std::string& bucket);
+    // Returns false until `asterias upgrade finalize` has raised the cluster to kv::Level::Packs.
+    bool is_upgraded() const;
+
+    SettingsCache settings;
 
     // Only Upload, Download and the collector use the members below.
 
@@ -44,6 +54,7 @@ public:
         Bulk,       // like Patient, but waits while many chunks are in flight
         BulkWrite,  // like Bulk, but with a smaller limit of its own
     };
+    static kv::Command with_premise(kv::Command command, const file::Premise& premise);
     using Replied = std::move_only_function<void(const kv::Reply&)>;
     // After an attempt with an unknown outcome, a failure is reported as unknown too. A Bulk
     // command is dropped without a reply if `is_wanted` returns false before it is sent.
@@ -64,6 +75,7 @@ public:
 
 private:
     struct Sending;
+    void read_settings(const std::string& bucket, Pending<BucketSettings>::Done done);
     void attempt(std::unique_ptr<Sending> sending);
     void on_reply(std::unique_ptr<Sending> sending, kv::Reply reply);
     void send_waiting();

@@ -38,6 +38,8 @@ public:
     file::Extent extent() const { return {blob_, blob_ ? bytes_ : 0}; }
     Bytes take_content() { return buffer_.take(); }
 
+    file::Premise premise;  // of the commit
+
 private:
     void fill_buffer();
     bool has_chunk() const;
@@ -176,7 +178,8 @@ void Upload::Stream::send_chunk() {
 template <typename Question>
 void Upload::Stream::commit(const Question& question,
                             Pending<typename Question::Answer>::Done done) {
-    files_.send(file::command_of(question), blob_ ? Files::Manner::Patient : Files::Manner::Plain,
+    files_.send(Files::with_premise(file::command_of(question), premise),
+                blob_ ? Files::Manner::Patient : Files::Manner::Plain,
                 [self = anchor_.weak(), then = std::move(done)](const kv::Reply& reply) mutable {
                     if (!self.get()) return;
                     auto answer = file::read<typename Question::Answer>(reply);
@@ -198,7 +201,8 @@ Pending<file::Nothing> Upload::write(Bytes piece) {
     });
 }
 
-Pending<file::Entry> Upload::finish(file::Commit commit) {
+Pending<file::Entry> Upload::finish(file::Commit commit, file::Premise premise) {
+    stream_->premise = std::move(premise);
     return Pending<file::Entry>([this, question = std::move(commit)](auto done) mutable {
         stream_->take({}, Stream::Goal::Object,
                       [this, call = std::move(question),

@@ -67,8 +67,7 @@ Served check_existence(Call& call) {
     if (!call.allows(Action::GetObject) && !call.allows(Action::PutObject) &&
         !call.allows(Action::ListBucket))
         co_return call.permit(Action::ListBucket, call.path(), true);
-    CO_TRY(checked(co_await call.files.ask(file::FindBucket{call.request.name.bucket})));
-    co_return Checked<>();
+    co_return call.expect_bucket();
 }
 
 }  // namespace
@@ -153,7 +152,7 @@ Served list_objects(Call& call) {
     file::List question{request.name.bucket, page.prefix, page.delimiter};
     question.after = CO_TRY(position_of(request, start));
     question.count = std::max<uint64_t>(page.count, 1);
-    file::Listing listing = CO_TRY(checked(co_await call.files.ask(question)));
+    file::Listing listing = CO_TRY(checked(co_await call.files.ask(question, call.premise())));
     if (page.count == 0) listing = {};
 
     s3::Document result("ListBucketResult");

@@ -9,6 +9,8 @@ namespace {
 // An XML request body up to this size is read even if the door has reached kDocumentsBytesMax.
 constexpr size_t kSmallDocumentBytes = size_t{16} * 1024;
 
+constexpr std::string_view kStaleCode = "OperationAborted";
+
 Right right_of(Action action) {
     constexpr Right kRights[] = {
 #define ACTION(name, right, subject) Right::right,
@@ -39,8 +41,46 @@ Checked<> Call::log_in() {
 
 Served Call::read_settings() {
     if (request.name.bucket.empty()) co_return Checked<>();
-    settings = CO_TRY(checked(co_await files.ask(file::ReadSettings{request.name.bucket})));
+    settings = CO_TRY(checked(co_await files.current_settings(request.name.bucket)));
+    trust_ = Trust::Current;
     co_return Checked<>();
+}
+
+// A second run needs the body again, so the body must be small. The response to a request with
+// Origin has headers that depend on the settings even if the request fails.
+bool Call::presume_settings(s3::Operation operation) {
+    using enum s3::Operation;
+    constexpr s3::Operation kPresuming[] = {GetObject, HeadObject, PutObject, DeleteObject,
+                                            ListObjects};
+    if (std::ranges::count(kPresuming, operation) == 0 || request.header("origin") ||
+        request.length.value_or(UINT64_MAX) > file::kUnchunkedBytesMax)
+        return false;
+    settings = files.settings.presumed(request.name.bucket);
+    trust_ = Trust::Presumed;
+    return true;
+}
+
+file::Premise Call::premise() {
+    if (trust_ == Trust::Current) return {};
+    trust_ = Trust::Submitted;
+    return settings.premise(request.name.bucket);
+}
+
+Served Call::run(Served (*handler)(Call&)) {
+    Checked<> served = co_await handler(*this);
+    if (!served && (trust_ == Trust::Presumed || served.error().code == kStaleCode)) {
+        CO_TRY(co_await read_settings());
+        unread_ = Bytes::copy(replay_);
+        denial_.reset();
+        served = co_await handler(*this);
+    }
+    if (denial_) parts_.logins.record_refusal(exchange.peer(), std::move(*denial_));
+    co_return served;
+}
+
+Checked<> Call::expect_bucket() const {
+    if (!settings.is_missing) return {};
+    return std::unexpected(fault_of(file::failure_of(file::Refusal::NoBucket)));
 }
 
 Checked<edge::User> Call::guest() const {
@@ -97,10 +137,9 @@ Checked<> Call::permit(Action action, const file::Path& path, bool is_prefix) {
     if (allows(action, path, is_prefix)) return {};
     const std::string name = path.bucket + "/" + path.key + (is_prefix ? "*" : "");
     const std::string command(command_of(right_of(action)).name);
-    if (!std::exchange(has_recorded_, true))
-        parts_.logins.record_refusal(exchange.peer(),
-                                     {allows(action) ? "key" : "command", "toplevel",
-                                      allows(action) ? name : command, user_name(), ""});
+    if (!denial_)
+        denial_ = edge::AclLogEntry{allows(action) ? "key" : "command", "toplevel",
+                                    allows(action) ? name : command, user_name(), ""};
     return s3::fault(403, "AccessDenied",
                      "the user " + user_name() + " has no right to " + command + " for " + name);
 }
@@ -116,6 +155,7 @@ port::Task<Checked<Bytes>> Call::read(s3::Payload& payload) {
             auto piece = co_await exchange.read();
             if (!piece) co_return s3::fault(400, "IncompleteBody", piece.error().context);
             if (piece->empty()) co_return Bytes();
+            if (trust_ != Trust::Current) replay_ += piece->view();
             unread_ = std::move(*piece);
         }
         size_t at = 0;
@@ -182,6 +222,7 @@ s3::Fault fault_of(const file::Failure& failure) {
                              {PartsOutOfOrder, 400, "InvalidPartOrder"},
                              {PartTooSmall, 400, "EntityTooSmall"},
                              {Expired, 400, "RequestTimeout"},
+                             {Stale, 503, kStaleCode},
                              {Unavailable, 503, "ServiceUnavailable"},
                              {Full, 507, "InsufficientStorage"}};
     const auto row = std::ranges::find(kRows, failure.why, &Row::why);

@@ -5,7 +5,6 @@
 #include "edge/file/files.h"
 #include "edge/shared/users/logins.h"
 #include "edge/web/exchange.h"
-#include "facet/file/settings.h"
 #include "proto/s3/xml.h"
 
 namespace asterias::edge_s3 {
@@ -36,6 +35,15 @@ public:
     Checked<> log_in();
     // Fills in `settings`. They stay empty if the request names no bucket, or a missing one.
     Served read_settings();
+    // Fills in `settings` without a read, if the operation is one that passes premise() with its
+    // first call to the store. Otherwise returns false.
+    bool presume_settings(s3::Operation operation);
+    // Runs the handler, and runs it again if it fails because presumed settings were outdated.
+    Served run(Served (*handler)(Call&));
+    // Returns what the store has to confirm, which is nothing after read_settings().
+    file::Premise premise();
+    // Fails if read_settings() has found no bucket.
+    Checked<> expect_bucket() const;
     std::string user_name() const { return std::string(user_.shown_name()); }
 
     // With `is_prefix`, the right is needed for all keys that begin with the key of the path.
@@ -59,7 +67,7 @@ public:
     edge::Files& files;
     edge_web::Exchange& exchange;
     const s3::Request request;
-    file::Settings settings;  // of the request's bucket
+    edge::BucketSettings settings;  // of the request's bucket
 
 private:
     Checked<edge::User> user_of(const s3::Claim& claim, int64_t second);
@@ -70,7 +78,10 @@ private:
     std::optional<s3::SignatureChain> chain_;
     Bytes unread_;
     size_t document_bytes_ = 0;
-    bool has_recorded_ = false;
+    enum class Trust : uint8_t { Current, Presumed, Submitted };
+    Trust trust_ = Trust::Current;
+    std::string replay_;  // the body so far, which is kept while the settings are not current
+    std::optional<edge::AclLogEntry> denial_;
 };
 
 s3::Fault fault_of(const file::Failure& failure);

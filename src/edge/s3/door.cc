@@ -109,8 +109,8 @@ private:
         const s3::Operation operation = CO_TRY(s3::operation_of(call.request));
         if (call.request.name.key.size() > file::kKeyBytesMax)
             co_return std::unexpected(fault_of(file::failure_of(file::Refusal::BadKey)));
-        CO_TRY(co_await call.read_settings());
-        co_return co_await kHandlers[std::to_underlying(operation)](call);
+        if (!call.presume_settings(operation)) CO_TRY(co_await call.read_settings());
+        co_return co_await call.run(kHandlers[std::to_underlying(operation)]);
     }
 
     edge::Recorder& recorder_;

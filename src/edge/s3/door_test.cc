@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "edge/shared/door_test_bench.h"
+#include "facet/file/calls.h"
 
 namespace asterias::edge_s3::door_test {
 namespace {
@@ -63,9 +64,14 @@ TEST_F(S3DoorTest, AFullDiskOrQuotaIsInsufficientStorageAtOnce) {
 TEST_F(S3DoorTest, AWriteWithoutTheRightDoesNotReachTheStore) {
     forbid_all_names();
     begin();
+    store.script = [](const kv::Command&) {
+        return kv::Reply::bulk(members::encode(file::Bucket()));
+    };
     EXPECT_TRUE(is_http(response_to(kPut), 403, "has no right"));
     EXPECT_TRUE(is_http(response_to(kDelete), 403, "has no right"));
-    EXPECT_TRUE(store.asked.empty());
+    // The door only asks whether the bucket has got a policy that would allow the write.
+    for (const auto& asked : store.asked)
+        EXPECT_EQ(asked.request.command.number, std::to_underlying(file::Call::FindBucket));
 }
 
 TEST_F(S3DoorTest, AnUnfinishedHeadTimesOut) {

@@ -38,8 +38,7 @@ Served put_object(Call& call) {
     file::Commit commit{.path = call.path(), .headers = headers_to_store(call.request)};
     commit.condition = CO_TRY(condition_of(call.request));
     s3::Payload payload = CO_TRY(call.payload());
-    if (payload.length().value_or(UINT64_MAX) > file::kUnchunkedBytesMax)
-        CO_TRY(checked(co_await call.files.ask(file::FindBucket{commit.path.bucket})));
+    CO_TRY(call.expect_bucket());
     edge::Upload upload(call.files);
     const s3::Payload::Summary summary = CO_TRY(co_await receive(call, payload, upload));
     commit.etag = to_hex(summary.md5);
@@ -49,7 +48,7 @@ Served put_object(Call& call) {
         commit.headers.push_back({kChecksumType, "FULL_OBJECT"});
         fields.emplace_back(checksum->header(), checksum->text);
     }
-    CO_TRY(checked(co_await upload.finish(std::move(commit))));
+    CO_TRY(checked(co_await upload.finish(std::move(commit), call.premise())));
     co_return call.respond(200, fields);
 }
 
@@ -85,7 +84,8 @@ Served copy_object(Call& call) {
 Served get_object(Call& call) {
     const s3::Request& request = call.request;
     CO_TRY(call.permit(Action::GetObject, call.path()));
-    file::Object object = CO_TRY(checked(co_await call.files.ask(file::Stat{call.path()})));
+    file::Object object =
+        CO_TRY(checked(co_await call.files.ask(file::Stat{call.path()}, call.premise())));
     const file::Entry entry = object.entry;
     http::Pairs fields = fields_of(object, request);
     const auto verdict = s3::precondition_of(request, "", entry.etag, entry.modified_ms / 1000);
@@ -121,7 +121,7 @@ Served delete_object(Call& call) {
     CO_TRY(call.permit(Action::DeleteObject, call.path()));
     file::Remove removal{call.request.name.bucket, {call.request.name.key}};
     removal.condition = CO_TRY(condition_of(call.request));
-    CO_TRY(checked(co_await call.files.ask(removal)));
+    CO_TRY(checked(co_await call.files.ask(removal, call.premise())));
     co_return call.respond(204);
 }
 

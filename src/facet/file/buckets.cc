@@ -60,11 +60,13 @@ Outcome<Bucket> find_bucket(Store& store, const FindBucket& call) {
 }
 
 Outcome<Nothing> set_document(Store& store, const SetDocument& call) {
-    const std::string key = key_of(Table::Documents, TRY(store.bucket(call.bucket))->id);
+    StoredBucket* bucket = TRY(store.bucket(call.bucket));
+    const std::string key = key_of(Table::Documents, bucket->id);
     Settings settings = store.get_as<Settings>(key).value_or(Settings());
     std::erase_if(settings.documents,
                   [&call](const Document& old) { return old.kind == call.document.kind; });
     if (!call.document.text.empty()) settings.documents.push_back(call.document);
+    bucket->stamp = settings.stamp = store.new_id();
     store.put_as(key, settings);
     return Nothing();
 }
@@ -73,6 +75,16 @@ Outcome<Settings> read_settings(Store& store, const ReadSettings& call) {
     const auto bucket = store.bucket(call.bucket);
     if (!bucket) return Settings();
     return store.get_as<Settings>(key_of(Table::Documents, (*bucket)->id)).value_or(Settings());
+}
+
+Outcome<Nothing> check_premise(Store& store) {
+    const auto& values = store.run().c.values;
+    if (values.size() < 2) return Nothing();
+    const auto premise = members::decode<Premise>(values[1]);
+    if (!premise) return refuse(Refusal::Invalid);
+    const auto bucket = store.bucket(premise->bucket);
+    if ((bucket ? (*bucket)->stamp : 0) != premise->stamp) return refuse(Refusal::Stale);
+    return Nothing();
 }
 
 Outcome<Buckets> list_buckets(Store& store, const ListBuckets& call) {

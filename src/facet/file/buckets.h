@@ -28,6 +28,8 @@ Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call);
 Outcome<Bucket> find_bucket(Store& store, const FindBucket& call);
 Outcome<Nothing> set_document(Store& store, const SetDocument& call);
 Outcome<Settings> read_settings(Store& store, const ReadSettings& call);
+// Checks the Premise of the running call, if it has one.
+Outcome<Nothing> check_premise(Store& store);
 Outcome<Buckets> list_buckets(Store& store, const ListBuckets& call);
 Outcome<Listing> list_objects(Store& store, const List& call);
 

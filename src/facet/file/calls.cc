@@ -54,6 +54,8 @@ std::string_view text_of(Refusal why) {
         case Refusal::Expired:
             return "TRYAGAIN nothing was stored: the node of the upload was cut off for 30 s "
                    "(file-upload-timeout), or the cluster was restored; send the file again";
+        case Refusal::Stale:
+            return "TRYAGAIN nothing was done: the settings of the bucket have changed";
         case Refusal::Unavailable:
             return "TRYAGAIN nothing was done: the files cannot be reached. Run asterias why";
         case Refusal::Unknown:
@@ -97,7 +99,7 @@ Failure failure_in(const kv::Reply& reply) {
     if (reply.kind == kv::Reply::Kind::Error)
         return {refusal_in_error(reply.text.view()), reply.text.str()};
     if (reply.kind == kv::Reply::Kind::Integer && reply.integer > 0 &&
-        reply.integer <= std::to_underlying(Refusal::Expired))
+        reply.integer < std::to_underlying(Refusal::Unavailable))
         return failure_of(static_cast<Refusal>(reply.integer));
     return {Refusal::Unknown, "UNKNOWN this node cannot read a leader's answer; upgrade the node"};
 }

@@ -45,6 +45,7 @@ enum class Refusal : uint8_t {
     IntoItself,  // one prefix of a Rename begins with the other
     TooManyRules,
     Expired,  // the lease of the upload has ended, so its chunks are deleted
+    Stale,    // the Premise of the call does not hold (settings.h)
     // Only gateways produce the following refusals.
     Unavailable,  // nothing was done, and the client may retry
     Unknown,      // the write may or may not take effect

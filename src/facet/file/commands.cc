@@ -37,6 +37,16 @@ Outcome<Surveyed> take_survey(Store& store, const Survey&) {
     return found;
 }
 
+// Runs `handler` if the premise of the call holds. The last argument only supplies its types.
+template <auto handler, typename Answer, typename Argument>
+Reply evaluate_if_fresh(kv::Run& run, Answer (*)(Store&, Argument)) {
+    const auto checked = [](Store& store, Argument call) -> Reply {
+        if (const auto holds = check_premise(store); !holds) return reply_of(holds.error());
+        return kv::reply_for(handler(store, std::forward<Argument>(call)));
+    };
+    return kv::evaluate_call(run, +checked);
+}
+
 Reply on_timer(kv::Run& run) {
     if (run.keys.size() != 1) return Reply::error(kv::kSyntaxError);
     const std::string_view lease = run.c.values[0].view();
@@ -60,7 +70,7 @@ Reply files_timer(Run& run) { return file::on_timer(run); }
 
 #define ROWS_OF "facet/file/commands.def"
 #define HANDLER(name, handler) \
-    Reply name(Run& run) { return evaluate_call(run, file::handler); }
+    Reply name(Run& run) { return file::evaluate_if_fresh<file::handler>(run, file::handler); }
 #include "facet/all/commands.def"
 
 }  // namespace asterias::kv

@@ -42,7 +42,8 @@ struct Head {
 struct StoredBucket {
     uint64_t id = 0;
     Bucket shown{};
-    WIRE_FIELDS(id, shown)
+    uint64_t stamp = 0;  // repeats Settings::stamp, so that a Premise costs no further read
+    WIRE_FIELDS(id, shown, stamp)
 };
 
 // A listing and a rename touch only this record of an object.
