@@ -1,5 +1,6 @@
 #include "proto/s3/dates.h"
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstdio>
@@ -36,6 +37,25 @@ std::optional<int64_t> parse_http_date(std::string_view text) {
         compact += http::cut(text, separator);
     if (text != "GMT" && text != "UTC" && text != "+0000" && text != "-0000") return std::nullopt;
     return parse_compact_date(compact + "Z");
+}
+
+std::optional<int64_t> parse_iso_date(std::string_view text) {
+    if (text.size() < 20 || text[4] != '-' || text[7] != '-' || text[13] != ':' || text[16] != ':')
+        return std::nullopt;
+    std::string compact(text.substr(0, 19));
+    std::erase_if(compact, [](char letter) { return letter == '-' || letter == ':'; });
+    const auto second = parse_compact_date(compact + "Z");
+    std::string_view zone = text.substr(19);
+    if (zone.starts_with('.'))
+        zone.remove_prefix(std::min(zone.find_first_not_of("0123456789", 1), zone.size()));
+    if (!second || zone == "Z") return second;
+    if (zone.size() != 6 || (zone[0] != '+' && zone[0] != '-') || zone[3] != ':')
+        return std::nullopt;
+    const auto hours = http::number_of(zone.substr(1, 2)),
+               minutes = http::number_of(zone.substr(4));
+    if (!hours || !minutes) return std::nullopt;
+    const auto offset = static_cast<int64_t>(*hours * 3600 + *minutes * 60);
+    return zone[0] == '+' ? *second - offset : *second + offset;
 }
 
 std::string iso_date_of(int64_t second) {

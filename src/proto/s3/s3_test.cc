@@ -54,6 +54,12 @@ TEST(S3Dates, AreReadAndWritten) {
     EXPECT_EQ(parse_compact_date("20130231T000000Z"), std::nullopt);
     for (int64_t second = 0; second < 40'000'000; second += 2'000'003)
         EXPECT_EQ(parse_http_date(http::date_of(second)), second);
+    for (const char* text : {"2013-05-24T00:00:00Z", "2013-05-24T00:00:00.999999999Z",
+                             "2013-05-24T01:30:00+01:30", "2013-05-23T22:00:00.0-02:00"})
+        EXPECT_EQ(parse_iso_date(text), kExampleSecond) << text;
+    for (const char* text : {"2013-05-24 00:00:00Z", "2013-05-24T00:00:00", "2013-05-24", "",
+                             "2013-05-24T00:00:00.5", "2013-05-24T00:00:00+1:000"})
+        EXPECT_EQ(parse_iso_date(text), std::nullopt) << text;
     EXPECT_EQ(iso_date_of(784'111'777), "1994-11-06T08:49:37.000Z");
 }
 

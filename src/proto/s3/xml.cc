@@ -26,10 +26,6 @@ void append_escaped(std::string& out, std::string_view text) {
     }
 }
 
-std::unexpected<Fault> malformed_xml(const std::string& why) {
-    return fault(400, "MalformedXML", "the XML of the request is not valid: " + why);
-}
-
 // The library ends a value at NUL, so that one key would be taken for another. It also lets the
 // number of a reference overflow.
 bool may_have_nul(std::string_view text) {
@@ -63,7 +59,37 @@ std::string text_of(pugi::xml_node element) {
     return text;
 }
 
+pugi::xml_node node_at(void* node) {
+    return pugi::xml_node(static_cast<pugi::xml_node_struct*>(node));
+}
+
 }  // namespace
+
+std::unexpected<Fault> malformed_xml(const std::string& why) {
+    return fault(400, "MalformedXML", "the XML of the request is not valid: " + why);
+}
+
+Checked<Element> Element::parse(std::string_view text, std::string_view root) {
+    const auto document = std::make_shared<pugi::xml_document>();
+    const pugi::xml_node node = TRY(root_of(*document, text, root));
+    return Element(document, node.internal_object());
+}
+
+std::string_view Element::name() const { return node_at(node_).name(); }
+
+std::string Element::text() const { return text_of(node_at(node_)); }
+
+Element Element::child(const char* name) const {
+    return {document_, node_at(node_).child(name).internal_object()};
+}
+
+std::vector<Element> Element::children(std::string_view name) const {
+    std::vector<Element> found;
+    for (const pugi::xml_node node : node_at(node_).children())
+        if (node.type() == pugi::node_element && (name.empty() || node.name() == name))
+            found.push_back({document_, node.internal_object()});
+    return found;
+}
 
 Document::Document(std::string_view root) : open_{root} {
     out_.append("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<").append(root);

@@ -2,6 +2,7 @@
 // Threading: values and pure functions.
 #pragma once
 
+#include <memory>
 #include <vector>
 
 #include "proto/s3/limits.def"
@@ -40,6 +41,30 @@ struct Occasion {
     std::string_view request_id, host_id;
 };
 std::string document_of(const Fault& fault, const Occasion& occasion);
+
+// An element of a request's document, which it keeps alive. A child that is absent is an element
+// too, which converts to false and has no name, text or children.
+class Element {
+public:
+    // Parses a document, and returns its root. Errors: MalformedXML.
+    static Checked<Element> parse(std::string_view text, std::string_view root);
+
+    explicit operator bool() const { return node_ != nullptr; }
+    std::string_view name() const;
+    std::string text() const;
+    Element child(const char* name) const;
+    // Returns the child elements with this name, or all of them.
+    std::vector<Element> children(std::string_view name = {}) const;
+
+private:
+    Element(std::shared_ptr<void> document, void* node)
+        : document_(std::move(document)), node_(node) {}
+
+    std::shared_ptr<void> document_;  // these two have types of pugixml
+    void* node_;
+};
+
+std::unexpected<Fault> malformed_xml(const std::string& why);
 
 struct Deletion {
     std::vector<std::string> keys;
