@@ -1,5 +1,6 @@
 #include "edge/s3/call.h"
 
+#include "edge/s3/browser/form.h"
 #include "edge/s3/limits.def"
 #include "proto/resp/command_table.h"
 
@@ -83,12 +84,13 @@ Checked<> Call::expect_bucket() const {
     return std::unexpected(fault_of(file::failure_of(file::Refusal::NoBucket)));
 }
 
-Checked<edge::User> Call::guest() const {
+Checked<edge::User> Call::guest() {
     auto user = parts_.logins.without_password(exchange.peer());
     if (!user)
         return s3::fault(403, "AccessDenied",
                          "the request is not signed; asterias user key NAME makes an access key");
     if (auto why = exchange.doubt_about_page()) return s3::fault(403, "AccessDenied", *why);
+    is_guest_ = true;
     return std::move(*user);
 }
 
@@ -108,6 +110,7 @@ Checked<edge::User> Call::user_of(const s3::Claim& claim, int64_t second) {
         return std::unexpected(chain.error());
     }
     chain_ = std::move(*chain);
+    is_signed_ = true;
     parts_.logins.record({edge::AuditEvent::Kind::Login,
                           parts_.logins.actor(*user, exchange.peer()), "login",
                           "key " + claim.key_id});
@@ -151,7 +154,10 @@ Checked<s3::Payload> Call::payload(s3::Payload::Options options) const {
 
 port::Task<Checked<Bytes>> Call::read(s3::Payload& payload) {
     while (true) {
-        if (unread_.empty()) {
+        if (unread_.empty() && form) {
+            unread_ = CO_TRY(co_await form->read());
+            if (unread_.empty()) co_return Bytes();
+        } else if (unread_.empty()) {
             auto piece = co_await exchange.read();
             if (!piece) co_return s3::fault(400, "IncompleteBody", piece.error().context);
             if (piece->empty()) co_return Bytes();
@@ -188,7 +194,7 @@ port::Task<Checked<std::string>> Call::read_document(s3::Payload::Options option
 }
 
 Checked<> Call::respond(int status, const http::Pairs& fields) {
-    exchange.respond(status, fields);
+    form ? form->respond(fields) : exchange.respond(status, fields);
     return {};
 }
 

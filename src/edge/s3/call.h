@@ -9,6 +9,8 @@
 
 namespace asterias::edge_s3 {
 
+class Form;
+
 using s3::Action;
 using s3::Checked;
 using Served = port::Task<Checked<>>;
@@ -45,6 +47,9 @@ public:
     // Fails if read_settings() has found no bucket.
     Checked<> expect_bucket() const;
     std::string user_name() const { return std::string(user_.shown_name()); }
+    // Returns true if log_in() has given the call a user's rights without the proof of a secret.
+    bool is_guest() const { return is_guest_; }
+    bool has_user() const { return is_guest_ || is_signed_; }
 
     // With `is_prefix`, the right is needed for all keys that begin with the key of the path.
     bool allows(Action action, const file::Path& path, bool is_prefix = false) const;
@@ -66,15 +71,17 @@ public:
 
     edge::Files& files;
     edge_web::Exchange& exchange;
-    const s3::Request request;
+    s3::Request request;   // for a form, the door replaces the POST with the PUT that it stands for
+    Form* form = nullptr;  // if set, it supplies the body and sends the response
     edge::BucketSettings settings;  // of the request's bucket
 
 private:
     Checked<edge::User> user_of(const s3::Claim& claim, int64_t second);
-    Checked<edge::User> guest() const;
+    Checked<edge::User> guest();
 
     Parts& parts_;
     edge::User user_;
+    bool is_guest_ = false, is_signed_ = false;
     std::optional<s3::SignatureChain> chain_;
     Bytes unread_;
     size_t document_bytes_ = 0;

@@ -2,12 +2,15 @@
 
 #include <algorithm>
 
+#include "edge/s3/browser/cors.h"
+#include "edge/s3/browser/form.h"
 #include "edge/s3/operations.h"
 #include "edge/s3/request_ids.h"
 #include "edge/shared/gateway.h"
 #include "edge/web/server.h"
 #include "edge/webhdfs/handler.h"
 #include "proto/http/host.h"
+#include "proto/s3/browser/display.h"
 
 namespace asterias::edge_s3 {
 namespace {
@@ -16,6 +19,21 @@ constexpr Served (*kHandlers[])(Call&) = {
 #define OPERATION(id, handler, ...) handler,
 #include "proto/s3/operations.def"
 };
+
+// The SDKs address a local node as BUCKET.localhost, but such a host may also be a name for the
+// node itself. It means a bucket if that bucket exists, or if the request makes no sense otherwise.
+// The references must outlive the task.
+port::Task<Checked<bool>> has_local_bucket(edge::Files& files, const http::Head& head,
+                                           const s3::Hosts& hosts) {
+    const file::FindBucket question{
+        s3::name_under_localhost(head.header("host").value_or(""), hosts)};
+    if (!file::is_bucket_name(question.bucket)) co_return false;
+    if (head.path == "/" && (head.method != "GET" || head.query_text.contains("list-type=")))
+        co_return true;
+    const auto found = co_await files.ask(question);
+    if (found || found.error().why == file::Refusal::NoBucket) co_return found.has_value();
+    co_return std::unexpected(fault_of(found.error()));
+}
 
 // Refuses an ambiguous request, in which an unknown host name begins with one bucket and the path
 // with another. The references must outlive the task.
@@ -65,6 +83,18 @@ Served answer_probe(Call& call) {
     co_return call.respond(found ? 200 : 503);
 }
 
+// Finds out who makes the request. The references must outlive the task.
+Served identify(Call& call, Form& form) {
+    if (call.request.header("origin")) CO_TRY(co_await call.read_settings());
+    if (s3::is_form(call.request)) {
+        const int64_t second = call.files.shard().clock().wall().millis() / 1000;
+        call.request = CO_TRY(co_await form.open(call.request, second));
+        call.form = &form;
+    }
+    invite_page(call);
+    co_return call.log_in();
+}
+
 class S3Handler final : public edge_web::Handler {
 public:
     S3Handler(edge::Gateway& gateway, const edge_web::Options& options)
@@ -77,46 +107,59 @@ public:
 
     port::Task<> serve(edge_web::Exchange& exchange) override {
         const std::string id = ids_.assign(exchange);
-        const Checked<> served = co_await run(exchange);
-        if (!served) send_fault(exchange, id, served.error());
+        // A cache must not give a page the response to a request of another origin, or of none.
+        exchange.add_field("Vary", "Origin");
+        s3::Name name;
+        const Checked<> served = co_await run(exchange, name);
+        if (!served) send_fault(exchange, id, name, served.error());
     }
 
     void refuse(edge_web::Exchange& exchange, int status, std::string_view why) override {
         const std::string_view code = status == 403   ? "AccessDenied"
                                       : status == 408 ? "RequestTimeout"
                                                       : "InvalidRequest";
-        send_fault(exchange, ids_.assign(exchange), {status, code, std::string(why)});
+        send_fault(exchange, ids_.assign(exchange), {}, {status, code, std::string(why)});
     }
 
 private:
-    void send_fault(edge_web::Exchange& exchange, const std::string& id, const s3::Fault& fault) {
+    void send_fault(edge_web::Exchange& exchange, const std::string& id, const s3::Name& name,
+                    const s3::Fault& fault) {
         if (fault.status != 404) recorder_.count_refusal(fault.message);
         ids_.log(id, exchange.head(), fault);
-        const auto request = s3::read_request(exchange.head(), hosts_);
-        const s3::Occasion occasion{exchange.head().path, request ? request->name : s3::Name(), id,
-                                    ids_.host()};
+        const s3::Occasion occasion{exchange.head().path, name, id, ids_.host()};
         exchange.respond(fault.status, {{"Content-Type", "application/xml"}},
                          s3::document_of(fault, occasion));
     }
 
-    // The exchange must outlive the task.
-    Served run(edge_web::Exchange& exchange) {
-        s3::Request request = CO_TRY(s3::read_request(exchange.head(), hosts_));
+    // Sets `name` to what the request names. The references must outlive the task.
+    Served run(edge_web::Exchange& exchange, s3::Name& name) {
+        const bool is_local =
+            CO_TRY(co_await has_local_bucket(parts_.files, exchange.head(), hosts_));
+        s3::Request request = CO_TRY(s3::read_request(exchange.head(), is_local ? local_ : hosts_));
+        Form form(exchange);
         Call call(parts_, exchange, std::move(request));
         if (is_probe(call.request)) co_return co_await answer_probe(call);
-        CO_TRY(call.log_in());
+        if (call.request.method == "OPTIONS") co_return co_await answer_preflight(call);
+        const Checked<> identified = co_await identify(call, form);
+        name = call.request.name;
+        add_cors_fields(call);
+        if (!identified) co_return identified;
         CO_TRY(co_await check_host(call, hosts_));
         const s3::Operation operation = CO_TRY(s3::operation_of(call.request));
         if (call.request.name.key.size() > file::kKeyBytesMax)
             co_return std::unexpected(fault_of(file::failure_of(file::Refusal::BadKey)));
-        if (!call.presume_settings(operation)) CO_TRY(co_await call.read_settings());
+        if (operation == s3::Operation::GetObject || operation == s3::Operation::HeadObject)
+            CO_TRY(s3::check_overrides(call.request, call.has_user()));
+        // For a page, identify() has read the settings.
+        if (!call.request.header("origin") && !call.presume_settings(operation))
+            CO_TRY(co_await call.read_settings());
         co_return co_await call.run(kHandlers[std::to_underlying(operation)]);
     }
 
     edge::Recorder& recorder_;
     RequestIds ids_;
     Parts parts_;
-    const s3::Hosts hosts_;
+    const s3::Hosts hosts_, local_{.domains = "localhost"};
 };
 
 // Dispatches to S3 or WebHDFS. Requests for an S3 bucket named "webhdfs" lack the parameter `op`.

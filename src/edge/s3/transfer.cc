@@ -1,5 +1,7 @@
 #include "edge/s3/transfer.h"
 
+#include "proto/s3/browser/display.h"
+
 namespace asterias::edge_s3 {
 namespace {
 
@@ -44,19 +46,20 @@ Headers headers_to_store(const s3::Request& request) {
 }
 
 http::Pairs fields_of(const file::Object& object, const s3::Request& request) {
-    // A stored page must not act on this port with the rights of its reader.
     http::Pairs fields{{"ETag", in_quotes(object.entry.etag)},
                        {"Last-Modified", http::date_of(object.entry.modified_ms / 1000)},
                        {"Accept-Ranges", "bytes"},
-                       {"Content-Security-Policy", "sandbox"},
                        {"X-Content-Type-Options", "nosniff"}};
     const Headers& stored = object.manifest.headers;
     for (const std::string_view shown : kKeptHeaders) {
         const std::string name = http::lower(shown);
         auto value = request.parameter("response-" + name);
-        if (!value) value = find_header(stored, name);
+        if (!value || value->empty()) value = find_header(stored, name);
         if (!value && name == "content-type") value = "binary/octet-stream";
         if (value) fields.emplace_back(shown, *value);
+        // A stored page must not act on this port with the rights of its reader.
+        if (name == "content-type" && s3::needs_sandbox(*value))
+            fields.emplace_back("Content-Security-Policy", "sandbox");
     }
     for (const auto& [name, value] : stored)
         if (name.starts_with(kUserHeaderStart)) fields.emplace_back(name, value);

@@ -172,17 +172,20 @@ port::Task<> Connection::wait_for_room(size_t unsent_max) {
     }
 }
 
-// Responses never allow cross-origin reads, so a web page's read-only request is harmless.
+// A page's read-only request is harmless, because the browser hides the response from the page
+// unless the handler adds CORS headers. No outside DNS server answers for a name under localhost.
 std::optional<std::string> Connection::doubt_about_page() const {
     const std::string_view host = head().header("host").value_or("");
     if (!http::is_own_host(host, parts_.options.names) &&
-        !http::subdomain_of(host, parts_.options.domains))
+        !http::subdomain_of(host, parts_.options.domains) && !http::subdomain_of(host, "localhost"))
         return "'" + http::host_name_of(host) +
                "' is not a name of this node. Use its numeric address and path-style requests, or "
                "add the name to the setting http-names. If it begins with a bucket, add the rest "
                "of it to the setting s3-domain instead";
-    if (head().changes() && head().header("origin"))
-        return "a web page may not change files without an access key";
+    if (head().changes() && head().header("origin") && !request_.trusts_page)
+        return "a web page may not change files without the access key of a user (asterias user "
+               "key NAME), and a cluster without users cannot verify a key. To let a page upload "
+               "and delete without one, allow its origin and method with PutBucketCors";
     return std::nullopt;
 }
 

@@ -56,7 +56,7 @@ private:
         std::optional<Error> broken;
         std::optional<edge::User> user;
         Duration patience{};
-        bool is_read = false;
+        bool is_read = false, trusts_page = false;
     };
 
     port::Consumed on_data(const Bytes& available) override;
@@ -69,6 +69,7 @@ private:
     bool is_encrypted() const override { return is_encrypted_; }
     bool is_gone() const override { return has_ended_; }
     std::optional<std::string> doubt_about_page() const override;
+    void trust_page() override { request_.trusts_page = true; }
     bool admit(const edge::User& user) override;
     void be_patient(Duration stall) override { request_.patience = stall; }
     port::Task<Result<Bytes>> read() override;

@@ -25,6 +25,8 @@ public:
     // Returns why a web page may have made a browser send this request, by another origin or by DNS
     // rebinding. A handler refuses it then, unless the client has proved a secret.
     virtual std::optional<std::string> doubt_about_page() const = 0;
+    // Declares that the page which Origin names may make this change. The host is still checked.
+    virtual void trust_page() = 0;
     // Counts the request against the limits of its user, and ends it if the login ends. Returns
     // false if the user is at connections-max or commands-per-second.
     virtual bool admit(const edge::User& user) = 0;

@@ -9,6 +9,11 @@ std::string bucket_in_host(std::string_view host, const Hosts& hosts) {
     return http::subdomain_of(host, hosts.domains).value_or("");
 }
 
+std::string name_under_localhost(std::string_view host, const Hosts& hosts) {
+    if (http::is_own_host(host, hosts.names) || http::subdomain_of(host, hosts.domains)) return {};
+    return http::subdomain_of(host, "localhost").value_or("");
+}
+
 std::vector<std::string> possible_buckets(std::string_view host, const Hosts& hosts) {
     constexpr size_t kBucketBytesMax = 63;
     if (http::is_own_host(host, hosts.names) || http::subdomain_of(host, hosts.domains)) return {};

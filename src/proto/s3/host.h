@@ -17,6 +17,8 @@ struct Hosts {
 
 // Returns an empty name unless the host is known to begin with a bucket.
 std::string bucket_in_host(std::string_view host, const Hosts& hosts);
+// For a host NAME.localhost of which nothing is known, returns NAME. Otherwise the name is empty.
+std::string name_under_localhost(std::string_view host, const Hosts& hosts);
 // For a host of which nothing is known, the buckets that it may begin with, in ascending order.
 std::vector<std::string> possible_buckets(std::string_view host, const Hosts& hosts);
 

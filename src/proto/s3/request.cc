@@ -1,6 +1,7 @@
 #include "proto/s3/request.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/result.h"
 #include "base/text.h"
@@ -46,7 +47,7 @@ enum class Level : uint8_t { Service, Bucket, Object };
 struct Route {
     Level level;
     std::string_view method;
-    std::string_view selector;  // the parameter that chooses it, or none
+    std::string_view selector;  // the parameters of which one chooses it, or none
     Operation operation;
     std::string_view parameters{};
 };
@@ -55,16 +56,81 @@ constexpr std::string_view kReadParameters =
     "versionId response-content-type response-content-language response-expires "
     "response-cache-control response-content-disposition response-content-encoding";
 
+// The features of buckets that edge/s3/absent.cc reports as not in use.
+constexpr std::string_view kAbsentFeatures =
+    "abac accelerate analytics intelligent-tiering inventory logging metadataConfiguration "
+    "metadataTable metrics replication requestPayment website";
+
 constexpr Route kRoutes[] = {
 #define OPERATION(id, handler, level, method, selector, parameters) \
     {Level::level, method, selector, Operation::id, parameters},
 #include "proto/s3/operations.def"
 };
 
-// Those of signatures, and those that S3 leaves to clients.
-bool is_neutral_parameter(std::string_view name) {
-    return name.starts_with("x-") || name.starts_with("X-") ||
-           is_among(name, "AWSAccessKeyId Signature Expires content-type content-md5");
+// The parameters by which S3 or MinIO choose something else than the object or the bucket itself.
+constexpr std::string_view kObjectSubresources[] = {
+    "acl",        "annotation",   "attributes", "encryption", "lambdaArn", "legal-hold",
+    "partNumber", "renameObject", "restore",    "retention",  "select",    "tagging",
+    "torrent",    "uploadId",     "uploads",    "versionId"};
+constexpr std::string_view kBucketSubresources[] = {"abac",
+                                                    "accelerate",
+                                                    "analytics",
+                                                    "cors",
+                                                    "delete",
+                                                    "events",
+                                                    "intelligent-tiering",
+                                                    "inventory",
+                                                    "lifecycle",
+                                                    "location",
+                                                    "logging",
+                                                    "metadataAnnotationTable",
+                                                    "metadataConfiguration",
+                                                    "metadataInventoryTable",
+                                                    "metadataJournalTable",
+                                                    "metadataTable",
+                                                    "metrics",
+                                                    "notification",
+                                                    "object-lock",
+                                                    "ownershipControls",
+                                                    "policy",
+                                                    "policyStatus",
+                                                    "publicAccessBlock",
+                                                    "replication",
+                                                    "replication-check",
+                                                    "replication-metrics",
+                                                    "replication-reset",
+                                                    "replication-reset-status",
+                                                    "requestPayment",
+                                                    "session",
+                                                    "versioning",
+                                                    "versions",
+                                                    "website"};
+
+bool is_chosen(const Route& route, const Request& request) {
+    for (std::string_view selectors = route.selector; !selectors.empty();)
+        if (request.parameter(http::cut(selectors, " "))) return true;
+    return route.selector.empty();
+}
+
+// `route` is null if the request has none.
+Checked<> check_parameters(const Request& request, const Route* route) {
+    const bool reads_object = route && (route->operation == Operation::GetObject ||
+                                        route->operation == Operation::HeadObject);
+    std::string_view previous;
+    for (const auto& [name, value] : request.query) {
+        const bool is_repeated = std::exchange(previous, name) == name;
+        const bool is_read =
+            route && (is_among(name, route->selector) || is_among(name, route->parameters));
+        // A signature of version 4 does not cover the order of the parameters.
+        if (is_repeated && (is_read || http::lower(name).starts_with("x-amz-")))
+            return invalid("the query has " + name + " twice");
+        if (is_read || !is_subresource(name)) continue;
+        // A link may have "?session=7" for its own purposes. A bucket's subresource has no value.
+        if (reads_object && !value.empty() && std::ranges::count(kBucketSubresources, name) > 0)
+            continue;
+        return unsupported(request.method + " with the parameter " + name);
+    }
+    return {};
 }
 
 struct Unsupported {
@@ -139,11 +205,7 @@ Checked<Request> read_request(const http::Head& head, const Hosts& hosts) {
                     std::move(*query), head.fields, head.fields.size()};
     request.has_bucket_in_host = !bucket.empty();
     if (!head.chunked) request.length = head.length;
-    // A signature of version 4 does not cover the order of the parameters.
     std::ranges::sort(request.query);
-    const auto twice =
-        std::ranges::adjacent_find(request.query, {}, &http::Pairs::value_type::first);
-    if (twice != request.query.end()) return invalid("the query has " + twice->first + " twice");
     for (const auto& [given, value] : request.query)
         if (std::string field = http::lower(given);
             stands_for_header(field, value) && value_in(head.fields, field) != value)
@@ -151,19 +213,20 @@ Checked<Request> read_request(const http::Head& head, const Hosts& hosts) {
     return request;
 }
 
+bool is_subresource(std::string_view name) {
+    return std::ranges::count(kObjectSubresources, name) > 0 ||
+           std::ranges::count(kBucketSubresources, name) > 0;
+}
+
 Checked<Operation> operation_of(const Request& request) {
     const Level level = request.name.bucket.empty() ? Level::Service
                         : request.name.key.empty()  ? Level::Bucket
                                                     : Level::Object;
     const auto route = std::ranges::find_if(kRoutes, [&](const Route& one) {
-        return one.level == level && one.method == request.method &&
-               (one.selector.empty() || request.parameter(one.selector));
+        return one.level == level && one.method == request.method && is_chosen(one, request);
     });
     const bool is_found = route != std::end(kRoutes);
-    for (const auto& [name, value] : request.query)
-        if (!is_neutral_parameter(name) &&
-            !(is_found && (name == route->selector || is_among(name, route->parameters))))
-            return unsupported(request.method + " with the parameter " + name);
+    TRY(check_parameters(request, is_found ? route : nullptr));
     if (!is_found && level == Level::Service)
         return unsupported(request.method +
                            " without a bucket. One in the host name needs the setting s3-domain");

@@ -1,8 +1,9 @@
 // proto/s3/request.h: what a request to S3 asks for. The bucket is the first part of the path, or
 // of a host name under a known domain.
 // 1. Paths are not normalised: "a//b" and "a/../b" are keys like any other.
-// 2. A parameter or a header that asks for something unsupported is refused, so that `PUT ?acl`
+// 2. A subresource or a header that asks for something unsupported is refused, so that `PUT ?acl`
 //    never overwrites an object, and no object is stored without the encryption that it asks for.
+// 3. Any other parameter that an operation does not read is ignored.
 // Threading: values and pure functions.
 #pragma once
 
@@ -24,6 +25,7 @@ struct Request {
     size_t sent_fields = 0;  // so many of `fields` were headers
     std::optional<uint64_t> length;  // of the body, unless it has the chunks of HTTP
     bool has_bucket_in_host = false;
+    http::Pairs form_signature{};  // the fields that sign a form, with names in lower case
 
     std::optional<std::string_view> header(std::string_view lower) const;
     std::optional<std::string_view> parameter(std::string_view wanted) const;
@@ -46,6 +48,8 @@ enum class Operation : uint8_t {
 #include "proto/s3/operations.def"
 };
 Checked<Operation> operation_of(const Request& request);
+// Returns true for a parameter such as `acl`, which chooses an operation or its target.
+bool is_subresource(std::string_view name);
 
 // Reads the header x-amz-copy-source.
 Checked<Name> copy_source_of(const Request& request);

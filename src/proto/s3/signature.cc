@@ -111,6 +111,32 @@ Checked<Claim> claim_in_query(const Request& request) {
     return finish_claim(std::move(claim), request.text("X-Amz-Credential"), *life);
 }
 
+// The policy states when a form expires, and upload_of() has checked that.
+Checked<std::optional<Claim>> claim_in_form(const Request& request) {
+    const auto field = [&request](std::string_view name) {
+        const auto& fields = request.form_signature;
+        const auto found = std::ranges::find(fields, name, &http::Pairs::value_type::first);
+        return found == fields.end() ? std::string() : found->second;
+    };
+    if (request.form_signature.size() == 1 && !field("policy").empty()) return std::nullopt;
+    Claim claim{2, true, field("awsaccesskeyid"), field("signature")};
+    if (field("x-amz-algorithm") == kScheme) {
+        const std::string credential = field("x-amz-credential");
+        std::string_view scope = credential;
+        claim = {4, true, std::string(http::cut(scope, "/")), field("x-amz-signature")};
+        claim.scope = scope;
+        if (!scope.ends_with("/s3/aws4_request") || std::ranges::count(scope, '/') != 3)
+            return invalid("x-amz-credential must be KEY/DATE/REGION/s3/aws4_request");
+    }
+    claim.form_policy = field("policy");
+    claim.not_after = INT64_MAX;
+    if (claim.key_id.empty() || claim.signature.empty() || claim.form_policy.empty())
+        return invalid(
+            "a signed form needs the fields policy, x-amz-algorithm, x-amz-credential and "
+            "x-amz-signature before the file, or policy, AWSAccessKeyId and signature");
+    return claim;
+}
+
 // --- version 4 -----------------------------------------------------------------------------------
 
 // The values of each header, with commas between them, and with single spaces.
@@ -171,11 +197,16 @@ std::unexpected<Fault> mismatch() {
                  "changed after it was signed, as by a proxy that replaces Host");
 }
 
-Checked<std::optional<SignatureChain>> verify_4(const Request& request, const Claim& claim,
-                                                std::string_view secret) {
+std::string signing_key(const Claim& claim, std::string_view secret) {
     std::string key = "AWS4" + std::string(secret);
     for (std::string_view scope = claim.scope; !scope.empty();)
         key = hmac(Algorithm::Sha256, key, http::cut(scope, "/"));
+    return key;
+}
+
+Checked<std::optional<SignatureChain>> verify_4(const Request& request, const Claim& claim,
+                                                std::string_view secret) {
+    std::string key = signing_key(claim, secret);
     const std::string headers = TRY(canonical_headers(request, claim));
     const std::string payload = TRY(signed_payload(request, claim));
     const std::string rest = "\n" + canonical_query(request) + "\n" + headers + "\n" +
@@ -194,15 +225,6 @@ Checked<std::optional<SignatureChain>> verify_4(const Request& request, const Cl
 
 // --- version 2 -----------------------------------------------------------------------------------
 
-// Version 2 signs only such parameters. The others must not be able to choose an operation.
-bool is_subresource(std::string_view name) {
-    constexpr std::string_view kNames[] = {"acl",        "cors",     "delete",     "lifecycle",
-                                           "location",   "logging",  "partNumber", "policy",
-                                           "tagging",    "uploadId", "uploads",    "versionId",
-                                           "versioning", "versions", "website"};
-    return name.starts_with("response-") || std::ranges::count(kNames, name) > 0;
-}
-
 Checked<std::optional<SignatureChain>> verify_2(const Request& request, const Claim& claim,
                                                 std::string_view secret) {
     std::string text = request.method + "\n";
@@ -220,9 +242,10 @@ Checked<std::optional<SignatureChain>> verify_2(const Request& request, const Cl
         if (!http::is_token(name) || !http::is_header_value(value)) return mismatch();
         text.append(name).append(":" + value + "\n");
     }
+    // Version 2 signs only these parameters. The others cannot choose an operation.
     std::string query;
     for (const auto& [name, value] : request.query)
-        if (is_subresource(name))
+        if (is_subresource(name) || name.starts_with("response-"))
             query += (query.empty() ? "?" : "&") + name + (value.empty() ? "" : "=" + value);
     // boto3 signs the path of a bucket with a slash that it does not send.
     const bool lacks_slash = request.name.key.empty() && !request.path.ends_with('/');
@@ -235,9 +258,23 @@ Checked<std::optional<SignatureChain>> verify_2(const Request& request, const Cl
     return mismatch();
 }
 
+// --- forms ---------------------------------------------------------------------------------------
+
+Checked<std::optional<SignatureChain>> verify_form(const Claim& claim, std::string_view secret) {
+    const std::string right =
+        claim.version == 4
+            ? to_hex(hmac(Algorithm::Sha256, signing_key(claim, secret), claim.form_policy))
+            : json::to_base64(hmac(Algorithm::Sha1, secret, claim.form_policy));
+    if (is_same_secret(right, claim.signature)) return std::nullopt;
+    return fault(403, "SignatureDoesNotMatch",
+                 "the signature does not match: the secret key is wrong, or the form's policy was "
+                 "changed after it was signed");
+}
+
 }  // namespace
 
 Checked<std::optional<Claim>> claim_of(const Request& request) {
+    if (!request.form_signature.empty()) return claim_in_form(request);
     const std::string_view header = request.header("authorization").value_or("");
     const bool is_presigned =
         request.parameter("X-Amz-Algorithm") || request.parameter("AWSAccessKeyId");
@@ -273,6 +310,7 @@ bool SignatureChain::follow(std::string_view kind, const std::string& hashes,
 
 Checked<std::optional<SignatureChain>> verify(const Request& request, const Claim& claim,
                                               std::string_view secret) {
+    if (!claim.form_policy.empty()) return verify_form(claim, secret);
     return claim.version == 4 ? verify_4(request, claim, secret) : verify_2(request, claim, secret);
 }
 

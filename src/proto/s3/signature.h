@@ -1,6 +1,6 @@
-// proto/s3/signature.h: verifies S3 signatures of versions 4 and 2, in the Authorization header or
-// in a presigned URL. Any region is accepted. Reference: "Authenticating Requests" in the S3 API.
-// Threading: values and pure functions.
+// proto/s3/signature.h: verifies S3 signatures of versions 4 and 2, in the Authorization header, in
+// a presigned URL or in a form. Any region is accepted.
+// Threading: values and pure functions. Reference: "Authenticating Requests" in the S3 API.
 #pragma once
 
 #include "proto/s3/limits.def"
@@ -16,6 +16,7 @@ struct Claim {
     std::string date{};                     // as signed; in a version 2 URL, the expiry time
     std::string scope{}, signed_headers{};  // only in version 4
     int64_t not_before = 0, not_after = 0;  // seconds since 1970
+    std::string form_policy{};              // all that a form signs; empty for other requests
 };
 
 // Returns nothing for a request without a signature.
