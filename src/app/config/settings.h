@@ -52,7 +52,7 @@ struct Settings : edge::DoorSettings {
     size_t tls_handshakes_max = runtime::RuntimeOptions{}.tls_handshakes_max;
     std::map<std::string, runtime::PasswordHash> users;  // not a row: the table [users] of the file
     std::string read_only_users;                         // names, with commas
-    std::string aclfile, audit_file;
+    std::string aclfile, audit_file, master_key_file;
     std::string enable_debug_command = "no";
     std::string cut_links_file;
     edge::Options gateway;

@@ -13,6 +13,7 @@
 
 #include "app/config/cluster.h"
 #include "app/config/identity_file.h"
+#include "app/server/keys/master_keys.h"
 #include "app/server/machine/shard_count.h"
 #include "app/server/protection.h"
 #include "client/console/json_output.h"
@@ -225,6 +226,8 @@ int run_check_config(const ConfigOptions& options) {
         loaded = config::load(said);
     for (std::string& problem : trouble_with_tls(loaded))
         loaded.problems.push_back(std::move(problem));
+    if (const auto keys = read_master_keys(loaded.settings); !keys)
+        loaded.problems.push_back(keys.error().context);
     if (json) print_json(json_of(loaded));
     if (!loaded.problems.empty()) return tell_problems("check-config", loaded);
     if (!json) std::printf("%s is valid.\n", file.c_str());

@@ -36,14 +36,14 @@ edge_job::Options job_options(const config::Settings& settings, const std::strin
     if (!options.is_on) return options;
     if (options.memory_bytes == 0) options.memory_bytes = memory_allowed() / 2;
     options.host = address_for_programs(settings);
-    options.launcher =
-        sandbox::make_launcher(shard, {.user = options.user,
-                                       .nice = options.nice,
-                                       .directories = settings.data + "/programs",
-                                       .allowed = edge_job::read_paths(options.paths).value(),
-                                       .hidden = {settings.data, settings_file, settings.tls_key,
-                                                  settings.aclfile, settings.audit_file},
-                                       .marks = {"identity/lock", "asterias-backups"}});
+    options.launcher = sandbox::make_launcher(
+        shard, {.user = options.user,
+                .nice = options.nice,
+                .directories = settings.data + "/programs",
+                .allowed = edge_job::read_paths(options.paths).value(),
+                .hidden = {settings.data, settings_file, settings.tls_key, settings.aclfile,
+                           settings.audit_file, settings.master_key_file},
+                .marks = {"identity/lock", "asterias-backups"}});
     return options;
 }
 

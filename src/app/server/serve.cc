@@ -14,6 +14,7 @@
 #include "app/server/gateways.h"
 #include "app/server/hopeless.h"
 #include "app/server/keys/keyring.h"
+#include "app/server/keys/master_keys.h"
 #include "app/server/machine/disk_size.h"
 #include "app/server/packed_values.h"
 #include "app/server/parameters.h"
@@ -28,6 +29,7 @@
 #include "edge/dashboard/node_dashboard.h"
 #include "edge/http/first_shard.h"
 #include "engine/rocks/engine.h"
+#include "runtime/epoll/cipher/aes_gcm.h"
 #include "runtime/epoll/runtime.h"
 #include "runtime/epoll/system.h"
 #include "service/cluster/health/findings.h"
@@ -86,6 +88,7 @@ public:
         node::Options node_options = options.node;
         node_options.directory = options.data;
         node_options.keyring = &keyring_;
+        node_options.cipher = &cipher_;
         node_options.peer_address = {options.host, options.peer_port};
         node_options.door_address = {options.host, options.resp_port};
         node_options.http_address = {options.host, options.http_port};
@@ -154,6 +157,10 @@ public:
                             parameters_, registry, log, given_.file});
     }
 
+    void use_master_keys(port::MasterKeys keys) {
+        log_master_keys(running_.settings, keys, log_);
+        cipher_.set_master_keys(std::move(keys));
+    }
     // On shard 0.
     void start(port::Shard& shard) {
         scope_ = std::make_unique<port::Scope>(shard);
@@ -176,6 +183,8 @@ private:
     void reload() {
         config::Reloaded said = configure_again(given_, running_);
         auto& problems = said.loaded.problems;
+        auto master_keys = read_master_keys(said.loaded.settings);
+        if (!master_keys) problems.push_back(master_keys.error().context);
         if (tls_ && problems.empty())
             if (auto done = tls_->renew(tls_files(said.loaded.settings)); !done)
                 problems.push_back(done.error().context);
@@ -189,6 +198,7 @@ private:
             log_.warn("SIGHUP: " + waiting);
         running_ = std::move(said.loaded);
         guard_.configure(running_.settings);
+        use_master_keys(std::move(*master_keys));
         parameters_.replace(running_.settings);
         if (node_->started()) tune_node();
         node_->cluster().repairs().tune(take_repair_options());
@@ -386,6 +396,7 @@ private:
     Guard guard_{options_, [this] { return parameters_.live().acllog_max_len; }, registry_, log_};
     Parameters parameters_;
     NodeKeyring keyring_;
+    runtime::AesGcm cipher_;
     std::vector<std::unique_ptr<port::Shard>> cutting_;  // only with cut-links-file
     std::unique_ptr<node::Node> node_;
     std::unique_ptr<Gateways> gateways_;
@@ -441,13 +452,16 @@ static int serve_once(const ConfigOptions& given) {
         return kFailed;
     }
     const auto tls = load_tls(options);
-    if (!tls) {
-        std::fprintf(stderr, "asterias serve: %s\n", tls.error().context.c_str());
+    auto master_keys = read_master_keys(options);
+    if (!tls || !master_keys) {
+        const Error& error = tls ? master_keys.error() : tls.error();
+        std::fprintf(stderr, "asterias serve: %s\n", error.context.c_str());
         return kUsage;
     }
     tell_fewer_clients(options, limits, log);
     auto server = std::make_unique<Server>(given, restart, loaded, limits, *tls,
                                            runtime_options.peers, **runtime, registry, log);
+    server->use_master_keys(std::move(*master_keys));
     if (auto armed = (*runtime)->on_signal([&server](int signal) { server->on_signal(signal); });
         !armed) {
         std::fprintf(stderr, "asterias serve: %s\n", armed.error().describe().c_str());

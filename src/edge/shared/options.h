@@ -9,6 +9,7 @@
 #include "edge/shared/guard.h"
 #include "edge/shared/records/records.h"
 #include "edge/shared/tuning.h"
+#include "port/cipher.h"
 #include "port/engine.h"
 #include "service/pubsub/messages.h"
 
@@ -44,9 +45,10 @@ struct Options : Live {
     Duration drain_timeout =
         seconds(1);  // how long a node that stops waits for the answers it owes
     // These outlive the gateway.
-    Guard* guard = nullptr;            // nullptr: it is open
-    Parameters* parameters = nullptr;  // nullptr: there is nothing to set
-    SharedRecords* records = nullptr;  // of the node; nullptr: this gateway is all of it
+    Guard* guard = nullptr;                // nullptr: it is open
+    Parameters* parameters = nullptr;      // nullptr: there is nothing to set
+    SharedRecords* records = nullptr;      // of the node; nullptr: this gateway is all of it
+    const port::Cipher* cipher = nullptr;  // nullptr: no file can be encrypted or decrypted
 };
 
 // What the process takes of its machine.

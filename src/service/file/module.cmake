@@ -1,1 +1,1 @@
-module(COLD DEPS base facet/file facet/chunk service/cluster)
+module(COLD DEPS base wire port facet/file facet/chunk service/cluster)

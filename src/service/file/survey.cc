@@ -1,8 +1,9 @@
-// Reports orphaned chunks, and garbage collection or notifications that are overdue.
+// Reports orphaned chunks, missing keys, and garbage collection or notifications that are overdue.
 #include "base/text.h"
 #include "facet/file/calls.h"
 #include "service/cluster/access.h"
 #include "service/file/check.h"
+#include "service/file/master_keys.h"
 
 namespace asterias::node {
 namespace {
@@ -35,6 +36,7 @@ port::Task<Result<Findings>> find_file_problems(ClusterAccess& access) {
         return since_ms == 0 ? 0 : survey.now_ms - since_ms;
     };
     Findings found{.uses = {{"file-buckets-max", survey.totals.buckets}}};
+    found.all = co_await find_missing_keys(access);
     if (waited_ms(survey.garbage_since_ms) > kGarbageLateMs)
         found.all.emplace_back(
             FindingCode::FileCleanupLate,
@@ -61,7 +63,9 @@ Feature file_feature() {
             .find = find_file_problems,
             .has_public_findings = true,
             .verify = find_broken_files,
-            .fault = FindingCode::FileChunksMissing};
+            .fault = FindingCode::FileChunksMissing,
+            .call = kMasterKeysCall,
+            .answer = answer_master_keys};
 }
 
 }  // namespace asterias::node

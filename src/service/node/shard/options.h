@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/store/level.h"
+#include "port/cipher.h"
 #include "port/keyring.h"
 #include "port/net.h"
 #include "service/node/shard/limits.def"
@@ -50,6 +51,8 @@ struct Options {
     std::string join_token;
     port::Keyring* keyring = nullptr;    // outlives the node; required for a secured cluster
     kv::Level knows = kv::kNewestLevel;  // tests lower this to simulate an earlier version
+    // Encrypts files, and outlives the node. The simulator has none.
+    const port::Cipher* cipher = nullptr;
     BalanceOptions balance;
     RepairOptions repair;
     std::string check_networks = "auto";  // parsed by names::Networks
