@@ -1,5 +1,6 @@
 #include "edge/file/download.h"
 
+#include "edge/file/data_key.h"
 #include "facet/chunk/calls.h"
 #include "facet/file/chores.h"
 
@@ -14,7 +15,7 @@ class Download::Stream {
 public:
     using Done = Pending<Bytes>::Done;
 
-    Stream(Files& files, const file::Object& object, Range range);
+    Stream(Files& files, const file::Object& object, Range range, std::string_view customer_key);
     Stream(const Stream&) = delete;
     ~Stream();
 
@@ -29,7 +30,10 @@ private:
         std::optional<file::Outcome<Bytes>> content{};
     };
 
+    file::Outcome<Bytes> open(const file::Object& object, std::string_view customer_key);
     void ask_ahead();
+    ByteRange stored_range(const Piece& piece) const;
+    std::optional<Bytes> content_in(const kv::Reply& reply, const Piece& piece) const;
     void on_chunk(uint64_t number, const kv::Reply& reply);
     void deliver();
     void renew();
@@ -38,6 +42,7 @@ private:
     const uint64_t version_;
     const std::vector<file::Extent> extents_;
     const kv::Striping striping_;
+    DataKey key_;
     uint64_t left_ = 0, unasked_ = 0;
     size_t extent_ = 0;
     uint64_t offset_ = 0;  // of the next byte to request, within extents_[extent_]
@@ -48,7 +53,8 @@ private:
     Anchor<Stream> anchor_{*this};
 };
 
-Download::Stream::Stream(Files& files, const file::Object& object, Range range)
+Download::Stream::Stream(Files& files, const file::Object& object, Range range,
+                         std::string_view customer_key)
     : files_(files),
       version_(object.entry.version),
       extents_(object.manifest.extents),
@@ -57,20 +63,27 @@ Download::Stream::Stream(Files& files, const file::Object& object, Range range)
     offset_ = std::min(range.offset, object.entry.bytes);
     left_ = std::min(range.bytes, object.entry.bytes - offset_);
     if (left_ == 0) return;
-    uint64_t stored = object.manifest.content.size();
-    for (const file::Extent& extent : extents_)
-        stored += extent.bytes;
-    if (stored == object.entry.bytes && !extents_.empty() && object.manifest.content.empty()) {
+    file::Outcome<Bytes> content = open(object, customer_key);
+    if (content && !extents_.empty()) {
         unasked_ = left_;
         renewal_.start(kGraceRenewal, [this] { renew(); });
         return;
     }
     ++files_.held_chunks;
-    auto& content = pieces_.emplace_back().content;
-    if (stored == object.entry.bytes && extents_.empty())
-        content = object.manifest.content.slice(offset_, left_);
-    else
-        content = std::unexpected(file::failure_of(file::Refusal::Damaged));
+    if (content) content = content->slice(offset_, left_);
+    pieces_.emplace_back().content = std::move(content);
+}
+
+// Checks the manifest, finds the object's key, and returns the inline content.
+file::Outcome<Bytes> Download::Stream::open(const file::Object& object,
+                                            std::string_view customer_key) {
+    uint64_t stored = object.manifest.content.size();
+    for (const file::Extent& extent : extents_)
+        stored += extent.bytes;
+    if (stored != object.entry.bytes || (!extents_.empty() && !object.manifest.content.empty()))
+        return std::unexpected(file::failure_of(file::Refusal::Damaged));
+    key_ = TRY(DataKey::unwrap(files_, object.manifest.headers, customer_key));
+    return key_.unseal(object.manifest);
 }
 
 Download::Stream::~Stream() {
@@ -103,7 +116,7 @@ void Download::Stream::ask_ahead() {
         pieces_.push_back(piece);
         ++files_.held_chunks;
         files_.send(
-            chunk::get(piece.place, {piece.offset, piece.bytes}), Files::Manner::Bulk,
+            chunk::get(piece.place, stored_range(piece)), Files::Manner::Bulk,
             [self = anchor_.weak(), number](const kv::Reply& reply) {
                 if (self.get()) self.get()->on_chunk(number, reply);
             },
@@ -111,12 +124,33 @@ void Download::Stream::ask_ahead() {
     }
 }
 
+// An encrypted piece needs all the segments that it touches.
+ByteRange Download::Stream::stored_range(const Piece& piece) const {
+    if (!key_) return {piece.offset, piece.bytes};
+    constexpr size_t kSegment = file::kSegmentBytes;
+    const size_t first = piece.offset / kSegment * kSegment;
+    const size_t end = (piece.offset + piece.bytes + kSegment - 1) / kSegment * kSegment;
+    return {file::encrypted_bytes(first),
+            file::encrypted_bytes(std::min(end, piece.chunk_bytes) - first)};
+}
+
+std::optional<Bytes> Download::Stream::content_in(const kv::Reply& reply,
+                                                  const Piece& piece) const {
+    const size_t chunk_bytes = key_ ? file::encrypted_bytes(piece.chunk_bytes) : piece.chunk_bytes;
+    auto stored = chunk::content_in(reply, piece.place, chunk_bytes, stored_range(piece));
+    if (!stored || !key_) return stored;
+    const size_t skipped = piece.offset % file::kSegmentBytes;
+    const uint64_t first = piece.place.index * chunk::kChunkBytes + piece.offset - skipped;
+    const auto plain = key_.decrypt({piece.place.blob, first}, stored->view());
+    if (!plain) return std::nullopt;
+    return plain->slice(skipped, piece.bytes);
+}
+
 void Download::Stream::on_chunk(uint64_t number, const kv::Reply& reply) {
     Piece& piece = pieces_[number - delivered_];
     if (reply.kind == kv::Reply::Kind::Error) {
         piece.content = std::unexpected(file::failure_in(reply));
-    } else if (auto content = chunk::content_in(reply, piece.place, piece.chunk_bytes,
-                                                {piece.offset, piece.bytes})) {
+    } else if (auto content = content_in(reply, piece)) {
         piece.content = std::move(*content);
     } else {
         piece.content = std::unexpected(file::failure_of(file::Refusal::Damaged));
@@ -147,8 +181,9 @@ void Download::Stream::renew() {
     files_.send(file::renew_grace(version_), Files::Manner::Plain, [](const kv::Reply&) {});
 }
 
-Download::Download(Files& files, const file::Object& object, Range range)
-    : stream_(std::make_unique<Stream>(files, object, range)) {}
+Download::Download(Files& files, const file::Object& object, Range range,
+                   std::string_view customer_key)
+    : stream_(std::make_unique<Stream>(files, object, range, customer_key)) {}
 
 Download::~Download() = default;
 

@@ -8,6 +8,8 @@
 // 2. A download returns the bytes of the given version or fails, even if the object is replaced
 //    meanwhile. The chunks of a deleted object are kept while its download lasts.
 // 3. A download reads a few chunks ahead, and checks the checksum and the length of each.
+// 4. A download decrypts an encrypted object, and returns only authentic bytes. If the key is
+//    missing or wrong, the first read of a range that is not empty fails.
 // Threading: one shard.
 #pragma once
 
@@ -21,7 +23,8 @@ public:
     struct Range {
         uint64_t offset = 0, bytes = UINT64_MAX;
     };
-    Download(Files& files, const file::Object& object, Range range);
+    Download(Files& files, const file::Object& object, Range range,
+             std::string_view customer_key = {});
     Download(const Download&) = delete;
     ~Download();
 

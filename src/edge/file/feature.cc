@@ -118,10 +118,17 @@ private:
 
     std::vector<file::Header> headers() const;
     std::string key_after() const;
-    void write_value(std::function<void()> commit);
+    void write_value(DataKey key, std::function<void()> commit);
     void put();
+    void put_after_settings();
+    void put_with(DataKey key, const file::Premise& premise);
+    void copy();
+    void copy_by_reference(uint64_t version);
+    void copy_on();
+    void begin_upload();
     void put_part();
     void complete();
+    void complete_with(const file::Parts& stored);
     void open(const file::Object& object);
     void read_on();
     void describe();
@@ -136,6 +143,7 @@ private:
     size_t charged_ = 0;  // bytes charged to CommandBudget
     std::optional<Upload> upload_;
     std::optional<Download> download_;
+    file::Commit copy_;  // of a copy that streams
     BytesBuilder content_;
     kv::Reply buckets_ = kv::Reply::list();
     Anchor<FileSteps> anchor_{*this};
@@ -162,12 +170,9 @@ void FileSteps::begin() {
             return ask(file::Rename{path, request_.target, request_.is_prefix, request_.replaces},
                        count);
         case FileCopy:
-            return ask(
-                file::Copy{path, request_.target, {}, {}, {request_.if_absent}},
-                [this](const auto& it) { return fields_of(request_.target.bucket, it).take(); });
+            return copy();
         case FileBegin:
-            return ask(file::BeginMultipart{path, headers()},
-                       [](const file::Count& id) { return bulk_of(std::to_string(id.count)); });
+            return begin_upload();
         case FilePart:
             return put_part();
         case FileParts:
@@ -192,6 +197,7 @@ void FileSteps::begin() {
 }
 
 void FileSteps::on_failure(const file::Failure& failure) {
+    if (failure.why == file::Refusal::Stale) return put_after_settings();
     finish(failure.why == file::Refusal::BucketExists ? count_of(0) : error_of(failure.text));
 }
 
@@ -204,35 +210,108 @@ std::string FileSteps::key_after() const {
     return request_.after.substr(request_.after.find('/') + 1);
 }
 
-void FileSteps::write_value(std::function<void()> commit) {
-    upload_.emplace(files_).write(request_.value).then(then([commit](file::Nothing) { commit(); }));
+void FileSteps::write_value(DataKey key, std::function<void()> commit) {
+    upload_.emplace(files_, std::move(key))
+        .write(request_.value)
+        .then(then([commit](file::Nothing) { commit(); }));
 }
 
+// A small file has no chunks, so nothing is stored before the store has confirmed the settings.
 void FileSteps::put() {
-    write_value([this] {
-        upload_->finish(file::Commit{request_.path, request_.etag, headers(), {request_.if_absent}})
-            .then(then([this](const file::Entry& entry) {
-                finish(fields_of(request_.path.bucket, entry).take());
-            }));
+    const BucketSettings presumed = files_.settings.presumed(request_.path.bucket);
+    if (request_.value.size() > file::kUnchunkedBytesMax ||
+        default_encryption(presumed).kind != Encryption::Kind::None)
+        return put_after_settings();
+    put_with(DataKey(), presumed.premise(request_.path.bucket));
+}
+
+void FileSteps::put_after_settings() {
+    default_key(files_, request_.path.bucket).then(then([this](DataKey key) {
+        put_with(std::move(key), {});
+    }));
+}
+
+void FileSteps::put_with(DataKey key, const file::Premise& premise) {
+    write_value(std::move(key), [this, premise] {
+        const file::Commit commit{request_.path, request_.etag, headers(), {request_.if_absent}};
+        upload_->finish(commit, premise).then(then([this](const file::Entry& entry) {
+            finish(fields_of(request_.path.bucket, entry).take());
+        }));
     });
+}
+
+// Only a plain file that enters a bucket with default encryption passes through the gateway.
+void FileSteps::copy() {
+    default_key(files_, request_.target.bucket).then(then([this](const DataKey& key) {
+        if (!key) return copy_by_reference(0);
+        files_.ask(file::Stat{request_.path}).then(then([this, key](const file::Object& source) {
+            if (file::envelope_header(source.manifest.headers))
+                return copy_by_reference(source.entry.version);
+            copy_ = {
+                request_.target, source.entry.etag, source.manifest.headers, {request_.if_absent}};
+            download_.emplace(files_, source, Download::Range());
+            upload_.emplace(files_, key);
+            copy_on();
+        }));
+    }));
+}
+
+void FileSteps::copy_by_reference(uint64_t version) {
+    ask(file::Copy{request_.path, request_.target, {}, {.version = version}, {request_.if_absent}},
+        [this](const auto& entry) { return fields_of(request_.target.bucket, entry).take(); });
+}
+
+void FileSteps::copy_on() {
+    if (download_->left() == 0)
+        return upload_->finish(copy_).then(then([this](const file::Entry& entry) {
+            finish(fields_of(request_.target.bucket, entry).take());
+        }));
+    download_->read().then(then([this](Bytes piece) {
+        upload_->write(std::move(piece)).then(then([this](file::Nothing) { copy_on(); }));
+    }));
+}
+
+void FileSteps::begin_upload() {
+    default_key(files_, request_.path.bucket).then(then([this](const DataKey& key) {
+        file::BeginMultipart call{request_.path, headers()};
+        key.seal(call);
+        ask(call, [](const file::Count& id) { return bulk_of(std::to_string(id.count)); });
+    }));
 }
 
 void FileSteps::put_part() {
-    write_value([this] {
-        upload_
-            ->finish(
-                file::CommitPart{request_.path, request_.upload, {request_.part, request_.etag}})
-            .then(then([this](const file::Part& part) { finish(bulk_of(part.etag)); }));
-    });
+    const file::ListParts question{.path = request_.path, .id = request_.upload, .count = 0};
+    files_.ask(question).then(then([this](const file::Parts& found) {
+        auto key = DataKey::unwrap(files_, found.upload.headers);
+        if (!key) return on_failure(key.error());
+        write_value(std::move(*key), [this] {
+            upload_
+                ->finish(file::CommitPart{
+                    request_.path, request_.upload, {request_.part, request_.etag}})
+                .then(then([this](const file::Part& part) { finish(bulk_of(part.etag)); }));
+        });
+    }));
 }
 
+// An upload that has ended has no parts to seal. The store then decides whether this is a retry.
 void FileSteps::complete() {
+    files_.ask(file::ListParts{request_.path, request_.upload, 0, file::kPartsMax})
+        .then([next = then([this](const file::Parts& stored) { complete_with(stored); })](
+                  file::Outcome<file::Parts> found) mutable {
+            if (!found && found.error().why == file::Refusal::NoMultipart) found = file::Parts();
+            next(std::move(found));
+        });
+}
+
+void FileSteps::complete_with(const file::Parts& stored) {
     file::CompleteMultipart call{.path = request_.path,
                                  .id = request_.upload,
                                  .etag = request_.etag,
                                  .condition = {request_.if_absent}};
     for (uint32_t number = 0; const std::string& etag : request_.tags)
         call.parts.push_back({++number, etag});
+    if (const auto sealed = DataKey::seal(files_, stored, call); !sealed)
+        return on_failure(sealed.error());
     ask(call, [this](const auto& entry) { return fields_of(request_.path.bucket, entry).take(); });
 }
 

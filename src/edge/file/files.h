@@ -43,6 +43,7 @@ public:
     Pending<BucketSettings> current_settings(const std::string& bucket);
     // Returns false until `asterias upgrade finalize` has raised the cluster to kv::Level::Packs.
     bool is_upgraded() const;
+    const port::Cipher* cipher() const { return gateway_.options.cipher; }  // may be null
 
     SettingsCache settings;
 

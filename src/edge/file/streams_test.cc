@@ -1,87 +1,11 @@
 // Tests uploads and downloads against the real file facet, with lost and delayed replies.
-#include <gtest/gtest.h>
-
-#include "edge/file/download.h"
-#include "edge/file/upload.h"
-#include "edge/shared/gateway.h"
-#include "facet/file/file_test_bench.h"
-#include "runtime/sim/test_support.h"
+#include "edge/file/streams_test_bench.h"
 
 namespace asterias::edge {
 namespace {
 
 using chunk::kChunkBytes;
 using file::Refusal;
-
-struct FileGroups : execute::Strategy, file::Bench {
-    void execute(execute::Request request, execute::Completion done) override {
-        const kv::Command& command = request.command;
-        ++asked[command.number];
-        if (holds_chunks && kv::is_chunks(command.facet)) return held.push_back(std::move(done));
-        kv::Reply reply = kv::is_lease_step(command) ? kv::Reply::list() : run(command);
-        if (spoil) spoil(command, reply);
-        shard->post([then = std::move(done), reply]() mutable { then({reply, {}}); });
-    }
-
-    port::Shard* shard = nullptr;
-    std::function<void(const kv::Command&, kv::Reply&)> spoil;
-    bool holds_chunks = false;
-    std::vector<execute::Completion> held;
-    std::map<int64_t, int> asked;  // the number of requests, by call number
-};
-
-struct FileStreams : testing::Test {
-    FileStreams() {
-        groups.shard = &host->shard();
-        files = &files_of(host->own<Gateway>(host->shard(), groups, About(), Options(), registry,
-                                             Log(world.log(node), "t")));
-        groups.ask(file::MakeBucket{"b"}).value();
-    }
-    void TearDown() override { EXPECT_EQ(files->held_chunks, 0u); }
-
-    // Runs the operation and returns its outcome, or nothing if it does not end within `time`.
-    template <typename T>
-    std::optional<file::Outcome<T>> wait(Pending<T> pending, Duration time = seconds(40)) {
-        const auto outcome = std::make_shared<std::optional<file::Outcome<T>>>();
-        host->shard().post(
-            [&] { std::move(pending).then([outcome](auto got) { *outcome = std::move(got); }); });
-        for (const Instant end = world.now() + time; !*outcome && world.now() < end;)
-            world.run_for(milliseconds(10));
-        return *outcome;
-    }
-    template <typename T>
-    file::Outcome<T> ended(Pending<T> pending) {
-        return wait(std::move(pending)).value();
-    }
-    static std::string pattern(size_t bytes) {
-        std::string text(bytes, 0);
-        for (size_t at = 0; at < bytes; ++at)
-            text[at] = static_cast<char>(at % 251);
-        return text;
-    }
-    file::Outcome<file::Entry> put(const std::string& content, size_t piece = 300'000) {
-        Upload upload(*files);
-        for (size_t at = 0; at < content.size(); at += piece)
-            TRY(ended(upload.write(Bytes::copy(content.substr(at, piece)))));
-        return wait(upload.finish(file::Commit{path})).value();
-    }
-    file::Object object() { return groups.ask(file::Stat{path}).value(); }
-    file::Outcome<std::string> get(Download::Range range = {}) {
-        Download download(*files, object(), range);
-        std::string all;
-        while (download.left() > 0)
-            all += TRY(ended(download.read())).str();
-        return all;
-    }
-
-    const file::Path path{"b", "k"};
-    FileGroups groups;
-    Registry registry;
-    sim::World world{1};
-    sim::NodeIndex node = world.add_node("s", {});
-    sim::Host* host = sim::boot_host(world, node);
-    Files* files;
-};
 
 TEST_F(FileStreams, EverySizeAndRangeComesBack) {
     for (const size_t size : {size_t{0}, file::kUnchunkedBytesMax, file::kUnchunkedBytesMax + 1,
@@ -112,7 +36,7 @@ TEST_F(FileStreams, ARangeCrossesPartsOfAnySize) {
     std::string whole;
     for (uint32_t number = 0;
          const size_t size : {size_t{3}, size_t{0}, kChunkBytes + 2, size_t{4}}) {
-        Upload upload(*files);
+        Upload upload(*files, DataKey());
         whole += pattern(size);
         wait(upload.write(Bytes::copy(pattern(size)))).value().value();
         wait(upload.finish(file::CommitPart{path, completion.id, {++number}})).value().value();
@@ -166,7 +90,7 @@ TEST_F(FileStreams, SlowGroupsHoldUpTheWritersAndBoundWhatIsUnderWay) {
     const Bytes large = Bytes::copy(pattern(10 * kChunkBytes));
     std::deque<Upload> uploads;
     for (int i = 0; i < 6; ++i)
-        EXPECT_FALSE(wait(uploads.emplace_back(*files).write(large), seconds(1)));
+        EXPECT_FALSE(wait(uploads.emplace_back(*files, DataKey()).write(large), seconds(1)));
     EXPECT_EQ(groups.held.size(), 4u);
     EXPECT_EQ(files->held_chunks, 4 * 8 + 2u);
     uploads.clear();
@@ -185,7 +109,7 @@ TEST_F(FileStreams, SlowClientsRenewTheirLeases) {
         world.run_for(milliseconds(file::kGraceMs));
         EXPECT_GE(renewals, 3);
     }
-    Upload upload(*files);
+    Upload upload(*files, DataKey());
     wait(upload.write(Bytes::copy(pattern(kChunkBytes)))).value().value();
     groups.spoil = [](const kv::Command&, kv::Reply& reply) { reply = kv::Reply::nil(); };
     world.run_for(milliseconds(file::kBlobLeaseMs / 2));

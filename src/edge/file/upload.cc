@@ -24,7 +24,9 @@ public:
     enum class Goal : uint8_t { Room, Object, Part };
     using Done = Pending<file::Nothing>::Done;
 
-    explicit Stream(Files& files) : files_(files) { files_.figures.uploads.add(1); }
+    Stream(Files& files, DataKey key) : files_(files), key_(std::move(key)) {
+        files_.figures.uploads.add(1);
+    }
     Stream(const Stream&) = delete;
     ~Stream();
 
@@ -36,6 +38,7 @@ public:
 
     uint64_t bytes() const { return bytes_; }
     file::Extent extent() const { return {blob_, blob_ ? bytes_ : 0}; }
+    const DataKey& key() const { return key_; }
     Bytes take_content() { return buffer_.take(); }
 
     file::Premise premise;  // of the commit
@@ -52,6 +55,7 @@ private:
     }
 
     Files& files_;
+    const DataKey key_;
     Bytes piece_;  // the rest of the last piece, for which the buffer has no room
     BytesBuilder buffer_;
     Goal goal_ = Goal::Room;
@@ -158,11 +162,12 @@ void Upload::Stream::renew() {
 
 void Upload::Stream::send_chunk() {
     const chunk::Place place{blob_, next_index_++, groups_};
+    BytesBuilder content = std::exchange(buffer_, BytesBuilder());
+    if (key_) content = key_.encrypt({blob_, place.index * chunk::kChunkBytes}, content.view());
     ++under_way_;
     ++files_.held_chunks;
     files_.send(
-        chunk::put(place, chunk::seal(place, std::exchange(buffer_, BytesBuilder()))),
-        Files::Manner::BulkWrite,
+        chunk::put(place, chunk::seal(place, std::move(content))), Files::Manner::BulkWrite,
         [self = anchor_.weak()](const kv::Reply& reply) {
             Stream* stream = self.get();
             if (!stream) return;
@@ -189,7 +194,8 @@ void Upload::Stream::commit(const Question& question,
                 });
 }
 
-Upload::Upload(Files& files) : stream_(std::make_unique<Stream>(files)) {}
+Upload::Upload(Files& files, DataKey key)
+    : stream_(std::make_unique<Stream>(files, std::move(key))) {}
 
 Upload::~Upload() = default;
 
@@ -210,6 +216,7 @@ Pending<file::Entry> Upload::finish(file::Commit commit, file::Premise premise) 
                           if (!stored) return then(std::unexpected(std::move(stored.error())));
                           call.extent = stream_->extent();
                           call.content = stream_->take_content();
+                          stream_->key().seal(call);
                           stream_->commit(call, std::move(then));
                       });
     });

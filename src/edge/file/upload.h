@@ -1,22 +1,25 @@
 // edge/file/upload.h: writes one object, or one part of a multipart upload, as a stream.
 //
-//     Upload upload(files_of(gateway));
+//     Upload upload(files, CO_TRY(co_await default_key(files, path.bucket)));
 //     while (...) CO_TRY(co_await upload.write(piece));
 //     const file::Entry entry = CO_TRY(co_await upload.finish(file::Commit{.path = path}));
 //
 // 1. The caller has one operation under way at a time. After a failure, all later ones fail.
 // 2. Nothing is visible before finish(). Destroying an unfinished upload discards its chunks.
 // 3. Only finish() checks the bucket. A door should ask FindBucket before it reads a long body.
+// 4. The upload encrypts with its key before any byte leaves the gateway. A part needs the key of
+//    its multipart upload, from DataKey::unwrap().
 // Threading: one shard.
 #pragma once
 
+#include "edge/file/data_key.h"
 #include "edge/file/files.h"
 
 namespace asterias::edge {
 
 class Upload {
 public:
-    explicit Upload(Files& files);
+    Upload(Files& files, DataKey key);
     Upload(const Upload&) = delete;
     ~Upload();
 

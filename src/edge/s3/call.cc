@@ -229,6 +229,12 @@ s3::Fault fault_of(const file::Failure& failure) {
                              {PartTooSmall, 400, "EntityTooSmall"},
                              {Expired, 400, "RequestTimeout"},
                              {Stale, 503, kStaleCode},
+                             {PartReplaced, 503, "SlowDown"},
+                             {NoMasterKey, 501, "NotImplemented"},
+                             {UnknownMasterKey, 503, "ServiceUnavailable"},
+                             {NeedsCustomerKey, 400, "InvalidRequest"},
+                             {WrongCustomerKey, 400, "InvalidArgument"},
+                             {NeedlessCustomerKey, 400, "InvalidRequest"},
                              {Unavailable, 503, "ServiceUnavailable"},
                              {Full, 507, "InsufficientStorage"}};
     const auto row = std::ranges::find(kRows, failure.why, &Row::why);

@@ -1,6 +1,5 @@
 // The operations of multipart uploads. The checksum of a part is stored as "crc32:TEXT".
 #include "base/ascii.h"
-#include "edge/file/download.h"
 #include "edge/s3/limits.def"
 #include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
@@ -35,11 +34,13 @@ std::optional<s3::Checksum> checksum_of(const file::Part& part) {
 struct NewPart {
     file::CommitPart commit;
     std::optional<s3::Algorithm> algorithm;  // the checksum algorithm of the upload
+    Target target;
 
-    void describe(const std::string& md5, const std::optional<s3::Checksum>& checksum) {
-        commit.part.etag = to_hex(md5);
-        if (checksum)
-            commit.part.checksum = std::string(name_of(checksum->algorithm)) + ":" + checksum->text;
+    void describe(const s3::Payload::Summary& summary) {
+        commit.part.etag = target.etag_of(summary.md5);
+        if (const auto& checksum = summary.checksum)
+            commit.part.checksum = target.key.conceal(std::string(name_of(checksum->algorithm)) +
+                                                      ":" + checksum->text);
     }
 };
 
@@ -51,8 +52,10 @@ port::Task<Checked<NewPart>> prepare_part(Call& call) {
         co_return s3::invalid("partNumber must be from 1 to 10000 (s3-parts-max)");
     const file::ListParts question{.path = call.path(), .id = id, .count = 1};
     const file::Parts found = CO_TRY(checked(co_await call.files.ask(question)));
+    Target target = CO_TRY(target_of(call, found.upload));
     co_return NewPart{{call.path(), id, {.number = static_cast<uint32_t>(number)}},
-                      algorithm_of(found.upload)};
+                      algorithm_of(found.upload),
+                      std::move(target)};
 }
 
 // Unlike Range, x-amz-copy-source-range is never ignored or clamped to the object's size.
@@ -160,7 +163,10 @@ Checked<> add_kept_condition(file::Condition& condition, const Headers& headers)
 }
 
 Checked<> respond_completed(Call& call, const file::Entry& entry,
-                            const std::optional<s3::Checksum>& checksum) {
+                            const std::optional<s3::Checksum>& checksum,
+                            const edge::Encryption& encryption) {
+    http::Pairs fields;
+    confirm(encryption, fields);
     const std::string origin = (call.exchange.is_encrypted() ? "https://" : "http://") +
                                std::string(call.request.header("host").value_or(""));
     return call.respond(s3::Document("CompleteMultipartUploadResult")
@@ -168,7 +174,8 @@ Checked<> respond_completed(Call& call, const file::Entry& entry,
                             .text("Bucket", call.request.name.bucket)
                             .text("Key", call.request.name.key)
                             .text("ETag", in_quotes(entry.etag))
-                            .checksum(checksum));
+                            .checksum(checksum),
+                        std::move(fields));
 }
 
 // Handles a completion of an upload that has already ended. A client's retry succeeds if it
@@ -179,13 +186,17 @@ Served repeat_completion(Call& call, const file::CompleteMultipart& completion) 
     if (found ? found->entry.version != completion.id || found->entry.etag != completion.etag
               : found.error().why == file::Refusal::NoObject)
         co_return std::unexpected(fault_of(file::failure_of(file::Refusal::NoMultipart)));
-    const file::Object object = CO_TRY(checked(std::move(found)));
+    file::Object object = CO_TRY(checked(std::move(found)));
+    // As in the first completion, only a checksum needs the SSE-C key.
+    const auto encryption = unlock(call, object);
+    if (!checksum_headers(object.manifest.headers).empty()) CO_TRY(encryption);
     std::optional<s3::Checksum> checksum;
     for (const auto& [name, value] : checksum_headers(object.manifest.headers))
         if (const auto algorithm = s3::checksum_named(name.substr(name.rfind('-') + 1)))
             checksum = s3::Checksum{*algorithm, value};
     CO_TRY(check_statements(call.request, object.manifest.headers, object.entry.bytes, checksum));
-    co_return respond_completed(call, object.entry, checksum);
+    co_return respond_completed(call, object.entry, checksum,
+                                encryption.value_or(edge::Encryption()));
 }
 
 }  // namespace
@@ -208,6 +219,9 @@ Served create_upload(Call& call) {
     }
     for (const auto& [name, value] : fields)
         question.headers.push_back({name, value});
+    const Target target = CO_TRY(new_target(call));
+    target.key.seal(question);
+    confirm(target.encryption, fields);
     const file::Count id = CO_TRY(checked(co_await call.files.ask(question)));
     co_return call.respond(s3::Document("InitiateMultipartUploadResult")
                                .text("Bucket", question.path.bucket)
@@ -219,16 +233,17 @@ Served create_upload(Call& call) {
 Served upload_part(Call& call) {
     NewPart part = CO_TRY(co_await prepare_part(call));
     s3::Payload payload = CO_TRY(call.payload({.computes = part.algorithm}));
-    edge::Upload upload(call.files);
+    edge::Upload upload(call.files, part.target.key);
     const s3::Payload::Summary summary = CO_TRY(co_await receive(call, payload, upload));
     if (part.algorithm && summary.checksum->algorithm != *part.algorithm)
         co_return s3::fault(
             400, "InvalidRequest",
             "the parts of this upload need the checksum " + std::string(name_of(*part.algorithm)));
-    part.describe(summary.md5, summary.checksum);
+    part.describe(summary);
     const file::Part stored = CO_TRY(checked(co_await upload.finish(part.commit)));
     http::Pairs fields{{"ETag", in_quotes(stored.etag)}};
     if (summary.checksum) fields.emplace_back(summary.checksum->header(), summary.checksum->text);
+    confirm(part.target.encryption, fields);
     co_return call.respond(200, fields);
 }
 
@@ -236,25 +251,17 @@ Served upload_part_copy(Call& call) {
     NewPart part = CO_TRY(co_await prepare_part(call));
     const Source source = CO_TRY(co_await find_source(call));
     const s3::Range range = CO_TRY(copied_range(call.request, source.object.entry.bytes));
-    edge::Download download(call.files, source.object, {range.offset, range.length});
-    edge::Upload upload(call.files);
-    s3::Digest md5(s3::Algorithm::Md5);
-    std::optional<s3::Digest> digest(part.algorithm);
-    while (download.left() > 0) {
-        if (call.exchange.is_gone()) co_return Checked<>();
-        Bytes piece = CO_TRY(checked(co_await download.read()));
-        md5.add(piece.view());
-        if (digest) digest->add(piece.view());
-        CO_TRY(checked(co_await upload.write(std::move(piece))));
-    }
-    std::optional<s3::Checksum> checksum;
-    if (digest) checksum = s3::Checksum{digest->algorithm(), json::to_base64(digest->finish())};
-    part.describe(md5.finish(), checksum);
+    edge::Upload upload(call.files, part.target.key);
+    const auto summary = CO_TRY(co_await pass_on(call, source, range, part.algorithm, upload));
+    part.describe(summary);
     const file::Part stored = CO_TRY(checked(co_await upload.finish(part.commit)));
+    http::Pairs fields;
+    confirm(part.target.encryption, fields);
     co_return call.respond(s3::Document("CopyPartResult")
                                .text("LastModified", s3::iso_date_of(stored.modified_ms / 1000))
                                .text("ETag", in_quotes(stored.etag))
-                               .checksum(checksum));
+                               .checksum(summary.checksum),
+                           std::move(fields));
 }
 
 Served complete_upload(Call& call) {
@@ -271,13 +278,16 @@ Served complete_upload(Call& call) {
     auto listed = co_await call.files.ask(listing);
     if (!listed && listed.error().why == file::Refusal::NoMultipart)
         co_return co_await repeat_completion(call, question);
-    const file::Parts stored = CO_TRY(checked(std::move(listed)));
+    file::Parts stored = CO_TRY(checked(std::move(listed)));
+    const Target target = CO_TRY(unlock(call, stored));
     const auto parts = CO_TRY(chosen_parts(chosen, stored.parts));
     const auto checksum = CO_TRY(check_whole(call.request, stored.upload, parts));
     CO_TRY(add_kept_condition(question.condition, stored.upload.headers));
     if (checksum) question.headers.push_back({checksum->header(), checksum->text});
+    target.conceal_checksums(question.headers);
+    CO_TRY(checked(edge::DataKey::seal(call.files, stored, question)));
     const file::Entry entry = CO_TRY(checked(co_await call.files.ask(question)));
-    co_return respond_completed(call, entry, checksum);
+    co_return respond_completed(call, entry, checksum, target.encryption);
 }
 
 Served abort_upload(Call& call) {
@@ -295,6 +305,7 @@ Served list_parts(Call& call) {
                                    static_cast<uint32_t>(std::min<uint64_t>(marker, s3::kPartsMax)),
                                    std::max<uint64_t>(count, 1)};
     file::Parts found = CO_TRY(checked(co_await call.files.ask(question)));
+    CO_TRY(unlock(call, found));
     if (count == 0) found = {};
     s3::Document result("ListPartsResult");
     result.text("Bucket", question.path.bucket)

@@ -1,5 +1,4 @@
 // The operations on whole objects.
-#include "base/ascii.h"
 #include "edge/file/download.h"
 #include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
@@ -9,12 +8,11 @@ namespace asterias::edge_s3 {
 namespace {
 
 // Reads the first piece before it sends the head, so that an early failure gets an error status.
-// The call must outlive the task.
-Served send_content(Call& call, file::Object object, s3::Range range, int status,
-                    http::Pairs fields) {
-    edge::Download download(call.files, object, {range.offset, range.length});
+// The references must outlive the task.
+Served send_content(Call& call, edge::Download& download, int status, http::Pairs fields) {
+    const uint64_t length = download.left();
     Bytes piece = CO_TRY(checked(co_await download.read()));
-    call.exchange.begin(status, fields, range.length);
+    call.exchange.begin(status, fields, length);
     while (co_await call.exchange.write(std::exchange(piece, {})) && download.left() > 0) {
         auto next = co_await download.read();
         if (!next) break;  // the server then closes the connection
@@ -31,6 +29,49 @@ Checked<std::optional<s3::Range>> wanted_range(const s3::Request& request,
     return s3::range_in(*header, entry.bytes);
 }
 
+// Copies an object without moving its bytes. An encrypted copy keeps the data key of its source,
+// and wraps it with the target's key. The references must outlive the task.
+port::Task<Checked<file::Entry>> share_chunks(Call& call, const Source& source, Target target,
+                                              file::Commit commit) {
+    const auto algorithm = CO_TRY(algorithm_in(call.request));
+    if (algorithm && !find_header(commit.headers, s3::Checksum{*algorithm}.header()))
+        co_return s3::unsupported("a copy with another checksum than that of its source");
+    target.key = CO_TRY(checked(edge::DataKey::unwrap(call.files, source.object.manifest.headers,
+                                                      source.encryption.customer_key)));
+    CO_TRY(checked(target.key.rewrap(target.encryption, commit.headers)));
+    target.conceal_checksums(commit.headers);
+    const file::Copy copy{source.path,
+                          commit.path,
+                          std::move(commit.headers),
+                          {.version = source.object.entry.version},
+                          commit.condition};
+    auto copied = co_await call.files.ask(copy);
+    if (!copied && copied.error().why == file::Refusal::Changed && copy.of_target.etag.empty())
+        co_return s3::fault(503, "SlowDown", "the source was replaced meanwhile; try again");
+    co_return checked(std::move(copied));
+}
+
+// Copies an object through the gateway, into one part. The references must outlive the task.
+port::Task<Checked<file::Entry>> rewrite(Call& call, const Source& source, Target target,
+                                         file::Commit commit) {
+    auto algorithm = CO_TRY(algorithm_in(call.request));
+    for (const file::Header& old : checksum_headers(commit.headers)) {
+        if (!algorithm) algorithm = s3::checksum_named(old.name.substr(old.name.rfind('-') + 1));
+        std::erase(commit.headers, old);
+    }
+    CO_TRY(call.expect_bucket());
+    edge::Upload upload(call.files, target.key);
+    const s3::Range whole{0, source.object.entry.bytes};
+    const auto summary = CO_TRY(co_await pass_on(call, source, whole, algorithm, upload));
+    commit.etag = target.etag_of(summary.md5);
+    if (summary.checksum) {
+        commit.headers.push_back({summary.checksum->header(), summary.checksum->text});
+        commit.headers.push_back({kChecksumType, "FULL_OBJECT"});
+    }
+    target.conceal_checksums(commit.headers);
+    co_return checked(co_await upload.finish(std::move(commit)));
+}
+
 }  // namespace
 
 Served put_object(Call& call) {
@@ -39,15 +80,18 @@ Served put_object(Call& call) {
     commit.condition = CO_TRY(condition_of(call.request));
     s3::Payload payload = CO_TRY(call.payload());
     CO_TRY(call.expect_bucket());
-    edge::Upload upload(call.files);
+    const Target target = CO_TRY(new_target(call));
+    edge::Upload upload(call.files, target.key);
     const s3::Payload::Summary summary = CO_TRY(co_await receive(call, payload, upload));
-    commit.etag = to_hex(summary.md5);
+    commit.etag = target.etag_of(summary.md5);
     http::Pairs fields{{"ETag", in_quotes(commit.etag)}};
     if (const auto& checksum = summary.checksum) {
         commit.headers.push_back({checksum->header(), checksum->text});
         commit.headers.push_back({kChecksumType, "FULL_OBJECT"});
         fields.emplace_back(checksum->header(), checksum->text);
     }
+    target.conceal_checksums(commit.headers);
+    confirm(target.encryption, fields);
     CO_TRY(checked(co_await upload.finish(std::move(commit), call.premise())));
     co_return call.respond(200, fields);
 }
@@ -58,27 +102,23 @@ Served copy_object(Call& call) {
         call.request.header("x-amz-metadata-directive").value_or("COPY");
     if (directive != "COPY" && directive != "REPLACE")
         co_return s3::invalid("x-amz-metadata-directive must be COPY or REPLACE");
-    const auto algorithm = CO_TRY(algorithm_in(call.request));
+    const Target target = CO_TRY(new_target(call));
     const Source source = CO_TRY(co_await find_source(call));
-    const Headers checksums = checksum_headers(source.object.manifest.headers);
-    if (algorithm && !find_header(checksums, s3::Checksum{*algorithm}.header()))
-        co_return s3::unsupported("a copy with another checksum than that of its source");
-    file::Copy copy{.from = source.path,
-                    .to = call.path(),
-                    .of_source = {.version = source.object.entry.version}};
-    copy.of_target = CO_TRY(condition_of(call.request));
+    file::Commit commit{.path = call.path(), .headers = source.object.manifest.headers};
+    commit.condition = CO_TRY(condition_of(call.request));
     if (directive == "REPLACE") {
-        Headers headers = headers_to_store(call.request);
-        headers.insert(headers.end(), checksums.begin(), checksums.end());
-        copy.headers = std::move(headers);
+        commit.headers = headers_to_store(call.request);
+        for (file::Header& header : checksum_headers(source.object.manifest.headers))
+            commit.headers.push_back(std::move(header));
     }
-    auto copied = co_await call.files.ask(copy);
-    if (!copied && copied.error().why == file::Refusal::Changed && copy.of_target.etag.empty())
-        co_return s3::fault(503, "SlowDown", "the source was replaced meanwhile; try again");
-    const file::Entry entry = CO_TRY(checked(std::move(copied)));
+    const auto copy = source.encryption.kind == target.encryption.kind ? share_chunks : rewrite;
+    const file::Entry entry = CO_TRY(co_await copy(call, source, target, std::move(commit)));
+    http::Pairs fields;
+    confirm(target.encryption, fields);
     co_return call.respond(s3::Document("CopyObjectResult")
                                .text("LastModified", s3::iso_date_of(entry.modified_ms / 1000))
-                               .text("ETag", in_quotes(entry.etag)));
+                               .text("ETag", in_quotes(entry.etag)),
+                           std::move(fields));
 }
 
 Served get_object(Call& call) {
@@ -86,8 +126,10 @@ Served get_object(Call& call) {
     CO_TRY(call.permit(Action::GetObject, call.path()));
     file::Object object =
         CO_TRY(checked(co_await call.files.ask(file::Stat{call.path()}, call.premise())));
+    const edge::Encryption encryption = CO_TRY(unlock(call, object));
     const file::Entry entry = object.entry;
     http::Pairs fields = fields_of(object, request);
+    confirm(encryption, fields);
     const auto verdict = s3::precondition_of(request, "", entry.etag, entry.modified_ms / 1000);
     if (verdict == s3::Precondition::NotModified) co_return call.respond(304, fields);
     if (verdict == s3::Precondition::Fails)
@@ -102,8 +144,11 @@ Served get_object(Call& call) {
         for (const auto& [name, value] : checksum_headers(object.manifest.headers))
             fields.emplace_back(name, value);
     const int status = part ? 206 : 200;
-    if (request.method == "GET" && range.length > 0)
-        co_return co_await send_content(call, std::move(object), range, status, std::move(fields));
+    if (request.method == "GET" && range.length > 0) {
+        edge::Download download(call.files, object, {range.offset, range.length},
+                                encryption.customer_key);
+        co_return co_await send_content(call, download, status, std::move(fields));
+    }
     call.exchange.begin(status, fields, range.length);
     co_return Checked<>();
 }

@@ -1,6 +1,8 @@
 #include "edge/s3/transfer.h"
 
+#include "edge/file/download.h"
 #include "proto/s3/browser/display.h"
+#include "wire/json/json.h"
 
 namespace asterias::edge_s3 {
 namespace {
@@ -117,11 +119,32 @@ port::Task<Checked<Source>> find_source(Call& call) {
     Source source{{name.bucket, name.key}};
     CO_TRY(call.permit(Action::GetObject, source.path));
     source.object = CO_TRY(checked(co_await call.files.ask(file::Stat{source.path})));
+    source.encryption = CO_TRY(unlock(call, source.object, s3::kSourceCustomerPrefix));
     const file::Entry& entry = source.object.entry;
     if (s3::precondition_of(call.request, "x-amz-copy-source-", entry.etag,
                             entry.modified_ms / 1000) != s3::Precondition::Holds)
         co_return s3::fault(412, "PreconditionFailed", "a condition on the source does not hold");
     co_return source;
+}
+
+port::Task<Checked<s3::Payload::Summary>> pass_on(Call& call, const Source& source, s3::Range range,
+                                                  std::optional<s3::Algorithm> algorithm,
+                                                  edge::Upload& upload) {
+    edge::Download download(call.files, source.object, {range.offset, range.length},
+                            source.encryption.customer_key);
+    s3::Digest md5(s3::Algorithm::Md5);
+    std::optional<s3::Digest> digest(algorithm);
+    while (download.left() > 0) {
+        if (call.exchange.is_gone())
+            co_return s3::fault(400, "RequestTimeout", "the client has left during the copy");
+        Bytes piece = CO_TRY(checked(co_await download.read()));
+        md5.add(piece.view());
+        if (digest) digest->add(piece.view());
+        CO_TRY(checked(co_await upload.write(std::move(piece))));
+    }
+    s3::Payload::Summary summary{.bytes = range.length, .md5 = md5.finish()};
+    if (digest) summary.checksum = {digest->algorithm(), json::to_base64(digest->finish())};
+    co_return summary;
 }
 
 }  // namespace asterias::edge_s3

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "edge/file/upload.h"
-#include "edge/s3/call.h"
+#include "edge/s3/encryption.h"
 
 namespace asterias::edge_s3 {
 
@@ -33,9 +33,15 @@ port::Task<Checked<s3::Payload::Summary>> receive(Call& call, s3::Payload& paylo
 
 struct Source {
     file::Path path;
-    file::Object object;
+    file::Object object{};
+    edge::Encryption encryption{};
 };
-// Finds the object that x-amz-copy-source names, and checks the read right and the preconditions.
+// Finds the object that x-amz-copy-source names, and checks the read right, the SSE-C key and the
+// preconditions.
 port::Task<Checked<Source>> find_source(Call& call);
+// Writes a range of the source into the upload, and computes its MD5 hash and its checksum.
+port::Task<Checked<s3::Payload::Summary>> pass_on(Call& call, const Source& source, s3::Range range,
+                                                  std::optional<s3::Algorithm> algorithm,
+                                                  edge::Upload& upload);
 
 }  // namespace asterias::edge_s3

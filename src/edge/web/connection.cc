@@ -9,10 +9,6 @@ namespace {
 
 constexpr size_t kAheadBytes = size_t{256} * 1024, kAheadPieces = 256, kRequestsOfTurn = 32;
 
-bool is_on_loopback(const port::PeerIdentity& peer) {
-    return peer.address.starts_with("127.") || peer.address.starts_with("[::1]");
-}
-
 }  // namespace
 
 Connection::Connection(Parts& parts, std::unique_ptr<port::Connection> socket, bool is_encrypted,
@@ -54,7 +50,7 @@ void Connection::take_head(const Bytes& available, size_t& at) {
     has_partial_head_ = false;
     request_.head = std::move(**head);
     parts_.requests.add();
-    if (!is_encrypted_ && !parts_.options.takes_plain(is_on_loopback(peer_)))
+    if (!is_encrypted_ && !parts_.options.takes_plain(is_on_loopback()))
         return refuse({403, "this port needs TLS: use https:// in the address of the endpoint"});
     is_serving_ = true;
     parts_.scope.spawn("web.request", run());

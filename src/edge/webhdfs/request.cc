@@ -43,6 +43,7 @@ Trouble trouble_of(file::Refusal why) {
     if (why == Exists || why == BucketExists) return Trouble::Exists;
     if (why == BucketNotEmpty) return Trouble::NotEmpty;
     if (why == BadBucketName || why == BadKey || why == IntoItself) return Trouble::Invalid;
+    if (why == NeedsCustomerKey || why == WouldStayPlain) return Trouble::Denied;
     return why == Unavailable ? Trouble::Standby : Trouble::Failed;
 }
 

@@ -74,7 +74,9 @@ port::Task<Answered<>> create_file(const Visit& visit) {
     if (!has_data) co_return redirect(visit, "data=true");
 
     visit.exchange.be_patient(kTransferPatience);
-    edge::Upload upload(visit.tree.files());
+    auto key = co_await edge::default_key(visit.tree.files(), place.bucket);
+    if (!key) co_return problem_of(key.error(), place);
+    edge::Upload upload(visit.tree.files(), std::move(*key));
     for (;;) {
         auto piece = co_await visit.exchange.read();
         if (!piece) co_return problem(Trouble::Failed, piece.error().context);

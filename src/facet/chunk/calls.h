@@ -13,7 +13,8 @@ namespace asterias::chunk {
 
 inline constexpr size_t kChunkBytes = 1024 * 1024;
 inline constexpr size_t kChecksumBytes = 4;
-inline constexpr size_t kDroppedMax = 256;  // the most blobs, and chunks, that one Drop deletes
+inline constexpr size_t kGrowthBytesMax = 448;  // what encryption may add to a chunk
+inline constexpr size_t kDroppedMax = 256;      // the most blobs, and chunks, that one Drop deletes
 
 enum class Call : int16_t {
 #define ROWS_OF "facet/chunk/commands.def"

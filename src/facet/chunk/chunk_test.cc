@@ -33,8 +33,10 @@ TEST(Chunks, AChunkIsWrittenOnceAndHasALimit) {
     EXPECT_EQ(shown(store.run(put({7, 0}, sealed({7, 0}, "second")))), "OK");
     EXPECT_EQ(store.last_writes, 0u);
     EXPECT_EQ(store.run(get({7, 0})).text, sealed({7, 0}, "first"));
-    EXPECT_EQ(store.run(put({7, 1}, sealed({7, 1}, std::string(kChunkBytes + 1, 'x')))).kind,
-              kv::Reply::Kind::Error);
+    EXPECT_EQ(
+        store.run(put({7, 1}, sealed({7, 1}, std::string(kChunkBytes + kGrowthBytesMax + 1, 'x'))))
+            .kind,
+        kv::Reply::Kind::Error);
     EXPECT_EQ(usage_of(store).bytes, 5u);
 }
 

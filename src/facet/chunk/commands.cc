@@ -30,7 +30,8 @@ public:
 
 Reply put_chunk(Store& store, const Place& place) {
     const Bytes& stored = store.run().c.values.back();
-    if (stored.size() <= kChecksumBytes || stored.size() > kChunkBytes + kChecksumBytes)
+    if (stored.size() <= kChecksumBytes ||
+        stored.size() > kChunkBytes + kGrowthBytesMax + kChecksumBytes)
         return Reply::error(kv::kSyntaxError);
     if (place.blob < store.head.horizon || store.get(key_of(Table::Dropped, place.blob)))
         return Reply::nil();

@@ -56,6 +56,24 @@ std::string_view text_of(Refusal why) {
                    "(file-upload-timeout), or the cluster was restored; send the file again";
         case Refusal::Stale:
             return "TRYAGAIN nothing was done: the settings of the bucket have changed";
+        case Refusal::PartReplaced:
+            return "TRYAGAIN nothing was done: a part was uploaded again during the completion";
+        case Refusal::WouldStayPlain:
+            return "ERR a rename does not encrypt, and only the target bucket encrypts by default; "
+                   "copy the files instead";
+        case Refusal::NoMasterKey:
+            return "ERR nothing was stored: this node has no master key to encrypt the file. Give "
+                   "all nodes the setting master-key-file";
+        case Refusal::UnknownMasterKey:
+            return "ERR the file is encrypted with a key that the master-key-file of this node "
+                   "lacks";
+        case Refusal::NeedsCustomerKey:
+            return "ERR the file is encrypted with a client's own key (SSE-C), so it needs an S3 "
+                   "request with that key";
+        case Refusal::WrongCustomerKey:
+            return "ERR the file is encrypted with another SSE-C key than that of the request";
+        case Refusal::NeedlessCustomerKey:
+            return "ERR the request has an SSE-C key, but the file is not encrypted with SSE-C";
         case Refusal::Unavailable:
             return "TRYAGAIN nothing was done: the files cannot be reached. Run asterias why";
         case Refusal::Unknown:

@@ -44,13 +44,21 @@ enum class Refusal : uint8_t {
     TooManyRenamed,
     IntoItself,  // one prefix of a Rename begins with the other
     TooManyRules,
-    Expired,  // the lease of the upload has ended, so its chunks are deleted
-    Stale,    // the Premise of the call does not hold (settings.h)
+    Expired,         // the lease of the upload has ended, so its chunks are deleted
+    Stale,           // the Premise of the call does not hold (settings.h)
+    PartReplaced,    // CompleteMultipart::sealed_blobs is outdated
+    WouldStayPlain,  // a Rename would bring plain objects into a bucket that encrypts
     // Only gateways produce the following refusals.
     Unavailable,  // nothing was done, and the client may retry
     Unknown,      // the write may or may not take effect
     Full,         // a quota or a disk is full, and nothing was done
     Damaged,      // a chunk is missing or fails its checksum
+    // The keys of encryption (edge/file/data_key.h).
+    NoMasterKey,
+    UnknownMasterKey,
+    NeedsCustomerKey,
+    WrongCustomerKey,
+    NeedlessCustomerKey,
 };
 
 struct Failure {
@@ -203,7 +211,8 @@ struct Commit {
     Extent extent{};
     WIRE_FIELDS(path, etag, headers, condition, content, extent)
 };
-// The copy shares the chunks of its source, and keeps its ETag. The paths may be equal.
+// The copy shares the chunks of its source, and keeps its ETag. The paths may be equal. The copy
+// of an encrypted object keeps the source's envelope, unless `headers` has one.
 struct Copy {
     static constexpr Call kCall = Call::Copy;
     using Answer = Entry;
@@ -294,7 +303,9 @@ struct CompleteMultipart {
     std::string etag{};             // as in Commit
     std::vector<Header> headers{};  // added to BeginMultipart's, replacing equal names
     Condition condition{};
-    WIRE_FIELDS(path, id, parts, part_bytes_least, etag, headers, condition)
+    // For an encrypted upload, the blobs of the parts as the envelope in `headers` has sealed them.
+    std::vector<uint64_t> sealed_blobs{};
+    WIRE_FIELDS(path, id, parts, part_bytes_least, etag, headers, condition, sealed_blobs)
 };
 struct AbortMultipart {
     static constexpr Call kCall = Call::AbortMultipart;

@@ -3,6 +3,7 @@
 #include "core/store/lease.h"
 #include "facet/file/blobs.h"
 #include "facet/file/buckets.h"
+#include "facet/file/envelope.h"
 #include "facet/file/objects.h"
 
 namespace asterias::file {
@@ -131,6 +132,9 @@ Outcome<Entry> complete_multipart(Store& store, const CompleteMultipart& call) {
     Object object{{call.path.key, call.id, 0, store.now_ms(), etag_or_own(call.etag, call.id)},
                   {.headers = upload.shown.headers, .extents = TRY(extents_of(store, call))}};
     std::vector<Header>& headers = object.manifest.headers;
+    if (envelope_header(headers) &&
+        !std::ranges::equal(object.manifest.extents, call.sealed_blobs, {}, &Extent::blob))
+        return refuse(Refusal::PartReplaced);
     std::erase_if(headers, [&call](const Header& header) {
         return std::ranges::count(call.headers, header.name, &Header::name) > 0;
     });

@@ -5,6 +5,8 @@
 #include "core/store/lease.h"
 #include "facet/file/arrivals.h"
 #include "facet/file/blobs.h"
+#include "facet/file/buckets.h"
+#include "facet/file/envelope.h"
 
 namespace asterias::file {
 namespace {
@@ -59,6 +61,17 @@ Outcome<Entry> commit(Store& store, const Commit& call) {
                   {call.headers, call.content}};
     if (has_blob) object.manifest.extents.push_back(call.extent);
     return publish(store, bucket->shown, old, object);
+}
+
+// Without its envelope, an encrypted object would be served as if it were plain.
+void replace_headers(Manifest& manifest, std::vector<Header> headers) {
+    const Header* envelope = envelope_header(manifest.headers);
+    if (envelope && !envelope_header(headers)) headers.push_back(*envelope);
+    manifest.headers = std::move(headers);
+}
+
+bool encrypts_by_default(Store& store, const std::string& bucket) {
+    return !read_settings(store, {bucket}).value().text_of(Document::Kind::Encryption).empty();
 }
 
 struct Found {
@@ -169,7 +182,7 @@ Outcome<Entry> copy_object(Store& store, const Copy& call) {
     of_source.is_present = true;
     const auto source = TRY(find_if(store, call.from, of_source));
     Object object{entry_of(*source, call.to.key), manifest_of(store, *source)};
-    if (call.headers) object.manifest.headers = *call.headers;
+    if (call.headers) replace_headers(object.manifest, *call.headers);
     StoredBucket* bucket = TRY(check_target(store, call.to, object.manifest.headers, ""));
     const auto old = TRY(find_if(store, call.to, call.of_target));
     for (const Extent& extent : object.manifest.extents)
@@ -184,6 +197,9 @@ Outcome<Count> rename_objects(Store& store, const Rename& call) {
     Bucket& to = TRY(store.bucket(call.to.bucket))->shown;
     const std::vector<Found> sources = TRY(sources_of(store, call));
     if (call.from == call.to) return Count{1};
+    if (from.name != to.name && encrypts_by_default(store, to.name) &&
+        !encrypts_by_default(store, from.name))
+        return refuse(Refusal::WouldStayPlain);
     const auto target_of = [&call](const Found& source) {
         return call.to.key + source.key.substr(call.from.key.size());
     };

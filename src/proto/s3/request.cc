@@ -138,8 +138,6 @@ struct Unsupported {
     std::string_view allowed{};  // the values that ask for nothing
 };
 constexpr Unsupported kUnsupportedHeaders[] = {
-    {"x-amz-server-side-encryption"},
-    {"x-amz-copy-source-server-side-encryption"},
     {"x-amz-object-lock-"},
     {"x-amz-bucket-object-lock-enabled", "false False"},
     {"x-amz-grant-"},

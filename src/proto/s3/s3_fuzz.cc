@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "proto/s3/encryption.h"
 #include "proto/s3/test_requests.h"
 #include "proto/s3/xml.h"
 
@@ -31,6 +32,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     CHECK(s3::content_of(*request, body, size, chain) ==
               s3::content_of(*request, body, 1 + size % 7, chain),
           "cuts do not matter");
+    if (const auto key = s3::customer_key_in(*request, s3::kCustomerPrefix))
+        CHECK(key->empty() || key->size() == 32, "a client's key fits AES-256");
+    std::ignore = s3::asks_for_master_key(*request);
+    std::ignore = s3::read_encryption_rule(body);
     std::ignore = s3::read_completion(body);
     std::ignore = s3::check_bucket_configuration(body);
     if (const auto deletion = s3::read_deletion(body))

@@ -2,7 +2,7 @@
 
 #include "base/text.h"
 #include "facet/chunk/inventory.h"
-#include "facet/file/calls.h"
+#include "facet/file/envelope.h"
 #include "service/cluster/access.h"
 
 namespace asterias::node {
@@ -84,7 +84,7 @@ private:
                     co_return fail(Errc::Unavailable, "a node runs an earlier version");
                 bytes += static_cast<uint64_t>(reply.integer);
             }
-            if (bytes != extent.bytes) co_return false;
+            if (bytes != file::stored_bytes(object.manifest, extent)) co_return false;
         }
         co_return true;
     }

@@ -1,6 +1,7 @@
 #include "tool/backup/backup_files.h"
 
 #include "facet/chunk/inventory.h"
+#include "facet/file/envelope.h"
 #include "facet/file/records.h"
 
 namespace asterias::app {
@@ -28,7 +29,7 @@ void FileInventory::note(std::string_view keyspace, const archive::Chunk& chunk,
                    manifest && !manifest->extents.empty()) {
             Sizes& needed = noted.files.emplace_back();
             for (const file::Extent& extent : manifest->extents)
-                needed.emplace_back(extent.blob, extent.bytes);
+                needed.emplace_back(extent.blob, file::stored_bytes(*manifest, extent));
         }
     }
 }
