@@ -33,6 +33,12 @@ struct Notice {
     bool operator==(const Notice&) const = default;
 };
 
+// Bounds on the present time that hold even if one node's wall clock is wrong. Both are 0 until the
+// nodes have compared their clocks. The defaults trust the leader's clock.
+struct AgreedTime {
+    int64_t earliest_ms = INT64_MAX, latest_ms = 0;
+};
+
 struct Context {
     int64_t now_ms = 0;      // the leader's wall clock, decided here and never asked again
     HybridTime commit_time;  // label of the entry
@@ -47,6 +53,7 @@ struct Context {
     bool wants_notices = false;
     uint64_t era = 0;              // of tokens (fence.h), as far as the leader knows
     Sequence* sequence = nullptr;  // facet/parse/sequence.h; evaluate() sets it for a ring's copy
+    AgreedTime agreed_time{};
 };
 
 // A message of a script, which the leader publishes when the writes are committed.

@@ -26,6 +26,7 @@ struct Store {
     uint64_t era = 1;
     Level level = kNewestLevel;
     HybridTime label{1};
+    AgreedTime agreed_time{};
     size_t last_writes = 0;
 
     Reply run(const Command& c) {
@@ -46,6 +47,7 @@ struct Store {
         context.random = ++random;
         context.era = era;
         context.level = level;
+        context.agreed_time = agreed_time;
         auto e = evaluate(c, keys, found, context);
         for (auto& w : e.writes) {
             if (!w.until.empty())

@@ -69,7 +69,7 @@ Outcome<Nothing> seal(Store& store, const Extent& extent) {
     if (!open || (open->era != 0 && open->era < store.run().context.era))
         return refuse(Refusal::Expired);
     close_blob(store, extent.blob);
-    store.put_as(key_of(Table::Held, extent.blob), Held{.committed_ms = store.now_ms()});
+    store.put_as(key_of(Table::Held, extent.blob), Held{.committed_ms = store.stamp_ms()});
     return Nothing();
 }
 

@@ -5,30 +5,31 @@
 namespace asterias::file {
 namespace {
 
-// Returns the key up to and including the first delimiter after the prefix, or nullopt.
-std::optional<std::string> folded(const List& call, std::string_view key) {
-    if (call.delimiter.empty() || !key.starts_with(call.prefix)) return std::nullopt;
-    const size_t at = key.find(call.delimiter, call.prefix.size());
-    if (at == std::string_view::npos) return std::nullopt;
-    return std::string(key.substr(0, at + call.delimiter.size()));
-}
-
 // Returns the storage key at which the listing continues after the item that contains `key`.
 std::string behind(const List& call, const std::string& key) {
-    const auto prefix = folded(call, key);
+    const auto prefix = folded(call.prefix, call.delimiter, key);
     if (!prefix) return key_of(Path{call.bucket, key}) + '\0';
     return kv::after_prefix(Bytes::copy(key_of(Path{call.bucket, *prefix}))).str();
 }
 
 }  // namespace
 
+std::optional<std::string> folded(std::string_view prefix, std::string_view delimiter,
+                                  std::string_view key) {
+    if (delimiter.empty() || !key.starts_with(prefix)) return std::nullopt;
+    const size_t at = key.find(delimiter, prefix.size());
+    if (at == std::string_view::npos) return std::nullopt;
+    return std::string(key.substr(0, at + delimiter.size()));
+}
+
 Outcome<Nothing> make_bucket(Store& store, const MakeBucket& call) {
     if (!is_bucket_name(call.bucket)) return refuse(Refusal::BadBucketName);
     if (store.bucket(call.bucket)) return refuse(Refusal::BucketExists);
     if (store.head.totals.buckets >= kBucketsMax) return refuse(Refusal::TooManyBuckets);
     ++store.head.totals.buckets;
-    store.put_as(key_of(Table::Bucket, call.bucket),
-                 StoredBucket{store.new_id(), {call.bucket, store.now_ms()}});
+    StoredBucket bucket{store.new_id(), {call.bucket, store.now_ms()}};
+    if (call.has_object_lock) bucket.versioning = {Versioning::State::Enabled, true};
+    store.put_as(key_of(Table::Bucket, call.bucket), bucket);
     return Nothing();
 }
 
@@ -47,7 +48,8 @@ Outcome<Count> set_arrivals(Store& store, const SetArrivals& call) {
 
 Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call) {
     const StoredBucket* bucket = TRY(store.bucket(call.bucket));
-    if (bucket->shown.objects > 0) return refuse(Refusal::BucketNotEmpty);
+    if (bucket->shown.objects > 0 || bucket->versioning.history != History())
+        return refuse(Refusal::BucketNotEmpty);
     store.remove(key_of(Table::Bucket, call.bucket));
     store.remove(key_of(Table::Documents, bucket->id));
     --store.head.totals.buckets;
@@ -55,8 +57,9 @@ Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call) {
     return Nothing();
 }
 
-Outcome<Bucket> find_bucket(Store& store, const FindBucket& call) {
-    return TRY(store.bucket(call.bucket))->shown;
+Outcome<FoundBucket> find_bucket(Store& store, const FindBucket& call) {
+    const StoredBucket* bucket = TRY(store.bucket(call.bucket));
+    return FoundBucket{bucket->shown, bucket->versioning};
 }
 
 Outcome<Nothing> set_document(Store& store, const SetDocument& call) {
@@ -88,10 +91,12 @@ Outcome<Nothing> check_premise(Store& store) {
 }
 
 Outcome<Buckets> list_buckets(Store& store, const ListBuckets& call) {
-    return shown_page<StoredBucket>(
-        store.page(key_of(Table::Bucket), key_of(Table::Bucket, call.after),
-                   std::min<uint64_t>(call.count, kListedMax)),
-        [](const kv::Pair& pair) { return pair.value; });
+    const auto found = store.page(key_of(Table::Bucket), key_of(Table::Bucket, call.after),
+                                  std::min<uint64_t>(call.count, kListedMax));
+    Buckets page{shown_page<StoredBucket>(found, [](const kv::Pair& pair) { return pair.value; })};
+    for (const kv::Pair& pair : std::span(found.items).first(page.items.size()))
+        page.versioning.push_back(members::decode<StoredBucket>(pair.value).value().versioning);
+    return page;
 }
 
 // A common prefix costs one search, however many keys it has. After each common prefix the batch
@@ -115,7 +120,7 @@ Outcome<Listing> list_objects(Store& store, const List& call) {
             if (page.has_more) return page;
             const std::string key = pair.key.suffix(skipped).str();
             from = behind(call, key);
-            if (auto prefix = folded(call, key)) {
+            if (auto prefix = folded(call.prefix, call.delimiter, key)) {
                 page.last = page.prefixes.emplace_back(std::move(*prefix));
                 step = kFirstStep;
             } else {

@@ -22,10 +22,14 @@ auto shown_page(const kv::Page<kv::Pair>& found, auto record_of) {
     return page;
 }
 
+// Returns the key up to and including the first delimiter after the prefix, or nullopt.
+std::optional<std::string> folded(std::string_view prefix, std::string_view delimiter,
+                                  std::string_view key);
+
 Outcome<Nothing> make_bucket(Store& store, const MakeBucket& call);
 Outcome<Count> set_arrivals(Store& store, const SetArrivals& call);
 Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call);
-Outcome<Bucket> find_bucket(Store& store, const FindBucket& call);
+Outcome<FoundBucket> find_bucket(Store& store, const FindBucket& call);
 Outcome<Nothing> set_document(Store& store, const SetDocument& call);
 Outcome<Settings> read_settings(Store& store, const ReadSettings& call);
 // Checks the Premise of the running call, if it has one.

@@ -1,3 +1,4 @@
+#include "base/ascii.h"
 #include "core/store/command.h"
 #include "core/store/lease.h"
 #include "facet/file/records.h"
@@ -24,7 +25,8 @@ std::string_view text_of(Refusal why) {
         case Refusal::BucketExists:
             return "EXISTS the bucket exists already";
         case Refusal::BucketNotEmpty:
-            return "CONFLICT the bucket is not empty; delete its files first";
+            return "CONFLICT the bucket is not empty; delete its files first, with all their "
+                   "versions and delete markers";
         case Refusal::TooManyBuckets:
             return "ERR the cluster has 10000 buckets (file-buckets-max); delete one first";
         case Refusal::NoObject:
@@ -74,6 +76,19 @@ std::string_view text_of(Refusal why) {
             return "ERR the file is encrypted with another SSE-C key than that of the request";
         case Refusal::NeedlessCustomerKey:
             return "ERR the request has an SSE-C key, but the file is not encrypted with SSE-C";
+        case Refusal::NoVersion:
+            return "NOTFOUND the file has no such version";
+        case Refusal::IsMarker:
+            return "CONFLICT this version is a delete marker, which has no content";
+        case Refusal::Locked:
+            return "CONFLICT object lock protects this version with a retention or a legal hold";
+        case Refusal::NoObjectLock:
+            return "CONFLICT the bucket has no object lock configuration";
+        case Refusal::BadBucketState:
+            return "CONFLICT object lock needs versioning to be enabled, and to stay enabled";
+        case Refusal::NotFinalized:
+            return "ERR this request uses a feature that the earlier version lacks, so it works "
+                   "only after asterias upgrade finalize";
         case Refusal::Unavailable:
             return "TRYAGAIN nothing was done: the files cannot be reached. Run asterias why";
         case Refusal::Unknown:
@@ -89,7 +104,9 @@ std::string_view text_of(Refusal why) {
 }
 
 Refusal refusal_in_error(std::string_view text) {
-    switch (errors::classify(text, {errors::DiskFull})) {
+    switch (errors::classify(text, {errors::DiskFull, errors::NotFinalized})) {
+        case errors::NotFinalized:
+            return Refusal::NotFinalized;
         case errors::Unknown:
             return Refusal::Unknown;
         case errors::OutOfMemory:
@@ -117,7 +134,7 @@ Failure failure_in(const kv::Reply& reply) {
     if (reply.kind == kv::Reply::Kind::Error)
         return {refusal_in_error(reply.text.view()), reply.text.str()};
     if (reply.kind == kv::Reply::Kind::Integer && reply.integer > 0 &&
-        reply.integer < std::to_underlying(Refusal::Unavailable))
+        reply.integer <= std::to_underlying(Refusal::Unavailable))
         return failure_of(static_cast<Refusal>(reply.integer));
     return {Refusal::Unknown, "UNKNOWN this node cannot read a leader's answer; upgrade the node"};
 }
@@ -128,6 +145,18 @@ bool is_bucket_name(std::string_view name) {
            std::ranges::all_of(name, [kMarks](char c) {
                return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || kMarks.contains(c);
            });
+}
+
+std::string version_text(VersionId id) {
+    return id == kNullVersion ? "null" : to_hex(big_endian(id));
+}
+
+std::optional<VersionId> version_in(std::string_view text) {
+    if (text == "null") return kNullVersion;
+    const auto bytes = text.size() == 2 * sizeof(VersionId) ? from_hex(text) : std::nullopt;
+    if (!bytes) return std::nullopt;
+    const VersionId id = from_big_endian(*bytes);
+    return id > kNullVersion && id < UINT64_MAX ? std::optional(id) : std::nullopt;
 }
 
 kv::Command renew_blob(uint64_t blob) { return renewal_of(Table::Open, blob); }

@@ -4,6 +4,10 @@
 // 2. A refused call changes no object, bucket or multipart upload.
 // 3. Keys are bytes, and sort as bytes. There are no directories: a protocol that needs an empty
 //    one stores an empty object whose key ends with a slash.
+// 4. Version 0.2 skips the members that its calls lack. So a gateway sets a member that is marked
+//    "Packs" only if edge::Files::is_upgraded(). New members go to the end of WIRE_FIELDS, and
+//    never into a struct that is nested in another.
+// versions.h has the calls on versions and object locks.
 // Threading: pure functions.
 #pragma once
 
@@ -48,8 +52,14 @@ enum class Refusal : uint8_t {
     Stale,           // the Premise of the call does not hold (settings.h)
     PartReplaced,    // CompleteMultipart::sealed_blobs is outdated
     WouldStayPlain,  // a Rename would bring plain objects into a bucket that encrypts
+    NoVersion,
+    IsMarker,        // the version is a delete marker, which has no content or attributes
+    Locked,          // a retention or a legal hold protects the version
+    NoObjectLock,    // the bucket does not have object lock
+    BadBucketState,  // object lock needs versioning to be enabled
+    Unavailable,     // nothing was done, and the client may retry
     // Only gateways produce the following refusals.
-    Unavailable,  // nothing was done, and the client may retry
+    NotFinalized,  // the request needs kv::Level::Packs
     Unknown,      // the write may or may not take effect
     Full,         // a quota or a disk is full, and nothing was done
     Damaged,      // a chunk is missing or fails its checksum
@@ -97,7 +107,37 @@ struct Bucket {
     std::vector<ArrivalRule> arrivals{};
     WIRE_FIELDS(name, created_ms, objects, bytes, arrivals)
 };
-using Buckets = kv::Page<Bucket>;
+// Counts the versions that are not current objects.
+struct History {
+    uint64_t versions = 0, bytes = 0;  // of noncurrent objects
+    uint64_t markers = 0;
+    bool operator==(const History&) const = default;
+    WIRE_FIELDS(versions, bytes, markers)
+};
+enum class RetentionMode : uint8_t { None, Governance, Compliance };
+// The retention of a new version that has none of its own. A mode has either days or years.
+struct DefaultRetention {
+    RetentionMode mode = RetentionMode::None;
+    uint32_t days = 0, years = 0;
+    WIRE_FIELDS(mode, days, years)
+};
+struct Versioning {
+    enum class State : uint8_t { Off, Enabled, Suspended };  // a bucket never returns to Off
+    State state = State::Off;
+    bool has_object_lock = false;  // implies State::Enabled, and is never cleared
+    DefaultRetention retention{};
+    History history{};
+    WIRE_FIELDS(state, has_object_lock, retention, history)
+};
+struct FoundBucket : Bucket {
+    Versioning versioning{};
+    WIRE_FIELDS(name, created_ms, objects, bytes, arrivals, versioning)
+};
+struct Buckets : kv::Page<Bucket> {
+    std::vector<Versioning> versioning{};  // one for each item
+    void after_decoding() { versioning.resize(items.size()); }
+    WIRE_FIELDS(items, has_more, versioning)
+};
 
 // A call whose only argument is the name of a bucket.
 template <Call call, typename Result>
@@ -107,7 +147,13 @@ struct OnBucket {
     std::string bucket{};
     WIRE_FIELDS(bucket)
 };
-using MakeBucket = OnBucket<Call::MakeBucket, Nothing>;
+struct MakeBucket {
+    static constexpr Call kCall = Call::MakeBucket;
+    using Answer = Nothing;
+    std::string bucket{};
+    bool has_object_lock = false;  // Packs; this also enables versioning
+    WIRE_FIELDS(bucket, has_object_lock)
+};
 // Replaces the rule for this prefix, or removes it if the queue name is empty. The answer counts
 // the earlier rules for the prefix. The caller has checked the queue's name and the user's rights.
 struct SetArrivals {
@@ -117,9 +163,9 @@ struct SetArrivals {
     ArrivalRule rule{};
     WIRE_FIELDS(bucket, rule)
 };
-// Removes a bucket and aborts its multipart uploads. Refused while the bucket has objects.
+// Removes a bucket and aborts its multipart uploads. Refused while the bucket has any version.
 using RemoveBucket = OnBucket<Call::RemoveBucket, Nothing>;
-using FindBucket = OnBucket<Call::FindBucket, Bucket>;
+using FindBucket = OnBucket<Call::FindBucket, FoundBucket>;
 struct ListBuckets {
     static constexpr Call kCall = Call::ListBuckets;
     using Answer = Buckets;
@@ -141,13 +187,52 @@ struct Header {
 };
 struct Entry {
     std::string key{};
-    uint64_t version = 0;  // unique to the object, kept by a rename, and below 2^63
+    uint64_t version = 0;  // identifies the content, is kept by a rename, and is below 2^63
     uint64_t bytes = 0;
     int64_t modified_ms = 0;
     std::string etag{};  // without quotes
     bool operator==(const Entry&) const = default;
     WIRE_FIELDS(key, version, bytes, modified_ms, etag)
 };
+// The ID of a version in S3's sense, which differs from Entry::version. In a call, kLatest selects
+// the latest version. In an answer, it means that the bucket never had versioning.
+using VersionId = uint64_t;
+inline constexpr VersionId kLatest = 0;
+inline constexpr VersionId kNullVersion = 1;  // written while versioning was not enabled
+// The text of an ID is "null" or 16 hexadecimal digits.
+std::string version_text(VersionId id);
+std::optional<VersionId> version_in(std::string_view text);
+
+// The answer to a call that creates an object.
+struct Written : Entry {
+    VersionId version_id = kLatest;
+    WIRE_FIELDS(key, version, bytes, modified_ms, etag, version_id)
+};
+
+struct Retention {
+    RetentionMode mode = RetentionMode::None;
+    int64_t until_ms = 0;
+    bool operator==(const Retention&) const = default;
+    WIRE_FIELDS(mode, until_ms)
+};
+enum class LegalHold : uint8_t { None, Off, On };
+struct Lock {
+    Retention retention{};
+    LegalHold hold = LegalHold::None;
+    bool operator==(const Lock&) const = default;
+    WIRE_FIELDS(retention, hold)
+};
+using Tags = std::vector<Header>;  // sorted by name
+// What can change in a version after it was written (Amend in versions.h).
+struct Attributes {
+    Tags tags{};
+    std::string acl{};  // the store does not interpret this text
+    Lock lock{};
+    bool operator==(const Attributes&) const = default;
+    WIRE_FIELDS(tags, acl, lock)
+};
+inline constexpr size_t kAclBytesMax = 32 * 1024, kTagsBytesMax = 32 * 1024;
+
 // A whole blob, whose chunks facet/chunk stores. An empty extent has the blob ID 0.
 struct Extent {
     uint64_t blob = 0, bytes = 0;
@@ -163,22 +248,32 @@ struct Object {
     Entry entry{};
     Manifest manifest{};
     kv::Striping striping{};  // by blob; set by Stat if the object has extents
-    WIRE_FIELDS(entry, manifest, striping)
+    VersionId version_id = kLatest;
+    bool is_marker = false;
+    Attributes attributes{};
+    WIRE_FIELDS(entry, manifest, striping, version_id, is_marker, attributes)
 };
-// Each field that is set must hold for the object that the call replaces, removes or copies.
+// Each field that is set must hold for the object that the call replaces, removes or copies. A
+// key whose latest version is a delete marker has no object.
 struct Condition {
     bool is_absent = false;   // refused with Exists if the object exists
     bool is_present = false;  // refused with NoObject if it is missing, as are the next two
     std::string etag{};       // refused with Changed if the ETag differs
     uint64_t version = 0;     // refused with Changed if the version differs
+    // Packs; refused with Exists if the object has this ETag. Only the calls that name this member
+    // in their own WIRE_FIELDS carry it.
+    std::string other_etag{};
     WIRE_FIELDS(is_absent, is_present, etag, version)
 };
 
+// Refused with NoObject if the latest version is missing, and with NoVersion if a named one is.
 struct Stat {
     static constexpr Call kCall = Call::Stat;
     using Answer = Object;
     Path path{};
-    WIRE_FIELDS(path)
+    VersionId version_id = kLatest;  // Packs, unless it is kNullVersion
+    bool finds_markers = false;      // a delete marker is an answer instead of a refusal
+    WIRE_FIELDS(path, version_id, finds_markers)
 };
 
 struct Listing {
@@ -202,28 +297,33 @@ struct List {
 // Commit itself for content up to kUnchunkedBytesMax. A refusal discards the blob.
 struct Commit {
     static constexpr Call kCall = Call::Commit;
-    using Answer = Entry;
+    using Answer = Written;
     Path path{};
     std::string etag{};  // if empty, the store generates an ETag that does not look like an MD5
     std::vector<Header> headers{};
     Condition condition{};
     Bytes content{};
     Extent extent{};
-    WIRE_FIELDS(path, etag, headers, condition, content, extent)
+    Attributes attributes{};                // Packs
+    WIRE_FIELDS(path, etag, headers, condition, content, extent, condition.other_etag, attributes)
 };
 // The copy shares the chunks of its source, and keeps its ETag. The paths may be equal. The copy
 // of an encrypted object keeps the source's envelope, unless `headers` has one.
 struct Copy {
     static constexpr Call kCall = Call::Copy;
-    using Answer = Entry;
+    using Answer = Written;
     Path from{}, to{};
     std::optional<std::vector<Header>> headers{};  // if set, these replace the source's headers
     Condition of_source{}, of_target{};
-    WIRE_FIELDS(from, to, headers, of_source, of_target)
+    VersionId version_id = kLatest;          // of the source, as in Stat
+    std::optional<Attributes> attributes{};  // Packs; if unset, the copy gets only the source's tags
+    WIRE_FIELDS(from, to, headers, of_source, of_target, of_target.other_etag, version_id,
+                attributes)
 };
 // Moves one object, or all objects whose keys begin with `from.key`, and returns their count.
 // Refused with NoObject if there are none. Unless `replaces` is set, it is refused with Exists if
-// the target exists, or if any key begins with the target prefix.
+// the target exists, or if any key begins with the target prefix. With versioning, it acts like a
+// copy and a deletion: the source keeps its versions, under a new delete marker.
 struct Rename {
     static constexpr Call kCall = Call::Rename;
     using Answer = Count;
@@ -232,6 +332,7 @@ struct Rename {
     WIRE_FIELDS(from, to, is_prefix, replaces)
 };
 // Removes objects, and returns how many of them existed. The condition must hold for each key.
+// With versioning, this call and RemovePrefix put a delete marker over each object instead.
 struct Remove {
     static constexpr Call kCall = Call::Remove;
     using Answer = Count;
@@ -274,7 +375,8 @@ struct BeginMultipart {
     Path path{};
     std::vector<Header> headers{};
     std::string owner{};
-    WIRE_FIELDS(path, headers, owner)
+    Attributes attributes{};  // Packs; of the object that the completion creates
+    WIRE_FIELDS(path, headers, owner, attributes)
 };
 // Adds or replaces a part. edge::Upload fills in the extent. The store fills in the time, and the
 // ETag if it is empty. A refusal discards the blob.
@@ -290,7 +392,7 @@ struct CommitPart {
 // ID of the upload, so a retry succeeds as long as the object exists.
 struct CompleteMultipart {
     static constexpr Call kCall = Call::CompleteMultipart;
-    using Answer = Entry;
+    using Answer = Written;
     struct Named {
         uint32_t number = 0;
         std::string etag{};  // an empty ETag matches any part
@@ -305,7 +407,8 @@ struct CompleteMultipart {
     Condition condition{};
     // For an encrypted upload, the blobs of the parts as the envelope in `headers` has sealed them.
     std::vector<uint64_t> sealed_blobs{};
-    WIRE_FIELDS(path, id, parts, part_bytes_least, etag, headers, condition, sealed_blobs)
+    WIRE_FIELDS(path, id, parts, part_bytes_least, etag, headers, condition, sealed_blobs,
+                condition.other_etag)
 };
 struct AbortMultipart {
     static constexpr Call kCall = Call::AbortMultipart;
@@ -355,7 +458,8 @@ struct Surveyed {
     // When the oldest garbage blob and the oldest new-object message began to wait, or 0.
     int64_t now_ms = 0, garbage_since_ms = 0, arrival_since_ms = 0;
     std::string arrival_queue{};  // the queue of the oldest new-object message
-    WIRE_FIELDS(totals, now_ms, garbage_since_ms, arrival_since_ms, arrival_queue)
+    History history{};
+    WIRE_FIELDS(totals, now_ms, garbage_since_ms, arrival_since_ms, arrival_queue, history)
 };
 struct Survey {
     static constexpr Call kCall = Call::Survey;

@@ -6,6 +6,7 @@
 #include "facet/file/buckets.h"
 #include "facet/file/multipart.h"
 #include "facet/file/objects.h"
+#include "facet/file/versioning.h"
 
 namespace asterias::file {
 namespace {
@@ -25,7 +26,8 @@ Outcome<Chores> read_chores(Store& store, const ReadChores& call) {
 }
 
 Outcome<Surveyed> take_survey(Store& store, const Survey&) {
-    Surveyed found{store.head.totals, store.now_ms()};
+    Surveyed found{
+        .totals = store.head.totals, .now_ms = store.now_ms(), .history = store.head.history};
     for (const Garbage& oldest : oldest_garbage(store, 1))
         found.garbage_since_ms = oldest.since_ms;
     for (const Outbox& outbox : outboxes(store, "", kListedMax)) {

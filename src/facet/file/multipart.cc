@@ -4,7 +4,9 @@
 #include "facet/file/blobs.h"
 #include "facet/file/buckets.h"
 #include "facet/file/envelope.h"
+#include "facet/file/history.h"
 #include "facet/file/objects.h"
+#include "facet/file/versioning.h"
 
 namespace asterias::file {
 namespace {
@@ -98,10 +100,11 @@ bool has_made(Store& store, const CompleteMultipart& call, const Entry& entry) {
 
 Outcome<Count> begin_multipart(Store& store, const BeginMultipart& call) {
     const StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.owner));
+    // The default retention counts from the completion, so the result is not stored.
+    TRY(attributes_in(store, *bucket, call.attributes));
     const uint64_t id = store.new_id();
-    store.put_as(
-        key_of(Table::Upload, id),
-        StoredUpload{bucket->id, {call.path.key, id, store.now_ms(), call.owner, call.headers}});
+    const Multipart upload{call.path.key, id, store.stamp_ms(), call.owner, call.headers};
+    store.put_as(key_of(Table::Upload, id), StoredUpload{bucket->id, upload, call.attributes});
     store.put_as(upload_name(bucket->id, call.path.key, id), Count{id});
     kv::begin_lease(store.run(), key_of(Table::Upload, id), kMultipartMs);
     ++store.head.totals.multiparts;
@@ -112,7 +115,7 @@ Outcome<Count> begin_multipart(Store& store, const BeginMultipart& call) {
 Outcome<Part> add_part(Store& store, const CommitPart& call) {
     Part part = call.part;
     const auto earlier = held(store, part.extent.blob);
-    part.modified_ms = earlier ? earlier->committed_ms : store.now_ms();
+    part.modified_ms = earlier ? earlier->committed_ms : store.stamp_ms();
     part.etag = etag_or_own(part.etag, part.extent.blob);
     if (earlier) return part;
     const auto committed = commit_part(store, call, part);
@@ -121,15 +124,14 @@ Outcome<Part> add_part(Store& store, const CommitPart& call) {
     return part;
 }
 
-Outcome<Entry> complete_multipart(Store& store, const CompleteMultipart& call) {
+Outcome<Written> complete_multipart(Store& store, const CompleteMultipart& call) {
     StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.etag));
     if (auto done = store.get_as<Name>(key_of(call.path)); done && done->entry.version == call.id) {
         if (!has_made(store, call, done->entry)) return refuse(Refusal::NoMultipart);
-        done->entry.key = call.path.key;
-        return done->entry;
+        return Written{entry_of(*done, call.path.key), shown_id(*bucket, *done)};
     }
     const StoredUpload upload = TRY(find_upload(store, call.path, call.id));
-    Object object{{call.path.key, call.id, 0, store.now_ms(), etag_or_own(call.etag, call.id)},
+    Object object{{call.path.key, call.id, 0, store.stamp_ms(), etag_or_own(call.etag, call.id)},
                   {.headers = upload.shown.headers, .extents = TRY(extents_of(store, call))}};
     std::vector<Header>& headers = object.manifest.headers;
     if (envelope_header(headers) &&
@@ -141,12 +143,13 @@ Outcome<Entry> complete_multipart(Store& store, const CompleteMultipart& call) {
     headers.insert(headers.end(), call.headers.begin(), call.headers.end());
     TRY(check_target(store, call.path, headers, call.etag));
     const auto old = TRY(find_if(store, call.path, call.condition));
+    object.attributes = TRY(attributes_in(store, *bucket, upload.attributes));
     for (const CompleteMultipart::Named& named : call.parts)
         store.remove(part_key(call.id, named.number));
     end_upload(store, upload);
     for (const Extent& extent : object.manifest.extents)
         object.entry.bytes += extent.bytes;
-    return publish(store, bucket->shown, old, object);
+    return publish(store, *bucket, old, object);
 }
 
 Outcome<Nothing> abort_multipart(Store& store, const AbortMultipart& call) {

@@ -8,7 +8,7 @@ namespace asterias::file {
 
 Outcome<Count> begin_multipart(Store& store, const BeginMultipart& call);
 Outcome<Part> add_part(Store& store, const CommitPart& call);
-Outcome<Entry> complete_multipart(Store& store, const CompleteMultipart& call);
+Outcome<Written> complete_multipart(Store& store, const CompleteMultipart& call);
 Outcome<Nothing> abort_multipart(Store& store, const AbortMultipart& call);
 Outcome<Parts> list_parts(Store& store, const ListParts& call);
 Outcome<Multiparts> list_multiparts(Store& store, const ListMultiparts& call);

@@ -2,65 +2,57 @@
 
 #include "base/ascii.h"
 #include "base/big_endian.h"
-#include "core/store/lease.h"
 #include "facet/file/arrivals.h"
 #include "facet/file/blobs.h"
 #include "facet/file/buckets.h"
 #include "facet/file/envelope.h"
+#include "facet/file/history.h"
+#include "facet/file/versioning.h"
 
 namespace asterias::file {
 namespace {
 
-bool is_key(std::string_view key) { return !key.empty() && key.size() <= kKeyBytesMax; }
-
-Entry entry_of(const Name& name, const std::string& key) {
-    Entry entry = name.entry;
-    entry.key = key;
-    return entry;
+Outcome<Nothing> check_condition(const Entry& entry, const Condition& condition) {
+    if (condition.is_absent || condition.other_etag == entry.etag) return refuse(Refusal::Exists);
+    if ((!condition.etag.empty() && condition.etag != entry.etag) ||
+        (condition.version != 0 && condition.version != entry.version))
+        return refuse(Refusal::Changed);
+    return Nothing();
 }
 
-void add_name(Store& store, Bucket& bucket, const std::string& key, const Name& name) {
-    store.put_as(key_of(Path{bucket.name, key}), name);
-    ++bucket.objects;
-    ++store.head.totals.objects;
-    bucket.bytes += name.entry.bytes;
-    store.head.totals.bytes += name.entry.bytes;
-    announce(store, bucket, entry_of(name, key));
-}
-
-void remove_name(Store& store, Bucket& bucket, const std::string& key, const Name& name) {
-    store.remove(key_of(Path{bucket.name, key}));
-    --bucket.objects;
-    --store.head.totals.objects;
-    bucket.bytes -= name.entry.bytes;
-    store.head.totals.bytes -= name.entry.bytes;
-}
-
-// Deletes an object. One with chunks keeps them for a grace period, since readers may need them.
-void retire(Store& store, Bucket& bucket, const std::string& key, const Name& name) {
-    remove_name(store, bucket, key, name);
-    const std::string manifest = key_of(Table::Manifest, name.entry.version);
-    if (!name.has_blobs) return store.remove(manifest);
-    kv::begin_lease(store.run(), manifest, kGraceMs);
-    ++store.head.totals.retired;
+Written add_object(Store& store, StoredBucket& bucket, const std::string& key,
+                   const std::optional<Name>& old, const Name& name) {
+    const Name stored = push_version(store, bucket, key, old, name);
+    Written written{entry_of(stored, key), shown_id(bucket, stored)};
+    announce(store, bucket.shown, written);
+    return written;
 }
 
 Manifest manifest_of(Store& store, const Name& name) {
     return store.get_as<Manifest>(key_of(Table::Manifest, name.entry.version)).value();
 }
 
-Outcome<Entry> commit(Store& store, const Commit& call) {
+uint64_t bytes_in(const Commit& call) {
+    return call.content.size() + call.extent.bytes;
+}
+
+Outcome<Written> commit(Store& store, const Commit& call) {
     StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.etag));
     const bool has_blob = call.extent.blob != 0;
     if (call.content.size() > (has_blob ? 0 : kUnchunkedBytesMax)) return refuse(Refusal::Invalid);
     const auto old = TRY(find_if(store, call.path, call.condition));
+    Object object{.manifest = {call.headers, call.content}};
+    object.attributes = TRY(attributes_in(store, *bucket, call.attributes));
     TRY(seal(store, call.extent));
     const uint64_t version = has_blob ? call.extent.blob : store.new_id();
-    Object object{{call.path.key, version, call.content.size() + call.extent.bytes, store.now_ms(),
-                   etag_or_own(call.etag, version)},
-                  {call.headers, call.content}};
+    object.entry = {call.path.key, version, bytes_in(call), store.stamp_ms(),
+                    etag_or_own(call.etag, version)};
     if (has_blob) object.manifest.extents.push_back(call.extent);
-    return publish(store, bucket->shown, old, object);
+    Written written = publish(store, *bucket, old, object);
+    // A repeated commit finds its answer in this record.
+    if (has_blob && written.version_id != kLatest)
+        store.put_as(key_of(Table::Held, version), Held{1, written.modified_ms, written.version_id});
+    return written;
 }
 
 // Without its envelope, an encrypted object would be served as if it were plain.
@@ -126,11 +118,18 @@ Outcome<std::optional<Name>> find_if(Store& store, const Path& path, const Condi
             return refuse(Refusal::NoObject);
         return name;
     }
-    if (condition.is_absent) return refuse(Refusal::Exists);
-    if ((!condition.etag.empty() && condition.etag != name->entry.etag) ||
-        (condition.version != 0 && condition.version != name->entry.version))
-        return refuse(Refusal::Changed);
+    TRY(check_condition(name->entry, condition));
     return name;
+}
+
+Outcome<Name> find_object(Store& store, const StoredBucket& bucket, const std::string& key,
+                          VersionId id, const Condition& condition) {
+    auto name = find_version(store, bucket, key, id);
+    if (id == kLatest && (!name || name->is_marker)) return refuse(Refusal::NoObject);
+    if (!name) return refuse(Refusal::NoVersion);
+    if (name->is_marker) return refuse(Refusal::IsMarker);
+    TRY(check_condition(name->entry, condition));
+    return std::move(*name);
 }
 
 // S3 clients treat an ETag with a dash as a multipart ETag, and so do not check it as an MD5.
@@ -139,13 +138,15 @@ std::string etag_or_own(std::string_view given, uint64_t id) {
     return to_hex(big_endian(id, 16)) + "-1";
 }
 
-Entry publish(Store& store, Bucket& bucket, const std::optional<Name>& old, const Object& object) {
-    if (old) retire(store, bucket, object.entry.key, *old);
+Written publish(Store& store, StoredBucket& bucket, const std::optional<Name>& old,
+                const Object& object) {
     store.put_as(key_of(Table::Manifest, object.entry.version), object.manifest);
-    Name name{!object.manifest.extents.empty(), object.entry};
+    Name name{.has_blobs = !object.manifest.extents.empty(),
+              .entry = object.entry,
+              .lock = object.attributes.lock};
     name.entry.key.clear();
-    add_name(store, bucket, object.entry.key, name);
-    return object.entry;
+    set_labels(store, name, {object.attributes.tags, object.attributes.acl});
+    return add_object(store, bucket, object.entry.key, old, name);
 }
 
 void end_grace(Store& store, uint64_t version) {
@@ -158,82 +159,96 @@ void end_grace(Store& store, uint64_t version) {
 }
 
 Outcome<Object> stat_object(Store& store, const Stat& call) {
-    TRY(store.bucket(call.path.bucket));
-    const auto name = TRY(find_if(store, call.path, {.is_present = true}));
-    return Object{entry_of(*name, call.path.key), manifest_of(store, *name),
-                  name->has_blobs ? striping_of(store) : kv::Striping()};
+    const StoredBucket& bucket = *TRY(store.bucket(call.path.bucket));
+    const std::string& key = call.path.key;
+    const auto name = find_object(store, bucket, key, call.version_id, {});
+    if (!name && call.finds_markers && bucket.is_versioned())
+        if (const auto marker = find_version(store, bucket, key, call.version_id))
+            return Object{
+                .entry = entry_of(*marker, key), .version_id = marker->id(), .is_marker = true};
+    if (!name) return std::unexpected(name.error());
+    Labels labels = labels_of(store, *name);
+    return Object{.entry = entry_of(*name, key),
+                  .manifest = manifest_of(store, *name),
+                  .striping = name->has_blobs ? striping_of(store) : kv::Striping(),
+                  .version_id = shown_id(bucket, *name),
+                  .attributes = {std::move(labels.tags), std::move(labels.acl), name->lock}};
 }
 
-// A refusal discards the blob, so that an earlier attempt still in flight cannot succeed later.
-Outcome<Entry> commit_object(Store& store, const Commit& call) {
-    const Extent& extent = call.extent;
-    if (const auto earlier = held(store, extent.blob)) {
-        return Entry{call.path.key, extent.blob, extent.bytes, earlier->committed_ms,
-                     etag_or_own(call.etag, extent.blob)};
-    }
-    auto entry = commit(store, call);
-    if (!entry) TRY(abandon_blob(store, AbandonBlob{extent.blob}));
-    return entry;
+// A final refusal discards the blob, so that an earlier attempt in flight cannot succeed later.
+Outcome<Written> commit_object(Store& store, const Commit& call) {
+    const uint64_t blob = call.extent.blob;
+    if (const auto earlier = held(store, blob))
+        return Written{{call.path.key, blob, bytes_in(call), earlier->committed_ms,
+                        etag_or_own(call.etag, blob)},
+                       earlier->version_id};
+    auto written = commit(store, call);
+    if (!written && written.error().why != Refusal::Unavailable)
+        TRY(abandon_blob(store, AbandonBlob{blob}));
+    return written;
 }
 
-Outcome<Entry> copy_object(Store& store, const Copy& call) {
-    TRY(store.bucket(call.from.bucket));
-    Condition of_source = call.of_source;
-    of_source.is_present = true;
-    const auto source = TRY(find_if(store, call.from, of_source));
-    Object object{entry_of(*source, call.to.key), manifest_of(store, *source)};
+Outcome<Written> copy_object(Store& store, const Copy& call) {
+    const StoredBucket& from = *TRY(store.bucket(call.from.bucket));
+    const Name source = TRY(find_object(store, from, call.from.key, call.version_id, call.of_source));
+    Object object{entry_of(source, call.to.key), manifest_of(store, source)};
     if (call.headers) replace_headers(object.manifest, *call.headers);
     StoredBucket* bucket = TRY(check_target(store, call.to, object.manifest.headers, ""));
     const auto old = TRY(find_if(store, call.to, call.of_target));
+    Attributes asked = call.attributes ? *call.attributes : Attributes{labels_of(store, source).tags};
+    object.attributes = TRY(attributes_in(store, *bucket, std::move(asked)));
     for (const Extent& extent : object.manifest.extents)
         hold(store, extent);
     object.entry.version = store.new_id();
-    object.entry.modified_ms = store.now_ms();
-    return publish(store, bucket->shown, old, object);
+    object.entry.modified_ms = store.stamp_ms();
+    return publish(store, *bucket, old, object);
 }
 
 Outcome<Count> rename_objects(Store& store, const Rename& call) {
-    Bucket& from = TRY(store.bucket(call.from.bucket))->shown;
-    Bucket& to = TRY(store.bucket(call.to.bucket))->shown;
+    StoredBucket& from = *TRY(store.bucket(call.from.bucket));
+    StoredBucket& to = *TRY(store.bucket(call.to.bucket));
     const std::vector<Found> sources = TRY(sources_of(store, call));
     if (call.from == call.to) return Count{1};
-    if (from.name != to.name && encrypts_by_default(store, to.name) &&
-        !encrypts_by_default(store, from.name))
+    if (&from != &to && encrypts_by_default(store, call.to.bucket) &&
+        !encrypts_by_default(store, call.from.bucket))
         return refuse(Refusal::WouldStayPlain);
     const auto target_of = [&call](const Found& source) {
         return call.to.key + source.key.substr(call.from.key.size());
     };
     for (const Found& source : sources)
         if (!is_key(target_of(source))) return refuse(Refusal::BadKey);
+    const Lock lock = TRY(attributes_in(store, to, {})).lock;
     for (const Found& source : sources) {
-        const Path target{to.name, target_of(source)};
-        if (const auto old = call.replaces ? store.get_as<Name>(key_of(target)) : std::nullopt)
-            retire(store, to, target.key, *old);
-        remove_name(store, from, source.key, source.name);
-        add_name(store, to, target.key, source.name);
+        const Path target{call.to.bucket, target_of(source)};
+        const auto old = call.replaces ? store.get_as<Name>(key_of(target)) : std::nullopt;
+        Name moved = take_object(store, from, source.key, source.name);
+        moved.lock = lock;
+        // The time of a version says from when on it was the key's object.
+        if (to.is_versioned()) moved.entry.modified_ms = store.stamp_ms();
+        add_object(store, to, target.key, old, moved);
     }
     return Count{sources.size()};
 }
 
 Outcome<Count> remove_objects(Store& store, const Remove& call) {
-    Bucket& bucket = TRY(store.bucket(call.bucket))->shown;
+    StoredBucket& bucket = *TRY(store.bucket(call.bucket));
     if (call.keys.size() > kListedMax) return refuse(Refusal::Invalid);
     std::map<std::string, Name> found;
     for (const std::string& key : call.keys)
         if (auto name = TRY(find_if(store, {call.bucket, key}, call.condition)))
             found.emplace(key, std::move(*name));
     for (const auto& [key, name] : found)
-        retire(store, bucket, key, name);
+        delete_current(store, bucket, key, name);
     return Count{found.size()};
 }
 
 Outcome<Count> remove_prefix(Store& store, const RemovePrefix& call) {
-    Bucket& bucket = TRY(store.bucket(call.bucket))->shown;
+    StoredBucket& bucket = *TRY(store.bucket(call.bucket));
     std::vector<Found> found = names_under(store, {call.bucket, call.prefix}, kListedMax + 1);
     const bool has_more = found.size() > kListedMax;
     if (has_more) found.pop_back();
     for (const Found& one : found)
-        retire(store, bucket, one.key, one.name);
+        delete_current(store, bucket, one.key, one.name);
     return Count{found.size(), has_more};
 }
 

@@ -7,8 +7,8 @@
 namespace asterias::file {
 
 Outcome<Object> stat_object(Store& store, const Stat& call);
-Outcome<Entry> commit_object(Store& store, const Commit& call);
-Outcome<Entry> copy_object(Store& store, const Copy& call);
+Outcome<Written> commit_object(Store& store, const Commit& call);
+Outcome<Written> copy_object(Store& store, const Copy& call);
 Outcome<Count> rename_objects(Store& store, const Rename& call);
 Outcome<Count> remove_objects(Store& store, const Remove& call);
 Outcome<Count> remove_prefix(Store& store, const RemovePrefix& call);
@@ -18,10 +18,15 @@ Outcome<StoredBucket*> check_target(Store& store, const Path& path,
                                     const std::vector<Header>& headers, std::string_view etag);
 // Returns the object at the path, if any, or a refusal if the condition does not hold.
 Outcome<std::optional<Name>> find_if(Store& store, const Path& path, const Condition& condition);
+// Returns the object with this ID, or the current one, if it exists and the condition holds for it.
+Outcome<Name> find_object(Store& store, const StoredBucket& bucket, const std::string& key,
+                          VersionId id, const Condition& condition);
 // Returns `given`, or an ETag derived from the ID if `given` is empty.
 std::string etag_or_own(std::string_view given, uint64_t id);
-// Stores the object, replacing `old`. Requires: the manifest already holds references to its blobs.
-Entry publish(Store& store, Bucket& bucket, const std::optional<Name>& old, const Object& object);
+// Stores the object as the successor of `old`. Requires: the manifest already holds references to
+// its blobs, and attributes_in() has returned the attributes.
+Written publish(Store& store, StoredBucket& bucket, const std::optional<Name>& old,
+                const Object& object);
 // Ends the grace period for the readers of a deleted object, and releases its blobs.
 void end_grace(Store& store, uint64_t version);
 

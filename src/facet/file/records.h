@@ -13,13 +13,17 @@ enum class Table : char {
     Garbage = 'g',     // by number
     Held = 'h',        // by blob
     UploadName = 'i',  // by bucket ID, key and upload ID
+    Labels = 'l',      // by ID
     Manifest = 'm',    // by version
     Name = 'n',        // by bucket, '/' and key
     Open = 'o',        // by blob
     Part = 'p',        // by upload ID and part number
     Outbox = 'q',      // by queue
+    Shared = 'r',      // by version
     Striping = 's',    // a single record
     Upload = 'u',      // by upload ID
+    Version = 'v',     // by bucket ID, key and falling sequence number
+    Null = 'z',        // by bucket ID and key
 };
 using kv::key_of;
 
@@ -36,21 +40,42 @@ struct Head {
     uint64_t last_id = 0;
     // Searches for open blobs and for garbage start at these numbers, to skip deleted records.
     uint64_t open_from = 0, garbage_from = 0;
-    WIRE_FIELDS(totals, last_id, open_from, garbage_from)
+    History history{};
+    WIRE_FIELDS(totals, last_id, open_from, garbage_from, history)
 };
 
 struct StoredBucket {
     uint64_t id = 0;
     Bucket shown{};
     uint64_t stamp = 0;  // repeats Settings::stamp, so that a Premise costs no further read
-    WIRE_FIELDS(id, shown, stamp)
+    Versioning versioning{};
+
+    bool is_versioned() const { return versioning.state != Versioning::State::Off; }
+    WIRE_FIELDS(id, shown, stamp, versioning)
 };
 
-// A listing and a rename touch only this record of an object.
+// One version of a key (history.h). A listing and a rename touch only this record of an object.
 struct Name {
     bool has_blobs = false;
     Entry entry{};  // its key is left empty
-    WIRE_FIELDS(has_blobs, entry)
+    uint64_t sequence = 0;  // orders the versions of a key; 0 if the bucket had no versioning yet
+    bool has_id = false;    // `sequence` is the version's ID; otherwise it is the null version
+    bool is_marker = false;
+    int64_t noncurrent_ms = 0;  // as in Version
+    bool is_shared = false;     // Table::Shared may count further versions with the same manifest
+    uint64_t labels = 0;        // the ID of its Labels, or 0 if it has none
+    Lock lock{};
+
+    VersionId id() const { return has_id ? sequence : kNullVersion; }
+    WIRE_FIELDS(has_blobs, entry, sequence, has_id, is_marker, noncurrent_ms, is_shared, labels,
+                lock)
+};
+
+// The attributes that are too large for a Name.
+struct Labels {
+    Tags tags{};
+    std::string acl{};
+    WIRE_FIELDS(tags, acl)
 };
 
 struct Open {
@@ -61,13 +86,15 @@ struct Open {
 struct Held {
     uint64_t holders = 1;  // counts the manifests and parts that refer to the blob
     int64_t committed_ms = 0;
-    WIRE_FIELDS(holders, committed_ms)
+    VersionId version_id = kLatest;  // of the object that the commit has created
+    WIRE_FIELDS(holders, committed_ms, version_id)
 };
 
 struct StoredUpload {
     uint64_t bucket_id = 0;
     Multipart shown{};
-    WIRE_FIELDS(bucket_id, shown)
+    Attributes attributes{};
+    WIRE_FIELDS(bucket_id, shown, attributes)
 };
 
 struct Arrival {

@@ -10,6 +10,15 @@ void Store::finish() {
     if (rings_) kv::ring(run(), kChoresBell);
 }
 
+int64_t Store::surely_passed_ms() const {
+    return std::min(now_ms(), run().context.agreed_time.earliest_ms);
+}
+
+int64_t Store::stamp_ms() const {
+    constexpr int64_t kToleratedMs = 1000;  // clocks that differ by less count as right
+    return std::max({now_ms(), run().context.agreed_time.latest_ms - kToleratedMs, int64_t{1}});
+}
+
 uint64_t Store::new_id() {
     return head.last_id = std::max(head.last_id + 1, run().context.commit_time.value);
 }

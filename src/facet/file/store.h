@@ -19,6 +19,12 @@ public:
     void finish();
 
     int64_t now_ms() const { return run().context.now_ms; }
+    // Returns a time that has passed even if one node's clock is wrong, or 0 while the nodes have
+    // not compared their clocks. Everything that destroys data at a certain time must use it.
+    int64_t surely_passed_ms() const;
+    // Returns the time to record for a version. It is not early even if the leader's clock is
+    // behind, so a period that counts from it does not end early.
+    int64_t stamp_ms() const;
     // Returns an ID above all earlier ones, including those from before a drop or a restore.
     uint64_t new_id();
     // The pointer stays valid during the command, and finish() writes any changes to the bucket.

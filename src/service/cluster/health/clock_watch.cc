@@ -35,6 +35,8 @@ port::Task<> ClockWatch::run() {
         co_await access_.pause(kAskSoon);
         if (access_.closing() || access_.now() < next) continue;
         const auto members = co_await access_.reachable();
+        const Instant began = access_.now();
+        const WallTime wall = access_.wall();
         std::map<NodeId, Duration> ahead;
         bool all = true;
         for (const catalogue::Member& member : members) {
@@ -48,6 +50,12 @@ port::Task<> ClockWatch::run() {
         if (access_.closing()) co_return;
         if (all && !ahead.empty()) next = access_.now() + kAskEvery;
         take(judge_clocks(ahead));
+        // The answers are relative to this node's wall clock, so it must not have jumped meanwhile.
+        const Duration jump =
+            microseconds(access_.wall().micros - wall.micros) - (access_.now() - began);
+        const bool is_alone = access_.catalogue()->nodes.size() == 1;
+        if (std::chrono::abs(jump) < kClockOff && (is_alone || !ahead.empty()))
+            share_time(wall, began);
     }
 }
 
@@ -58,6 +66,14 @@ void ClockWatch::take(Clocks clocks) {
     clocks_ = std::move(clocks);
     const std::vector<NodeId> better = clocks_.wrong() ? clocks_.right : std::vector<NodeId>();
     access_.on_every_shard([better](NodeShard& shard) { shard.prefer_leaders(better); });
+}
+
+void ClockWatch::share_time(WallTime own, Instant at) {
+    const auto ms_at = [own](Duration ahead) {
+        return (microseconds(own.micros) + ahead) / milliseconds(1);
+    };
+    const kv::AgreedTime time{ms_at(clocks_.earliest), ms_at(clocks_.latest)};
+    access_.on_every_shard([time, at](NodeShard& shard) { shard.set_agreed_time(time, at); });
 }
 
 Bytes ClockWatch::answer() const {

@@ -21,6 +21,7 @@ private:
     // How far the clock of that node is ahead of this one.
     port::Task<std::optional<Duration>> ask(catalogue::Member member);
     void take(Clocks clocks);
+    void share_time(WallTime own, Instant at);
 
     ClusterAccess& access_;
     Log log_;

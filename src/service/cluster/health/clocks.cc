@@ -12,7 +12,7 @@ Clocks judge_clocks(const std::map<NodeId, Duration>& ahead) {
     const Duration median = all[all.size() / 2];
     const auto agree = std::ranges::count_if(
         all, [&](Duration d) { return d - median <= kClockOff && median - d <= kClockOff; });
-    Clocks clocks;
+    Clocks clocks{.earliest = all[(all.size() - 1) / 2], .latest = median};
     clocks.known = all.size() > 2 && 2 * static_cast<size_t>(agree) > all.size();
     clocks.ahead = all.size() == 2 ? -ahead.begin()->second : -median;
     for (const auto& [node, d] : ahead)

@@ -20,6 +20,9 @@ struct Clocks {
     // More than half agree on what is right: so there are three, at least.
     bool known = false;
     std::vector<NodeId> right;  // other nodes; ascending
+    // How far the lower and the upper median of all clocks are ahead of this node's clock. If there
+    // are two clocks or more and at most one is wrong, the true time lies between them.
+    Duration earliest{}, latest{};
 
     bool off() const { return ahead > kClockOff || ahead < -kClockOff; }
     // This node should not lead.

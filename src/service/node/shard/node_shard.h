@@ -44,6 +44,7 @@ public:
     }
     ShardStatus status(Listed listed = {}) const;
     void set_copy_rate(std::optional<uint64_t> rate) { host_.set_copy_rate(rate); }
+    void set_agreed_time(kv::AgreedTime time, Instant at) { host_.set_agreed_time(time, at); }
     // While `nodes` is not empty, the leaders on this shard hand over to one of these nodes.
     void prefer_leaders(std::vector<NodeId> nodes) { better_leaders_ = std::move(nodes); }
 

@@ -30,6 +30,11 @@ public:
           copy_rate_(context.options.balance.rate) {}
 
     void set_copy_rate(std::optional<uint64_t> rate) { copy_rate_ = rate; }
+    // `time` held at the instant `at`.
+    void set_agreed_time(kv::AgreedTime time, Instant at) {
+        agreed_time_ = time;
+        agreed_at_ = at;
+    }
 
 private:
     void send(NodeId to, GroupId group, const raft::Message& message) override {
@@ -84,6 +89,14 @@ private:
     }
     NodeId self() const override { return self_; }
     std::optional<uint64_t> copy_rate() const override { return copy_rate_; }
+    // The monotonic clock carries the bounds on, so a jump of the wall clock does not move them.
+    // The earliest time stops when the last comparison is a minute old.
+    kv::AgreedTime agreed_time() const override {
+        if (agreed_time_.earliest_ms == 0) return agreed_time_;
+        const int64_t age_ms = (context_.shard.clock().now() - agreed_at_) / milliseconds(1);
+        return {agreed_time_.earliest_ms + std::min<int64_t>(age_ms, 60'000),
+                agreed_time_.latest_ms + age_ms};
+    }
     kv::Level level() const override { return catalogue_.known()->level; }
     CataloguePtr known_catalogue() const override { return catalogue_.known(); }
     catalogue::Settings settings(GroupId group) const override {
@@ -102,6 +115,8 @@ private:
     PeerWatch& watch_;
     txn::Coordinator& coordinator_;
     std::optional<uint64_t> copy_rate_;
+    kv::AgreedTime agreed_time_{0, 0};
+    Instant agreed_at_{};
 };
 
 }  // namespace asterias::node

@@ -116,6 +116,7 @@ public:
     virtual void on_claim(GroupId) {}
     // The setting balance-rate, as copy_rate_of() takes it.
     virtual std::optional<uint64_t> copy_rate() const { return 0; }
+    virtual kv::AgreedTime agreed_time() const { return {}; }
     // These functions read this node's latest catalogue.
     virtual kv::Level level() const { return kv::kNewestLevel; }
     virtual catalogue::Settings settings(GroupId) const { return {}; }

@@ -678,6 +678,7 @@ kv::Context Evaluator::context_of(const Incoming& request, const Round& round) c
     // A stream may open before an intent is resolved.
     context.wants_notices = recorder_.is_wanted() || request.command.is_step();
     context.era = leases_.era();
+    context.agreed_time = group_.parts.host.agreed_time();
     return context;
 }
 

@@ -1,0 +1,20 @@
+// facet/file/versioning.h: evaluates the calls of versions.h, and holds the rules of object lock.
+#pragma once
+
+#include "facet/file/store.h"
+#include "facet/file/versions.h"
+
+namespace asterias::file {
+
+Outcome<Nothing> set_versioning(Store& store, const SetVersioning& call);
+Outcome<Nothing> set_object_lock(Store& store, const SetObjectLock& call);
+Outcome<Written> amend_version(Store& store, const Amend& call);
+Outcome<kv::Page<Deleted>> delete_versions(Store& store, const Delete& call);
+Outcome<Versions> list_versions(Store& store, const ListVersions& call);
+
+// Runs one deletion, unless its conditions or a lock forbid it.
+Deleted delete_version(Store& store, StoredBucket& bucket, const Deletion& deletion);
+// Checks the attributes of a new object, and adds the bucket's default retention if they have none.
+Outcome<Attributes> attributes_in(Store& store, const StoredBucket& bucket, Attributes asked);
+
+}  // namespace asterias::file
