@@ -207,9 +207,9 @@ Pending<file::Nothing> Upload::write(Bytes piece) {
     });
 }
 
-Pending<file::Entry> Upload::finish(file::Commit commit, file::Premise premise) {
+Pending<file::Written> Upload::finish(file::Commit commit, file::Premise premise) {
     stream_->premise = std::move(premise);
-    return Pending<file::Entry>([this, question = std::move(commit)](auto done) mutable {
+    return Pending<file::Written>([this, question = std::move(commit)](auto done) mutable {
         stream_->take({}, Stream::Goal::Object,
                       [this, call = std::move(question),
                        then = std::move(done)](file::Outcome<file::Nothing> stored) mutable {

@@ -25,7 +25,7 @@ public:
 
     // Appends a piece of any size. Completes when the upload has room for the next piece.
     Pending<file::Nothing> write(Bytes piece);
-    Pending<file::Entry> finish(file::Commit commit, file::Premise premise = {});
+    Pending<file::Written> finish(file::Commit commit, file::Premise premise = {});
     Pending<file::Part> finish(file::CommitPart commit);
     uint64_t bytes() const;
 

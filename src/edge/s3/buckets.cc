@@ -2,6 +2,7 @@
 #include "base/ascii.h"
 #include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
+#include "edge/s3/versions.h"
 #include "proto/s3/dates.h"
 
 namespace asterias::edge_s3 {
@@ -28,14 +29,15 @@ struct Page {
     }
 };
 
-Checked<Page> page_of(Call& call, std::string_view count_parameter) {
+Checked<Page> page_of(Call& call, std::string_view count_parameter,
+                      Action action = Action::ListBucket) {
     const s3::Request& request = call.request;
     Page page{request.text("prefix"), request.text("delimiter")};
     page.count = std::min(TRY(request.number(count_parameter, UINT64_MAX)), file::kListedMax);
     page.is_encoded = request.parameter("encoding-type").has_value();
     if (page.is_encoded && request.text("encoding-type") != "url")
         return s3::invalid("the only encoding-type is url");
-    TRY(call.permit(Action::ListBucket, {request.name.bucket, page.prefix}, true));
+    TRY(call.permit(action, {request.name.bucket, page.prefix}, true));
     return page;
 }
 
@@ -60,6 +62,20 @@ void add_items(s3::Document& document, const Page& page, const file::Listing& li
     }
     for (const std::string& prefix : listing.prefixes)
         document.open("CommonPrefixes").text("Prefix", page.shown(prefix)).close();
+}
+
+void add_version(s3::Document& document, const Page& page, const file::Version& version) {
+    document.open(version.is_marker ? "DeleteMarker" : "Version")
+        .text("Key", page.shown(version.entry.key))
+        .text("VersionId", file::version_text(version.id))
+        .flag("IsLatest", version.noncurrent_ms == 0)
+        .text("LastModified", s3::iso_date_of(version.entry.modified_ms / 1000));
+    if (!version.is_marker)
+        document.text("ETag", in_quotes(version.entry.etag))
+            .number("Size", version.entry.bytes)
+            .text("StorageClass", "STANDARD");
+    add_owner(document, "Owner", "asterias");
+    document.close();
 }
 
 // As in S3, the existence of a bucket is not secret, so any right on files is enough.
@@ -111,11 +127,19 @@ Served create_bucket(Call& call) {
             co_return std::unexpected(fault_of(file::failure_of(file::Refusal::BucketExists)));
     CO_TRY(call.permit(Action::CreateBucket, call.path(), true));
     const std::string text = CO_TRY(co_await call.read_document());
-    CO_TRY(s3::check_bucket_configuration(text));
-    // As in Amazon's region us-east-1, creating an existing bucket is not an error.
-    const auto made = co_await call.files.ask(file::MakeBucket{bucket});
-    if (!made && made.error().why != file::Refusal::BucketExists)
+    const http::Pairs tags = CO_TRY(s3::check_bucket_configuration(text));
+    const auto lock = call.request.header("x-amz-bucket-object-lock-enabled");
+    const file::MakeBucket question{bucket, lock && http::is_named(*lock, "true")};
+    if (question.has_object_lock)
+        CO_TRY(call.permit(Action::PutBucketObjectLockConfiguration, call.path(), true));
+    const bool asks_for_more = question.has_object_lock || !tags.empty();
+    CO_TRY(expect_upgraded(call, asks_for_more));
+    // As in Amazon's region us-east-1, creating an existing bucket is not an error, unless the
+    // client would then believe that the bucket has its lock or its tags.
+    const auto made = co_await call.files.ask(question);
+    if (!made && (made.error().why != file::Refusal::BucketExists || asks_for_more))
         co_return std::unexpected(fault_of(made.error()));
+    if (!tags.empty()) CO_TRY(co_await store_bucket_tags(call, tags));
     co_return call.respond(200, {{"Location", "/" + bucket}});
 }
 
@@ -138,8 +162,12 @@ Served get_bucket_location(Call& call) {
 
 Served get_bucket_versioning(Call& call) {
     CO_TRY(co_await check_existence(call));
-    s3::Document empty("VersioningConfiguration");
-    co_return call.respond(empty);
+    const file::FindBucket question{call.request.name.bucket};
+    const file::FoundBucket bucket = CO_TRY(checked(co_await call.files.ask(question)));
+    s3::Document result("VersioningConfiguration");
+    if (const auto state = bucket.versioning.state; state != file::Versioning::State::Off)
+        result.text("Status", state == file::Versioning::State::Enabled ? "Enabled" : "Suspended");
+    co_return call.respond(result);
 }
 
 Served list_objects(Call& call) {
@@ -169,6 +197,35 @@ Served list_objects(Call& call) {
         if (listing.has_more) result.text("NextMarker", page.shown(listing.last));
     }
     add_items(result, page, listing, !is_second || request.text("fetch-owner") == "true");
+    co_return call.respond(result);
+}
+
+Served list_object_versions(Call& call) {
+    const s3::Request& request = call.request;
+    const Page page = CO_TRY(page_of(call, "max-keys", Action::ListBucketVersions));
+    file::ListVersions question{request.name.bucket, page.prefix, page.delimiter,
+                                request.text("key-marker")};
+    const std::string marker = request.text("version-id-marker");
+    if (!marker.empty() && question.after.empty())
+        co_return s3::invalid("a version-id-marker needs a key-marker");
+    if (!marker.empty()) question.after_id = CO_TRY(version_id_in(call, marker));
+    question.count = page.count;
+    file::Versions found = CO_TRY(checked(co_await call.files.ask(question)));
+    if (page.count == 0) found = {};
+
+    s3::Document result("ListVersionsResult");
+    result.text("Name", question.bucket)
+        .number("MaxKeys", page.count)
+        .text("KeyMarker", page.shown(question.after))
+        .text("VersionIdMarker", marker);
+    page.describe(result, found.has_more);
+    if (found.has_more) result.text("NextKeyMarker", page.shown(found.last));
+    if (found.has_more && found.last_id != file::kLatest)
+        result.text("NextVersionIdMarker", file::version_text(found.last_id));
+    for (const file::Version& version : found.versions)
+        add_version(result, page, version);
+    for (const std::string& prefix : found.prefixes)
+        result.open("CommonPrefixes").text("Prefix", page.shown(prefix)).close();
     co_return call.respond(result);
 }
 

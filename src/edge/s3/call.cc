@@ -235,6 +235,12 @@ s3::Fault fault_of(const file::Failure& failure) {
                              {NeedsCustomerKey, 400, "InvalidRequest"},
                              {WrongCustomerKey, 400, "InvalidArgument"},
                              {NeedlessCustomerKey, 400, "InvalidRequest"},
+                             {NoVersion, 404, "NoSuchVersion"},
+                             {IsMarker, 405, "MethodNotAllowed"},
+                             {Locked, 403, "AccessDenied"},
+                             {NoObjectLock, 400, "InvalidRequest"},
+                             {BadBucketState, 409, "InvalidBucketState"},
+                             {NotFinalized, 501, "NotImplemented"},
                              {Unavailable, 503, "ServiceUnavailable"},
                              {Full, 507, "InsufficientStorage"}};
     const auto row = std::ranges::find(kRows, failure.why, &Row::why);

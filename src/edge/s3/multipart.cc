@@ -3,6 +3,7 @@
 #include "edge/s3/limits.def"
 #include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
+#include "edge/s3/versions.h"
 #include "proto/s3/dates.h"
 #include "wire/json/json.h"
 
@@ -148,11 +149,16 @@ std::string tag_of_all(const std::vector<s3::ChosenPart>& parts) {
 // minio-go sends its precondition only when the upload begins, so the upload stores it.
 void keep_condition(Headers& headers, const file::Condition& condition) {
     if (condition.is_absent) headers.push_back({"if-none-match", "*"});
+    if (!condition.other_etag.empty()) headers.push_back({"if-none-match", condition.other_etag});
     if (condition.is_present) headers.push_back({"if-match", condition.etag});
 }
 
 Checked<> add_kept_condition(file::Condition& condition, const Headers& headers) {
-    if (find_header(headers, "if-none-match")) condition.is_absent = true;
+    const std::string_view none = find_header(headers, "if-none-match").value_or("");
+    if (none == "*")
+        condition.is_absent = true;
+    else if (condition.other_etag.empty())
+        condition.other_etag = none;
     const auto tag = find_header(headers, "if-match");
     if (tag) condition.is_present = true;
     if (!tag || tag->empty()) return {};
@@ -162,9 +168,10 @@ Checked<> add_kept_condition(file::Condition& condition, const Headers& headers)
     return {};
 }
 
-Checked<> respond_completed(Call& call, const file::Entry& entry,
+Checked<> respond_completed(Call& call, const file::Written& entry,
                             const std::optional<s3::Checksum>& checksum,
                             const edge::Encryption& encryption) {
+    announce_new_version(call, entry);
     http::Pairs fields;
     confirm(encryption, fields);
     const std::string origin = (call.exchange.is_encrypted() ? "https://" : "http://") +
@@ -195,7 +202,7 @@ Served repeat_completion(Call& call, const file::CompleteMultipart& completion) 
         if (const auto algorithm = s3::checksum_named(name.substr(name.rfind('-') + 1)))
             checksum = s3::Checksum{*algorithm, value};
     CO_TRY(check_statements(call.request, object.manifest.headers, object.entry.bytes, checksum));
-    co_return respond_completed(call, object.entry, checksum,
+    co_return respond_completed(call, {object.entry, object.version_id}, checksum,
                                 encryption.value_or(edge::Encryption()));
 }
 
@@ -204,7 +211,8 @@ Served repeat_completion(Call& call, const file::CompleteMultipart& completion) 
 Served create_upload(Call& call) {
     CO_TRY(call.permit(Action::PutObject, call.path()));
     file::BeginMultipart question{call.path(), headers_to_store(call.request), call.user_name()};
-    const file::Condition condition = CO_TRY(condition_of(call.request));
+    question.attributes = CO_TRY(attributes_of(call));
+    const file::Condition condition = CO_TRY(condition_of(call));
     keep_condition(question.headers, condition);
     http::Pairs fields;
     if (const auto algorithm = CO_TRY(algorithm_in(call.request))) {
@@ -267,7 +275,7 @@ Served upload_part_copy(Call& call) {
 Served complete_upload(Call& call) {
     file::CompleteMultipart question{.path = call.path(), .part_bytes_least = kS3PartBytesMin};
     question.id = CO_TRY(upload_id_of(call));
-    question.condition = CO_TRY(condition_of(call.request));
+    question.condition = CO_TRY(condition_of(call));
     const std::string text = CO_TRY(co_await call.read_document({.has_foreign_checksum = true}));
     const std::vector<s3::ChosenPart> chosen = CO_TRY(s3::read_completion(text));
     for (const s3::ChosenPart& part : chosen)
@@ -286,7 +294,7 @@ Served complete_upload(Call& call) {
     if (checksum) question.headers.push_back({checksum->header(), checksum->text});
     target.conceal_checksums(question.headers);
     CO_TRY(checked(edge::DataKey::seal(call.files, stored, question)));
-    const file::Entry entry = CO_TRY(checked(co_await call.files.ask(question)));
+    const file::Written entry = CO_TRY(checked(co_await call.files.ask(question)));
     co_return respond_completed(call, entry, checksum, target.encryption);
 }
 

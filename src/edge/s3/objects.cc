@@ -2,6 +2,7 @@
 #include "edge/file/download.h"
 #include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
+#include "edge/s3/versions.h"
 #include "proto/s3/dates.h"
 
 namespace asterias::edge_s3 {
@@ -31,8 +32,8 @@ Checked<std::optional<s3::Range>> wanted_range(const s3::Request& request,
 
 // Copies an object without moving its bytes. An encrypted copy keeps the data key of its source,
 // and wraps it with the target's key. The references must outlive the task.
-port::Task<Checked<file::Entry>> share_chunks(Call& call, const Source& source, Target target,
-                                              file::Commit commit) {
+port::Task<Checked<file::Written>> share_chunks(Call& call, const Source& source, Target target,
+                                                file::Commit commit) {
     const auto algorithm = CO_TRY(algorithm_in(call.request));
     if (algorithm && !find_header(commit.headers, s3::Checksum{*algorithm}.header()))
         co_return s3::unsupported("a copy with another checksum than that of its source");
@@ -44,7 +45,9 @@ port::Task<Checked<file::Entry>> share_chunks(Call& call, const Source& source, 
                           commit.path,
                           std::move(commit.headers),
                           {.version = source.object.entry.version},
-                          commit.condition};
+                          commit.condition,
+                          source.version_id,
+                          std::move(commit.attributes)};
     auto copied = co_await call.files.ask(copy);
     if (!copied && copied.error().why == file::Refusal::Changed && copy.of_target.etag.empty())
         co_return s3::fault(503, "SlowDown", "the source was replaced meanwhile; try again");
@@ -52,8 +55,8 @@ port::Task<Checked<file::Entry>> share_chunks(Call& call, const Source& source, 
 }
 
 // Copies an object through the gateway, into one part. The references must outlive the task.
-port::Task<Checked<file::Entry>> rewrite(Call& call, const Source& source, Target target,
-                                         file::Commit commit) {
+port::Task<Checked<file::Written>> rewrite(Call& call, const Source& source, Target target,
+                                           file::Commit commit) {
     auto algorithm = CO_TRY(algorithm_in(call.request));
     for (const file::Header& old : checksum_headers(commit.headers)) {
         if (!algorithm) algorithm = s3::checksum_named(old.name.substr(old.name.rfind('-') + 1));
@@ -72,12 +75,23 @@ port::Task<Checked<file::Entry>> rewrite(Call& call, const Source& source, Targe
     co_return checked(co_await upload.finish(std::move(commit)));
 }
 
+// A copy takes no lock and no ACL from its source.
+Checked<file::Attributes> attributes_of_copy(Call& call, const file::Object& source) {
+    const auto directive = call.request.header("x-amz-tagging-directive").value_or("COPY");
+    if (directive != "COPY" && directive != "REPLACE")
+        return s3::invalid("x-amz-tagging-directive must be COPY or REPLACE");
+    file::Attributes attributes = TRY(attributes_of(call));
+    if (directive == "COPY") attributes.tags = source.attributes.tags;
+    return attributes;
+}
+
 }  // namespace
 
 Served put_object(Call& call) {
     CO_TRY(call.permit(Action::PutObject, call.path()));
     file::Commit commit{.path = call.path(), .headers = headers_to_store(call.request)};
-    commit.condition = CO_TRY(condition_of(call.request));
+    commit.condition = CO_TRY(condition_of(call));
+    commit.attributes = CO_TRY(attributes_of(call));
     s3::Payload payload = CO_TRY(call.payload());
     CO_TRY(call.expect_bucket());
     const Target target = CO_TRY(new_target(call));
@@ -92,7 +106,9 @@ Served put_object(Call& call) {
     }
     target.conceal_checksums(commit.headers);
     confirm(target.encryption, fields);
-    CO_TRY(checked(co_await upload.finish(std::move(commit), call.premise())));
+    const file::Written written =
+        CO_TRY(checked(co_await upload.finish(std::move(commit), call.premise())));
+    announce_new_version(call, written);
     co_return call.respond(200, fields);
 }
 
@@ -105,14 +121,16 @@ Served copy_object(Call& call) {
     const Target target = CO_TRY(new_target(call));
     const Source source = CO_TRY(co_await find_source(call));
     file::Commit commit{.path = call.path(), .headers = source.object.manifest.headers};
-    commit.condition = CO_TRY(condition_of(call.request));
+    commit.condition = CO_TRY(condition_of(call));
+    commit.attributes = CO_TRY(attributes_of_copy(call, source.object));
     if (directive == "REPLACE") {
         commit.headers = headers_to_store(call.request);
         for (file::Header& header : checksum_headers(source.object.manifest.headers))
             commit.headers.push_back(std::move(header));
     }
     const auto copy = source.encryption.kind == target.encryption.kind ? share_chunks : rewrite;
-    const file::Entry entry = CO_TRY(co_await copy(call, source, target, std::move(commit)));
+    const file::Written entry = CO_TRY(co_await copy(call, source, target, std::move(commit)));
+    announce_new_version(call, entry);
     http::Pairs fields;
     confirm(target.encryption, fields);
     co_return call.respond(s3::Document("CopyObjectResult")
@@ -123,13 +141,14 @@ Served copy_object(Call& call) {
 
 Served get_object(Call& call) {
     const s3::Request& request = call.request;
-    CO_TRY(call.permit(Action::GetObject, call.path()));
-    file::Object object =
-        CO_TRY(checked(co_await call.files.ask(file::Stat{call.path()}, call.premise())));
+    const file::VersionId id =
+        CO_TRY(permit_version(call, Action::GetObject, Action::GetObjectVersion));
+    file::Object object = CO_TRY(co_await find_version(call, id));
     const edge::Encryption encryption = CO_TRY(unlock(call, object));
     const file::Entry entry = object.entry;
     http::Pairs fields = fields_of(object, request);
     confirm(encryption, fields);
+    add_attribute_fields(call, object.attributes, fields);
     const auto verdict = s3::precondition_of(request, "", entry.etag, entry.modified_ms / 1000);
     if (verdict == s3::Precondition::NotModified) co_return call.respond(304, fields);
     if (verdict == s3::Precondition::Fails)
@@ -154,42 +173,5 @@ Served get_object(Call& call) {
 }
 
 Served head_object(Call& call) { return get_object(call); }
-
-// Returns an empty tag set, because the AWS CLI asks for tags before it copies a large object.
-Served get_object_tagging(Call& call) {
-    CO_TRY(call.permit(Action::GetObject, call.path()));
-    CO_TRY(checked(co_await call.files.ask(file::Stat{call.path()})));
-    co_return call.respond(s3::Document("Tagging").open("TagSet"));
-}
-
-Served delete_object(Call& call) {
-    CO_TRY(call.permit(Action::DeleteObject, call.path()));
-    file::Remove removal{call.request.name.bucket, {call.request.name.key}};
-    removal.condition = CO_TRY(condition_of(call.request));
-    CO_TRY(checked(co_await call.files.ask(removal, call.premise())));
-    co_return call.respond(204);
-}
-
-Served delete_objects(Call& call) {
-    file::Remove removal{call.request.name.bucket};
-    if (!call.allows(Action::DeleteObject))
-        co_return call.permit(Action::DeleteObject, call.path(), true);
-    const std::string text = CO_TRY(co_await call.read_document());
-    const s3::Deletion deletion = CO_TRY(s3::read_deletion(text));
-    s3::Document result("DeleteResult");
-    for (const std::string& key : deletion.keys) {
-        Checked<> allowed = call.permit(Action::DeleteObject, {removal.bucket, key});
-        if (key.size() > file::kKeyBytesMax)
-            allowed = std::unexpected(fault_of(file::failure_of(file::Refusal::BadKey)));
-        if (allowed) removal.keys.push_back(key);
-        if (allowed && deletion.is_quiet) continue;
-        result.open(allowed ? "Deleted" : "Error").text("Key", key);
-        if (!allowed)
-            result.text("Code", allowed.error().code).text("Message", allowed.error().message);
-        result.close();
-    }
-    if (!removal.keys.empty()) CO_TRY(checked(co_await call.files.ask(removal)));
-    co_return call.respond(result);
-}
 
 }  // namespace asterias::edge_s3

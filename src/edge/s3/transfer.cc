@@ -1,6 +1,7 @@
 #include "edge/s3/transfer.h"
 
 #include "edge/file/download.h"
+#include "edge/s3/versions.h"
 #include "proto/s3/browser/display.h"
 #include "wire/json/json.h"
 
@@ -19,6 +20,13 @@ std::string without_framing(std::string_view encodings) {
     for (const std::string_view item : http::items_of(encodings))
         if (item != "aws-chunked") kept.append(kept.empty() ? "" : ", ").append(item);
     return kept;
+}
+
+Checked<std::string_view> only_tag_in(std::string_view header) {
+    const auto tags = s3::tags_in(header);
+    if (tags.size() == 1 && !tags[0].empty() && tags[0].size() <= file::kTagBytesMax)
+        return tags[0];
+    return s3::invalid("If-Match and If-None-Match for a change take one ETag, or *");
 }
 
 }  // namespace
@@ -83,20 +91,24 @@ Checked<std::optional<s3::Algorithm>> algorithm_in(const s3::Request& request) {
     return algorithm;
 }
 
-Checked<file::Condition> condition_of(const s3::Request& request) {
+Checked<file::Condition> condition_of(const Call& call) {
+    const s3::Request& request = call.request;
     if (request.header("if-unmodified-since"))
         return s3::unsupported("If-Unmodified-Since for a change; use If-Match");
+    if (request.header("x-amz-if-match-size") ||
+        request.header("x-amz-if-match-last-modified-time"))
+        return s3::unsupported("a condition on the size or the time, except for a deletion");
     file::Condition condition;
     if (const auto none = request.header("if-none-match")) {
-        if (*none != "*") return s3::unsupported("If-None-Match for a change, unless it is *");
-        condition.is_absent = true;
+        const std::string_view tag = TRY(only_tag_in(*none));
+        condition.is_absent = tag == "*";
+        if (tag != "*") condition.other_etag = tag;
+        TRY(expect_upgraded(call, tag != "*"));
     }
     if (const auto match = request.header("if-match")) {
-        const auto tags = s3::tags_in(*match);
-        if (tags.size() != 1 || tags[0].empty() || tags[0].size() > file::kTagBytesMax)
-            return s3::invalid("If-Match for a change takes one ETag, or *");
+        const std::string_view tag = TRY(only_tag_in(*match));
         condition.is_present = true;
-        if (tags[0] != "*") condition.etag = tags[0];
+        if (tag != "*") condition.etag = tag;
     }
     return condition;
 }
@@ -117,8 +129,17 @@ port::Task<Checked<s3::Payload::Summary>> receive(Call& call, s3::Payload& paylo
 port::Task<Checked<Source>> find_source(Call& call) {
     const s3::Name name = CO_TRY(s3::copy_source_of(call.request));
     Source source{{name.bucket, name.key}};
-    CO_TRY(call.permit(Action::GetObject, source.path));
-    source.object = CO_TRY(checked(co_await call.files.ask(file::Stat{source.path})));
+    const auto version = s3::copy_source_version_of(call.request);
+    CO_TRY(call.permit(version ? Action::GetObjectVersion : Action::GetObject, source.path));
+    source.version_id = CO_TRY(version_id_in(call, version));
+    const file::Stat question{source.path, source.version_id};
+    auto found = co_await call.files.ask(question);
+    if (!found && found.error().why == file::Refusal::IsMarker)
+        co_return s3::fault(400, "InvalidRequest", "the source of a copy is a delete marker");
+    source.object = CO_TRY(checked(std::move(found)));
+    if (source.object.version_id != file::kLatest)
+        call.exchange.add_field("x-amz-copy-source-version-id",
+                                file::version_text(source.object.version_id));
     source.encryption = CO_TRY(unlock(call, source.object, s3::kSourceCustomerPrefix));
     const file::Entry& entry = source.object.entry;
     if (s3::precondition_of(call.request, "x-amz-copy-source-", entry.etag,

@@ -24,8 +24,8 @@ Headers checksum_headers(const Headers& stored);
 // Parses the header x-amz-checksum-algorithm.
 Checked<std::optional<s3::Algorithm>> algorithm_in(const s3::Request& request);
 
-// Parses If-Match and If-None-Match of a request that changes an object.
-Checked<file::Condition> condition_of(const s3::Request& request);
+// Parses If-Match and If-None-Match of a request that creates an object.
+Checked<file::Condition> condition_of(const Call& call);
 
 // Writes the request body into the upload, and verifies the body.
 port::Task<Checked<s3::Payload::Summary>> receive(Call& call, s3::Payload& payload,
@@ -35,6 +35,7 @@ struct Source {
     file::Path path;
     file::Object object{};
     edge::Encryption encryption{};
+    file::VersionId version_id = file::kLatest;  // as the request names it
 };
 // Finds the object that x-amz-copy-source names, and checks the read right, the SSE-C key and the
 // preconditions.

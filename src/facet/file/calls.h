@@ -60,9 +60,9 @@ enum class Refusal : uint8_t {
     Unavailable,     // nothing was done, and the client may retry
     // Only gateways produce the following refusals.
     NotFinalized,  // the request needs kv::Level::Packs
-    Unknown,      // the write may or may not take effect
-    Full,         // a quota or a disk is full, and nothing was done
-    Damaged,      // a chunk is missing or fails its checksum
+    Unknown,       // the write may or may not take effect
+    Full,          // a quota or a disk is full, and nothing was done
+    Damaged,       // a chunk is missing or fails its checksum
     // The keys of encryption (edge/file/data_key.h).
     NoMasterKey,
     UnknownMasterKey,
@@ -304,7 +304,7 @@ struct Commit {
     Condition condition{};
     Bytes content{};
     Extent extent{};
-    Attributes attributes{};                // Packs
+    Attributes attributes{};  // Packs
     WIRE_FIELDS(path, etag, headers, condition, content, extent, condition.other_etag, attributes)
 };
 // The copy shares the chunks of its source, and keeps its ETag. The paths may be equal. The copy
@@ -315,8 +315,9 @@ struct Copy {
     Path from{}, to{};
     std::optional<std::vector<Header>> headers{};  // if set, these replace the source's headers
     Condition of_source{}, of_target{};
-    VersionId version_id = kLatest;          // of the source, as in Stat
-    std::optional<Attributes> attributes{};  // Packs; if unset, the copy gets only the source's tags
+    VersionId version_id = kLatest;  // of the source, as in Stat
+    std::optional<Attributes>
+        attributes{};  // Packs; if unset, the copy gets only the source's tags
     WIRE_FIELDS(from, to, headers, of_source, of_target, of_target.other_etag, version_id,
                 attributes)
 };

@@ -155,8 +155,8 @@ std::optional<Name> delete_current(Store& store, StoredBucket& bucket, const std
 void destroy_version(Store& store, StoredBucket& bucket, const std::string& key, const Name& name) {
     discard_version(store, bucket, key, name);
     if (name.noncurrent_ms != 0 || name.sequence == 0) return;
-    for (const kv::Pair& older :
-         store.range(version_key(bucket, key, name.sequence), version_key(bucket, key, 0) + '\0', 1))
+    for (const kv::Pair& older : store.range(version_key(bucket, key, name.sequence),
+                                             version_key(bucket, key, 0) + '\0', 1))
         set_noncurrent_ms(store, bucket, key, members::decode<Name>(older.value).value(), 0);
 }
 

@@ -32,9 +32,7 @@ Manifest manifest_of(Store& store, const Name& name) {
     return store.get_as<Manifest>(key_of(Table::Manifest, name.entry.version)).value();
 }
 
-uint64_t bytes_in(const Commit& call) {
-    return call.content.size() + call.extent.bytes;
-}
+uint64_t bytes_in(const Commit& call) { return call.content.size() + call.extent.bytes; }
 
 Outcome<Written> commit(Store& store, const Commit& call) {
     StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.etag));
@@ -51,7 +49,8 @@ Outcome<Written> commit(Store& store, const Commit& call) {
     Written written = publish(store, *bucket, old, object);
     // A repeated commit finds its answer in this record.
     if (has_blob && written.version_id != kLatest)
-        store.put_as(key_of(Table::Held, version), Held{1, written.modified_ms, written.version_id});
+        store.put_as(key_of(Table::Held, version),
+                     Held{1, written.modified_ms, written.version_id});
     return written;
 }
 
@@ -190,12 +189,14 @@ Outcome<Written> commit_object(Store& store, const Commit& call) {
 
 Outcome<Written> copy_object(Store& store, const Copy& call) {
     const StoredBucket& from = *TRY(store.bucket(call.from.bucket));
-    const Name source = TRY(find_object(store, from, call.from.key, call.version_id, call.of_source));
+    const Name source =
+        TRY(find_object(store, from, call.from.key, call.version_id, call.of_source));
     Object object{entry_of(source, call.to.key), manifest_of(store, source)};
     if (call.headers) replace_headers(object.manifest, *call.headers);
     StoredBucket* bucket = TRY(check_target(store, call.to, object.manifest.headers, ""));
     const auto old = TRY(find_if(store, call.to, call.of_target));
-    Attributes asked = call.attributes ? *call.attributes : Attributes{labels_of(store, source).tags};
+    Attributes asked =
+        call.attributes ? *call.attributes : Attributes{labels_of(store, source).tags};
     object.attributes = TRY(attributes_in(store, *bucket, std::move(asked)));
     for (const Extent& extent : object.manifest.extents)
         hold(store, extent);

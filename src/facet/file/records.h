@@ -57,7 +57,7 @@ struct StoredBucket {
 // One version of a key (history.h). A listing and a rename touch only this record of an object.
 struct Name {
     bool has_blobs = false;
-    Entry entry{};  // its key is left empty
+    Entry entry{};          // its key is left empty
     uint64_t sequence = 0;  // orders the versions of a key; 0 if the bucket had no versioning yet
     bool has_id = false;    // `sequence` is the version's ID; otherwise it is the null version
     bool is_marker = false;

@@ -226,7 +226,8 @@ Deleted delete_version(Store& store, StoredBucket& bucket, const Deletion& delet
     if (deletion.version_id == kLatest) {
         const auto marker = delete_current(store, bucket, deletion.key,
                                            name && !name->is_marker ? name : std::nullopt);
-        return {std::nullopt, marker ? marker->id() : kLatest, marker.has_value(), name.has_value()};
+        return {std::nullopt, marker ? marker->id() : kLatest, marker.has_value(),
+                name.has_value()};
     }
     if (name->lock.hold == LegalHold::On ||
         is_retained(store, name->lock.retention, deletion.bypasses))

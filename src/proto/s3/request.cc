@@ -138,16 +138,14 @@ struct Unsupported {
     std::string_view allowed{};  // the values that ask for nothing
 };
 constexpr Unsupported kUnsupportedHeaders[] = {
-    {"x-amz-object-lock-"},
-    {"x-amz-bucket-object-lock-enabled", "false False"},
     {"x-amz-grant-"},
     {"x-amz-acl", "private bucket-owner-full-control bucket-owner-read"},
     {"x-amz-storage-class", "STANDARD"},
-    {"x-amz-tagging", "COPY REPLACE"},  // these are values of x-amz-tagging-directive
     {"x-amz-website-redirect-location"},
     {"x-amz-write-offset-bytes"},
     {"x-amz-rename-source"},
-    {"x-amz-if-match-"},
+    {"x-amz-if-match-initiated-time"},
+    {"x-amz-mfa"},
     {"x-amz-expected-bucket-owner"},  // buckets have no owners
     {"x-amz-source-expected-bucket-owner"},
     {"content-range"},  // a piece would replace the whole object
@@ -229,8 +227,6 @@ Checked<Operation> operation_of(const Request& request) {
         return unsupported(request.method +
                            " without a bucket. One in the host name needs the setting s3-domain");
     if (!is_found) return unsupported(request.method + " for this path");
-    if (request.parameter("versionId").value_or("null") != "null")
-        return unsupported("versions of objects");
     TRY(check_headers(request));
     if (route->operation == Operation::DeleteObjects || route->operation == Operation::DeleteBucket)
         for (const char* condition : {"if-match", "if-none-match", "if-unmodified-since"})
@@ -247,9 +243,17 @@ Checked<Operation> operation_of(const Request& request) {
 Checked<Name> copy_source_of(const Request& request) {
     std::string_view rest = request.header("x-amz-copy-source").value_or("");
     Name name = TRY(name_in(http::cut(rest, "?")));
-    if (!rest.empty() && rest != "versionId=null") return unsupported("versions of objects");
+    if (!rest.empty() && !rest.starts_with("versionId="))
+        return invalid("the only parameter of x-amz-copy-source is versionId");
     if (name.key.empty()) return invalid("x-amz-copy-source must have the form BUCKET/KEY");
     return name;
+}
+
+std::optional<std::string_view> copy_source_version_of(const Request& request) {
+    std::string_view rest = request.header("x-amz-copy-source").value_or("");
+    if (!rest.contains("?versionId=")) return std::nullopt;
+    http::cut(rest, "?versionId=");
+    return rest;
 }
 
 Checked<std::optional<Range>> range_in(std::string_view header, uint64_t size) {

@@ -53,6 +53,7 @@ bool is_subresource(std::string_view name);
 
 // Reads the header x-amz-copy-source.
 Checked<Name> copy_source_of(const Request& request);
+std::optional<std::string_view> copy_source_version_of(const Request& request);
 
 struct Range {
     uint64_t offset = 0, length = 0;

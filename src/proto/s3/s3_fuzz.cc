@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "proto/s3/encryption.h"
 #include "proto/s3/test_requests.h"
+#include "proto/s3/versions.h"
 #include "proto/s3/xml.h"
 
 using namespace asterias;
@@ -39,7 +40,19 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     std::ignore = s3::read_completion(body);
     std::ignore = s3::check_bucket_configuration(body);
     if (const auto deletion = s3::read_deletion(body))
-        for (const std::string& key : deletion->keys)
-            std::ignore = s3::Document("Deleted").text("Key", key).finish();
+        for (const auto& object : deletion->objects)
+            std::ignore = s3::Document("Deleted").text("Key", object.key).finish();
+    std::ignore = s3::deletion_in(*request);
+    std::ignore = s3::read_versioning(body);
+    std::ignore = s3::read_lock_configuration(body, 100);
+    std::ignore = s3::read_legal_hold(body);
+    std::ignore = s3::legal_hold_in(*request);
+    for (const auto& retention : {s3::read_retention(body, 0), s3::retention_in(*request, 0)})
+        if (retention) std::ignore = s3::retention_date_of(retention->until_ms);
+    const std::string_view tagging = request->header("x-amz-tagging").value_or("");
+    for (const auto& tags : {s3::read_tagging(body, 10), s3::tags_in_query(tagging, 10)})
+        if (tags)
+            CHECK(s3::tags_in_query(s3::query_of(*tags), 10).value() == *tags,
+                  "stored tags are read back");
     return 0;
 }

@@ -170,12 +170,12 @@ TEST(S3Request, RangesAreCutToTheObjectOrIgnored) {
 TEST(S3Xml, KeysStayWhole) {
     for (const std::string key : {" ", "a\r\n\t<&>\"]]>", "\xC3\xA9&#0;", "\x01"}) {
         const std::string text = Document("Delete").open("Object").text("Key", key).finish();
-        EXPECT_EQ(read_deletion(text).value().keys, std::vector{key}) << text;
+        EXPECT_EQ(read_deletion(text).value().objects.at(0).key, key) << text;
     }
     const auto with = [](const std::string& key) {
         return read_deletion("<Delete><Object><Key>" + key + "</Key></Object></Delete>");
     };
-    EXPECT_EQ(with("a<!-- -->b<![CDATA[<c>]]>").value().keys[0], "ab<c>");
+    EXPECT_EQ(with("a<!-- -->b<![CDATA[<c>]]>").value().objects[0].key, "ab<c>");
     for (const char* key : {"a&#0;b", "a&#x00;b", "a&#4294967296;b", ""})
         EXPECT_EQ(code_of(with(key)), "MalformedXML") << key;
 }

@@ -5,6 +5,8 @@
 
 #include "base/result.h"
 #include "base/text.h"
+#include "proto/s3/dates.h"
+#include "proto/s3/versions.h"
 
 namespace asterias::s3 {
 namespace {
@@ -57,6 +59,22 @@ std::string text_of(pugi::xml_node element) {
     for (const pugi::xml_node part : element.children())
         text += part.value();
     return text;
+}
+
+// An empty text sets no condition.
+Checked<> add_conditions(Deletion::Object& object, std::string_view tag, std::string_view bytes,
+                         std::string_view time) {
+    if (!tag.empty()) {
+        const auto tags = tags_in(tag);
+        if (tags.size() != 1 || tags[0].empty()) return invalid("a deletion takes one ETag, or *");
+        object.tag = tags[0];
+    }
+    if (!bytes.empty()) object.bytes = http::number_of(bytes);
+    if (!bytes.empty() && !object.bytes) return invalid("the size in a condition is not a number");
+    if (time.empty()) return {};
+    object.modified_second = parse_http_date(time).or_else([time] { return parse_iso_date(time); });
+    if (!object.modified_second) return invalid("the time in a condition is not a date");
+    return {};
 }
 
 pugi::xml_node node_at(void* node) {
@@ -139,22 +157,34 @@ std::string document_of(const Fault& fault, const Occasion& occasion) {
 }
 
 Checked<Deletion> read_deletion(std::string_view text) {
-    pugi::xml_document document;
-    const pugi::xml_node root = TRY(root_of(document, text, "Delete"));
-    Deletion deletion{.is_quiet = http::is_named(text_of(root.child("Quiet")), "true")};
-    for (const pugi::xml_node object : root.children("Object")) {
-        for (const pugi::xml_node member : object.children())
-            if (const std::string name = member.name();
-                !name.empty() && name != "Key" &&
-                (name != "VersionId" || text_of(member) != "null"))
-                return unsupported(name + " in DeleteObjects");
-        deletion.keys.push_back(text_of(object.child("Key")));
-        if (deletion.keys.back().empty()) return malformed_xml("an Object has no Key");
-        if (deletion.keys.size() > kKeysOfRequestMax)
+    const Element root = TRY(Element::parse(text, "Delete"));
+    Deletion deletion{.is_quiet = http::is_named(root.child("Quiet").text(), "true")};
+    for (const Element& element : root.children("Object")) {
+        Deletion::Object object{element.child("Key").text()};
+        if (object.key.empty()) return malformed_xml("an Object has no Key");
+        if (std::string id = element.child("VersionId").text(); !id.empty())
+            object.version_id = std::move(id);
+        TRY(add_conditions(object, element.child("ETag").text(), element.child("Size").text(),
+                           element.child("LastModifiedTime").text()));
+        deletion.objects.push_back(std::move(object));
+        if (deletion.objects.size() > kKeysOfRequestMax)
             return malformed_xml("it has more than 1000 keys (s3-keys-max)");
     }
-    if (deletion.keys.empty()) return malformed_xml("it has no Object");
+    if (deletion.objects.empty()) return malformed_xml("it has no Object");
     return deletion;
+}
+
+Checked<Deletion::Object> deletion_in(const Request& request) {
+    for (const char* condition : {"if-none-match", "if-unmodified-since"})
+        if (request.header(condition))
+            return unsupported(std::string("the header ") + condition + " for a deletion");
+    if (request.header("if-match") == "") return invalid("If-Match takes one ETag, or *");
+    Deletion::Object object{request.name.key};
+    if (const auto id = request.parameter("versionId")) object.version_id = *id;
+    TRY(add_conditions(object, request.header("if-match").value_or(""),
+                       request.header("x-amz-if-match-size").value_or(""),
+                       request.header("x-amz-if-match-last-modified-time").value_or("")));
+    return object;
 }
 
 Checked<std::vector<ChosenPart>> read_completion(std::string_view text) {
@@ -184,16 +214,14 @@ Checked<std::vector<ChosenPart>> read_completion(std::string_view text) {
     return parts;
 }
 
-Checked<> check_bucket_configuration(std::string_view text) {
-    pugi::xml_document document;
+Checked<http::Pairs> check_bucket_configuration(std::string_view text) {
     if (text.empty()) return {};
-    const auto root = root_of(document, text, "CreateBucketConfiguration");
+    const auto root = Element::parse(text, "CreateBucketConfiguration");
     if (!root)
         return malformed_xml(
             "this path names a bucket, and the body is no CreateBucketConfiguration. If you meant "
             "an object, set the client to path-style addresses, or set s3-domain on the nodes");
-    if (root->child("Tags").child("Tag")) return unsupported("tags of buckets");
-    return {};
+    return tags_under(root->child("Tags"), kBucketTagsMax);
 }
 
 }  // namespace asterias::s3

@@ -67,10 +67,20 @@ private:
 std::unexpected<Fault> malformed_xml(const std::string& why);
 
 struct Deletion {
-    std::vector<std::string> keys;
+    // The members after `version_id` are conditions.
+    struct Object {
+        std::string key;
+        std::optional<std::string> version_id{};
+        std::string tag{};  // the ETag without quotes, or "*"
+        std::optional<uint64_t> bytes{};
+        std::optional<int64_t> modified_second{};
+    };
+    std::vector<Object> objects;
     bool is_quiet = false;
 };
 Checked<Deletion> read_deletion(std::string_view text);
+// Reads the key, the version and the conditions of DeleteObject.
+Checked<Deletion::Object> deletion_in(const Request& request);
 
 struct ChosenPart {
     uint32_t number = 0;
@@ -80,7 +90,7 @@ struct ChosenPart {
 // Parses the body of CompleteMultipartUpload. The part numbers must be ascending.
 Checked<std::vector<ChosenPart>> read_completion(std::string_view text);
 
-// Checks the body of CreateBucket, which may be empty. The region in it is ignored.
-Checked<> check_bucket_configuration(std::string_view text);
+// Checks the body of CreateBucket, which may be empty, and returns its tags. The region is ignored.
+Checked<http::Pairs> check_bucket_configuration(std::string_view text);
 
 }  // namespace asterias::s3

@@ -1,0 +1,184 @@
+// The selection of versions, the versioning of buckets, and deletions.
+#include "edge/s3/versions.h"
+
+#include "edge/s3/operations.h"
+#include "proto/s3/versions.h"
+
+namespace asterias::edge_s3 {
+namespace {
+
+std::unexpected<s3::Fault> refused_with(file::Refusal why) {
+    return std::unexpected(fault_of(file::failure_of(why)));
+}
+
+// Checks the right to one deletion, and translates it.
+Checked<file::Deletion> deletion_of(Call& call, const s3::Deletion::Object& object) {
+    const file::Path path{call.request.name.bucket, object.key};
+    TRY(call.permit(object.version_id ? Action::DeleteObjectVersion : Action::DeleteObject, path));
+    if (object.key.size() > file::kKeyBytesMax) return refused_with(file::Refusal::BadKey);
+    return file::Deletion{.key = object.key,
+                          .version_id = TRY(version_id_in(call, object.version_id)),
+                          .is_present = !object.tag.empty(),
+                          .etag = object.tag == "*" ? "" : object.tag,
+                          .bytes = object.bytes,
+                          .modified_second = object.modified_second,
+                          .bypasses = object.version_id && bypasses_governance(call, path)};
+}
+
+// Before the upgrade no bucket has versions, so the earlier call serves, with its one condition.
+// The call must outlive the task.
+port::Task<Checked<std::vector<file::Deleted>>> run_deletions(Call& call, file::Delete question) {
+    if (call.files.is_upgraded()) {
+        auto results = CO_TRY(checked(co_await call.files.ask(question, call.premise())));
+        co_return std::move(results.items);
+    }
+    file::Remove removal{question.bucket};
+    for (const file::Deletion& one : question.deletions) {
+        const bool shares_condition = one.is_present && question.deletions.size() > 1;
+        CO_TRY(expect_upgraded(call, one.bytes || one.modified_second || shares_condition));
+        removal.keys.push_back(one.key);
+        removal.condition = {.is_present = one.is_present, .etag = one.etag};
+    }
+    CO_TRY(checked(co_await call.files.ask(removal, call.premise())));
+    co_return std::vector<file::Deleted>(removal.keys.size());
+}
+
+void add_deletion_result(s3::Document& document, const s3::Deletion::Object& object,
+                         const Checked<file::Deleted>& result) {
+    document.open(result ? "Deleted" : "Error").text("Key", object.key);
+    if (object.version_id) document.text("VersionId", *object.version_id);
+    if (!result)
+        document.text("Code", result.error().code).text("Message", result.error().message);
+    else if (result->is_marker)
+        document.flag("DeleteMarker", true)
+            .text("DeleteMarkerVersionId", file::version_text(result->version_id));
+    document.close();
+}
+
+Checked<file::Deleted> unless_refused(const file::Deleted& result) {
+    if (result.refusal) return refused_with(*result.refusal);
+    return result;
+}
+
+}  // namespace
+
+Checked<> expect_upgraded(const Call& call, bool is_needed) {
+    if (is_needed && !call.files.is_upgraded()) return refused_with(file::Refusal::NotFinalized);
+    return {};
+}
+
+Checked<file::VersionId> version_id_in(const Call& call, std::optional<std::string_view> text) {
+    if (!text) return file::kLatest;
+    const auto id = file::version_in(*text);
+    if (!id) return s3::invalid("Invalid version id specified");
+    TRY(expect_upgraded(call, *id != file::kNullVersion));
+    return *id;
+}
+
+Checked<file::VersionId> permit_version(Call& call, Action of_latest, Action of_named) {
+    const auto text = call.request.parameter("versionId");
+    TRY(call.permit(text ? of_named : of_latest, call.path()));
+    return version_id_in(call, text);
+}
+
+// As in MinIO, the header without the right is no error, so that unlocked versions are deleted.
+bool bypasses_governance(const Call& call, const file::Path& path) {
+    const auto header = call.request.header("x-amz-bypass-governance-retention");
+    return header && http::is_named(*header, "true") &&
+           call.allows(Action::BypassGovernanceRetention, path);
+}
+
+void announce_version(Call& call, file::VersionId id, bool is_marker) {
+    if (id != file::kLatest) call.exchange.add_field("x-amz-version-id", file::version_text(id));
+    if (is_marker) call.exchange.add_field("x-amz-delete-marker", "true");
+}
+
+void announce_new_version(Call& call, const file::Written& written) {
+    if (written.version_id != file::kNullVersion) announce_version(call, written.version_id);
+}
+
+port::Task<Checked<file::Object>> find_version(Call& call, file::VersionId id) {
+    const file::Stat question{call.path(), id, true};
+    auto found = co_await call.files.ask(question, call.premise());
+    if (!found && found.error().why == file::Refusal::NoObject)
+        call.exchange.add_field("x-amz-delete-marker", "false");
+    file::Object object = CO_TRY(checked(std::move(found)));
+    announce_version(call, object.version_id, object.is_marker);
+    if (!object.is_marker) co_return object;
+    if (id == file::kLatest) co_return refused_with(file::Refusal::NoObject);
+    call.exchange.add_field("Last-Modified", http::date_of(object.entry.modified_ms / 1000));
+    call.exchange.add_field("Allow", "DELETE");
+    co_return refused_with(file::Refusal::IsMarker);
+}
+
+Served amend_version(Call& call, file::Amend change) {
+    change.path = call.path();
+    const file::Written written = CO_TRY(checked(co_await call.files.ask(change, call.premise())));
+    announce_version(call, written.version_id);
+    co_return Checked<>();
+}
+
+Checked<file::Attributes> attributes_of(Call& call) {
+    const file::Path path = call.path();
+    file::Attributes attributes{.tags = TRY(tags_of(call.request))};
+    attributes.lock = TRY(lock_of(call));
+    if (!attributes.tags.empty()) TRY(call.permit(Action::PutObjectTagging, path));
+    if (attributes.lock.retention != file::Retention())
+        TRY(call.permit(Action::PutObjectRetention, path));
+    if (attributes.lock.hold != file::LegalHold::None)
+        TRY(call.permit(Action::PutObjectLegalHold, path));
+    TRY(expect_upgraded(call, attributes != file::Attributes()));
+    return attributes;
+}
+
+void add_attribute_fields(const Call& call, const file::Attributes& attributes,
+                          http::Pairs& fields) {
+    if (!attributes.tags.empty() && call.allows(Action::GetObjectTagging, call.path()))
+        fields.emplace_back("x-amz-tagging-count", std::to_string(attributes.tags.size()));
+    add_lock_fields(call, attributes.lock, fields);
+}
+
+Served put_bucket_versioning(Call& call) {
+    CO_TRY(call.permit(Action::PutBucketVersioning, call.path(), true));
+    const std::string text = CO_TRY(co_await call.read_document());
+    const file::SetVersioning change{call.request.name.bucket, CO_TRY(s3::read_versioning(text))};
+    CO_TRY(checked(co_await call.files.ask(change)));
+    co_return call.respond(200);
+}
+
+Served delete_object(Call& call) {
+    const s3::Deletion::Object object = CO_TRY(s3::deletion_in(call.request));
+    file::Delete question{call.request.name.bucket};
+    question.deletions.push_back(CO_TRY(deletion_of(call, object)));
+    const auto results = CO_TRY(co_await run_deletions(call, std::move(question)));
+    const file::Deleted result = CO_TRY(unless_refused(results.at(0)));
+    announce_version(call, result.version_id, result.is_marker);
+    co_return call.respond(204);
+}
+
+Served delete_objects(Call& call) {
+    if (!call.allows(Action::DeleteObject) && !call.allows(Action::DeleteObjectVersion))
+        co_return call.permit(Action::DeleteObject, call.path(), true);
+    CO_TRY(call.expect_bucket());
+    const std::string text = CO_TRY(co_await call.read_document());
+    const s3::Deletion asked = CO_TRY(s3::read_deletion(text));
+    s3::Document document("DeleteResult");
+    file::Delete question{call.request.name.bucket};
+    std::vector<const s3::Deletion::Object*> sent;
+    for (const s3::Deletion::Object& object : asked.objects) {
+        if (auto deletion = deletion_of(call, object)) {
+            question.deletions.push_back(std::move(*deletion));
+            sent.push_back(&object);
+        } else {
+            add_deletion_result(document, object, std::unexpected(deletion.error()));
+        }
+    }
+    if (sent.empty()) co_return call.respond(document);
+    const auto results = CO_TRY(co_await run_deletions(call, std::move(question)));
+    for (size_t i = 0; i < sent.size(); ++i)
+        if (!asked.is_quiet || results.at(i).refusal)
+            add_deletion_result(document, *sent[i], unless_refused(results.at(i)));
+    co_return call.respond(document);
+}
+
+}  // namespace asterias::edge_s3
