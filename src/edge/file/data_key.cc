@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/big_endian.h"
-#include "core/store/evaluation.h"
 #include "edge/file/files.h"
 #include "facet/chunk/calls.h"
 
@@ -82,8 +81,7 @@ Encryption::Kind encryption_of(const std::vector<file::Header>& headers) {
 file::Outcome<DataKey> DataKey::make(const Files& files, const Encryption& encryption) {
     DataKey made;
     if (encryption.kind == Encryption::Kind::None) return made;
-    if (!files.is_upgraded())
-        return std::unexpected(file::failure_in(kv::Reply::error(kv::kNotReleased)));
+    if (!files.is_upgraded()) return key_refusal(file::Refusal::NotFinalized);
     if (!files.cipher()) return key_refusal(file::Refusal::NoMasterKey);
     made.cipher_ = files.cipher();
     made.key_ = made.cipher_->random_key();

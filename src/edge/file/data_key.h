@@ -31,8 +31,7 @@ public:
     using Headers = std::vector<file::Header>;
 
     DataKey() = default;
-    // Draws the key of a new object or upload. Refusals: NoMasterKey, and Invalid before
-    // `asterias upgrade finalize`.
+    // Draws the key of a new object or upload. Refusals: NoMasterKey, NotFinalized.
     static file::Outcome<DataKey> make(const Files& files, const Encryption& encryption);
     // Returns the key of a stored object or upload. Refusals: UnknownMasterKey, NeedsCustomerKey,
     // WrongCustomerKey, NeedlessCustomerKey, Damaged.

@@ -249,6 +249,7 @@ void FileSteps::copy() {
                 return copy_by_reference(source.entry.version);
             copy_ = {
                 request_.target, source.entry.etag, source.manifest.headers, {request_.if_absent}};
+            copy_.attributes.tags = source.attributes.tags;
             download_.emplace(files_, source, Download::Range());
             upload_.emplace(files_, key);
             copy_on();

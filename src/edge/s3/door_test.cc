@@ -74,6 +74,18 @@ TEST_F(S3DoorTest, AWriteWithoutTheRightDoesNotReachTheStore) {
         EXPECT_EQ(asked.request.command.number, std::to_underlying(file::Call::FindBucket));
 }
 
+TEST_F(S3DoorTest, TheKeyOfAClientFromAnotherMachineNeedsTls) {
+    begin();
+    store.script = [](const kv::Command&) {
+        return kv::Reply::bulk(members::encode(file::Bucket()));
+    };
+    const std::string start = "\r\nx-amz-server-side-encryption-customer-";
+    const std::string put = "PUT /bucket/key HTTP/1.1\r\nHost: s\r\nContent-Length: 0" + start +
+                            "algorithm: AES256" + start + "key: " + std::string(43, 'A') + "=" +
+                            start + "key-MD5: cLyPS3KoaSFGi/joRB3OUQ==\r\n\r\n";
+    EXPECT_TRUE(is_http(response_to(put), 400, "needs TLS"));
+}
+
 TEST_F(S3DoorTest, AnUnfinishedHeadTimesOut) {
     begin();
     auto& client = connect();
