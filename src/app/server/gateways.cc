@@ -89,7 +89,7 @@ edge::Doors& Gateways::open(ShardId shard) {
     options.guard = &parts_.guard;
     options.parameters = &parts_.parameters;
     options.records = &records_;
-    options.cipher = parts_.node.cluster().access().options().cipher;
+    options.cipher = &parts_.cipher;
     options.debug = parse_debug(parts_.settings.enable_debug_command);
     auto& [gateway, doors] = opened_[shard.value];
     gateway = std::make_unique<edge::Gateway>(parts_.node.member(shard).shard(),

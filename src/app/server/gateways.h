@@ -32,6 +32,7 @@ public:
         Registry& registry;
         Log log;
         std::string settings_file;
+        const port::Cipher& cipher;
     };
 
     explicit Gateways(Parts parts);

@@ -154,7 +154,7 @@ public:
         });
         gateways_ = std::make_unique<Gateways>(
             Gateways::Parts{runtime, *node_, options_, running_, limits, door_tls_, guard_,
-                            parameters_, registry, log, given_.file});
+                            parameters_, registry, log, given_.file, cipher_});
     }
 
     void use_master_keys(port::MasterKeys keys) {

@@ -145,16 +145,18 @@ void DataKey::seal(file::BeginMultipart& call) const {
     put_envelope(call.headers, envelope);
 }
 
-// The nonce and the tag go into the envelope, so the inline content keeps its size.
 void DataKey::seal(file::Commit& call) const {
     if (!cipher_) return remove_envelope(call.headers);
-    const std::string layout = call.extent.blob == 0 ? "" : layout_of({call.extent});
+    const bool is_inline = call.extent.blob == 0;
     BytesBuilder box;
-    cipher_->seal(key_for(kManifestLabel), layout, call.content.view(), box);
+    cipher_->seal(key_for(kManifestLabel), is_inline ? "" : layout_of({call.extent}),
+                  call.content.view(), box);
     file::Envelope envelope = envelope_;
-    envelope.seal = box.view().substr(0, kBoxOverhead);
+    if (is_inline)
+        call.content = box.take();
+    else
+        envelope.seal = box.view();
     put_envelope(call.headers, envelope);
-    call.content = box.take().suffix(kBoxOverhead);
 }
 
 file::Outcome<file::Nothing> DataKey::seal(const Files& files, const file::Parts& stored,
@@ -184,9 +186,9 @@ file::Outcome<file::Nothing> DataKey::seal(const Files& files, const file::Parts
 file::Outcome<Bytes> DataKey::unseal(const file::Manifest& manifest) const {
     if (!cipher_) return manifest.content;
     BytesBuilder plain;
-    if (envelope_.seal.size() != kBoxOverhead ||
-        !cipher_->open(key_for(kManifestLabel), layout_of(manifest.extents),
-                       envelope_.seal + manifest.content.str(), plain))
+    const std::string_view box =
+        manifest.extents.empty() ? manifest.content.view() : envelope_.seal;
+    if (!cipher_->open(key_for(kManifestLabel), layout_of(manifest.extents), box, plain))
         return key_refusal(file::Refusal::Damaged);
     return plain.take();
 }

@@ -158,10 +158,24 @@ TEST_F(EncryptedFiles, AManifestThatIsCutReorderedOrChangedIsDamage) {
     shortened.entry.bytes -= kChunkBytes;
     store("inline");
     file::Object cut = object(), changed = cut;
-    cut.manifest.content = cut.manifest.content.slice(0, --cut.entry.bytes);
-    changed.manifest.content = Bytes::literal("forged");
+    std::string box = cut.manifest.content.str();
+    cut.manifest.content = Bytes::copy(box.substr(0, box.size() - 1));
+    --cut.entry.bytes;
+    box.back() ^= 1;
+    changed.manifest.content = Bytes::copy(box);
     for (const file::Object& forged : {swapped, without_last, shortened, cut, changed})
         EXPECT_EQ(refusal_of(forged), Refusal::Damaged);
+}
+
+// Version 0.2 ignores the envelope, and may get an encrypted file from a backup.
+TEST_F(EncryptedFiles, AReaderThatIgnoresTheEnvelopeGetsNoCipherText) {
+    for (const size_t size : {size_t{1}, file::kUnchunkedBytesMax, kSegmentBytes, kChunkBytes}) {
+        store(text_of(size));
+        file::Object bare = object();
+        EXPECT_EQ(bare.manifest.extents.empty(), size <= file::kUnchunkedBytesMax);
+        bare.manifest.headers.clear();
+        EXPECT_EQ(refusal_of(bare), Refusal::Damaged) << size;
+    }
 }
 
 TEST_F(EncryptedFiles, AnyDamageToTheEnvelopeFailsTheRead) {

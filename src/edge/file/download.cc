@@ -77,7 +77,7 @@ Download::Stream::Stream(Files& files, const file::Object& object, Range range,
 // Checks the manifest, finds the object's key, and returns the inline content.
 file::Outcome<Bytes> Download::Stream::open(const file::Object& object,
                                             std::string_view customer_key) {
-    uint64_t stored = object.manifest.content.size();
+    uint64_t stored = file::inline_bytes(object.manifest.headers, object.manifest.content);
     for (const file::Extent& extent : extents_)
         stored += extent.bytes;
     if (stored != object.entry.bytes || (!extents_.empty() && !object.manifest.content.empty()))

@@ -1,7 +1,8 @@
 // facet/file/envelope.h: what marks an object or a multipart upload as encrypted
 // (docs/internals/formats/encryption.md). Only gateways have keys: see edge/file/data_key.h.
 // 1. The envelope is a stored header, under a name that no protocol lets a client write or read.
-// 2. The sizes of entries, extents and inline content are those of the plain text. Only chunks grow.
+// 2. The sizes of entries and extents are those of the plain text. Chunks and inline content are
+//    longer, so version 0.2, which may get them from a backup, reports damage instead of serving them.
 // 3. A gateway stores an envelope only at kv::Level::Packs.
 // Threading: pure functions.
 #pragma once
@@ -22,7 +23,7 @@ struct Envelope {
     std::string master_key_id{};   // empty if a client's own key wraps the data key
     std::string salt{};            // makes the key that wraps the data key unique
     std::string wrapped_key{};     // the data key, in a box
-    std::string seal{};            // of an object: authenticates its extents and inline content
+    std::string seal{};            // of an object with extents: authenticates their list
     std::string completion_key{};  // of an upload with a client's key: makes the seal
     WIRE_FIELDS(format, master_key_id, salt, wrapped_key, seal, completion_key)
 };
@@ -36,6 +37,12 @@ inline const Header* envelope_header(const std::vector<Header>& headers) {
 // Returns the size of the segments that hold so much plain text.
 constexpr uint64_t encrypted_bytes(uint64_t plain) {
     return plain + (plain + kSegmentBytes - 1) / kSegmentBytes * kSegmentOverheadBytes;
+}
+
+// Returns the size of the plain text of an object's inline content.
+inline uint64_t inline_bytes(const std::vector<Header>& headers, const Bytes& content) {
+    const size_t overhead = envelope_header(headers) ? kSegmentOverheadBytes : 0;
+    return content.size() - std::min(content.size(), overhead);
 }
 
 // Returns the total size of the chunks of one of the manifest's extents.

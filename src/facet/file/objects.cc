@@ -32,12 +32,15 @@ Manifest manifest_of(Store& store, const Name& name) {
     return store.get_as<Manifest>(key_of(Table::Manifest, name.entry.version)).value();
 }
 
-uint64_t bytes_in(const Commit& call) { return call.content.size() + call.extent.bytes; }
+uint64_t bytes_in(const Commit& call) {
+    return inline_bytes(call.headers, call.content) + call.extent.bytes;
+}
 
 Outcome<Written> commit(Store& store, const Commit& call) {
     StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.etag));
     const bool has_blob = call.extent.blob != 0;
-    if (call.content.size() > (has_blob ? 0 : kUnchunkedBytesMax)) return refuse(Refusal::Invalid);
+    if (has_blob ? !call.content.empty() : bytes_in(call) > kUnchunkedBytesMax)
+        return refuse(Refusal::Invalid);
     const auto old = TRY(find_if(store, call.path, call.condition));
     Object object{.manifest = {call.headers, call.content}};
     object.attributes = TRY(attributes_in(store, *bucket, call.attributes));
