@@ -1,6 +1,8 @@
 #include "facet/file/buckets.h"
 
+#include "facet/file/history.h"
 #include "facet/file/multipart.h"
+#include "facet/file/objects.h"
 
 namespace asterias::file {
 namespace {
@@ -10,6 +12,19 @@ std::string behind(const List& call, const std::string& key) {
     const auto prefix = folded(call.prefix, call.delimiter, key);
     if (!prefix) return key_of(Path{call.bucket, key}) + '\0';
     return kv::after_prefix(Bytes::copy(key_of(Path{call.bucket, *prefix}))).str();
+}
+
+// Returns about how many bytes it has read besides the name.
+size_t add_entry(Store& store, const List& call, const std::string& key, const Name& name,
+                 Listing& page) {
+    page.entries.push_back(entry_of(name, key));
+    page.traits.push_back(name.traits);
+    page.last = key;
+    if (!call.with_details) return 0;
+    const Manifest manifest = manifest_of(store, name);
+    page.details.push_back({manifest.headers, labels_of(store, name).tags});
+    return members::encode(page.details.back()).size() + manifest.content.size() +
+           manifest.extents.size() * sizeof(Extent) + manifest.part_checksums.size();
 }
 
 }  // namespace
@@ -108,6 +123,7 @@ Outcome<Listing> list_objects(Store& store, const List& call) {
     const size_t skipped = key_of(Path{call.bucket}).size();
     const std::string all = key_of(Path{call.bucket, call.prefix});
     Listing page;
+    size_t bytes = 0;
     std::string from = behind(call, call.after);
     for (size_t step = call.delimiter.empty() ? count + 1 : kFirstStep;;) {
         const size_t wanted =
@@ -116,7 +132,8 @@ Outcome<Listing> list_objects(Store& store, const List& call) {
         step *= 2;
         for (const kv::Pair& pair : found) {
             if (pair.key.view() < from) continue;
-            page.has_more = page.entries.size() + page.prefixes.size() == count;
+            page.has_more =
+                page.entries.size() + page.prefixes.size() == count || bytes > kPageBytes;
             if (page.has_more) return page;
             const std::string key = pair.key.suffix(skipped).str();
             from = behind(call, key);
@@ -124,8 +141,8 @@ Outcome<Listing> list_objects(Store& store, const List& call) {
                 page.last = page.prefixes.emplace_back(std::move(*prefix));
                 step = kFirstStep;
             } else {
-                page.entries.push_back(members::decode<Name>(pair.value).value().entry);
-                page.last = page.entries.back().key = key;
+                bytes +=
+                    add_entry(store, call, key, members::decode<Name>(pair.value).value(), page);
             }
         }
         if (found.size() < wanted) return page;

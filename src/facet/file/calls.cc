@@ -139,6 +139,20 @@ Failure failure_in(const kv::Reply& reply) {
     return {Refusal::Unknown, "UNKNOWN this node cannot read a leader's answer; upgrade the node"};
 }
 
+Traits traits_of(const std::vector<Header>& headers) {
+    Traits traits;
+    for (const Header& header : headers) {
+        std::string_view name = header.name;
+        if (name == kStorageClassHeader) traits.storage_class = header.value;
+        if (!take_prefix(name, "x-amz-checksum-") || name == "algorithm") continue;
+        if (name == "type")
+            traits.is_composite = header.value == "COMPOSITE";
+        else
+            traits.checksum = name;
+    }
+    return traits;
+}
+
 bool is_bucket_name(std::string_view name) {
     constexpr std::string_view kMarks = ".-_";
     return !name.empty() && name.size() <= kBucketNameBytesMax && !kMarks.contains(name[0]) &&

@@ -242,8 +242,24 @@ struct Manifest {
     std::vector<Header> headers{};
     Bytes content{};                // the content of an object that has no extents
     std::vector<Extent> extents{};  // one for each part of a multipart upload
-    WIRE_FIELDS(headers, content, extents)
+    Bytes part_checksums{};         // encoded PartChecksums, or empty
+    WIRE_FIELDS(headers, content, extents, part_checksums)
 };
+struct PartChecksums {
+    std::vector<std::string> texts{};  // Part::checksum for each extent
+    WIRE_FIELDS(texts)
+};
+// What S3's listings show of an object's headers. The store derives it when it names the object.
+struct Traits {
+    std::string storage_class{};  // empty for the default
+    std::string checksum{};       // the algorithm in lower case, or empty
+    bool is_composite = false;    // the checksum is computed from those of the parts
+    bool operator==(const Traits&) const = default;
+    WIRE_FIELDS(storage_class, checksum, is_composite)
+};
+inline constexpr const char* kStorageClassHeader = "x-amz-storage-class";
+Traits traits_of(const std::vector<Header>& headers);
+
 struct Object {
     Entry entry{};
     Manifest manifest{};
@@ -251,7 +267,8 @@ struct Object {
     VersionId version_id = kLatest;
     bool is_marker = false;
     Attributes attributes{};
-    WIRE_FIELDS(entry, manifest, striping, version_id, is_marker, attributes)
+    WIRE_FIELDS(entry, manifest.headers, manifest.content, manifest.extents, striping, version_id,
+                is_marker, attributes, manifest.part_checksums)
 };
 // Each field that is set must hold for the object that the call replaces, removes or copies. A
 // key whose latest version is a delete marker has no object.
@@ -273,15 +290,24 @@ struct Stat {
     Path path{};
     VersionId version_id = kLatest;  // Packs, unless it is kNullVersion
     bool finds_markers = false;      // a delete marker is an answer instead of a refusal
-    WIRE_FIELDS(path, version_id, finds_markers)
+    bool with_parts = false;         // the answer has Manifest::part_checksums
+    WIRE_FIELDS(path, version_id, finds_markers, with_parts)
 };
 
+struct Details {
+    std::vector<Header> headers{};
+    Tags tags{};
+    WIRE_FIELDS(headers, tags)
+};
 struct Listing {
     std::vector<Entry> entries{};
     std::vector<std::string> prefixes{};  // each ends with the delimiter
     bool has_more = false;
-    std::string last{};  // the last key or prefix, which is `after` for the next page
-    WIRE_FIELDS(entries, prefixes, has_more, last)
+    std::string last{};              // the last key or prefix, which is `after` for the next page
+    std::vector<Traits> traits{};    // one for each entry
+    std::vector<Details> details{};  // one for each entry, or none
+    void after_decoding() { traits.resize(entries.size()); }
+    WIRE_FIELDS(entries, prefixes, has_more, last, traits, details)
 };
 // Lists objects as S3 does: keys with the delimiter after the prefix are rolled up into one common
 // prefix. A common prefix is omitted if `after` begins with it.
@@ -290,7 +316,19 @@ struct List {
     using Answer = Listing;
     std::string bucket{}, prefix{}, delimiter{}, after{};
     uint64_t count = kListedMax;  // counts entries and prefixes together; capped at kListedMax
-    WIRE_FIELDS(bucket, prefix, delimiter, after, count)
+    bool with_details = false;    // the page may then be shorter
+    WIRE_FIELDS(bucket, prefix, delimiter, after, count, with_details)
+};
+
+// What a file system demands of the keys around a change, in the same atomic step. An empty member
+// demands nothing. Version 0.2 ignores all of it, so a protocol should also check before the call.
+struct Folders {
+    std::vector<std::string> absent{};  // refused with Exists if one of these objects exists
+    std::string childless{};            // refused with Exists if a longer key begins with it
+    std::string parent{};               // refused with NoObject if no key begins with it
+    // If the call removes the last key that begins with `kept`, an empty object takes that name.
+    std::string kept{};
+    WIRE_FIELDS(absent, childless, parent, kept)
 };
 
 // Creates or replaces an object. edge::Upload fills in `content` or `extent`. A protocol may send a
@@ -305,7 +343,9 @@ struct Commit {
     Bytes content{};
     Extent extent{};
     Attributes attributes{};  // Packs
-    WIRE_FIELDS(path, etag, headers, condition, content, extent, condition.other_etag, attributes)
+    Folders folders{};
+    WIRE_FIELDS(path, etag, headers, condition, content, extent, condition.other_etag, attributes,
+                folders)
 };
 // The copy shares the chunks of its source, and keeps its ETag. The paths may be equal. The copy
 // of an encrypted object keeps the source's envelope, unless `headers` has one.
@@ -330,7 +370,8 @@ struct Rename {
     using Answer = Count;
     Path from{}, to{};
     bool is_prefix = false, replaces = false;
-    WIRE_FIELDS(from, to, is_prefix, replaces)
+    Folders folders{};  // `kept` lies in the source's bucket, and the rest in the target's
+    WIRE_FIELDS(from, to, is_prefix, replaces, folders)
 };
 // Removes objects, and returns how many of them existed. The condition must hold for each key.
 // With versioning, this call and RemovePrefix put a delete marker over each object instead.
@@ -340,14 +381,17 @@ struct Remove {
     std::string bucket{};
     std::vector<std::string> keys{};  // at most kListedMax
     Condition condition{};
-    WIRE_FIELDS(bucket, keys, condition)
+    Folders folders{};
+    WIRE_FIELDS(bucket, keys, condition, folders)
 };
-// Removes the first kListedMax objects with the prefix. The caller repeats it while `has_more`.
+// Removes the first `count` objects with the prefix. The caller repeats it while `has_more`.
 struct RemovePrefix {
     static constexpr Call kCall = Call::RemovePrefix;
     using Answer = Count;
     std::string bucket{}, prefix{};
-    WIRE_FIELDS(bucket, prefix)
+    uint64_t count = kListedMax;  // capped at kRenamedMax
+    std::string kept{};           // as in Folders
+    WIRE_FIELDS(bucket, prefix, count, kept)
 };
 
 // A multipart upload. It is aborted if it receives no part for kMultipartDays.

@@ -169,7 +169,10 @@ Name take_object(Store& store, StoredBucket& bucket, const std::string& key, Nam
     const std::string shared = key_of(Table::Shared, current.entry.version);
     store.put_as(shared, Count{store.get_as<Count>(shared).value_or(Count()).count + 1});
     current.is_shared = true;
-    Name taken{.has_blobs = current.has_blobs, .entry = current.entry, .is_shared = true};
+    Name taken{.has_blobs = current.has_blobs,
+               .entry = current.entry,
+               .is_shared = true,
+               .traits = current.traits};
     set_labels(store, taken, labels_of(store, current));
     delete_current(store, bucket, key, current);
     return taken;

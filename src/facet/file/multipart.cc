@@ -71,22 +71,27 @@ Outcome<Nothing> commit_part(Store& store, const CommitPart& call, const Part& p
     return Nothing();
 }
 
-Outcome<std::vector<Extent>> extents_of(Store& store, const CompleteMultipart& call) {
+// Returns a manifest without headers.
+Outcome<Manifest> join_parts(Store& store, const CompleteMultipart& call) {
     using Named = CompleteMultipart::Named;
     if (call.parts.empty()) return refuse(Refusal::BadPart);
     if (std::ranges::adjacent_find(call.parts, std::greater_equal(), &Named::number) !=
         call.parts.end())
         return refuse(Refusal::PartsOutOfOrder);
     std::vector<Extent> extents;
+    PartChecksums checksums;
     for (const Named& named : call.parts) {
         const auto part = store.get_as<Part>(part_key(call.id, named.number));
         if (!part || (!named.etag.empty() && named.etag != part->etag))
             return refuse(Refusal::BadPart);
         extents.push_back(part->extent);
+        if (!part->checksum.empty()) checksums.texts.push_back(part->checksum);
     }
     for (const Extent& extent : std::span(extents).first(extents.size() - 1))
         if (extent.bytes < call.part_bytes_least) return refuse(Refusal::PartTooSmall);
-    return extents;
+    const bool has_checksums = checksums.texts.size() == extents.size();
+    return Manifest{.extents = std::move(extents),
+                    .part_checksums = has_checksums ? members::encode(checksums) : Bytes()};
 }
 
 // True if the object has this call's ETag and number of parts. Only then does a retry succeed.
@@ -132,8 +137,9 @@ Outcome<Written> complete_multipart(Store& store, const CompleteMultipart& call)
     }
     const StoredUpload upload = TRY(find_upload(store, call.path, call.id));
     Object object{{call.path.key, call.id, 0, store.stamp_ms(), etag_or_own(call.etag, call.id)},
-                  {.headers = upload.shown.headers, .extents = TRY(extents_of(store, call))}};
+                  TRY(join_parts(store, call))};
     std::vector<Header>& headers = object.manifest.headers;
+    headers = upload.shown.headers;
     if (envelope_header(headers) &&
         !std::ranges::equal(object.manifest.extents, call.sealed_blobs, {}, &Extent::blob))
         return refuse(Refusal::PartReplaced);

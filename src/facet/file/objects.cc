@@ -6,6 +6,7 @@
 #include "facet/file/blobs.h"
 #include "facet/file/buckets.h"
 #include "facet/file/envelope.h"
+#include "facet/file/folders.h"
 #include "facet/file/history.h"
 #include "facet/file/versioning.h"
 
@@ -28,10 +29,6 @@ Written add_object(Store& store, StoredBucket& bucket, const std::string& key,
     return written;
 }
 
-Manifest manifest_of(Store& store, const Name& name) {
-    return store.get_as<Manifest>(key_of(Table::Manifest, name.entry.version)).value();
-}
-
 uint64_t bytes_in(const Commit& call) {
     return inline_bytes(call.headers, call.content) + call.extent.bytes;
 }
@@ -42,6 +39,7 @@ Outcome<Written> commit(Store& store, const Commit& call) {
     if (has_blob ? !call.content.empty() : bytes_in(call) > kUnchunkedBytesMax)
         return refuse(Refusal::Invalid);
     const auto old = TRY(find_if(store, call.path, call.condition));
+    TRY(check_folders(store, call.path.bucket, call.folders));
     Object object{.manifest = {call.headers, call.content}};
     object.attributes = TRY(attributes_in(store, *bucket, call.attributes));
     TRY(seal(store, call.extent));
@@ -145,10 +143,15 @@ Written publish(Store& store, StoredBucket& bucket, const std::optional<Name>& o
     store.put_as(key_of(Table::Manifest, object.entry.version), object.manifest);
     Name name{.has_blobs = !object.manifest.extents.empty(),
               .entry = object.entry,
-              .lock = object.attributes.lock};
+              .lock = object.attributes.lock,
+              .traits = traits_of(object.manifest.headers)};
     name.entry.key.clear();
     set_labels(store, name, {object.attributes.tags, object.attributes.acl});
     return add_object(store, bucket, object.entry.key, old, name);
+}
+
+Manifest manifest_of(Store& store, const Name& name) {
+    return store.get_as<Manifest>(key_of(Table::Manifest, name.entry.version)).value();
 }
 
 void end_grace(Store& store, uint64_t version) {
@@ -170,8 +173,10 @@ Outcome<Object> stat_object(Store& store, const Stat& call) {
                 .entry = entry_of(*marker, key), .version_id = marker->id(), .is_marker = true};
     if (!name) return std::unexpected(name.error());
     Labels labels = labels_of(store, *name);
+    Manifest manifest = manifest_of(store, *name);
+    if (!call.with_parts) manifest.part_checksums = {};
     return Object{.entry = entry_of(*name, key),
-                  .manifest = manifest_of(store, *name),
+                  .manifest = std::move(manifest),
                   .striping = name->has_blobs ? striping_of(store) : kv::Striping(),
                   .version_id = shown_id(bucket, *name),
                   .attributes = {std::move(labels.tags), std::move(labels.acl), name->lock}};
@@ -216,6 +221,7 @@ Outcome<Count> rename_objects(Store& store, const Rename& call) {
     if (&from != &to && encrypts_by_default(store, call.to.bucket) &&
         !encrypts_by_default(store, call.from.bucket))
         return refuse(Refusal::WouldStayPlain);
+    TRY(check_folders(store, call.to.bucket, call.folders));
     const auto target_of = [&call](const Found& source) {
         return call.to.key + source.key.substr(call.from.key.size());
     };
@@ -231,28 +237,33 @@ Outcome<Count> rename_objects(Store& store, const Rename& call) {
         if (to.is_versioned()) moved.entry.modified_ms = store.stamp_ms();
         add_object(store, to, target.key, old, moved);
     }
+    keep_folder(store, {call.from.bucket, call.folders.kept});
     return Count{sources.size()};
 }
 
 Outcome<Count> remove_objects(Store& store, const Remove& call) {
     StoredBucket& bucket = *TRY(store.bucket(call.bucket));
     if (call.keys.size() > kListedMax) return refuse(Refusal::Invalid);
+    TRY(check_folders(store, call.bucket, call.folders));
     std::map<std::string, Name> found;
     for (const std::string& key : call.keys)
         if (auto name = TRY(find_if(store, {call.bucket, key}, call.condition)))
             found.emplace(key, std::move(*name));
     for (const auto& [key, name] : found)
         delete_current(store, bucket, key, name);
+    if (!found.empty()) keep_folder(store, {call.bucket, call.folders.kept});
     return Count{found.size()};
 }
 
 Outcome<Count> remove_prefix(Store& store, const RemovePrefix& call) {
     StoredBucket& bucket = *TRY(store.bucket(call.bucket));
-    std::vector<Found> found = names_under(store, {call.bucket, call.prefix}, kListedMax + 1);
-    const bool has_more = found.size() > kListedMax;
+    const size_t count = std::clamp<uint64_t>(call.count, 1, kRenamedMax);
+    std::vector<Found> found = names_under(store, {call.bucket, call.prefix}, count + 1);
+    const bool has_more = found.size() > count;
     if (has_more) found.pop_back();
     for (const Found& one : found)
         delete_current(store, bucket, one.key, one.name);
+    if (!found.empty()) keep_folder(store, {call.bucket, call.kept});
     return Count{found.size(), has_more};
 }
 

@@ -65,10 +65,11 @@ struct Name {
     bool is_shared = false;     // Table::Shared may count further versions with the same manifest
     uint64_t labels = 0;        // the ID of its Labels, or 0 if it has none
     Lock lock{};
+    Traits traits{};
 
     VersionId id() const { return has_id ? sequence : kNullVersion; }
     WIRE_FIELDS(has_blobs, entry, sequence, has_id, is_marker, noncurrent_ms, is_shared, labels,
-                lock)
+                lock, traits)
 };
 
 // The attributes that are too large for a Name.

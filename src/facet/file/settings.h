@@ -7,7 +7,16 @@
 namespace asterias::file {
 
 struct Document {
-    enum class Kind : uint8_t { Policy, Acl, PublicAccess, Ownership, Cors, Encryption, Tags };
+    enum class Kind : uint8_t {
+        Policy,
+        Acl,
+        PublicAccess,
+        Ownership,
+        Cors,
+        Encryption,
+        Tags,
+        Region
+    };
     Kind kind = Kind::Policy;
     std::string text{};
     WIRE_FIELDS(kind, text)

@@ -147,8 +147,8 @@ private:
     }
 
     void add(const std::string& key, const Name& name) {
-        page_.versions.push_back(
-            {entry_of(name, key), name.id(), name.is_marker, name.noncurrent_ms, name.lock});
+        page_.versions.push_back({entry_of(name, key), name.id(), name.is_marker,
+                                  name.noncurrent_ms, name.lock, name.traits});
         page_.last = key;
         page_.last_id = name.sequence == 0 ? kNullVersion : name.sequence;
     }

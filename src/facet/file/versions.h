@@ -81,7 +81,8 @@ struct Version {
     bool is_marker = false;
     int64_t noncurrent_ms = 0;  // when a newer version was written, or 0 for the latest version
     Lock lock{};
-    WIRE_FIELDS(entry, id, is_marker, noncurrent_ms, lock)
+    Traits traits{};
+    WIRE_FIELDS(entry, id, is_marker, noncurrent_ms, lock, traits)
 };
 struct Versions {
     std::vector<Version> versions{};  // by key, and for each key from the newest to the oldest
