@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "edge/webhdfs/limits.def"
 #include "edge/webhdfs/login.h"
 #include "edge/webhdfs/transfer.h"
 #include "wire/json/writer.h"
@@ -12,8 +13,10 @@ namespace {
 // Hadoop divides a file among its tasks by this size.
 constexpr uint64_t kBlockBytes = uint64_t{128} << 20;
 
-json::Object json_of(const Status& status) {
-    const int64_t modified = status.file ? status.file->modified_ms : 0;
+// A folder has no stored time. It shows the present, so that no cleaner takes it for abandoned.
+json::Object json_of(const Visit& visit, const Status& status) {
+    const int64_t modified =
+        status.file ? status.file->modified_ms : visit.tree.files().shard().clock().wall().millis();
     return json::Object()
         .add("pathSuffix", status.suffix)
         .add("type", status.file ? "FILE" : "DIRECTORY")
@@ -29,8 +32,8 @@ json::Object json_of(const Status& status) {
 
 // The operations that answer with a boolean say `false` where HDFS does.
 Answered<> respond_whether(const Visit& visit, const Answered<>& done) {
-    const bool is_false =
-        !done && (done.error().kind == Trouble::NotFound || done.error().kind == Trouble::Exists);
+    constexpr Trouble kQuiet[] = {Trouble::NotFound, Trouble::Exists, Trouble::IntoItself};
+    const bool is_false = !done && std::ranges::count(kQuiet, done.error().kind) > 0;
     if (!done && !is_false) return done;
     visit.respond(json::Object().add("boolean", !is_false).text());
     return {};
@@ -38,15 +41,58 @@ Answered<> respond_whether(const Visit& visit, const Answered<>& done) {
 
 port::Task<Answered<>> get_status(const Visit& visit) {
     const Status status = CO_TRY(co_await visit.tree.status(visit.request.place));
-    visit.respond(json::Object().add("FileStatus", json_of(status)).text());
+    visit.respond(json::Object().add("FileStatus", json_of(visit, status)).text());
     co_return Answered<>();
 }
 
+json::Object statuses_in(const json::Array& all) {
+    return json::Object().add("FileStatuses", json::Object().add("FileStatus", all));
+}
+
 port::Task<Answered<>> list_status(const Visit& visit) {
+    const Place& place = visit.request.place;
     json::Array all;
-    const auto take = [&all](const Status& status) { all.add(json_of(status)); };
-    CO_TRY(co_await visit.tree.list(visit.request.place, take));
-    visit.respond(json::Object().add("FileStatuses", json::Object().add("FileStatus", all)).text());
+    std::string after;
+    size_t count = 0;
+    for (Page page{.has_more = true}; page.has_more;) {
+        page = CO_TRY(co_await visit.tree.list(place, after));
+        if ((count += page.items.size()) > kListedFilesMax)
+            co_return problem(Trouble::Failed, place.shown() +
+                                                   " has more than 200000 entries "
+                                                   "(webhdfs-listed-max); use LISTSTATUS_BATCH");
+        for (const Status& status : page.items)
+            all.add(json_of(visit, status));
+        if (page.has_more) after = page.items.back().suffix;
+    }
+    visit.respond(statuses_in(all).text());
+    co_return Answered<>();
+}
+
+port::Task<Answered<>> list_batch(const Visit& visit) {
+    const std::string after = visit.request.text("startafter");
+    Page page = CO_TRY(co_await visit.tree.list(visit.request.place, after));
+    // Hadoop's iterator fails on an empty batch, so one entry is left for the next batch.
+    if (page.has_more && page.items.size() > 1) page.items.pop_back();
+    json::Array some;
+    for (const Status& status : page.items)
+        some.add(json_of(visit, status));
+    const auto listing = json::Object()
+                             .add("partialListing", statuses_in(some))
+                             .add("remainingEntries", page.has_more ? 1 : 0);
+    visit.respond(json::Object().add("DirectoryListing", listing).text());
+    co_return Answered<>();
+}
+
+port::Task<Answered<>> get_summary(const Visit& visit) {
+    const Summary found = CO_TRY(co_await visit.tree.summarize(visit.request.place));
+    const auto summary = json::Object()
+                             .add("directoryCount", found.folders)
+                             .add("fileCount", found.files)
+                             .add("length", found.bytes)
+                             .add("spaceConsumed", found.bytes)
+                             .add("quota", -1)
+                             .add("spaceQuota", -1);
+    visit.respond(json::Object().add("ContentSummary", summary).text());
     co_return Answered<>();
 }
 
@@ -60,9 +106,17 @@ port::Task<Answered<>> get_blocks(const Visit& visit) {
     for (const char* list : {"hosts", "names", "cachedHosts", "topologyPaths", "storageTypes"})
         block.add(list, json::Array());
     json::Array blocks;
-    if (status.file->bytes > 0) blocks.add(block);
+    if (CO_TRY(visit.request.number("offset", 0)) < status.file->bytes) blocks.add(block);
     visit.respond(
         json::Object().add("BlockLocations", json::Object().add("BlockLocation", blocks)).text());
+    co_return Answered<>();
+}
+
+// Hadoop's client reports the same for every file system whose capacity it does not know.
+port::Task<Answered<>> get_capacity(const Visit& visit) {
+    const auto status =
+        json::Object().add("used", 0).add("remaining", INT64_MAX).add("capacity", INT64_MAX);
+    visit.respond(json::Object().add("FsStatus", status).text());
     co_return Answered<>();
 }
 
@@ -92,6 +146,14 @@ port::Task<Answered<>> make_folders(const Visit& visit) {
     co_return respond_whether(visit, {});
 }
 
+// The number of replicas is a hint, because the keyspace of the files decides it.
+port::Task<Answered<>> set_replication(const Visit& visit) {
+    const auto status = co_await visit.tree.status(visit.request.place);
+    if (!status) co_return respond_whether(visit, std::unexpected(status.error()));
+    visit.respond(json::Object().add("boolean", status->file.has_value()).text());
+    co_return Answered<>();
+}
+
 port::Task<Answered<>> remove_path(const Visit& visit) {
     const bool is_recursive = CO_TRY(visit.request.flag("recursive"));
     const auto done = co_await visit.tree.remove(visit.request.place, is_recursive);
@@ -102,9 +164,9 @@ port::Task<Answered<>> remove_path(const Visit& visit) {
 // folder takes the source in.
 port::Task<Answered<>> rename_path(const Visit& visit) {
     const Place& from = visit.request.place;
-    Place to = CO_TRY(Place::parse(visit.request.text("destination")));
-    if (to.bucket.empty())
+    if (visit.request.text("destination").empty())
         co_return problem(Trouble::Invalid, "RENAME needs destination=/BUCKET/KEY");
+    Place to = CO_TRY(Place::parse(visit.request.text("destination")));
     const std::string options = http::lower(visit.request.text("renameoptions"));
     if (!options.empty()) {
         if (options != "none" && options != "overwrite")
@@ -116,7 +178,7 @@ port::Task<Answered<>> rename_path(const Visit& visit) {
     const auto target = co_await visit.tree.status(to);
     if (!target && target.error().kind != Trouble::NotFound)
         co_return std::unexpected(target.error());
-    if (target && !target->file && to != from) to = to.child(from.last());
+    if (target && !target->file) to = to.child(from.last());
     const auto done = co_await visit.tree.rename(from, to, false);
     co_return respond_whether(visit, done);
 }
@@ -132,6 +194,10 @@ constexpr Operation kOperations[] = {
     {"RENAME", "PUT", rename_path},
     {"DELETE", "DELETE", remove_path},
     {"LISTSTATUS", "GET", list_status},
+    {"LISTSTATUS_BATCH", "GET", list_batch},
+    {"GETCONTENTSUMMARY", "GET", get_summary},
+    {"GETSTATUS", "GET", get_capacity},
+    {"SETREPLICATION", "PUT", set_replication},
     {"GETFILESTATUS", "GET", get_status},
     {"GETFILELINKSTATUS", "GET", get_status},
     {"GETFILEBLOCKLOCATIONS", "GET", get_blocks},

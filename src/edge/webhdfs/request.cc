@@ -29,6 +29,11 @@ JavaException exception_of(Trouble kind) {
             return {403, "org.apache.hadoop.fs.PathIsNotEmptyDirectoryException"};
         case Trouble::BeneathFile:
             return {403, "org.apache.hadoop.fs.ParentNotDirectoryException"};
+        case Trouble::IntoItself:
+        case Trouble::Impossible:
+            return {403, "java.io.IOException"};
+        case Trouble::BehindEnd:
+            return {403, "java.io.EOFException"};
         case Trouble::Standby:
             return {503, "org.apache.hadoop.ipc.StandbyException"};
         case Trouble::Failed:
@@ -42,7 +47,8 @@ Trouble trouble_of(file::Refusal why) {
     if (why == NoBucket || why == NoObject) return Trouble::NotFound;
     if (why == Exists || why == BucketExists) return Trouble::Exists;
     if (why == BucketNotEmpty) return Trouble::NotEmpty;
-    if (why == BadBucketName || why == BadKey || why == IntoItself) return Trouble::Invalid;
+    if (why == IntoItself) return Trouble::IntoItself;
+    if (why == BadBucketName || why == BadKey) return Trouble::Invalid;
     if (why == NeedsCustomerKey || why == WouldStayPlain) return Trouble::Denied;
     return why == Unavailable ? Trouble::Standby : Trouble::Failed;
 }
@@ -83,6 +89,10 @@ Answered<Place> Place::parse(std::string_view path) {
 Place Place::child(std::string_view last) const {
     if (bucket.empty()) return {std::string(last)};
     return {bucket, folder().key + std::string(last)};
+}
+
+Place Place::parent() const {
+    return {bucket, key.contains('/') ? key.substr(0, key.rfind('/')) : ""};
 }
 
 Answered<Request> Request::parse(std::string_view path, std::string_view query) {

@@ -18,6 +18,9 @@ enum class Trouble : uint8_t {
     Exists,
     NotEmpty,
     BeneathFile,
+    IntoItself,  // the target of a rename lies inside its source
+    Impossible,  // buckets do not allow what the folders of HDFS would
+    BehindEnd,
     Standby,  // nothing was done, and the client goes on at another node
     Failed,   // the client does not repeat the request
 };
@@ -46,6 +49,8 @@ struct Place {
     // The beginning of all keys in the folder of this name.
     file::Path folder() const { return {bucket, key.empty() ? "" : key + "/"}; }
     Place child(std::string_view last) const;
+    // Requires: the key is not empty.
+    Place parent() const;
     std::string_view last() const { return std::string_view(key).substr(key.rfind('/') + 1); }
 };
 

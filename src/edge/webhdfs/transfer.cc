@@ -45,7 +45,7 @@ port::Task<Answered<>> open_file(const Visit& visit) {
         co_return problem(Trouble::Unsupported,
                           place.shown() + " was replaced while it was read; open it again");
     if (range.offset > object->entry.bytes)
-        co_return problem(Trouble::Invalid, "the offset is behind the end of " + place.shown());
+        co_return problem(Trouble::BehindEnd, "the offset is behind the end of " + place.shown());
     if (!has_version) co_return redirect(visit, "version=" + std::to_string(object->entry.version));
 
     edge::Download download(visit.tree.files(), *object, range);
@@ -69,8 +69,9 @@ port::Task<Answered<>> create_file(const Visit& visit) {
     const bool replaces = CO_TRY(visit.request.flag("overwrite")) ||
                           http::lower(visit.request.text("createflag")).contains("overwrite");
     const bool has_data = CO_TRY(visit.request.flag("data"));
-    CO_TRY(visit.tree.require(Tree::Use::Write, place, Tree::Extent::File));
-    CO_TRY(co_await visit.tree.expect_room(place, replaces));
+    const bool makes_parent = http::lower(visit.request.text("createparent")) != "false";
+    const file::Folders folders =
+        CO_TRY(co_await visit.tree.prepare_file(place, {replaces, makes_parent}));
     if (!has_data) co_return redirect(visit, "data=true");
 
     visit.exchange.be_patient(kTransferPatience);
@@ -84,7 +85,8 @@ port::Task<Answered<>> create_file(const Visit& visit) {
         const auto written = co_await upload.write(std::move(*piece));
         if (!written) co_return problem_of(written.error(), place);
     }
-    file::Commit commit{.path = place.file(), .condition = {.is_absent = !replaces}};
+    file::Commit commit{
+        .path = place.file(), .condition = {.is_absent = !replaces}, .folders = folders};
     const auto entry = co_await upload.finish(std::move(commit));
     if (!entry) co_return problem_of(entry.error(), place);
     visit.exchange.respond(201, {});

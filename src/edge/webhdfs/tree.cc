@@ -1,6 +1,7 @@
 #include "edge/webhdfs/tree.h"
 
 #include <algorithm>
+#include <map>
 
 namespace asterias::edge_webhdfs {
 namespace {
@@ -72,18 +73,36 @@ port::Task<Answered<bool>> Tree::is_folder(const Place& place) {
     co_return page && (place.key.empty() || !page->entries.empty());
 }
 
+// Returns the key that keeps the parent of the place, or none if the user may not change that key.
+std::string Tree::marker_above(const Place& place) const {
+    if (place.key.empty()) return "";
+    const Place marker{place.bucket, place.parent().folder().key};
+    const bool is_own =
+        may(Use::Write, marker, Extent::File) || may(Use::Remove, marker, Extent::File);
+    return is_own ? marker.key : "";
+}
+
+port::Task<Answered<>> Tree::expect_empty(const Place& place) {
+    const std::string prefix = place.folder().key;
+    const file::List first{.bucket = place.bucket, .prefix = prefix, .after = prefix, .count = 1};
+    const auto page = co_await files().ask(first);
+    if (!page) co_return problem_of(page.error(), place);
+    if (page->entries.empty()) co_return Answered<>();
+    co_return problem(Trouble::NotEmpty, place.shown() + " is not empty");
+}
+
 // Skips names that the user may neither list nor write, so that their existence stays hidden.
-port::Task<Answered<>> Tree::expect_no_file_above(const Place& place) {
-    for (size_t end = place.key.find('/'); end != std::string::npos;
-         end = place.key.find('/', end + 1)) {
-        const Place above{place.bucket, place.key.substr(0, end)};
+port::Task<Answered<file::Folders>> Tree::expect_no_file_above(const Place& place) {
+    file::Folders folders;
+    for (Place above = place.parent(); !above.key.empty(); above = above.parent()) {
         if (!may(Use::List, above, Extent::File) && !may(Use::Write, above, Extent::File)) continue;
         const file::Stat stat{above.file()};
         const auto object = co_await files().ask(stat);
         if (object) co_return problem(Trouble::BeneathFile, above.shown() + " is not a folder");
         if (!is_missing(object.error())) co_return problem_of(object.error(), place);
+        folders.absent.push_back(above.key);
     }
-    co_return Answered<>();
+    co_return folders;
 }
 
 port::Task<Answered<Status>> Tree::status(const Place& place) {
@@ -101,83 +120,171 @@ port::Task<Answered<Status>> Tree::status(const Place& place) {
     co_return Status();
 }
 
-port::Task<Answered<>> Tree::list_buckets(const std::function<void(const Status&)>& take) {
-    for (file::ListBuckets next;;) {
-        const auto page = co_await files().ask(next);
-        if (!page) co_return problem_of(page.error(), {});
-        for (const file::Bucket& bucket : page->items)
-            if (may(Use::List, {bucket.name}, Extent::Folder)) take({bucket.name});
-        if (!page->has_more) co_return Answered<>();
-        next.after = page->items.back().name;
+port::Task<Answered<Page>> Tree::list_buckets(const std::string& after) {
+    Page page{.has_more = true};
+    for (file::ListBuckets next{after}; page.has_more && page.items.empty();) {
+        const auto found = co_await files().ask(next);
+        if (!found) co_return problem_of(found.error(), {});
+        for (const file::Bucket& bucket : found->items) {
+            if (may(Use::List, {bucket.name}, Extent::Folder)) page.items.push_back({bucket.name});
+            next.after = bucket.name;
+        }
+        page.has_more = found->has_more;
     }
+    co_return page;
 }
 
-port::Task<Answered<>> Tree::list(const Place& place, std::function<void(const Status&)> take) {
-    if (place.bucket.empty()) co_return co_await list_buckets(take);
-    const Status own = CO_TRY(co_await status(place));
-    if (own.file) {
-        take(own);
-        co_return Answered<>();
-    }
-    file::List next{.bucket = place.bucket, .prefix = place.folder().key, .delimiter = "/"};
+port::Task<Answered<Page>> Tree::list_folder(const Place& place, const std::string& after) {
+    const std::string prefix = place.folder().key;
+    std::map<std::string, std::optional<file::Entry>> entries;
     // Skip keys with an empty, "." or ".." component, because no path can reach them.
-    const auto add = [&](std::string_view key, std::optional<file::Entry> entry) {
-        const std::string_view name = key.substr(next.prefix.size());
-        if (!name.empty() && name != "." && name != "..") take({std::string(name), entry});
+    const auto add = [&](std::string_view key, const std::optional<file::Entry>& entry) {
+        const std::string_view name = key.substr(prefix.size());
+        if (name > after && name != "." && name != "..") entries.emplace(name, entry);
     };
-    for (size_t count = 0;;) {
+    Page page{.has_more = true};
+    file::List next{place.bucket, prefix, "/", prefix + after};
+    while (page.has_more && entries.empty()) {
+        const auto found = co_await files().ask(next);
+        if (!found) co_return problem_of(found.error(), place);
+        for (const file::Entry& entry : found->entries)
+            add(entry.key, entry);
+        for (const std::string_view folder : found->prefixes)
+            add(folder.substr(0, folder.size() - 1), std::nullopt);
+        page.has_more = found->has_more;
+        next.after = found->last;
+    }
+    // The name "a" precedes "a.txt", but the keys of that folder follow it. So a page that ends
+    // with "a.txt" has to look for the folder.
+    const std::string last = page.has_more ? entries.rbegin()->first : "";
+    for (size_t end = 1; end < last.size(); ++end) {
+        if (static_cast<uint8_t>(last[end]) >= '/') continue;
+        const Place folder = place.child(last.substr(0, end));
+        const bool exists = CO_TRY(co_await is_folder(folder));
+        if (exists) add(folder.key, std::nullopt);
+    }
+    for (auto& [name, entry] : entries)
+        page.items.push_back({name, std::move(entry)});
+    co_return page;
+}
+
+port::Task<Answered<Page>> Tree::list(const Place& place, const std::string& after) {
+    if (place.bucket.empty()) co_return co_await list_buckets(after);
+    const Status own = CO_TRY(co_await status(place));
+    if (own.file) co_return Page{{own}};
+    co_return co_await list_folder(place, after);
+}
+
+// The keys of a folder are adjacent, so each slash behind what a key shares with the previous key
+// begins a new folder.
+port::Task<Answered<>> Tree::add_folder(const Place& place, Summary& summary) {
+    file::List next{.bucket = place.bucket, .prefix = place.folder().key};
+    std::string previous = next.prefix;
+    ++summary.folders;
+    for (bool has_more = true; has_more;) {
         const auto page = co_await files().ask(next);
         if (!page) co_return problem_of(page.error(), place);
-        if ((count += page->entries.size() + page->prefixes.size()) > kListedFilesMax)
-            co_return problem(Trouble::Failed,
-                              place.shown() + " has more than 200000 entries (webhdfs-listed-max)");
-        for (const file::Entry& entry : page->entries)
-            add(entry.key, entry);
-        for (const std::string_view prefix : page->prefixes)
-            add(prefix.substr(0, prefix.size() - 1), std::nullopt);
-        if (!page->has_more) co_return Answered<>();
+        for (const file::Entry& entry : page->entries) {
+            const auto own = std::ranges::mismatch(entry.key, previous).in1;
+            summary.folders += std::count(own, entry.key.end(), '/');
+            previous = entry.key;
+            if (entry.key.ends_with('/')) continue;
+            ++summary.files;
+            summary.bytes += entry.bytes;
+        }
+        has_more = page->has_more;
         next.after = page->last;
     }
+    co_return Answered<>();
+}
+
+port::Task<Answered<Summary>> Tree::summarize(const Place& place) {
+    const Status own = CO_TRY(co_await status(place));
+    if (own.file) co_return Summary{.files = 1, .bytes = own.file->bytes};
+    Summary summary;
+    if (!place.bucket.empty()) {
+        CO_TRY(co_await add_folder(place, summary));
+        co_return summary;
+    }
+    ++summary.folders;
+    Place bucket;
+    for (Page page{.has_more = true}; page.has_more;) {
+        page = CO_TRY(co_await list_buckets(bucket.bucket));
+        for (const Status& item : page.items) {
+            bucket.bucket = item.suffix;
+            CO_TRY(co_await add_folder(bucket, summary));
+        }
+    }
+    co_return summary;
+}
+
+// A bucket is a parent like any other, so it is created if it is missing.
+port::Task<Answered<>> Tree::provide_bucket(const Place& place) {
+    const Place bucket{place.bucket};
+    const bool exists = CO_TRY(co_await is_folder(bucket));
+    if (exists) co_return Answered<>();
+    CO_TRY(require(Use::MakeBucket, bucket, Extent::Folder));
+    const file::MakeBucket make{place.bucket};
+    const auto made = co_await files().ask(make);
+    if (made || made.error().why == file::Refusal::BucketExists) co_return Answered<>();
+    co_return problem_of(made.error(), bucket);
 }
 
 port::Task<Answered<>> Tree::make_folder(const Place& place) {
     const auto present = co_await status(place);
     if (present && present->file) co_return problem(Trouble::Exists, place.shown() + " is a file");
     if (present) co_return Answered<>();
-    const Trouble why = present.error().kind;
-    if (why != Trouble::NotFound) co_return std::unexpected(present.error());
-    CO_TRY(require(place.key.empty() ? Use::MakeBucket : Use::Write, place, Extent::Folder));
-    if (place.key.empty()) {
-        const file::MakeBucket make{place.bucket};
-        const auto made = co_await files().ask(make);
-        if (made || made.error().why == file::Refusal::BucketExists) co_return Answered<>();
-        co_return problem_of(made.error(), place);
-    }
-    CO_TRY(co_await expect_no_file_above(place));
-    const file::Commit marker{.path = place.folder(), .condition = {.is_absent = true}};
+    if (present.error().kind != Trouble::NotFound) co_return std::unexpected(present.error());
+    if (place.key.empty()) co_return co_await provide_bucket(place);
+    CO_TRY(require(Use::Write, place, Extent::Folder));
+    CO_TRY(co_await provide_bucket(place));
+    file::Commit marker{.path = place.folder()};
+    marker.folders = CO_TRY(co_await expect_no_file_above(place));
+    if (may(Use::List, place, Extent::File)) marker.folders.absent.push_back(place.key);
     const auto made = co_await files().ask(marker);
-    if (made || made.error().why == file::Refusal::Exists) co_return Answered<>();
-    co_return problem_of(made.error(), place);
+    if (!made) co_return problem_of(made.error(), place);
+    co_return Answered<>();
 }
 
-port::Task<Answered<>> Tree::expect_room(const Place& place, bool replaces) {
-    if (place.key.empty()) co_return problem(Trouble::Invalid, "a file is named /BUCKET/KEY");
+port::Task<Answered<file::Folders>> Tree::expect_room(const Place& place, bool replaces) {
     const file::Stat stat{place.file()};
     const auto object = co_await files().ask(stat);
-    if (object && replaces) co_return Answered<>();
+    if (object && replaces) co_return file::Folders();
     if (object) co_return problem(Trouble::Exists, place.shown() + " already exists");
     if (object.error().why != file::Refusal::NoObject) co_return problem_of(object.error(), place);
     const bool is_taken = CO_TRY(co_await is_folder(place));
     if (is_taken) co_return problem(Trouble::Exists, place.shown() + " is a folder");
-    co_return co_await expect_no_file_above(place);
+    file::Folders folders = CO_TRY(co_await expect_no_file_above(place));
+    folders.childless = place.folder().key;
+    folders.absent.push_back(folders.childless);
+    co_return folders;
+}
+
+port::Task<Answered<file::Folders>> Tree::prepare_file(const Place& place, Creation creation) {
+    if (place.key.empty()) co_return problem(Trouble::Impossible, "a file is named /BUCKET/KEY");
+    CO_TRY(require(Use::Write, place, Extent::File));
+    if (creation.makes_parent) CO_TRY(co_await provide_bucket(place));
+    file::Folders folders = CO_TRY(co_await expect_room(place, creation.replaces));
+    const Place parent = place.parent();
+    if (creation.makes_parent || !may(Use::List, parent, Extent::Folder)) co_return folders;
+    const bool has_parent = CO_TRY(co_await is_folder(parent));
+    if (!has_parent) co_return no_such(parent);
+    folders.parent = parent.folder().key;
+    co_return folders;
 }
 
 port::Task<Answered<>> Tree::remove(const Place& place, bool is_recursive) {
-    if (place.bucket.empty()) co_return problem(Trouble::Denied, "the root cannot be deleted");
+    if (place.bucket.empty()) {
+        const Page buckets = CO_TRY(co_await list_buckets(place.bucket));
+        const bool needs_recursion = !is_recursive && !buckets.items.empty();
+        co_return problem(needs_recursion ? Trouble::NotEmpty : Trouble::Exists,
+                          "the root cannot be deleted");
+    }
     const Status present = CO_TRY(co_await status(place));
     if (!present.file) co_return co_await remove_folder(place, is_recursive);
     CO_TRY(require(Use::Remove, place, Extent::File));
-    const file::Remove one{.bucket = place.bucket, .keys = {place.key}};
+    const file::Remove one{
+        .bucket = place.bucket, .keys = {place.key}, .folders = {.kept = marker_above(place)}};
     const auto removed = co_await files().ask(one);
     if (!removed) co_return problem_of(removed.error(), place);
     if (removed->count == 0) co_return no_such(place);
@@ -187,9 +294,12 @@ port::Task<Answered<>> Tree::remove(const Place& place, bool is_recursive) {
 port::Task<Answered<>> Tree::remove_folder(const Place& place, bool is_recursive) {
     CO_TRY(require(Use::Remove, place, Extent::Folder));
     if (place.key.empty()) CO_TRY(require(Use::RemoveBucket, place, Extent::Folder));
-    const std::string prefix = place.folder().key;
+    if (!is_recursive) CO_TRY(co_await expect_empty(place));
+    file::RemovePrefix some{.bucket = place.bucket,
+                            .prefix = place.folder().key,
+                            .count = file::kRenamedMax,
+                            .kept = marker_above(place)};
     for (bool has_more = is_recursive; has_more;) {
-        const file::RemovePrefix some{place.bucket, prefix};
         const auto removed = co_await files().ask(some);
         if (!removed) co_return problem_of(removed.error(), place);
         has_more = removed->has_more;
@@ -199,35 +309,47 @@ port::Task<Answered<>> Tree::remove_folder(const Place& place, bool is_recursive
         const auto removed = co_await files().ask(bucket);
         if (!removed) co_return problem_of(removed.error(), place);
     } else if (!is_recursive) {
-        const file::List rest{
-            .bucket = place.bucket, .prefix = prefix, .after = prefix, .count = 1};
-        const auto page = co_await files().ask(rest);
-        if (!page) co_return problem_of(page.error(), place);
-        if (!page->entries.empty())
-            co_return problem(Trouble::NotEmpty, place.shown() + " is not empty");
-        const file::Remove marker{.bucket = place.bucket, .keys = {prefix}};
+        const file::Remove marker{.bucket = place.bucket,
+                                  .keys = {some.prefix},
+                                  .folders = {.childless = some.prefix, .kept = some.kept}};
         const auto removed = co_await files().ask(marker);
+        if (!removed && removed.error().why == file::Refusal::Exists)
+            co_return problem(Trouble::NotEmpty, place.shown() + " is not empty");
         if (!removed) co_return problem_of(removed.error(), place);
     }
     co_return Answered<>();
 }
 
 port::Task<Answered<>> Tree::rename(const Place& from, const Place& to, bool replaces) {
-    if (from.key.empty() || to.key.empty())
-        co_return problem(Trouble::Unsupported, "a bucket cannot be renamed or replaced");
     const Status source = CO_TRY(co_await status(from));
+    if (from.bucket.empty() || (!source.file && to.name().starts_with(from.name() + "/")))
+        co_return problem(Trouble::IntoItself, from.shown() + " cannot be moved into itself");
+    if (from.key.empty() || to.key.empty())
+        co_return problem(Trouble::Impossible, "a bucket cannot be the source or the new name");
     const Extent extent = source.file ? Extent::File : Extent::Folder;
     CO_TRY(require(Use::Rename, from, extent));
     CO_TRY(require(Use::Rename, to, extent));
     if (from == to) co_return Answered<>();
-    const file::Rename move{.from = source.file ? from.file() : from.folder(),
-                            .to = source.file ? to.file() : to.folder(),
-                            .is_prefix = !source.file,
-                            .replaces = replaces && source.file};
-    CO_TRY(co_await expect_room(to, move.replaces));
+    file::Rename move{.from = source.file ? from.file() : from.folder(),
+                      .to = source.file ? to.file() : to.folder(),
+                      .is_prefix = !source.file,
+                      .replaces = replaces};
+    if (move.is_prefix && replaces) move.replaces = CO_TRY(co_await is_folder(to));
+    if (move.is_prefix && move.replaces) {
+        CO_TRY(co_await expect_empty(to));
+        move.folders.childless = move.to.key;
+    } else {
+        move.folders = CO_TRY(co_await expect_room(to, move.replaces));
+        if (move.is_prefix) move.folders.absent.push_back(to.key);
+    }
+    const Place parent = to.parent();
+    if (may(Use::List, parent, Extent::Folder)) move.folders.parent = parent.folder().key;
+    move.folders.kept = marker_above(from);
     const auto moved = co_await files().ask(move);
-    if (!moved) co_return problem_of(moved.error(), from);
-    co_return Answered<>();
+    if (moved) co_return Answered<>();
+    if (moved.error().why != file::Refusal::NoObject) co_return problem_of(moved.error(), from);
+    co_return problem(Trouble::NotFound,
+                      "the folder " + parent.shown() + " or " + from.shown() + " does not exist");
 }
 
 }  // namespace asterias::edge_webhdfs

@@ -2,14 +2,16 @@
 // 1. A folder is a bucket, or exists while a key begins with its name and a slash. An empty folder
 //    is an empty object of that name with the slash. An object hides a folder of its own name.
 // 2. A file needs the right to its name, and a folder needs the right to all names in it.
-// 3. A rename is atomic, and so is the check that its target is absent. A recursive removal is not.
-// 4. Nothing is created beneath a file. That check is not atomic, and other ports skip it.
+// 3. Each change is one call of the store, except the removal of a bucket or of a huge folder.
+// 4. Nothing is created beneath a file or over a folder, and a folder outlives its last entry.
+//    The checks here explain a refusal, and the store repeats them atomically (file::Folders).
+//    Other ports do not follow these rules.
+// Reference: "The Hadoop FileSystem API Definition".
 // Threading: one shard. Each task is awaited at once, so its references outlive it.
 #pragma once
 
 #include "edge/file/files.h"
 #include "edge/shared/gateway.h"
-#include "edge/webhdfs/limits.def"
 #include "edge/webhdfs/request.h"
 
 namespace asterias::edge_webhdfs {
@@ -17,6 +19,15 @@ namespace asterias::edge_webhdfs {
 struct Status {
     std::string suffix{};  // the entry's name in a listing
     std::optional<file::Entry> file{};
+};
+
+struct Page {
+    std::vector<Status> items{};  // sorted by name; not empty if more follow
+    bool has_more = false;
+};
+
+struct Summary {
+    uint64_t files = 0, folders = 0, bytes = 0;
 };
 
 class Tree {
@@ -33,20 +44,33 @@ public:
 
     // Errors: NotFound, among others.
     port::Task<Answered<Status>> status(const Place& place);
-    // Calls `take` for each file and folder in a folder, or for the file itself.
-    port::Task<Answered<>> list(const Place& place, std::function<void(const Status&)> take);
+    // Returns the next entries of a folder whose names follow `after`, or the file itself.
+    port::Task<Answered<Page>> list(const Place& place, const std::string& after);
+    // Counts the place itself and all that is beneath it.
+    port::Task<Answered<Summary>> summarize(const Place& place);
     port::Task<Answered<>> make_folder(const Place& place);
-    // Checks that a file can be created. Errors: Exists (a folder, or a file to keep), BeneathFile.
-    port::Task<Answered<>> expect_room(const Place& place, bool replaces);
+
+    struct Creation {
+        bool replaces = false, makes_parent = true;
+    };
+    // Checks that the user can create the file, and returns what its commit must check again.
+    // Errors: Exists (a folder, or a file to keep), BeneathFile, NotFound (the parent).
+    port::Task<Answered<file::Folders>> prepare_file(const Place& place, Creation creation);
     port::Task<Answered<>> remove(const Place& place, bool is_recursive);
-    // `replaces` allows a file to take the place of another one.
+    // `replaces` allows a file to take the place of a file, and a folder that of an empty folder.
     port::Task<Answered<>> rename(const Place& from, const Place& to, bool replaces);
 
 private:
     bool may(Use use, const Place& place, Extent extent) const;
+    std::string marker_above(const Place& place) const;
     port::Task<Answered<bool>> is_folder(const Place& place);
-    port::Task<Answered<>> expect_no_file_above(const Place& place);
-    port::Task<Answered<>> list_buckets(const std::function<void(const Status&)>& take);
+    port::Task<Answered<>> expect_empty(const Place& place);
+    port::Task<Answered<file::Folders>> expect_no_file_above(const Place& place);
+    port::Task<Answered<file::Folders>> expect_room(const Place& place, bool replaces);
+    port::Task<Answered<Page>> list_buckets(const std::string& after);
+    port::Task<Answered<Page>> list_folder(const Place& place, const std::string& after);
+    port::Task<Answered<>> add_folder(const Place& place, Summary& summary);
+    port::Task<Answered<>> provide_bucket(const Place& place);
     port::Task<Answered<>> remove_folder(const Place& place, bool is_recursive);
 
     edge::Gateway& gateway_;

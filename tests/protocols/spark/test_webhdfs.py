@@ -4,13 +4,17 @@ import json
 import random
 import socket
 import urllib.parse
+import uuid
 
 import pytest
 from _http import basic
 from _locks import surely
+from _resp import pipeline
+from _s3 import client, make_bucket
 from _users import add_user, close, password_of
 
-METHODS = {"CREATE": "PUT", "MKDIRS": "PUT", "RENAME": "PUT", "DELETE": "DELETE", "TOKEN": "POST"}
+METHODS = dict.fromkeys(("CREATE", "MKDIRS", "RENAME", "SETREPLICATION"), "PUT")
+METHODS |= {"DELETE": "DELETE", "TOKEN": "POST"}
 
 
 class Hdfs:
@@ -45,10 +49,148 @@ class Hdfs:
         return sorted(one["pathSuffix"] + "/" * (one["type"] == "DIRECTORY") for one in found)
 
 
+class Folder:
+    """A new bucket. Paths are relative to it, and a name that ends with a slash is a folder."""
+
+    def __init__(self, node):
+        self.hdfs, self.s3 = Hdfs(node), client(node)
+        self.bucket = make_bucket(self.s3, "b" + uuid.uuid4().hex[:12])
+
+    def __call__(self, op, path, data=None, **parameters):
+        return self.hdfs(op, f"/{self.bucket}/{path}", data, **parameters)
+
+    def make(self, *paths):
+        for path in paths:
+            made = self("MKDIRS", path) if path.endswith("/") else self("CREATE", path, b"abc")
+            assert made in (True, 201)
+
+    def rename(self, source, target, **options):
+        return self("RENAME", source, destination=f"/{self.bucket}/{target}", **options)
+
+    def walk(self, path=""):
+        """All files and empty folders."""
+        found = []
+        for name in self.hdfs.names(f"/{self.bucket}/{path}"):
+            found += (name.endswith("/") and self.walk(path + name)) or [path + name]
+        return found
+
+
+@pytest.fixture(scope="module")
+def shared_node(start_node):
+    return start_node(s3=True)
+
+
+@pytest.fixture
+def folder(shared_node):
+    return Folder(shared_node)
+
+
+def test_a_folder_outlives_its_last_entry(folder):
+    folder.make("a/file", "b/file", "c/sub/file", "d/sub/file", "e/sub/")
+    assert folder("DELETE", "a/file") is folder.rename("b/file", "file") is True
+    assert folder("DELETE", "c/sub", recursive="true") is folder.rename("d/sub", "sub") is True
+    assert folder("DELETE", "e/sub") is True
+    assert folder.walk() == ["a/", "b/", "c/", "d/", "e/", "file", "sub/file"]
+
+
+def test_a_rename_that_the_contract_forbids_changes_nothing(folder):
+    before = ["dir/sub/file", "empty/", "file", "full/file", "other"]
+    folder.make(*before)
+    for source, target, exception in [
+        ("missing", "new", "FileNotFoundException"),
+        ("file", "missing/new", "FileNotFoundException"),
+        ("dir", "missing/new", "FileNotFoundException"),
+        ("file", "other", "FileAlreadyExistsException"),
+        ("dir", "other", "FileAlreadyExistsException"),
+        ("file", "full", "FileAlreadyExistsException"),
+        ("dir", "dir/sub/new", "IOException"),
+    ]:
+        assert folder.rename(source, target) is False, (source, target)
+        assert folder.rename(source, target, renameoptions="NONE") == exception, (source, target)
+    for source, target, exception in [
+        ("dir", "full", "PathIsNotEmptyDirectoryException"),
+        ("dir", "file", "FileAlreadyExistsException"),
+        ("file", "empty", "FileAlreadyExistsException"),
+    ]:
+        assert folder.rename(source, target, renameoptions="OVERWRITE") == exception
+    assert folder.rename("dir", "dir") is False
+    assert folder.rename("file", "file") is folder.rename("dir/sub", "dir") is True
+    assert folder.walk() == before
+    assert folder.rename("dir", "empty", renameoptions="OVERWRITE") == 200
+    assert folder.rename("full", "fuller") is True
+    assert folder.walk() == ["empty/sub/file", "file", "fuller/file", "other"]
+
+
+def test_the_root_stays_and_gets_missing_buckets(folder):
+    hdfs, new = folder.hdfs, folder.bucket + "-new"
+    assert hdfs("GETFILESTATUS", "/")["type"] == "DIRECTORY"
+    assert hdfs("DELETE", "/", recursive="true") is False
+    assert hdfs("DELETE", "/") == "PathIsNotEmptyDirectoryException"
+    assert hdfs("RENAME", "/", destination=f"/{folder.bucket}/root") is False
+    assert hdfs("CREATE", "/", b"") == folder("RENAME", "", destination=f"/{new}") == "IOException"
+    assert hdfs("MKDIRS", "/") is hdfs("MKDIRS", f"/{new}1/a/b") is True
+    assert hdfs("CREATE", f"/{new}2/a/b", b"") == 201
+    assert {f"{folder.bucket}/", f"{new}1/", f"{new}2/"} <= set(hdfs.names("/"))
+
+
+def test_a_creation_is_checked_again_when_its_last_byte_has_arrived(folder):
+    def create(path, meanwhile, **parameters):
+        query = urllib.parse.urlencode({"op": "CREATE", "data": "true", **parameters})
+        head = f"PUT /webhdfs/v1/{folder.bucket}/{path}?{query} HTTP/1.1\r\nHost: localhost\r\n"
+        with socket.create_connection(folder.hdfs.address, 60) as link:
+            link.sendall(f"{head}Expect: 100-continue\r\nContent-Length: 1\r\n\r\n".encode())
+            assert link.recv(100) == b"HTTP/1.1 100 Continue\r\n\r\n"
+            meanwhile()
+            link.sendall(b"x")
+            return int(link.recv(1000).split()[1])
+
+    assert create("a", lambda: folder.make("a/")) == 403
+    assert create("b", lambda: folder.make("b/file")) == 403
+    assert create("c/file", lambda: folder.make("c")) == 403
+    assert create("a/file", lambda: folder("DELETE", "a"), createparent="false") == 404
+    assert folder("CREATE", "d/file", b"", createparent="false") == "FileNotFoundException"
+    assert folder.walk() == ["b/file", "c"]
+
+
+def test_a_large_folder_is_listed_by_name_counted_and_deleted(shared_node, folder):
+    # The first page of keys ends with "m.txt", which the keys of the folder "m" follow.
+    files = [f"{i:03}" for i in range(999)] + ["m.txt", "z"]
+    with shared_node.resp_client() as link:
+        keys = [*files, "m/a/file", "z/hidden"]
+        pipeline(link, *(("FILE.PUT", f"{folder.bucket}/big/{key}", "ab") for key in keys))
+    wanted, names, more = sorted([*files, "m"]), [], 1
+    while more:
+        batch = folder("LISTSTATUS_BATCH", "big", startafter="".join(names[-1:]))
+        more, some = batch["remainingEntries"], batch["partialListing"]["FileStatuses"]
+        assert some["FileStatus"]
+        names += [one["pathSuffix"] for one in some["FileStatus"]]
+    assert names == [one["pathSuffix"] for one in folder("LISTSTATUS", "big")["FileStatus"]]
+    assert names == wanted
+    summary = folder("GETCONTENTSUMMARY", "big")
+    assert [summary[name] for name in ("directoryCount", "fileCount", "length")] == [4, 1003, 2006]
+    assert folder("GETCONTENTSUMMARY", "big/z")["directoryCount"] == 0
+    assert (folder("SETREPLICATION", "big/z"), folder("SETREPLICATION", "big")) == (True, False)
+    assert folder("DELETE", "big", recursive="true") is True
+    assert folder("GETCONTENTSUMMARY", "big") == "FileNotFoundException"
+
+
+def test_the_markers_of_folders_are_those_of_s3a(folder):
+    name = {"Bucket": folder.bucket}
+    folder.s3.put_object(**name, Key="theirs/", ContentType="application/x-directory")
+    folder.make("ours/")
+    assert folder.walk() == ["ours/", "theirs/"]
+    assert folder("GETFILESTATUS", "ours")["modificationTime"] > 0
+    probe = folder.s3.list_objects_v2(**name, Prefix="ours/", Delimiter="/", MaxKeys=2)
+    assert [(one["Key"], one["Size"]) for one in probe["Contents"]] == [("ours/", 0)]
+    markers = [{"Key": key} for key in ("ours/", "never/")]
+    assert folder.s3.delete_objects(**name, Delete={"Objects": markers})["Deleted"] == markers
+    assert folder.walk() == ["theirs/"]
+
+
 @pytest.mark.cluster(nodes=1, s3=True)
 def test_files_and_folders_behave_as_in_hdfs(node):
     hdfs, content = Hdfs(node), random.randbytes(2_500_000)
-    assert hdfs("CREATE", "/data/a", b"") == "FileNotFoundException"
+    assert hdfs("CREATE", "/data/a", b"", createparent="false") == "FileNotFoundException"
     assert hdfs("MKDIRS", "/data") is hdfs("MKDIRS", "/data/out/empty") is True
     name = "/data/tmp/d=1/é +%.bin"
     assert hdfs("CREATE", name, iter([content[:7], content[7:]])) == 201
@@ -70,7 +212,7 @@ def test_files_and_folders_behave_as_in_hdfs(node):
     assert hdfs("RENAME", "/data/tmp/d=1", destination="/data/out") is True
     assert hdfs.names("/data/out") == ["d=1/", "empty/"]
     assert hdfs("RENAME", "/data/tmp/d=1", destination="/data/x") is False
-    assert hdfs("RENAME", "/data/out", destination="/data/out/in") == "IllegalArgumentException"
+    assert hdfs("RENAME", "/data/out", destination="/data/out/in") is False
     for one in "ab":
         assert hdfs("CREATE", f"/data/{one}", one.encode()) == 201
     beneath = [
@@ -97,7 +239,7 @@ def test_files_and_folders_behave_as_in_hdfs(node):
         hdfs("DELETE", "/data/out/empty") is hdfs("DELETE", "/data/out", recursive="TRUE") is True
     )
     assert hdfs("DELETE", "/data/out") is False
-    assert hdfs.names("/data") == ["b"]
+    assert hdfs.names("/data") == ["b", "tmp/"]
 
     with socket.create_connection(node.s3) as cut:
         head = "PUT /webhdfs/v1/data/cut?op=CREATE&data=true HTTP/1.1\r\nHost: 127.0.0.1\r\n"
@@ -108,8 +250,9 @@ def test_files_and_folders_behave_as_in_hdfs(node):
     assert (
         hdfs("APPEND", "/data/b") == hdfs("SETOWNER", "/data/b") == "UnsupportedOperationException"
     )
-    for path, more in (("/data/../b", {}), ("/data/b", {"offset": 2}), ("/data/b", {"length": -1})):
+    for path, more in (("/data/../b", {}), ("/data/b", {"length": -1})):
         assert hdfs("OPEN", path, **more) == "IllegalArgumentException"
+    assert hdfs("OPEN", "/data/b", offset=2) == "EOFException"
     assert hdfs.send("GET", "/webhdfs/v1/data/b?op=DELETE")[0] == 400
     for lured in (Hdfs(node, Host="evil.example"), Hdfs(node, Origin="http://evil.example")):
         assert lured("OPEN", "/data/b") == "AccessControlException"
