@@ -1,5 +1,6 @@
 // The operations on buckets, and the listings.
 #include "base/ascii.h"
+#include "edge/s3/attributes.h"
 #include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
 #include "edge/s3/versions.h"
@@ -48,15 +49,27 @@ Checked<std::string> position_of(const s3::Request& request, std::string_view ot
     return s3::invalid("the continuation-token is not one that a listing has returned");
 }
 
-void add_items(s3::Document& document, const Page& page, const file::Listing& listing,
-               bool has_owners) {
-    for (const file::Entry& entry : listing.entries) {
+// The right to list does not include the right to read metadata and tags.
+void add_allowed_details(const Call& call, s3::Document& document, const std::string& key,
+                         file::Details details) {
+    const file::Path path{call.request.name.bucket, key};
+    if (!call.allows(Action::GetObject, path)) details.headers.clear();
+    if (!call.allows(Action::GetObjectTagging, path)) details.tags.clear();
+    add_details(document, details);
+}
+
+void add_items(const Call& call, s3::Document& document, const Page& page,
+               const file::Listing& listing, bool has_owners) {
+    for (size_t i = 0; i < listing.entries.size(); ++i) {
+        const file::Entry& entry = listing.entries[i];
         document.open("Contents")
             .text("Key", page.shown(entry.key))
             .text("LastModified", s3::iso_date_of(entry.modified_ms / 1000))
             .text("ETag", in_quotes(entry.etag))
-            .number("Size", entry.bytes)
-            .text("StorageClass", "STANDARD");
+            .number("Size", entry.bytes);
+        add_traits(document, listing.traits[i]);
+        if (i < listing.details.size())
+            add_allowed_details(call, document, entry.key, listing.details[i]);
         if (has_owners) add_owner(document, "Owner", "asterias");
         document.close();
     }
@@ -70,12 +83,67 @@ void add_version(s3::Document& document, const Page& page, const file::Version& 
         .text("VersionId", file::version_text(version.id))
         .flag("IsLatest", version.noncurrent_ms == 0)
         .text("LastModified", s3::iso_date_of(version.entry.modified_ms / 1000));
-    if (!version.is_marker)
-        document.text("ETag", in_quotes(version.entry.etag))
-            .number("Size", version.entry.bytes)
-            .text("StorageClass", "STANDARD");
+    if (!version.is_marker) {
+        document.text("ETag", in_quotes(version.entry.etag)).number("Size", version.entry.bytes);
+        add_traits(document, version.traits);
+    }
     add_owner(document, "Owner", "asterias");
     document.close();
+}
+
+// One page of ListMultipartUploads.
+struct UploadPage {
+    std::vector<file::Multipart> uploads;
+    std::vector<std::string> prefixes;
+    bool has_more = false;
+    std::string last;      // the last key or prefix
+    uint64_t last_id = 0;  // or 0 after a prefix
+};
+
+// Returns the key up to the first delimiter behind the page's prefix, or nothing if it has none.
+std::string common_prefix(const Page& page, const std::string& key) {
+    if (page.delimiter.empty() || !key.starts_with(page.prefix)) return "";
+    const size_t at = key.find(page.delimiter, page.prefix.size());
+    return at == std::string::npos ? "" : key.substr(0, at + page.delimiter.size());
+}
+
+// The store knows no delimiter for uploads. So each further call skips the rest of a common prefix.
+// The references must outlive the task.
+port::Task<Checked<UploadPage>> find_uploads(Call& call, const Page& page, UploadPage result) {
+    file::ListMultiparts question{.bucket = call.request.name.bucket, .prefix = page.prefix};
+    for (bool has_more = true; has_more;) {
+        std::string skipped = common_prefix(page, result.last);
+        question.after_key =
+            skipped.empty() ? result.last : skipped + std::string(file::kKeyBytesMax, '\xFF');
+        question.after_id = skipped.empty() ? result.last_id : 0;
+        question.count = page.count + 1 - result.uploads.size() - result.prefixes.size();
+        file::Multiparts found = CO_TRY(checked(co_await call.files.ask(question)));
+        for (file::Multipart& upload : found.items) {
+            if (!skipped.empty() && upload.key.starts_with(skipped)) continue;
+            result.has_more = result.uploads.size() + result.prefixes.size() == page.count;
+            if (result.has_more) co_return result;
+            skipped = common_prefix(page, upload.key);
+            result.last = skipped.empty() ? upload.key : skipped;
+            result.last_id = skipped.empty() ? upload.id : 0;
+            if (skipped.empty())
+                result.uploads.push_back(std::move(upload));
+            else
+                result.prefixes.push_back(skipped);
+        }
+        has_more = found.has_more;
+    }
+    co_return result;
+}
+
+// Every node accepts every region. So a bucket without its own is in the region of its client.
+std::string region_of(const Call& call) {
+    const std::string_view own = call.settings.text_of(file::Document::Kind::Region);
+    if (!own.empty()) return std::string(own);
+    const auto claim = s3::claim_of(call.request).value_or(std::nullopt);
+    if (!claim || claim->scope.empty()) return "us-east-1";
+    std::string_view scope = claim->scope;
+    http::cut(scope, "/");
+    return std::string(http::cut(scope, "/"));
 }
 
 // As in S3, the existence of a bucket is not secret, so any right on files is enough.
@@ -127,19 +195,22 @@ Served create_bucket(Call& call) {
             co_return std::unexpected(fault_of(file::failure_of(file::Refusal::BucketExists)));
     CO_TRY(call.permit(Action::CreateBucket, call.path(), true));
     const std::string text = CO_TRY(co_await call.read_document());
-    const http::Pairs tags = CO_TRY(s3::check_bucket_configuration(text));
+    const s3::BucketConfiguration asked = CO_TRY(s3::check_bucket_configuration(text));
     const auto lock = call.request.header("x-amz-bucket-object-lock-enabled");
     const file::MakeBucket question{bucket, lock && http::is_named(*lock, "true")};
     if (question.has_object_lock)
         CO_TRY(call.permit(Action::PutBucketObjectLockConfiguration, call.path(), true));
-    const bool asks_for_more = question.has_object_lock || !tags.empty();
+    const bool asks_for_more = question.has_object_lock || !asked.tags.empty();
     CO_TRY(expect_upgraded(call, asks_for_more));
     // As in Amazon's region us-east-1, creating an existing bucket is not an error, unless the
     // client would then believe that the bucket has its lock or its tags.
     const auto made = co_await call.files.ask(question);
     if (!made && (made.error().why != file::Refusal::BucketExists || asks_for_more))
         co_return std::unexpected(fault_of(made.error()));
-    if (!tags.empty()) CO_TRY(co_await store_bucket_tags(call, tags));
+    if (!asked.tags.empty()) CO_TRY(co_await store_bucket_tags(call, asked.tags));
+    const file::SetDocument region{bucket, {file::Document::Kind::Region, asked.region}};
+    if (made && !asked.region.empty() && call.files.is_upgraded())
+        CO_TRY(checked(co_await call.files.ask(region)));
     co_return call.respond(200, {{"Location", "/" + bucket}});
 }
 
@@ -151,13 +222,13 @@ Served delete_bucket(Call& call) {
 
 Served head_bucket(Call& call) {
     CO_TRY(co_await check_existence(call));
-    co_return call.respond(200);
+    co_return call.respond(200, {{"x-amz-bucket-region", region_of(call)}});
 }
 
 Served get_bucket_location(Call& call) {
     CO_TRY(co_await check_existence(call));
-    s3::Document empty("LocationConstraint");
-    co_return call.respond(empty);
+    co_return call.respond(s3::Document("LocationConstraint")
+                               .content(call.settings.text_of(file::Document::Kind::Region)));
 }
 
 Served get_bucket_versioning(Call& call) {
@@ -180,6 +251,7 @@ Served list_objects(Call& call) {
     file::List question{request.name.bucket, page.prefix, page.delimiter};
     question.after = CO_TRY(position_of(request, start));
     question.count = std::max<uint64_t>(page.count, 1);
+    question.with_details = request.text("metadata") == "true";
     file::Listing listing = CO_TRY(checked(co_await call.files.ask(question, call.premise())));
     if (page.count == 0) listing = {};
 
@@ -196,7 +268,7 @@ Served list_objects(Call& call) {
         result.text("Marker", page.shown(start));
         if (listing.has_more) result.text("NextMarker", page.shown(listing.last));
     }
-    add_items(result, page, listing, !is_second || request.text("fetch-owner") == "true");
+    add_items(call, result, page, listing, !is_second || request.text("fetch-owner") == "true");
     co_return call.respond(result);
 }
 
@@ -232,32 +304,32 @@ Served list_object_versions(Call& call) {
 Served list_uploads(Call& call) {
     const s3::Request& request = call.request;
     const Page page = CO_TRY(page_of(call, "max-uploads"));
-    if (!page.delimiter.empty()) co_return s3::unsupported("a delimiter in ListMultipartUploads");
-    file::ListMultiparts question{request.name.bucket, page.prefix, request.text("key-marker")};
-    question.after_id = CO_TRY(request.number("upload-id-marker", 0));
-    question.count = std::max<uint64_t>(page.count, 1);
-    file::Multiparts found = CO_TRY(checked(co_await call.files.ask(question)));
+    UploadPage start{.last = request.text("key-marker")};
+    start.last_id = CO_TRY(request.number("upload-id-marker", 0));
+    UploadPage found = CO_TRY(co_await find_uploads(call, page, start));
     if (page.count == 0) found = {};
 
     s3::Document result("ListMultipartUploadsResult");
-    result.text("Bucket", question.bucket)
+    result.text("Bucket", request.name.bucket)
         .number("MaxUploads", page.count)
-        .text("KeyMarker", page.shown(question.after_key))
+        .text("KeyMarker", page.shown(start.last))
         .text("UploadIdMarker", request.text("upload-id-marker"));
     page.describe(result, found.has_more);
     if (found.has_more)
-        result.text("NextKeyMarker", page.shown(found.items.back().key))
-            .number("NextUploadIdMarker", found.items.back().id);
-    for (const file::Multipart& upload : found.items) {
+        result.text("NextKeyMarker", page.shown(found.last))
+            .text("NextUploadIdMarker", found.last_id == 0 ? "" : std::to_string(found.last_id));
+    for (const file::Multipart& upload : found.uploads) {
         result.open("Upload")
             .text("Key", page.shown(upload.key))
             .number("UploadId", upload.id)
-            .text("Initiated", s3::iso_date_of(upload.began_ms / 1000))
-            .text("StorageClass", "STANDARD");
+            .text("Initiated", s3::iso_date_of(upload.began_ms / 1000));
+        add_traits(result, upload);
         add_owner(result, "Initiator", upload.owner);
         add_owner(result, "Owner", upload.owner);
         result.close();
     }
+    for (const std::string& prefix : found.prefixes)
+        result.open("CommonPrefixes").text("Prefix", page.shown(prefix)).close();
     co_return call.respond(result);
 }
 

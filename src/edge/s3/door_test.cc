@@ -86,6 +86,29 @@ TEST_F(S3DoorTest, TheKeyOfAClientFromAnotherMachineNeedsTls) {
     EXPECT_TRUE(is_http(response_to(put), 400, "needs TLS"));
 }
 
+TEST_F(S3DoorTest, AFailureOfTheClusterIsLoggedWithTheIdOfItsRequest) {
+    begin();
+    fail_with({execute::kUnknown});
+    const std::string response = response_to(kDelete, seconds(10));
+    const size_t at = response.find("<RequestId>");
+    ASSERT_NE(at, std::string::npos) << response;
+    const std::string id = response.substr(at + std::strlen("<RequestId>"), 16);
+    EXPECT_TRUE(response.contains("x-amz-request-id: " + id)) << response;
+    EXPECT_TRUE(log.all.contains("request " + id + ", DELETE /bucket/key")) << log.all;
+}
+
+TEST_F(S3DoorTest, OnlyTheProbeOfTheClusterFailsWithoutALeader) {
+    forbid_all_names();
+    begin();
+    fail_with({execute::kClusterDown});
+    const auto probe = [this](const std::string& name) {
+        return response_to("GET /minio/health/" + name + " HTTP/1.1\r\nHost: s\r\n\r\n",
+                           gateway_options.command_timeout + seconds(1));
+    };
+    EXPECT_TRUE(is_http(probe("live"), 200));
+    EXPECT_TRUE(is_http(probe("cluster"), 503));
+}
+
 TEST_F(S3DoorTest, AnUnfinishedHeadTimesOut) {
     begin();
     auto& client = connect();

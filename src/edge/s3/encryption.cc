@@ -61,6 +61,11 @@ Checked<edge::Encryption> unlock(const Call& call, file::Object& object, std::st
     const auto key = TRY(checked(edge::DataKey::unwrap(call.files, headers, found.customer_key)));
     for (file::Header& header : headers)
         if (is_checksum_value(header)) header.value = key.reveal(header.value);
+    if (auto parts = members::decode<file::PartChecksums>(object.manifest.part_checksums)) {
+        for (std::string& text : parts->texts)
+            text = key.reveal(text);
+        object.manifest.part_checksums = members::encode(*parts);
+    }
     return found;
 }
 

@@ -1,5 +1,6 @@
 // The operations of multipart uploads. The checksum of a part is stored as "crc32:TEXT".
 #include "base/ascii.h"
+#include "edge/s3/attributes.h"
 #include "edge/s3/limits.def"
 #include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
@@ -22,13 +23,6 @@ Checked<uint64_t> upload_id_of(Call& call) {
 
 std::optional<s3::Algorithm> algorithm_of(const file::Multipart& upload) {
     return s3::checksum_named(find_header(upload.headers, kChecksumAlgorithm).value_or(""));
-}
-
-std::optional<s3::Checksum> checksum_of(const file::Part& part) {
-    std::string_view text = part.checksum;
-    const auto algorithm = s3::checksum_named(http::cut(text, ":"));
-    if (!algorithm) return std::nullopt;
-    return s3::Checksum{*algorithm, std::string(text)};
 }
 
 // A part whose content has not been received yet.
@@ -63,12 +57,14 @@ port::Task<Checked<NewPart>> prepare_part(Call& call) {
 Checked<s3::Range> copied_range(const s3::Request& request, uint64_t size) {
     const auto header = request.header("x-amz-copy-source-range");
     if (!header) return s3::Range{0, size};
-    const auto range = s3::range_in(*header, size).value_or(std::nullopt);
-    if (range && *header == "bytes=" + std::to_string(range->offset) + "-" +
-                                std::to_string(range->offset + range->length - 1))
-        return *range;
-    return s3::invalid("x-amz-copy-source-range must be bytes=FIRST-LAST, within the source's " +
-                       std::to_string(size) + " bytes");
+    const auto range = s3::range_in(*header, UINT64_MAX).value_or(std::nullopt);
+    if (!range || *header != "bytes=" + std::to_string(range->offset) + "-" +
+                                 std::to_string(range->offset + range->length - 1))
+        return s3::invalid("x-amz-copy-source-range must be bytes=FIRST-LAST");
+    if (range->offset + range->length <= size) return *range;
+    return s3::fault(
+        400, "InvalidRange",
+        "x-amz-copy-source-range must lie within the source's " + std::to_string(size) + " bytes");
 }
 
 // Returns the stored parts that the client has listed. Both lists are sorted by part number.
@@ -78,7 +74,7 @@ Checked<std::vector<file::Part>> chosen_parts(const std::vector<s3::ChosenPart>&
     for (const s3::ChosenPart& one : chosen) {
         const auto part = std::ranges::lower_bound(stored, one.number, {}, &file::Part::number);
         if (part == stored.end() || part->number != one.number || part->etag != one.tag ||
-            (one.checksum && one.checksum != checksum_of(*part)))
+            (one.checksum && one.checksum != part_checksum(part->checksum)))
             return s3::fault(400, "InvalidPart",
                              "part " + std::to_string(one.number) +
                                  " was not uploaded, or has another ETag or checksum");
@@ -92,7 +88,7 @@ std::optional<s3::Checksum> checksum_of_all(const std::vector<file::Part>& parts
                                             s3::Algorithm algorithm, bool is_composite) {
     std::string all = is_composite ? "" : s3::digest_of(algorithm, "");
     for (const file::Part& part : parts) {
-        const auto checksum = checksum_of(part);
+        const auto checksum = part_checksum(part.checksum);
         const auto bytes = json::from_base64(checksum ? checksum->text : "");
         if (!checksum || checksum->algorithm != algorithm || !bytes) return std::nullopt;
         if (is_composite)
@@ -176,13 +172,13 @@ Checked<> respond_completed(Call& call, const file::Written& entry,
     confirm(encryption, fields);
     const std::string origin = (call.exchange.is_encrypted() ? "https://" : "http://") +
                                std::string(call.request.header("host").value_or(""));
-    return call.respond(s3::Document("CompleteMultipartUploadResult")
-                            .text("Location", origin + call.request.path)
-                            .text("Bucket", call.request.name.bucket)
-                            .text("Key", call.request.name.key)
-                            .text("ETag", in_quotes(entry.etag))
-                            .checksum(checksum),
-                        std::move(fields));
+    s3::Document result("CompleteMultipartUploadResult");
+    result.text("Location", origin + call.request.path)
+        .text("Bucket", call.request.name.bucket)
+        .text("Key", call.request.name.key)
+        .text("ETag", in_quotes(entry.etag));
+    add_checksum(result, checksum);
+    return call.respond(result, std::move(fields));
 }
 
 // Handles a completion of an upload that has already ended. A client's retry succeeds if it
@@ -197,10 +193,7 @@ Served repeat_completion(Call& call, const file::CompleteMultipart& completion) 
     // As in the first completion, only a checksum needs the SSE-C key.
     const auto encryption = unlock(call, object);
     if (!checksum_headers(object.manifest.headers).empty()) CO_TRY(encryption);
-    std::optional<s3::Checksum> checksum;
-    for (const auto& [name, value] : checksum_headers(object.manifest.headers))
-        if (const auto algorithm = s3::checksum_named(name.substr(name.rfind('-') + 1)))
-            checksum = s3::Checksum{*algorithm, value};
+    const auto checksum = object_checksum(object.manifest.headers);
     CO_TRY(check_statements(call.request, object.manifest.headers, object.entry.bytes, checksum));
     co_return respond_completed(call, {object.entry, object.version_id}, checksum,
                                 encryption.value_or(edge::Encryption()));
@@ -314,23 +307,28 @@ Served list_parts(Call& call) {
                                    std::max<uint64_t>(count, 1)};
     file::Parts found = CO_TRY(checked(co_await call.files.ask(question)));
     CO_TRY(unlock(call, found));
-    if (count == 0) found = {};
+    if (count == 0) found = {std::move(found.upload)};
     s3::Document result("ListPartsResult");
     result.text("Bucket", question.path.bucket)
         .text("Key", question.path.key)
         .number("UploadId", id)
-        .text("StorageClass", "STANDARD")
         .number("PartNumberMarker", marker)
         .number("NextPartNumberMarker", found.parts.empty() ? marker : found.parts.back().number)
         .number("MaxParts", count)
         .flag("IsTruncated", found.has_more);
+    add_traits(result, found.upload);
+    for (const char* role : {"Initiator", "Owner"})
+        result.open(role)
+            .text("ID", found.upload.owner)
+            .text("DisplayName", found.upload.owner)
+            .close();
     for (const file::Part& part : found.parts)
         result.open("Part")
             .number("PartNumber", part.number)
             .text("LastModified", s3::iso_date_of(part.modified_ms / 1000))
             .text("ETag", in_quotes(part.etag))
             .number("Size", part.extent.bytes)
-            .checksum(checksum_of(part))
+            .checksum(part_checksum(part.checksum))
             .close();
     co_return call.respond(result);
 }

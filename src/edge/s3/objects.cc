@@ -1,5 +1,6 @@
 // The operations on whole objects.
 #include "edge/file/download.h"
+#include "edge/s3/attributes.h"
 #include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
 #include "edge/s3/versions.h"
@@ -22,21 +23,15 @@ Served send_content(Call& call, edge::Download& download, int status, http::Pair
     co_return Checked<>();
 }
 
-Checked<std::optional<s3::Range>> wanted_range(const s3::Request& request,
-                                               const file::Entry& entry) {
-    const auto header = request.header("range"), guard = request.header("if-range");
-    // If-Range must match the ETag. A date has only seconds, so it could match a newer object.
-    if (!header || (guard && *guard != in_quotes(entry.etag))) return std::nullopt;
-    return s3::range_in(*header, entry.bytes);
-}
+struct Copied {
+    file::Written written;
+    std::optional<s3::Checksum> checksum;
+};
 
 // Copies an object without moving its bytes. An encrypted copy keeps the data key of its source,
 // and wraps it with the target's key. The references must outlive the task.
-port::Task<Checked<file::Written>> share_chunks(Call& call, const Source& source, Target target,
-                                                file::Commit commit) {
-    const auto algorithm = CO_TRY(algorithm_in(call.request));
-    if (algorithm && !find_header(commit.headers, s3::Checksum{*algorithm}.header()))
-        co_return s3::unsupported("a copy with another checksum than that of its source");
+port::Task<Checked<Copied>> share_chunks(Call& call, const Source& source, Target target,
+                                         file::Commit commit) {
     target.key = CO_TRY(checked(edge::DataKey::unwrap(call.files, source.object.manifest.headers,
                                                       source.encryption.customer_key)));
     CO_TRY(checked(target.key.rewrap(target.encryption, commit.headers)));
@@ -51,17 +46,17 @@ port::Task<Checked<file::Written>> share_chunks(Call& call, const Source& source
     auto copied = co_await call.files.ask(copy);
     if (!copied && copied.error().why == file::Refusal::Changed && copy.of_target.etag.empty())
         co_return s3::fault(503, "SlowDown", "the source was replaced meanwhile; try again");
-    co_return checked(std::move(copied));
+    file::Written written = CO_TRY(checked(std::move(copied)));
+    co_return Copied{std::move(written), object_checksum(source.object.manifest.headers)};
 }
 
 // Copies an object through the gateway, into one part. The references must outlive the task.
-port::Task<Checked<file::Written>> rewrite(Call& call, const Source& source, Target target,
-                                           file::Commit commit) {
+port::Task<Checked<Copied>> rewrite(Call& call, const Source& source, Target target,
+                                    file::Commit commit) {
     auto algorithm = CO_TRY(algorithm_in(call.request));
-    for (const file::Header& old : checksum_headers(commit.headers)) {
-        if (!algorithm) algorithm = s3::checksum_named(old.name.substr(old.name.rfind('-') + 1));
+    if (!algorithm) algorithm = s3::checksum_named(file::traits_of(commit.headers).checksum);
+    for (const file::Header& old : checksum_headers(commit.headers))
         std::erase(commit.headers, old);
-    }
     CO_TRY(call.expect_bucket());
     edge::Upload upload(call.files, target.key);
     const s3::Range whole{0, source.object.entry.bytes};
@@ -72,7 +67,31 @@ port::Task<Checked<file::Written>> rewrite(Call& call, const Source& source, Tar
         commit.headers.push_back({kChecksumType, "FULL_OBJECT"});
     }
     target.conceal_checksums(commit.headers);
-    co_return checked(co_await upload.finish(std::move(commit)));
+    file::Written written = CO_TRY(checked(co_await upload.finish(std::move(commit))));
+    co_return Copied{std::move(written), summary.checksum};
+}
+
+// A copy needs other bytes for another kind of encryption, and reads them for another checksum.
+Checked<bool> can_share_chunks(const Call& call, const Source& source, const Target& target) {
+    const auto algorithm = TRY(algorithm_in(call.request));
+    const auto checksum = object_checksum(source.object.manifest.headers);
+    return source.encryption.kind == target.encryption.kind &&
+           (!algorithm || (checksum && checksum->algorithm == *algorithm));
+}
+
+// As S3 does, refuses a copy of an object onto itself that asks for no change.
+Checked<> check_purpose(const Call& call, const Source& source, const Target& target) {
+    const s3::Request& request = call.request;
+    if (source.path != call.path() || source.version_id != file::kLatest) return {};
+    if (target.key || source.encryption.kind != target.encryption.kind) return {};
+    for (const char* name : {"x-amz-metadata-directive", "x-amz-tagging-directive"})
+        if (request.header(name) == "REPLACE") return {};
+    for (const char* name :
+         {file::kStorageClassHeader, "x-amz-website-redirect-location", kChecksumAlgorithm})
+        if (request.header(name)) return {};
+    return s3::fault(400, "InvalidRequest",
+                     "a copy of an object onto itself must change its metadata, tags, storage "
+                     "class, redirect, checksum or encryption");
 }
 
 // A copy takes no lock and no ACL from its source.
@@ -103,6 +122,7 @@ Served put_object(Call& call) {
         commit.headers.push_back({checksum->header(), checksum->text});
         commit.headers.push_back({kChecksumType, "FULL_OBJECT"});
         fields.emplace_back(checksum->header(), checksum->text);
+        fields.emplace_back(kChecksumType, "FULL_OBJECT");
     }
     target.conceal_checksums(commit.headers);
     confirm(target.encryption, fields);
@@ -120,7 +140,9 @@ Served copy_object(Call& call) {
         co_return s3::invalid("x-amz-metadata-directive must be COPY or REPLACE");
     const Target target = CO_TRY(new_target(call));
     const Source source = CO_TRY(co_await find_source(call));
+    CO_TRY(check_purpose(call, source, target));
     file::Commit commit{.path = call.path(), .headers = source.object.manifest.headers};
+    relabel(commit.headers, call.request);
     commit.condition = CO_TRY(condition_of(call));
     commit.attributes = CO_TRY(attributes_of_copy(call, source.object));
     if (directive == "REPLACE") {
@@ -128,15 +150,16 @@ Served copy_object(Call& call) {
         for (file::Header& header : checksum_headers(source.object.manifest.headers))
             commit.headers.push_back(std::move(header));
     }
-    const auto copy = source.encryption.kind == target.encryption.kind ? share_chunks : rewrite;
-    const file::Written entry = CO_TRY(co_await copy(call, source, target, std::move(commit)));
-    announce_new_version(call, entry);
+    const auto copy = CO_TRY(can_share_chunks(call, source, target)) ? share_chunks : rewrite;
+    const Copied copied = CO_TRY(co_await copy(call, source, target, std::move(commit)));
+    announce_new_version(call, copied.written);
     http::Pairs fields;
     confirm(target.encryption, fields);
-    co_return call.respond(s3::Document("CopyObjectResult")
-                               .text("LastModified", s3::iso_date_of(entry.modified_ms / 1000))
-                               .text("ETag", in_quotes(entry.etag)),
-                           std::move(fields));
+    s3::Document result("CopyObjectResult");
+    result.text("LastModified", s3::iso_date_of(copied.written.modified_ms / 1000))
+        .text("ETag", in_quotes(copied.written.etag));
+    add_checksum(result, copied.checksum);
+    co_return call.respond(result, std::move(fields));
 }
 
 Served get_object(Call& call) {
@@ -153,16 +176,7 @@ Served get_object(Call& call) {
     if (verdict == s3::Precondition::NotModified) co_return call.respond(304, fields);
     if (verdict == s3::Precondition::Fails)
         co_return s3::fault(412, "PreconditionFailed", "a condition of the request does not hold");
-    const auto part = CO_TRY(wanted_range(request, entry));
-    const s3::Range range = part.value_or(s3::Range{0, entry.bytes});
-    if (part)
-        fields.emplace_back("Content-Range", "bytes " + std::to_string(range.offset) + "-" +
-                                                 std::to_string(range.offset + range.length - 1) +
-                                                 "/" + std::to_string(entry.bytes));
-    else if (http::is_named(request.header("x-amz-checksum-mode").value_or(""), "enabled"))
-        for (const auto& [name, value] : checksum_headers(object.manifest.headers))
-            fields.emplace_back(name, value);
-    const int status = part ? 206 : 200;
+    const auto [range, status] = CO_TRY(select_bytes(request, object, fields));
     if (request.method == "GET" && range.length > 0) {
         edge::Download download(call.files, object, {range.offset, range.length},
                                 encryption.customer_key);
@@ -173,5 +187,15 @@ Served get_object(Call& call) {
 }
 
 Served head_object(Call& call) { return get_object(call); }
+
+Served get_object_attributes(Call& call) {
+    const file::VersionId id = CO_TRY(
+        permit_version(call, Action::GetObjectAttributes, Action::GetObjectVersionAttributes));
+    file::Object object = CO_TRY(co_await find_version(call, id));
+    CO_TRY(unlock(call, object));
+    s3::Document result = CO_TRY(attributes_document(call.request, object));
+    co_return call.respond(result,
+                           {{"Last-Modified", http::date_of(object.entry.modified_ms / 1000)}});
+}
 
 }  // namespace asterias::edge_s3

@@ -15,6 +15,13 @@ constexpr std::string_view kKeptHeaders[] = {"Content-Type",     "Content-Encodi
                                              "Content-Language", "Content-Disposition",
                                              "Cache-Control",    "Expires"};
 
+constexpr std::string_view kLabelHeaders[] = {file::kStorageClassHeader,
+                                              "x-amz-website-redirect-location"};
+
+bool is_label(const file::Header& header) {
+    return std::ranges::count(kLabelHeaders, header.name) > 0;
+}
+
 std::string without_framing(std::string_view encodings) {
     std::string kept;
     for (const std::string_view item : http::items_of(encodings))
@@ -52,7 +59,17 @@ Headers headers_to_store(const s3::Request& request) {
         else if (earlier->value != value)
             earlier->value += "," + value;
     }
+    relabel(headers, request);
     return headers;
+}
+
+void relabel(Headers& headers, const s3::Request& request) {
+    std::erase_if(headers, is_label);
+    for (const std::string_view name : kLabelHeaders) {
+        const std::string_view value = request.header(name).value_or("");
+        if (!value.empty() && value != "STANDARD")
+            headers.push_back({std::string(name), std::string(value)});
+    }
 }
 
 http::Pairs fields_of(const file::Object& object, const s3::Request& request) {
@@ -71,8 +88,9 @@ http::Pairs fields_of(const file::Object& object, const s3::Request& request) {
         if (name == "content-type" && s3::needs_sandbox(*value))
             fields.emplace_back("Content-Security-Policy", "sandbox");
     }
-    for (const auto& [name, value] : stored)
-        if (name.starts_with(kUserHeaderStart)) fields.emplace_back(name, value);
+    for (const file::Header& header : stored)
+        if (header.name.starts_with(kUserHeaderStart) || is_label(header))
+            fields.emplace_back(header.name, header.value);
     return fields;
 }
 

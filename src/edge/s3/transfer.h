@@ -17,6 +17,8 @@ std::optional<std::string_view> find_header(const Headers& headers, std::string_
 
 // Returns the request headers that are stored with the object, except checksums.
 Headers headers_to_store(const s3::Request& request);
+// Replaces the storage class and the redirect with those of the request. A copy inherits neither.
+void relabel(Headers& headers, const s3::Request& request);
 // Returns the response headers for this object, except checksums.
 http::Pairs fields_of(const file::Object& object, const s3::Request& request);
 // Returns the stored headers that give an object's checksum and the checksum's type.

@@ -98,7 +98,9 @@ void announce_new_version(Call& call, const file::Written& written) {
 }
 
 port::Task<Checked<file::Object>> find_version(Call& call, file::VersionId id) {
-    const file::Stat question{call.path(), id, true};
+    const bool with_parts =
+        call.request.parameter("partNumber") || call.request.parameter("attributes");
+    const file::Stat question{call.path(), id, true, with_parts};
     auto found = co_await call.files.ask(question, call.premise());
     if (!found && found.error().why == file::Refusal::NoObject)
         call.exchange.add_field("x-amz-delete-marker", "false");

@@ -53,7 +53,7 @@ struct Route {
 };
 
 constexpr std::string_view kReadParameters =
-    "versionId response-content-type response-content-language response-expires "
+    "versionId partNumber response-content-type response-content-language response-expires "
     "response-cache-control response-content-disposition response-content-encoding";
 
 // The features of buckets that edge/s3/absent.cc reports as not in use.
@@ -140,8 +140,6 @@ struct Unsupported {
 constexpr Unsupported kUnsupportedHeaders[] = {
     {"x-amz-grant-"},
     {"x-amz-acl", "private bucket-owner-full-control bucket-owner-read"},
-    {"x-amz-storage-class", "STANDARD"},
-    {"x-amz-website-redirect-location"},
     {"x-amz-write-offset-bytes"},
     {"x-amz-rename-source"},
     {"x-amz-if-match-initiated-time"},
@@ -151,7 +149,25 @@ constexpr Unsupported kUnsupportedHeaders[] = {
     {"content-range"},  // a piece would replace the whole object
 };
 
+// A storage class is only a label. The classes of archives are not among these, because clients do
+// not read an object that has one.
+Checked<> check_labels(const Request& request) {
+    constexpr std::string_view kClasses =
+        "STANDARD REDUCED_REDUNDANCY STANDARD_IA ONEZONE_IA INTELLIGENT_TIERING GLACIER_IR";
+    const std::string_view storage = request.header("x-amz-storage-class").value_or("");
+    if (!storage.empty() && !is_among(storage, kClasses))
+        return fault(400, "InvalidStorageClass",
+                     "the storage class must be one of " + std::string(kClasses));
+    const std::string_view target = request.header("x-amz-website-redirect-location").value_or("");
+    if (!target.empty() && !target.starts_with('/') && !target.starts_with("http://") &&
+        !target.starts_with("https://"))
+        return fault(400, "InvalidRedirectLocation",
+                     "x-amz-website-redirect-location must begin with /, http:// or https://");
+    return {};
+}
+
 Checked<> check_headers(const Request& request) {
+    TRY(check_labels(request));
     for (const auto& [name, value] : request.fields)
         for (const Unsupported& row : kUnsupportedHeaders)
             if (name.starts_with(row.start) && !value.empty() && !is_among(value, row.allowed))

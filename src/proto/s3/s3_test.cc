@@ -81,6 +81,26 @@ TEST(S3Signature, APresignedUrlHoldsForItsRequestAndTimeOnly) {
     EXPECT_EQ(code_of(check_time(claim, kExampleSecond - 901)), "RequestTimeTooSkewed");
 }
 
+TEST(S3Signature, AClaimThatCannotBeReadHasTheCodeOfS3) {
+    const auto code = [](const std::string& fields) {
+        return code_of(claim_of(parsed("GET /b", "Host: a\r\n" + fields + "\r\n").value()));
+    };
+    EXPECT_EQ(code("Authorization:"), "");
+    EXPECT_EQ(code("Authorization: AWS key"), "InvalidArgument");
+    EXPECT_EQ(code("Authorization: Basic YTpi"), "InvalidArgument");
+    for (const std::string date : {"", "soon", "Sat, 01 Jan 1955 00:00:00 GMT"})
+        EXPECT_EQ(code("Authorization: AWS key:x\r\nx-amz-date: " + date), "AccessDenied") << date;
+    const auto lifeless = parsed("GET /b/k?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Expires=0");
+    EXPECT_EQ(code_of(claim_of(lifeless.value())), "AccessDenied");
+}
+
+TEST(S3Payload, OnlyABodyWithADecodedLengthMustDeclareItsFraming) {
+    const std::string fields = "Host: a\r\nContent-Length: 2\r\nContent-Encoding: aws-chunked\r\n";
+    EXPECT_EQ(content_of(parsed("PUT /b/k", fields).value(), "ab", 1), "ab");
+    const auto framed = parsed("PUT /b/k", fields + "x-amz-decoded-content-length: 0\r\n");
+    EXPECT_EQ(content_of(framed.value(), "ab", 1), "!InvalidArgument");
+}
+
 TEST(S3Signature, CoversEachChunkAndTheTrailer) {
     const auto request = parsed(
         "PUT /examplebucket/chunkObject.txt",

@@ -127,8 +127,12 @@ Document& Document::close() {
 }
 
 Document& Document::text(std::string_view name, std::string_view value) {
-    append_escaped(open(name).out_, value);
-    return close();
+    return open(name).content(value).close();
+}
+
+Document& Document::content(std::string_view value) {
+    append_escaped(out_, value);
+    return *this;
 }
 
 Document& Document::checksum(const std::optional<Checksum>& value) {
@@ -214,14 +218,20 @@ Checked<std::vector<ChosenPart>> read_completion(std::string_view text) {
     return parts;
 }
 
-Checked<http::Pairs> check_bucket_configuration(std::string_view text) {
+Checked<BucketConfiguration> check_bucket_configuration(std::string_view text) {
+    constexpr size_t kRegionBytesMax = 256;
     if (text.empty()) return {};
     const auto root = Element::parse(text, "CreateBucketConfiguration");
     if (!root)
         return malformed_xml(
             "this path names a bucket, and the body is no CreateBucketConfiguration. If you meant "
             "an object, set the client to path-style addresses, or set s3-domain on the nodes");
-    return tags_under(root->child("Tags"), kBucketTagsMax);
+    std::string region = root->child("LocationConstraint").text();
+    if (region.size() > kRegionBytesMax || !http::is_header_value(region))
+        return fault(400, "InvalidLocationConstraint", "LocationConstraint is no name of a region");
+    if (region == "us-east-1") region.clear();
+    return BucketConfiguration{std::move(region),
+                               TRY(tags_under(root->child("Tags"), kBucketTagsMax))};
 }
 
 }  // namespace asterias::s3

@@ -10,7 +10,7 @@
 
 namespace asterias::s3 {
 
-// Builds an XML document. Element names must be string literals. Values are escaped.
+// Builds an XML document. A name must last until its element is closed. Values are escaped.
 class Document {
 public:
     explicit Document(std::string_view root);
@@ -18,6 +18,8 @@ public:
     Document& open(std::string_view name);
     Document& close();
     Document& text(std::string_view name, std::string_view value);
+    // Writes a text into the element that is open.
+    Document& content(std::string_view value);
     Document& number(std::string_view name, uint64_t value) {
         return text(name, std::to_string(value));
     }
@@ -90,7 +92,11 @@ struct ChosenPart {
 // Parses the body of CompleteMultipartUpload. The part numbers must be ascending.
 Checked<std::vector<ChosenPart>> read_completion(std::string_view text);
 
-// Checks the body of CreateBucket, which may be empty, and returns its tags. The region is ignored.
-Checked<http::Pairs> check_bucket_configuration(std::string_view text);
+struct BucketConfiguration {
+    std::string region;  // empty for the default
+    http::Pairs tags;
+};
+// Checks the body of CreateBucket, which may be empty.
+Checked<BucketConfiguration> check_bucket_configuration(std::string_view text);
 
 }  // namespace asterias::s3

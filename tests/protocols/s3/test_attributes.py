@@ -1,0 +1,148 @@
+"""Parts, checksums, storage classes, request IDs, and what MinIO's clients expect besides."""
+import base64
+import hashlib
+import os
+import re
+
+import pytest
+from _s3 import MIB, code_of, content, crc32_text, send
+
+EVERYTHING = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"]
+PARTS = [os.urandom(5 * MIB), b"end"]
+
+
+def element(name, document):
+    return [text.decode() for text in re.findall(f"<{name}>([^<]*)".encode(), document)]
+
+
+def upload_parts(s3, name, **more):
+    """The parts get the numbers 1 and 3."""
+    begun = s3.create_multipart_upload(**name, **more, ChecksumAlgorithm="CRC32")
+    upload, named = name | {"UploadId": begun["UploadId"]}, []
+    for number, data in zip((1, 3), PARTS):
+        part = s3.upload_part(**upload, PartNumber=number, Body=data, ChecksumAlgorithm="CRC32")
+        named.append({"PartNumber": number, "ETag": part["ETag"]})
+    return upload | {"MultipartUpload": {"Parts": named}}
+
+
+def test_the_parts_of_an_object_and_of_its_copy_are_read_by_their_numbers(s3, bucket):
+    source = {"Bucket": bucket, "Key": "k"}
+    tag = s3.complete_multipart_upload(**upload_parts(s3, source))["ETag"]
+    name = {"Bucket": bucket, "Key": "copy"}
+    s3.copy_object(**name, CopySource=source)
+    last = s3.get_object(**name, PartNumber=2, ChecksumMode="ENABLED")
+    assert (last["Body"].read(), last["PartsCount"], last["ETag"]) == (b"end", 2, tag)
+    assert last["ContentRange"] == f"bytes {5 * MIB}-{5 * MIB + 2}/{5 * MIB + 3}"
+    assert last["ChecksumCRC32"] == crc32_text(b"end")
+    assert s3.head_object(**source, PartNumber=1)["ContentLength"] == 5 * MIB
+    assert code_of(s3.get_object, **name, PartNumber=3) == "InvalidPart"
+    assert code_of(s3.get_object, **name, PartNumber=0) == "InvalidArgument"
+    assert code_of(s3.get_object, **name, PartNumber=1, Range="bytes=0-1") == "InvalidRequest"
+
+    found = s3.get_object_attributes(**name, ObjectAttributes=EVERYTHING, MaxParts=1)
+    assert (found["ETag"], found["ObjectSize"]) == (tag.strip('"'), 5 * MIB + 3)
+    assert found["Checksum"]["ChecksumCRC32"].endswith("-2")
+    page = found["ObjectParts"]
+    assert (page["TotalPartsCount"], page["IsTruncated"]) == (2, True)
+    marker = page["NextPartNumberMarker"]
+    rest = s3.get_object_attributes(**name, ObjectAttributes=EVERYTHING, PartNumberMarker=marker)
+    assert page["Parts"] + rest["ObjectParts"]["Parts"] == [
+        {"PartNumber": number, "Size": len(data), "ChecksumCRC32": crc32_text(data)}
+        for number, data in enumerate(PARTS, 1)
+    ]
+
+
+@pytest.mark.parametrize("size", [0, 3, 20_000])
+def test_an_object_without_parts_is_its_own_first_part(s3, bucket, size):
+    name = {"Bucket": bucket, "Key": "k"}
+    s3.put_object(**name, Body=bytes(size))
+    found = s3.get_object(**name, PartNumber=1)
+    assert (found["Body"].read(), found.get("PartsCount")) == (bytes(size), None)
+    assert code_of(s3.get_object, **name, PartNumber=2) == "InvalidPart"
+    found = s3.get_object_attributes(**name, ObjectAttributes=["ObjectParts", "ObjectSize"])
+    assert found["ObjectSize"] == size and not {"ObjectParts", "ETag"} & set(found)
+    assert code_of(s3.get_object_attributes, **name, ObjectAttributes=["X"]) == "InvalidArgument"
+
+
+def test_the_type_of_a_checksum_is_shown_and_a_copy_can_change_the_algorithm(node, s3, bucket):
+    source = {"Bucket": bucket, "Key": "a"}
+    completion = upload_parts(s3, source)
+    for target in ("?uploads", f"/a?uploadId={completion['UploadId']}"):
+        assert element("ChecksumType", send(node, "GET", f"/{bucket}{target}")[2]) == ["COMPOSITE"]
+    s3.complete_multipart_upload(**completion)
+    copied = s3.copy_object(Bucket=bucket, Key="b", CopySource=source, ChecksumAlgorithm="SHA256")
+    wanted = base64.b64encode(hashlib.sha256(b"".join(PARTS)).digest()).decode()
+    assert copied["CopyObjectResult"]["ChecksumSHA256"] == wanted
+    found = send(node, "HEAD", f"/{bucket}/b", headers={"x-amz-checksum-mode": "ENABLED"})[1]
+    assert (found["x-amz-checksum-sha256"], found["x-amz-checksum-crc32"]) == (wanted, None)
+    for query in ("list-type=2", "versions"):
+        listing = send(node, "GET", f"/{bucket}?{query}")[2]
+        assert element("ChecksumAlgorithm", listing) == ["CRC32", "SHA256"]
+        assert element("ChecksumType", listing) == ["COMPOSITE", "FULL_OBJECT"]
+
+
+def test_a_storage_class_and_a_redirect_are_labels_that_each_write_sets_anew(s3, bucket):
+    name = {"Bucket": bucket, "Key": "a"}
+    labels = {"StorageClass": "STANDARD_IA", "WebsiteRedirectLocation": "/other"}
+    s3.put_object(**name, Body=b"x", Metadata={"m": "1"}, **labels)
+    assert labels.items() <= s3.head_object(**name).items()
+    s3.copy_object(Bucket=bucket, Key="b", CopySource=name)
+    assert not set(labels) & set(s3.head_object(Bucket=bucket, Key="b"))
+    assert code_of(s3.copy_object, **name, CopySource=name) == "InvalidRequest"
+    s3.copy_object(**name, CopySource=name, StorageClass="REDUCED_REDUNDANCY")
+    assert s3.head_object(**name)["Metadata"] == {"m": "1"}
+    listed = s3.list_objects_v2(Bucket=bucket)["Contents"]
+    assert [one["StorageClass"] for one in listed] == ["REDUCED_REDUNDANCY", "STANDARD"]
+    s3.create_multipart_upload(**name, StorageClass="ONEZONE_IA")
+    assert s3.list_multipart_uploads(Bucket=bucket)["Uploads"][0]["StorageClass"] == "ONEZONE_IA"
+    for wrong in ("GLACIER", "WARM"):
+        assert code_of(s3.put_object, **name, StorageClass=wrong) == "InvalidStorageClass"
+    assert code_of(s3.put_object, **name, WebsiteRedirectLocation="x") == "InvalidRedirectLocation"
+    assert content(s3, bucket, "a") == b"x"
+
+
+@pytest.mark.parametrize("size", [1, 2, 1000])
+def test_uploads_are_rolled_up_by_a_delimiter(s3, bucket, size):
+    for key in ("a", "a", "b/1", "b/1", "b/2/x", "b/3", "c", "d/1"):
+        s3.create_multipart_upload(Bucket=bucket, Key=key)
+    found, markers, more = [], {}, True
+    while more:
+        page = s3.list_multipart_uploads(Bucket=bucket, Delimiter="/", MaxUploads=size, **markers)
+        found += [one["Key"] for one in page.get("Uploads", [])]
+        found += [one["Prefix"] for one in page.get("CommonPrefixes", [])]
+        more = page["IsTruncated"]
+        markers = {name: page.get("Next" + name) for name in ("KeyMarker", "UploadIdMarker")}
+    assert sorted(found) == ["a", "a", "b/", "c", "d/"]
+
+
+def test_each_response_has_its_own_request_id_which_an_error_repeats(node, bucket):
+    good, bad = send(node, "HEAD", f"/{bucket}"), send(node, "GET", f"/{bucket}/no%3Cne")
+    assert good[1]["x-amz-request-id"] not in (None, bad[1]["x-amz-request-id"])
+    names = ("Code", "BucketName", "Key", "RequestId", "HostId")
+    assert [element(name, bad[2])[0] for name in names] == [
+        "NoSuchKey",
+        bucket,
+        "no&#60;ne",
+        bad[1]["x-amz-request-id"],
+        bad[1]["x-amz-id-2"],
+    ]
+
+
+def test_a_bucket_shows_the_region_that_it_was_created_with(s3, bucket):
+    name = {"Bucket": bucket + "-eu"}
+    s3.create_bucket(**name, CreateBucketConfiguration={"LocationConstraint": "eu-west-1"})
+    assert s3.get_bucket_location(**name)["LocationConstraint"] == "eu-west-1"
+    for asked, region in ((name["Bucket"], "eu-west-1"), (bucket, "us-east-1")):
+        headers = s3.head_bucket(Bucket=asked)["ResponseMetadata"]["HTTPHeaders"]
+        assert headers["x-amz-bucket-region"] == region
+
+
+def test_the_probes_and_listings_of_minio_are_served(node, s3, bucket):
+    for probe in ("live", "ready", "cluster", "cluster/read"):
+        assert send(node, "GET", f"/minio/health/{probe}")[0] == 200
+    metadata = {"mc-attrs": "<1>", "a*b": "no name of an element"}
+    s3.put_object(Bucket=bucket, Key="k", ContentType="a/b", Metadata=metadata, Tagging="t=%26")
+    assert b"UserMetadata" not in send(node, "GET", f"/{bucket}?list-type=2")[2]
+    listing = send(node, "GET", f"/{bucket}?list-type=2&metadata=true")[2]
+    assert element("X-Amz-Meta-Mc-Attrs", listing) == ["&#60;1&#62;"] and b"a*b" not in listing
+    assert (element("content-type", listing), element("UserTags", listing)) == (["a/b"], ["t=%26"])
