@@ -26,7 +26,8 @@ export const browser = await chromium.launch({
     "--no-proxy-server",
     "--disable-gpu",
     "--disable-lcd-text",
-    "--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+    "--host-resolver-rules=MAP *.test 127.0.0.1, MAP *.localhost 127.0.0.1, " +
+      "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
   ],
 });
 export const page = await browser.newPage({ viewport: WIDE });

@@ -212,8 +212,8 @@ def test_a_web_page_gets_no_rights_of_a_guest_and_text_stays_text(node, s3, buck
     assert send(node, "POST", f"/{bucket}?delete", deletion, {"Origin": "http://a.test"})[0] == 403
     assert b"http-names" in send(node, "GET", f"/{bucket}/k", headers={"Host": "a.test"})[2]
     status, headers, _ = send(node, "GET", f"/{bucket}/k?response-expires=a%0D%0AInjected:%20b")
-    assert (status, headers["Injected"]) == (200, None)
-    assert headers["Content-Security-Policy"] == "sandbox"
+    assert (status, headers["Injected"]) == (400, None)
+    assert send(node, "GET", f"/{bucket}/k")[1]["Content-Security-Policy"] == "sandbox"
 
 
 @pytest.mark.cluster(nodes=1, s3=True, options=["--http-idle-timeout", "1s"])
