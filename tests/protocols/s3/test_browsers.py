@@ -1,4 +1,6 @@
 """What web pages need: CORS, uploads by forms, BUCKET.localhost, and links with parameters."""
+import base64
+import hashlib
 import io
 import json
 import os
@@ -175,6 +177,27 @@ def test_a_form_has_only_the_rights_of_its_signer(node: Node, s3: Any, bucket: s
     forms.append({"url": f"/{bucket}", "fields": {"key": "ann/m"}})
     assert [submit(node, form, b"")[0] for form in forms] == [204, 403, 403, 403]
     assert [one["Key"] for one in s3.list_objects(Bucket=bucket)["Contents"]] == ["ann/k"]
+
+
+def test_a_form_sets_tags_a_lock_and_a_key_as_a_put_does(node: Node, s3: Any) -> None:
+    s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    secret, prefix = os.urandom(32), "x-amz-server-side-encryption-customer-"
+    fields = {
+        "tagging": "<Tagging><TagSet><Tag><Key>a b</Key><Value>=</Value></Tag></TagSet></Tagging>",
+        "x-amz-object-lock-legal-hold": "ON",
+        prefix + "algorithm": "AES256",
+        prefix + "key": base64.b64encode(secret).decode(),
+        prefix + "key-md5": base64.b64encode(hashlib.md5(secret).digest()).decode(),
+    }
+    form = s3.generate_presigned_post("locked", "k", fields, [{k: v} for k, v in fields.items()])
+    status, headers, _ = submit(node, form, b"private")
+    assert status == 204
+    name = {"Bucket": "locked", "Key": "k", "VersionId": headers["x-amz-version-id"]}
+    assert s3.get_object_tagging(**name)["TagSet"] == [{"Key": "a b", "Value": "="}]
+    assert code_of(s3.delete_object, **name) == "AccessDenied"
+    assert code_of(s3.get_object, **name) is not None
+    key = {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": secret}
+    assert content(s3, "locked", "k", **key) == b"private"
 
 
 def test_a_bucket_under_localhost_needs_no_setting(node: Node, root: Key, s3: Any) -> None:

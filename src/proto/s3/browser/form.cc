@@ -5,7 +5,7 @@
 #include "base/result.h"
 #include "proto/http/percent.h"
 #include "proto/s3/browser/form_policy.h"
-#include "proto/s3/xml.h"
+#include "proto/s3/versions.h"
 #include "wire/json/json.h"
 
 namespace asterias::s3 {
@@ -59,16 +59,6 @@ Checked<> insert_file_name(FormFields& fields) {
     return {};
 }
 
-// The field `tagging` holds a document, while the header has the form of a query.
-Checked<std::string> tagging_header(std::string_view document) {
-    const Element root = TRY(Element::parse(document, "Tagging"));
-    std::string header;
-    for (const Element& tag : root.child("TagSet").children("Tag"))
-        header += (header.empty() ? "" : "&") + http::percent_encoded(tag.child("Key").text()) +
-                  "=" + http::percent_encoded(tag.child("Value").text());
-    return header;
-}
-
 Checked<http::Pairs> headers_in(const FormFields& fields) {
     http::Pairs headers;
     for (const auto& [given, value] : fields.values) {
@@ -79,7 +69,9 @@ Checked<http::Pairs> headers_in(const FormFields& fields) {
         if (std::ranges::none_of(kHeaderFields, begins)) continue;
         if (name != given && !fields[name].empty())
             return invalid("the form has both " + given + " and " + name);
-        const std::string text = given == "tagging" ? TRY(tagging_header(value)) : value;
+        // The field has a document, and the header a query. The PUT limits the number of tags.
+        const std::string text =
+            given == "tagging" ? query_of(TRY(read_tagging(value, SIZE_MAX))) : value;
         if (!http::is_token(name) || !http::is_header_value(text))
             return invalid("the field " + given + " has a character that no header may have");
         headers.emplace_back(name, http::trimmed(text));

@@ -1,4 +1,4 @@
-// proto/s3/browser/form_policy.h: the JSON document in which a signer states what a form may upload.
+// proto/s3/browser/form_policy.h: the document in which a signer states what a form may upload.
 // Threading: pure functions. Reference: "POST Policy" in the S3 API.
 #pragma once
 
