@@ -111,7 +111,6 @@ Checked<Claim> claim_in_query(const Request& request) {
     return finish_claim(std::move(claim), request.text("X-Amz-Credential"), *life);
 }
 
-// The policy states when a form expires, and upload_of() has checked that.
 Checked<std::optional<Claim>> claim_in_form(const Request& request) {
     const auto field = [&request](std::string_view name) {
         const auto& fields = request.form_signature;
@@ -125,11 +124,12 @@ Checked<std::optional<Claim>> claim_in_form(const Request& request) {
         std::string_view scope = credential;
         claim = {4, true, std::string(http::cut(scope, "/")), field("x-amz-signature")};
         claim.scope = scope;
+        if (const auto second = parse_compact_date(field("x-amz-date")))
+            claim.not_before = *second - kSkewSecondsMax;
         if (!scope.ends_with("/s3/aws4_request") || std::ranges::count(scope, '/') != 3)
             return invalid("x-amz-credential must be KEY/DATE/REGION/s3/aws4_request");
     }
     claim.form_policy = field("policy");
-    claim.not_after = INT64_MAX;
     if (claim.key_id.empty() || claim.signature.empty() || claim.form_policy.empty())
         return invalid(
             "a signed form needs the fields policy, x-amz-algorithm, x-amz-credential and "
@@ -285,6 +285,8 @@ Checked<std::optional<Claim>> claim_of(const Request& request) {
 }
 
 Checked<> check_time(const Claim& claim, int64_t second) {
+    // Only its policy limits the time of a form, and upload_of() has checked that.
+    if (!claim.form_policy.empty()) return {};
     if (second >= claim.not_before && second <= claim.not_after) return {};
     if (claim.is_presigned && second > claim.not_after) return expired();
     return fault(403, "RequestTimeTooSkewed",

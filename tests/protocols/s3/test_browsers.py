@@ -200,6 +200,16 @@ def test_a_form_sets_tags_a_lock_and_a_key_as_a_put_does(node: Node, s3: Any) ->
     assert content(s3, "locked", "k", **key) == b"private"
 
 
+def test_a_page_uses_a_public_bucket_without_a_key(node: Node, s3: Any) -> None:
+    s3.create_bucket(Bucket="board", ACL="public-read-write")
+    fields = {"key": "k", "acl": "public-read", "Content-Type": "text/html"}
+    assert submit(node, {"url": "/board", "fields": fields}, b"<p>")[0] == 204
+    _, headers, body = visit(node, "GET", "/board/k?v=3")
+    assert (body, headers[ALLOWED]) == (b"<p>", SHOP["Origin"])
+    assert headers["Content-Security-Policy"] == "sandbox"
+    assert visit(node, "GET", "/board/k?response-content-type=application/pdf")[0] == 400
+
+
 def test_a_bucket_under_localhost_needs_no_setting(node: Node, root: Key, s3: Any) -> None:
     signer = local_signer(node, root)
 
