@@ -1,0 +1,51 @@
+// proto/policy/condition.h: one operator of a statement, applied to one key.
+// Reference: "Condition operators" in the user guide of AWS IAM. Threading: values.
+#pragma once
+
+#include <span>
+
+#include "proto/policy/pattern.h"
+#include "proto/policy/values.h"
+
+namespace asterias::policy {
+
+class Condition {
+public:
+    struct Text {
+        std::string_view operation, key;
+        std::span<const std::string> values;
+        bool has_variables = true;
+    };
+    // Errors: InvalidArgument, which names what is unknown or malformed.
+    static Result<Condition> parse(const Text& text);
+
+    Truth holds(Inquiry& inquiry) const;
+    bool is_about_upload_header() const { return source_ == Source::UploadHeader; }
+    // Returns true if only certain users or addresses fulfil the condition.
+    bool excludes_the_public() const;
+
+    enum class Type : uint8_t { Equal, EqualInAnyCase, Like, Number, Date, Bool, Address, Null };
+    enum Order : uint8_t { kLess = 1, kEqual = 2, kGreater = 4 };
+    struct Operator {
+        std::string_view name;
+        Type type;
+        bool is_negated = false;
+        uint8_t orders = kEqual;  // for numbers and dates
+    };
+
+private:
+    Result<void> add_value(std::string value, bool has_variables);
+    Truth matches(std::string_view given, Inquiry& inquiry) const;
+
+    Operator operator_{};
+    std::string key_;
+    Source source_{};
+    bool needs_all_ = false;  // all values of the request must pass, and not just one
+    bool holds_if_absent_ = false;
+    // The type of the operator chooses one of these.
+    std::vector<Pattern> patterns_;
+    std::vector<double> numbers_;
+    std::vector<Network> networks_;
+};
+
+}  // namespace asterias::policy
