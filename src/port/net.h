@@ -35,6 +35,7 @@ struct PeerIdentity {
     std::string name;  // certificate subject, or the remote address when there is none
     bool authenticated = false;
     std::string address{};  // the remote one, "host:port"
+    bool is_encrypted = false;
 };
 
 // The marks of on_drained, the same in every runtime.

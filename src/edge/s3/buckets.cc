@@ -2,6 +2,7 @@
 #include "base/ascii.h"
 #include "edge/s3/attributes.h"
 #include "edge/s3/operations.h"
+#include "edge/s3/rights/acls.h"
 #include "edge/s3/transfer.h"
 #include "edge/s3/versions.h"
 #include "proto/s3/dates.h"
@@ -9,7 +10,7 @@
 namespace asterias::edge_s3 {
 namespace {
 
-// Objects have no owners here, but some S3 clients require an owner element in the XML.
+// A listing does not read the ACLs of objects, so it shows the owner of the bucket for each.
 void add_owner(s3::Document& document, std::string_view element, std::string_view name) {
     document.open(element).text("ID", name).text("DisplayName", name).close();
 }
@@ -19,6 +20,7 @@ struct Page {
     std::string prefix, delimiter;
     uint64_t count = 0;
     bool is_encoded = false;
+    std::string owner{};
 
     std::string shown(const std::string& key) const {
         return is_encoded ? s3::encoded_path(key) : key;
@@ -39,6 +41,7 @@ Checked<Page> page_of(Call& call, std::string_view count_parameter,
     if (page.is_encoded && request.text("encoding-type") != "url")
         return s3::invalid("the only encoding-type is url");
     TRY(call.permit(action, {request.name.bucket, page.prefix}, true));
+    page.owner = edge::owner_of(call.settings);
     return page;
 }
 
@@ -70,7 +73,7 @@ void add_items(const Call& call, s3::Document& document, const Page& page,
         add_traits(document, listing.traits[i]);
         if (i < listing.details.size())
             add_allowed_details(call, document, entry.key, listing.details[i]);
-        if (has_owners) add_owner(document, "Owner", "asterias");
+        if (has_owners) add_owner(document, "Owner", page.owner);
         document.close();
     }
     for (const std::string& prefix : listing.prefixes)
@@ -87,7 +90,7 @@ void add_version(s3::Document& document, const Page& page, const file::Version& 
         document.text("ETag", in_quotes(version.entry.etag)).number("Size", version.entry.bytes);
         add_traits(document, version.traits);
     }
-    add_owner(document, "Owner", "asterias");
+    add_owner(document, "Owner", page.owner);
     document.close();
 }
 
@@ -147,17 +150,20 @@ std::string region_of(const Call& call) {
 }
 
 // As in S3, the existence of a bucket is not secret, so any right on files is enough.
-Served check_existence(Call& call) {
-    if (!call.allows(Action::GetObject) && !call.allows(Action::PutObject) &&
-        !call.allows(Action::ListBucket))
-        co_return call.permit(Action::ListBucket, call.path(), true);
-    co_return call.expect_bucket();
+Checked<> check_existence(Call& call, Action action) {
+    const edge::Access& access = call.access();
+    const bool uses_files = access.runs(Action::GetObject) || access.runs(Action::PutObject) ||
+                            access.runs(Action::ListBucket);
+    if (!uses_files || call.verdict(action, call.path(), true) == edge::Access::Verdict::Denied)
+        TRY(call.permit(action, call.path(), true));
+    return call.expect_bucket();
 }
 
 }  // namespace
 
 Served list_buckets(Call& call) {
-    if (!call.allows(Action::ListBucket)) co_return call.permit(Action::ListBucket, {"*"}, true);
+    if (!call.allows(Action::ListAllMyBuckets))
+        co_return call.permit(Action::ListAllMyBuckets, {"*"}, true);
     const std::string prefix = call.request.text("prefix");
     uint64_t left = CO_TRY(call.request.number("max-buckets", UINT64_MAX));
     if (left == 0) co_return s3::invalid("max-buckets must be at least 1");
@@ -171,7 +177,7 @@ Served list_buckets(Call& call) {
         for (const file::Bucket& bucket : page.items) {
             question.after = bucket.name;
             if (!bucket.name.starts_with(prefix) ||
-                !call.allows(Action::ListBucket, {bucket.name}, true))
+                !call.allows(Action::ListAllMyBuckets, {bucket.name}, true))
                 continue;
             if (left-- == 0)
                 co_return call.respond(
@@ -197,13 +203,14 @@ Served create_bucket(Call& call) {
     const std::string text = CO_TRY(co_await call.read_document());
     const s3::BucketConfiguration asked = CO_TRY(s3::check_bucket_configuration(text));
     const auto lock = call.request.header("x-amz-bucket-object-lock-enabled");
-    const file::MakeBucket question{bucket, lock && http::is_named(*lock, "true")};
+    file::MakeBucket question{bucket, lock && http::is_named(*lock, "true")};
     if (question.has_object_lock)
         CO_TRY(call.permit(Action::PutBucketObjectLockConfiguration, call.path(), true));
-    const bool asks_for_more = question.has_object_lock || !asked.tags.empty();
+    const bool is_shared = CO_TRY(add_acl(call, question));
+    const bool asks_for_more = question.has_object_lock || !asked.tags.empty() || is_shared;
     CO_TRY(expect_upgraded(call, asks_for_more));
     // As in Amazon's region us-east-1, creating an existing bucket is not an error, unless the
-    // client would then believe that the bucket has its lock or its tags.
+    // client would then believe that the bucket has its lock, its tags or its ACL.
     const auto made = co_await call.files.ask(question);
     if (!made && (made.error().why != file::Refusal::BucketExists || asks_for_more))
         co_return std::unexpected(fault_of(made.error()));
@@ -221,18 +228,18 @@ Served delete_bucket(Call& call) {
 }
 
 Served head_bucket(Call& call) {
-    CO_TRY(co_await check_existence(call));
+    CO_TRY(check_existence(call, Action::ListBucket));
     co_return call.respond(200, {{"x-amz-bucket-region", region_of(call)}});
 }
 
 Served get_bucket_location(Call& call) {
-    CO_TRY(co_await check_existence(call));
+    CO_TRY(check_existence(call, Action::GetBucketLocation));
     co_return call.respond(s3::Document("LocationConstraint")
                                .content(call.settings.text_of(file::Document::Kind::Region)));
 }
 
 Served get_bucket_versioning(Call& call) {
-    CO_TRY(co_await check_existence(call));
+    CO_TRY(check_existence(call, Action::GetBucketVersioning));
     const file::FindBucket question{call.request.name.bucket};
     const file::FoundBucket bucket = CO_TRY(checked(co_await call.files.ask(question)));
     s3::Document result("VersioningConfiguration");
@@ -303,7 +310,7 @@ Served list_object_versions(Call& call) {
 
 Served list_uploads(Call& call) {
     const s3::Request& request = call.request;
-    const Page page = CO_TRY(page_of(call, "max-uploads"));
+    const Page page = CO_TRY(page_of(call, "max-uploads", Action::ListBucketMultipartUploads));
     UploadPage start{.last = request.text("key-marker")};
     start.last_id = CO_TRY(request.number("upload-id-marker", 0));
     UploadPage found = CO_TRY(co_await find_uploads(call, page, start));

@@ -2,7 +2,6 @@
 
 #include "edge/s3/browser/form.h"
 #include "edge/s3/limits.def"
-#include "proto/resp/command_table.h"
 
 namespace asterias::edge_s3 {
 namespace {
@@ -12,31 +11,26 @@ constexpr size_t kSmallDocumentBytes = size_t{16} * 1024;
 
 constexpr std::string_view kStaleCode = "OperationAborted";
 
-Right right_of(Action action) {
-    constexpr Right kRights[] = {
-#define ACTION(name, right, subject) Right::right,
-#include "proto/s3/actions.def"
-    };
-    return kRights[std::to_underlying(action)];
-}
-
-const resp::CommandSpec& command_of(Right right) {
-    using enum resp::CommandId;
-    constexpr resp::CommandId kCommands[] = {FileGet,    FilePut,  FileDelete, FileList,
-                                             FileCreate, FileDrop, FileCreate};
-    return resp::command_spec(kCommands[std::to_underlying(right)]);
-}
-
-bool is_reading(Right right) { return right == Right::Get || right == Right::List; }
-
 }  // namespace
 
+Call::Call(Parts& shared, edge_web::Exchange& of_server, s3::Request asked)
+    : files(shared.files),
+      exchange(of_server),
+      request(std::move(asked)),
+      parts_(shared),
+      access_(edge::Access::nobody(), exchange.peer(),
+              files.shard().clock().wall().millis() / 1000) {
+    access_.describe = [this](policy::Sender& sender) { describe(sender); };
+}
+
+// A request without a user counts against no user's limits.
 Checked<> Call::log_in() {
     const int64_t second = files.shard().clock().wall().millis() / 1000;
     const auto claim = TRY(s3::claim_of(request));
     if (claim) TRY(s3::check_time(*claim, second));
-    user_ = TRY(claim ? user_of(*claim, second) : guest());
-    if (exchange.admit(user_)) return {};
+    access_.user = claim ? TRY(user_of(*claim, second)) : guest();
+    if (is_signed_) claim_ = claim;
+    if (!has_user() || exchange.admit(access_.user)) return {};
     return s3::fault(503, "SlowDown", "this user is at its connections-max or commands-per-second");
 }
 
@@ -53,7 +47,7 @@ bool Call::presume_settings(s3::Operation operation) {
     using enum s3::Operation;
     constexpr s3::Operation kPresuming[] = {GetObject, HeadObject, PutObject, DeleteObject,
                                             ListObjects};
-    if (std::ranges::count(kPresuming, operation) == 0 || request.header("origin") ||
+    if (std::ranges::count(kPresuming, operation) == 0 || form || request.header("origin") ||
         request.length.value_or(UINT64_MAX) > file::kUnchunkedBytesMax)
         return false;
     settings = files.settings.presumed(request.name.bucket);
@@ -67,13 +61,20 @@ file::Premise Call::premise() {
     return settings.premise(request.name.bucket);
 }
 
-Served Call::run(Served (*handler)(Call&)) {
-    Checked<> served = co_await handler(*this);
-    if (!served && (trust_ == Trust::Presumed || served.error().code == kStaleCode)) {
+Served Call::attempt(Served (*handler)(Call&)) {
+    CO_TRY(expect_owner(settings, "x-amz-expected-bucket-owner"));
+    co_return co_await handler(*this);
+}
+
+Served Call::run(s3::Operation operation, Served (*handler)(Call&)) {
+    operation_ = operation;
+    Checked<> served = co_await attempt(handler);
+    if (!served && (trust_ == Trust::Presumed ||
+                    (trust_ == Trust::Submitted && served.error().code == kStaleCode))) {
         CO_TRY(co_await read_settings());
         unread_ = Bytes::copy(replay_);
         denial_.reset();
-        served = co_await handler(*this);
+        served = co_await attempt(handler);
     }
     if (denial_) parts_.logins.record_refusal(exchange.peer(), std::move(*denial_));
     co_return served;
@@ -84,14 +85,24 @@ Checked<> Call::expect_bucket() const {
     return std::unexpected(fault_of(file::failure_of(file::Refusal::NoBucket)));
 }
 
-Checked<edge::User> Call::guest() {
+// Without CORS rules any page may read what the public may, so its address must earn it nothing.
+edge::User Call::guest() {
     auto user = parts_.logins.without_password(exchange.peer());
-    if (!user)
-        return s3::fault(403, "AccessDenied",
-                         "the request is not signed; asterias user key NAME makes an access key");
-    if (auto why = exchange.doubt_about_page()) return s3::fault(403, "AccessDenied", *why);
-    is_guest_ = true;
-    return std::move(*user);
+    const auto doubt = exchange.doubt_about_page();
+    if (user && !doubt) {
+        is_guest_ = true;
+        return std::move(*user);
+    }
+    anonymity_ =
+        user ? *doubt : "the request is not signed; asterias user key NAME makes an access key";
+    access_.is_doubted =
+        doubt || (request.header("origin") && settings.text_of(file::Document::Kind::Cors).empty());
+    return edge::Access::nobody();
+}
+
+std::unexpected<s3::Fault> Call::unless_nobody(s3::Fault fault) const {
+    return has_user() ? std::unexpected(std::move(fault))
+                      : s3::fault(403, "AccessDenied", anonymity_);
 }
 
 Checked<edge::User> Call::user_of(const s3::Claim& claim, int64_t second) {
@@ -115,36 +126,6 @@ Checked<edge::User> Call::user_of(const s3::Claim& claim, int64_t second) {
                           parts_.logins.actor(*user, exchange.peer()), "login",
                           "key " + claim.key_id});
     return std::move(*user);
-}
-
-bool Call::allows(Action action) const {
-    const Right right = right_of(action);
-    if (user_.reads_only && !is_reading(right)) return false;
-    return !user_.restrictions() ||
-           user_.restrictions()->runs(static_cast<size_t>(command_of(right).id));
-}
-
-bool Call::allows(Action action, const file::Path& path, bool is_prefix) const {
-    if (!user_.restrictions()) return allows(action);
-    const Right right = right_of(action);
-    const std::string name = path.bucket + "/" + path.key;
-    const users::Access access = is_reading(right) ? users::kRead : users::kWrite;
-    return std::ranges::any_of(user_.restrictions()->grants(), [&](const users::Grant& grant) {
-        return grant.runs(static_cast<size_t>(command_of(right).id)) &&
-               (is_prefix ? grant.covers(users::Space::Key, access, name)
-                          : grant.allows(users::Space::Key, access, name));
-    });
-}
-
-Checked<> Call::permit(Action action, const file::Path& path, bool is_prefix) {
-    if (allows(action, path, is_prefix)) return {};
-    const std::string name = path.bucket + "/" + path.key + (is_prefix ? "*" : "");
-    const std::string command(command_of(right_of(action)).name);
-    if (!denial_)
-        denial_ = edge::AclLogEntry{allows(action) ? "key" : "command", "toplevel",
-                                    allows(action) ? name : command, user_name(), ""};
-    return s3::fault(403, "AccessDenied",
-                     "the user " + user_name() + " has no right to " + command + " for " + name);
 }
 
 Checked<s3::Payload> Call::payload(s3::Payload::Options options) const {
@@ -174,9 +155,11 @@ port::Task<Checked<Bytes>> Call::read(s3::Payload& payload) {
 
 port::Task<Checked<std::string>> Call::read_document(s3::Payload::Options options) {
     s3::Payload body = CO_TRY(payload(std::move(options)));
+    // Requests without a user must leave room for those of users.
+    const size_t room = has_user() ? kDocumentsBytesMax : kDocumentsBytesMax / 2;
     std::string text;
     while (std::max<uint64_t>(text.size(), body.length().value_or(0)) <= s3::kDocumentBytesMax) {
-        if (text.size() > kSmallDocumentBytes && parts_.document_bytes > kDocumentsBytesMax)
+        if (text.size() > kSmallDocumentBytes && parts_.document_bytes > room)
             co_return s3::fault(503, "SlowDown",
                                 "the node holds too many requests (s3-documents-bytes-max)");
         const Bytes piece = CO_TRY(co_await read(body));

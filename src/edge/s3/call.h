@@ -2,9 +2,11 @@
 // Threading: one shard.
 #pragma once
 
+#include "edge/file/access.h"
 #include "edge/file/files.h"
 #include "edge/shared/users/logins.h"
 #include "edge/web/exchange.h"
+#include "proto/s3/signature.h"
 #include "proto/s3/xml.h"
 
 namespace asterias::edge_s3 {
@@ -23,17 +25,14 @@ struct Parts {
     size_t document_bytes = 0;  // the total size of the XML bodies of running requests
 };
 
-// Each right corresponds to a FILE.* command that the user's rules must allow.
-enum class Right : uint8_t { Get, Put, Delete, List, MakeBucket, RemoveBucket, Configure };
-
 class Call {
 public:
-    Call(Parts& shared, edge_web::Exchange& of_server, s3::Request asked)
-        : files(shared.files), exchange(of_server), request(std::move(asked)), parts_(shared) {}
+    Call(Parts& shared, edge_web::Exchange& of_server, s3::Request asked);
     Call(const Call&) = delete;
     ~Call() { parts_.document_bytes -= document_bytes_; }
 
-    // Identifies the user by the request's signature. The methods below require its success.
+    // Identifies the user by the request's signature. A request that proves no user goes on with no
+    // rights of its own. The methods below require the success of this one.
     Checked<> log_in();
     // Fills in `settings`. They stay empty if the request names no bucket, or a missing one.
     Served read_settings();
@@ -41,22 +40,40 @@ public:
     // first call to the store. Otherwise returns false.
     bool presume_settings(s3::Operation operation);
     // Runs the handler, and runs it again if it fails because presumed settings were outdated.
-    Served run(Served (*handler)(Call&));
+    Served run(s3::Operation operation, Served (*handler)(Call&));
     // Returns what the store has to confirm, which is nothing after read_settings().
     file::Premise premise();
     // Fails if read_settings() has found no bucket.
     Checked<> expect_bucket() const;
-    std::string user_name() const { return std::string(user_.shown_name()); }
+    const edge::Access& access() const { return access_; }
+    std::string user_name() const {
+        return std::string(has_user() ? access_.user.shown_name() : "anonymous");
+    }
+    // Returns the error, or for a request without a user the reason why it has none.
+    std::unexpected<s3::Fault> unless_nobody(s3::Fault fault) const;
     // Returns true if log_in() has given the call a user's rights without the proof of a secret.
     bool is_guest() const { return is_guest_; }
     bool has_user() const { return is_guest_ || is_signed_; }
 
     // With `is_prefix`, the right is needed for all keys that begin with the key of the path.
+    // These methods know only the request's bucket, and no stored object.
+    edge::Access::Verdict verdict(Action action, const file::Path& path,
+                                  bool is_prefix = false) const;
     bool allows(Action action, const file::Path& path, bool is_prefix = false) const;
-    // Returns true if the user may run the action's command at all, regardless of the name.
+    // Returns false if the action is certainly allowed for no key of the bucket.
     bool allows(Action action) const;
     // Like allows(), but returns an error. A call's first denial is written to the audit log.
     Checked<> permit(Action action, const file::Path& path, bool is_prefix = false);
+    Checked<> permit_version(Action action, const std::string& key, file::VersionId id);
+    // Reads an object of any bucket, and checks the right to it with its tags and its ACL.
+    port::Task<Checked<file::Object>> find(Action action, file::Stat stat);
+    // Checks a further right to an object of the request's bucket that find() has returned.
+    Checked<> permit_on(Action action, const file::Stat& stat, const file::Object& object);
+    // Shows policies the tags that the body wants to store. Call it before the check.
+    void note_new_tags(const file::Tags& tags);
+    // Lets other requests run if policies have worked long for this one.
+    port::Task<> pace();
+    bool has_user_named(std::string_view name) const;
 
     file::Path path() const { return {request.name.bucket, request.name.key}; }
     Checked<s3::Payload> payload(s3::Payload::Options options = {}) const;
@@ -77,10 +94,25 @@ public:
 
 private:
     Checked<edge::User> user_of(const s3::Claim& claim, int64_t second);
-    Checked<edge::User> guest();
+    edge::User guest();
+    Served attempt(Served (*handler)(Call&));
+
+    // rights/permits.cc has these, and the public methods that check rights.
+    void describe(policy::Sender& sender) const;
+    bool is_upload() const;
+    bool reveals_missing_bucket() const;
+    Checked<> expect_owner(const edge::BucketSettings& of_bucket, std::string_view header) const;
+    Checked<> permit_stored(const edge::BucketSettings& of_bucket, Action action,
+                            const file::Stat& stat, const file::Object& object);
+    Checked<> permit_missing(const edge::BucketSettings& of_bucket, Action action,
+                             const file::Stat& stat);
+    Checked<> enforce(edge::Access::Verdict found, const policy::Question& question);
 
     Parts& parts_;
-    edge::User user_;
+    edge::Access access_;
+    std::string anonymity_;  // why the request has no user
+    std::optional<s3::Claim> claim_;
+    s3::Operation operation_{};
     bool is_guest_ = false, is_signed_ = false;
     std::optional<s3::SignatureChain> chain_;
     Bytes unread_;

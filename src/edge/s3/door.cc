@@ -144,8 +144,11 @@ private:
         name = call.request.name;
         add_cors_fields(call);
         if (!identified) co_return identified;
-        CO_TRY(co_await check_host(call, hosts_));
-        const s3::Operation operation = CO_TRY(s3::operation_of(call.request));
+        const Checked<> is_clear = co_await check_host(call, hosts_);
+        if (!is_clear) co_return call.unless_nobody(is_clear.error());
+        const Checked<s3::Operation> chosen = s3::operation_of(call.request);
+        if (!chosen) co_return call.unless_nobody(chosen.error());
+        const s3::Operation operation = *chosen;
         if (call.request.name.key.size() > file::kKeyBytesMax)
             co_return std::unexpected(fault_of(file::failure_of(file::Refusal::BadKey)));
         if (operation == s3::Operation::GetObject || operation == s3::Operation::HeadObject)
@@ -153,7 +156,7 @@ private:
         // For a page, identify() has read the settings.
         if (!call.request.header("origin") && !call.presume_settings(operation))
             CO_TRY(co_await call.read_settings());
-        co_return co_await call.run(kHandlers[std::to_underlying(operation)]);
+        co_return co_await call.run(operation, kHandlers[std::to_underlying(operation)]);
     }
 
     edge::Recorder& recorder_;

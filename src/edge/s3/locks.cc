@@ -29,13 +29,14 @@ int64_t wall_ms_of(const Call& call) { return call.files.shard().clock().wall().
 
 // Returns the lock of the version that the request names. The call must outlive the task.
 port::Task<Checked<file::Lock>> find_lock(Call& call, Action action) {
-    const file::VersionId id = CO_TRY(permit_version(call, action, action));
+    const Checked<file::Object> found = co_await find_version(call, action, action);
+    if (!found && found.error().status != 404) co_return std::unexpected(found.error());
     const file::FindBucket question{call.request.name.bucket};
     const file::FoundBucket bucket = CO_TRY(checked(co_await call.files.ask(question)));
     if (!bucket.versioning.has_object_lock)
         co_return std::unexpected(fault_of(file::failure_of(file::Refusal::NoObjectLock)));
-    const file::Object object = CO_TRY(co_await find_version(call, id));
-    co_return object.attributes.lock;
+    if (!found) co_return std::unexpected(found.error());
+    co_return found->attributes.lock;
 }
 
 std::unexpected<s3::Fault> version_lacks(const std::string& what) {
@@ -99,7 +100,7 @@ Served get_object_retention(Call& call) {
 
 Served put_object_retention(Call& call) {
     constexpr Action kAction = Action::PutObjectRetention;
-    file::Amend change{.version_id = CO_TRY(permit_version(call, kAction, kAction))};
+    file::Amend change = CO_TRY(co_await permit_change(call, kAction, kAction));
     const std::string text = CO_TRY(co_await call.read_document());
     change.retention = stored_retention(CO_TRY(s3::read_retention(text, wall_ms_of(call))));
     change.bypasses = bypasses_governance(call, call.path());
@@ -115,7 +116,7 @@ Served get_legal_hold(Call& call) {
 
 Served put_legal_hold(Call& call) {
     constexpr Action kAction = Action::PutObjectLegalHold;
-    file::Amend change{.version_id = CO_TRY(permit_version(call, kAction, kAction))};
+    file::Amend change = CO_TRY(co_await permit_change(call, kAction, kAction));
     const std::string text = CO_TRY(co_await call.read_document());
     change.hold = stored_hold(CO_TRY(s3::read_legal_hold(text)));
     CO_TRY(co_await amend_version(call, std::move(change)));

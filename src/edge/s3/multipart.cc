@@ -13,9 +13,9 @@ namespace {
 
 bool is_crc(s3::Algorithm algorithm) { return algorithm < s3::Algorithm::Sha1; }
 
-// Returns the request's upload ID, after checking the user's right to write the object.
-Checked<uint64_t> upload_id_of(Call& call) {
-    TRY(call.permit(Action::PutObject, call.path()));
+// Returns the request's upload ID, after checking the user's right to the action.
+Checked<uint64_t> upload_id_of(Call& call, Action action = Action::PutObject) {
+    TRY(call.permit(action, call.path()));
     const auto id = http::number_of(call.request.text("uploadId"));
     if (id && *id > 0 && *id <= INT64_MAX) return *id;
     return std::unexpected(fault_of(file::failure_of(file::Refusal::NoMultipart)));
@@ -292,13 +292,13 @@ Served complete_upload(Call& call) {
 }
 
 Served abort_upload(Call& call) {
-    const uint64_t id = CO_TRY(upload_id_of(call));
+    const uint64_t id = CO_TRY(upload_id_of(call, Action::AbortMultipartUpload));
     CO_TRY(checked(co_await call.files.ask(file::AbortMultipart{call.path(), id})));
     co_return call.respond(204);
 }
 
 Served list_parts(Call& call) {
-    const uint64_t id = CO_TRY(upload_id_of(call));
+    const uint64_t id = CO_TRY(upload_id_of(call, Action::ListMultipartUploadParts));
     const uint64_t marker = CO_TRY(call.request.number("part-number-marker", 0));
     const uint64_t asked = CO_TRY(call.request.number("max-parts", file::kListedMax));
     const uint64_t count = std::min(asked, file::kListedMax);
@@ -307,6 +307,8 @@ Served list_parts(Call& call) {
                                    std::max<uint64_t>(count, 1)};
     file::Parts found = CO_TRY(checked(co_await call.files.ask(question)));
     CO_TRY(unlock(call, found));
+    const std::string owner =
+        edge::object_acl(call.settings, question.path.bucket, found.acl).owner;
     if (count == 0) found = {std::move(found.upload)};
     s3::Document result("ListPartsResult");
     result.text("Bucket", question.path.bucket)
@@ -317,11 +319,9 @@ Served list_parts(Call& call) {
         .number("MaxParts", count)
         .flag("IsTruncated", found.has_more);
     add_traits(result, found.upload);
-    for (const char* role : {"Initiator", "Owner"})
-        result.open(role)
-            .text("ID", found.upload.owner)
-            .text("DisplayName", found.upload.owner)
-            .close();
+    const std::string& initiator = found.upload.owner;
+    result.open("Initiator").text("ID", initiator).text("DisplayName", initiator).close();
+    result.open("Owner").text("ID", owner).text("DisplayName", owner).close();
     for (const file::Part& part : found.parts)
         result.open("Part")
             .number("PartNumber", part.number)

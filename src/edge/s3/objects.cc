@@ -164,9 +164,8 @@ Served copy_object(Call& call) {
 
 Served get_object(Call& call) {
     const s3::Request& request = call.request;
-    const file::VersionId id =
-        CO_TRY(permit_version(call, Action::GetObject, Action::GetObjectVersion));
-    file::Object object = CO_TRY(co_await find_version(call, id));
+    file::Object object =
+        CO_TRY(co_await find_version(call, Action::GetObject, Action::GetObjectVersion));
     const edge::Encryption encryption = CO_TRY(unlock(call, object));
     const file::Entry entry = object.entry;
     http::Pairs fields = fields_of(object, request);
@@ -189,9 +188,8 @@ Served get_object(Call& call) {
 Served head_object(Call& call) { return get_object(call); }
 
 Served get_object_attributes(Call& call) {
-    const file::VersionId id = CO_TRY(
-        permit_version(call, Action::GetObjectAttributes, Action::GetObjectVersionAttributes));
-    file::Object object = CO_TRY(co_await find_version(call, id));
+    file::Object object = CO_TRY(co_await find_version(call, Action::GetObjectAttributes,
+                                                       Action::GetObjectVersionAttributes));
     CO_TRY(unlock(call, object));
     s3::Document result = CO_TRY(attributes_document(call.request, object));
     co_return call.respond(result,

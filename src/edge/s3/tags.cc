@@ -30,26 +30,26 @@ Checked<file::Tags> tags_of(const s3::Request& request) {
 }
 
 Served get_object_tagging(Call& call) {
-    const file::VersionId id =
-        CO_TRY(permit_version(call, Action::GetObjectTagging, Action::GetObjectVersionTagging));
-    const file::Object object = CO_TRY(co_await find_version(call, id));
+    const file::Object object = CO_TRY(
+        co_await find_version(call, Action::GetObjectTagging, Action::GetObjectVersionTagging));
     co_return respond_with_tags(call, object.attributes.tags);
 }
 
 Served put_object_tagging(Call& call) {
-    file::Amend change;
-    change.version_id =
-        CO_TRY(permit_version(call, Action::PutObjectTagging, Action::PutObjectVersionTagging));
     const std::string text = CO_TRY(co_await call.read_document());
-    change.tags = stored_tags(CO_TRY(s3::read_tagging(text, s3::kObjectTagsMax)));
+    const file::Tags tags = stored_tags(CO_TRY(s3::read_tagging(text, s3::kObjectTagsMax)));
+    call.note_new_tags(tags);
+    file::Amend change = CO_TRY(
+        co_await permit_change(call, Action::PutObjectTagging, Action::PutObjectVersionTagging));
+    change.tags = tags;
     CO_TRY(co_await amend_version(call, std::move(change)));
     co_return call.respond(200);
 }
 
 Served delete_object_tagging(Call& call) {
-    file::Amend change{.tags = file::Tags()};
-    change.version_id = CO_TRY(
-        permit_version(call, Action::DeleteObjectTagging, Action::DeleteObjectVersionTagging));
+    file::Amend change = CO_TRY(co_await permit_change(call, Action::DeleteObjectTagging,
+                                                       Action::DeleteObjectVersionTagging));
+    change.tags.emplace();
     CO_TRY(co_await amend_version(call, std::move(change)));
     co_return call.respond(204);
 }

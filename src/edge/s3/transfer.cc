@@ -148,13 +148,13 @@ port::Task<Checked<Source>> find_source(Call& call) {
     const s3::Name name = CO_TRY(s3::copy_source_of(call.request));
     Source source{{name.bucket, name.key}};
     const auto version = s3::copy_source_version_of(call.request);
-    CO_TRY(call.permit(version ? Action::GetObjectVersion : Action::GetObject, source.path));
     source.version_id = CO_TRY(version_id_in(call, version));
     const file::Stat question{source.path, source.version_id};
-    auto found = co_await call.files.ask(question);
-    if (!found && found.error().why == file::Refusal::IsMarker)
+    auto found =
+        co_await call.find(version ? Action::GetObjectVersion : Action::GetObject, question);
+    if (!found && found.error().status == 405)
         co_return s3::fault(400, "InvalidRequest", "the source of a copy is a delete marker");
-    source.object = CO_TRY(checked(std::move(found)));
+    source.object = CO_TRY(std::move(found));
     if (source.object.version_id != file::kLatest)
         call.exchange.add_field("x-amz-copy-source-version-id",
                                 file::version_text(source.object.version_id));

@@ -2,6 +2,7 @@
 #include "edge/s3/versions.h"
 
 #include "edge/s3/operations.h"
+#include "edge/s3/rights/acls.h"
 #include "proto/s3/versions.h"
 
 namespace asterias::edge_s3 {
@@ -14,10 +15,12 @@ std::unexpected<s3::Fault> refused_with(file::Refusal why) {
 // Checks the right to one deletion, and translates it.
 Checked<file::Deletion> deletion_of(Call& call, const s3::Deletion::Object& object) {
     const file::Path path{call.request.name.bucket, object.key};
-    TRY(call.permit(object.version_id ? Action::DeleteObjectVersion : Action::DeleteObject, path));
+    const file::VersionId id = TRY(version_id_in(call, object.version_id));
+    TRY(call.permit_version(object.version_id ? Action::DeleteObjectVersion : Action::DeleteObject,
+                            object.key, id));
     if (object.key.size() > file::kKeyBytesMax) return refused_with(file::Refusal::BadKey);
     return file::Deletion{.key = object.key,
-                          .version_id = TRY(version_id_in(call, object.version_id)),
+                          .version_id = id,
                           .is_present = !object.tag.empty(),
                           .etag = object.tag == "*" ? "" : object.tag,
                           .bytes = object.bytes,
@@ -75,10 +78,22 @@ Checked<file::VersionId> version_id_in(const Call& call, std::optional<std::stri
     return *id;
 }
 
-Checked<file::VersionId> permit_version(Call& call, Action of_latest, Action of_named) {
+Checked<NamedVersion> named_version(const Call& call, Action of_latest, Action of_named) {
     const auto text = call.request.parameter("versionId");
-    TRY(call.permit(text ? of_named : of_latest, call.path()));
-    return version_id_in(call, text);
+    return NamedVersion{text ? of_named : of_latest, {call.path(), TRY(version_id_in(call, text))}};
+}
+
+// Only a policy can ask for the tags of the object, so other buckets need no read.
+port::Task<Checked<file::Amend>> permit_change(Call& call, Action of_latest, Action of_named) {
+    const NamedVersion chosen = CO_TRY(named_version(call, of_latest, of_named));
+    file::Amend change{.path = call.path(), .version_id = chosen.stat.version_id};
+    if (call.settings.text_of(file::Document::Kind::Policy).empty()) {
+        CO_TRY(call.permit(chosen.action, change.path));
+    } else {
+        const file::Object object = CO_TRY(co_await call.find(chosen.action, chosen.stat));
+        change.condition.version = object.entry.version;
+    }
+    co_return change;
 }
 
 // As in MinIO, the header without the right is no error, so that unlocked versions are deleted.
@@ -97,25 +112,28 @@ void announce_new_version(Call& call, const file::Written& written) {
     if (written.version_id != file::kNullVersion) announce_version(call, written.version_id);
 }
 
-port::Task<Checked<file::Object>> find_version(Call& call, file::VersionId id) {
+port::Task<Checked<file::Object>> find_version(Call& call, Action of_latest, Action of_named) {
+    const NamedVersion chosen = CO_TRY(named_version(call, of_latest, of_named));
     const bool with_parts =
         call.request.parameter("partNumber") || call.request.parameter("attributes");
-    const file::Stat question{call.path(), id, true, with_parts};
-    auto found = co_await call.files.ask(question, call.premise());
-    if (!found && found.error().why == file::Refusal::NoObject)
+    const file::Stat question{call.path(), chosen.stat.version_id, true, with_parts};
+    auto found = co_await call.find(chosen.action, question);
+    if (!found && found.error().code == "NoSuchKey")
         call.exchange.add_field("x-amz-delete-marker", "false");
-    file::Object object = CO_TRY(checked(std::move(found)));
+    file::Object object = CO_TRY(std::move(found));
     announce_version(call, object.version_id, object.is_marker);
     if (!object.is_marker) co_return object;
-    if (id == file::kLatest) co_return refused_with(file::Refusal::NoObject);
+    if (chosen.stat.version_id == file::kLatest) co_return refused_with(file::Refusal::NoObject);
     call.exchange.add_field("Last-Modified", http::date_of(object.entry.modified_ms / 1000));
     call.exchange.add_field("Allow", "DELETE");
     co_return refused_with(file::Refusal::IsMarker);
 }
 
 Served amend_version(Call& call, file::Amend change) {
-    change.path = call.path();
-    const file::Written written = CO_TRY(checked(co_await call.files.ask(change, call.premise())));
+    auto changed = co_await call.files.ask(change);
+    if (!changed && changed.error().why == file::Refusal::Changed)
+        co_return s3::fault(503, "SlowDown", "the object was replaced meanwhile; try again");
+    const file::Written written = CO_TRY(checked(std::move(changed)));
     announce_version(call, written.version_id);
     co_return Checked<>();
 }
@@ -124,6 +142,7 @@ Checked<file::Attributes> attributes_of(Call& call) {
     const file::Path path = call.path();
     file::Attributes attributes{.tags = TRY(tags_of(call.request))};
     attributes.lock = TRY(lock_of(call));
+    attributes.acl = TRY(acl_of_upload(call));
     if (!attributes.tags.empty()) TRY(call.permit(Action::PutObjectTagging, path));
     if (attributes.lock.retention != file::Retention())
         TRY(call.permit(Action::PutObjectRetention, path));
@@ -168,6 +187,7 @@ Served delete_objects(Call& call) {
     file::Delete question{call.request.name.bucket};
     std::vector<const s3::Deletion::Object*> sent;
     for (const s3::Deletion::Object& object : asked.objects) {
+        co_await call.pace();
         if (auto deletion = deletion_of(call, object)) {
             question.deletions.push_back(std::move(*deletion));
             sent.push_back(&object);

@@ -12,9 +12,15 @@ Checked<> expect_upgraded(const Call& call, bool is_needed = true);
 
 // Parses a version ID. Without a text, returns file::kLatest.
 Checked<file::VersionId> version_id_in(const Call& call, std::optional<std::string_view> text);
-// Returns the version that the request names, after checking the right to it. That is `of_named`
-// if the request has a version ID, and otherwise `of_latest`.
-Checked<file::VersionId> permit_version(Call& call, Action of_latest, Action of_named);
+// The version that a request names, and the action that it needs for that version.
+struct NamedVersion {
+    Action action;
+    file::Stat stat;
+};
+// The action is `of_named` if the request has a version ID, and otherwise `of_latest`.
+Checked<NamedVersion> named_version(const Call& call, Action of_latest, Action of_named);
+// Checks the right to change the selected version, and returns a change that is still empty.
+port::Task<Checked<file::Amend>> permit_change(Call& call, Action of_latest, Action of_named);
 // Returns true if the request asks to bypass a retention of the mode GOVERNANCE, and may do so.
 bool bypasses_governance(const Call& call, const file::Path& path);
 
@@ -22,8 +28,8 @@ bool bypasses_governance(const Call& call, const file::Path& path);
 void announce_version(Call& call, file::VersionId id, bool is_marker = false);
 // As in S3, the answer to a write names the new version only if versioning is enabled.
 void announce_new_version(Call& call, const file::Written& written);
-// Reads a version of the request's object, and announces it. A delete marker is an error.
-port::Task<Checked<file::Object>> find_version(Call& call, file::VersionId id);
+// Reads the selected version, checks the right to it, and announces it. A marker is an error.
+port::Task<Checked<file::Object>> find_version(Call& call, Action of_latest, Action of_named);
 // Sends a change of a version of the request's object, and announces that version.
 Served amend_version(Call& call, file::Amend change);
 

@@ -44,6 +44,14 @@ Outcome<Nothing> make_bucket(Store& store, const MakeBucket& call) {
     ++store.head.totals.buckets;
     StoredBucket bucket{store.new_id(), {call.bucket, store.now_ms()}};
     if (call.has_object_lock) bucket.versioning = {Versioning::State::Enabled, true};
+    Settings settings;
+    if (!call.acl.empty()) settings.documents.push_back({Document::Kind::Acl, call.acl});
+    if (!call.ownership.empty())
+        settings.documents.push_back({Document::Kind::Ownership, call.ownership});
+    if (!settings.documents.empty()) {
+        bucket.stamp = settings.stamp = bucket.id;
+        store.put_as(key_of(Table::Documents, bucket.id), settings);
+    }
     store.put_as(key_of(Table::Bucket, call.bucket), bucket);
     return Nothing();
 }

@@ -151,8 +151,9 @@ struct MakeBucket {
     static constexpr Call kCall = Call::MakeBucket;
     using Answer = Nothing;
     std::string bucket{};
-    bool has_object_lock = false;  // Packs; this also enables versioning
-    WIRE_FIELDS(bucket, has_object_lock)
+    bool has_object_lock = false;    // Packs; this also enables versioning
+    std::string acl{}, ownership{};  // Packs; the bucket's first documents (settings.h)
+    WIRE_FIELDS(bucket, has_object_lock, acl, ownership)
 };
 // Replaces the rule for this prefix, or removes it if the queue name is empty. The answer counts
 // the earlier rules for the prefix. The caller has checked the queue's name and the user's rights.
@@ -466,7 +467,8 @@ struct Parts {
     Multipart upload{};
     std::vector<Part> parts{};
     bool has_more = false;
-    WIRE_FIELDS(upload, parts, has_more)
+    std::string acl{};  // of the object that the upload will create
+    WIRE_FIELDS(upload, parts, has_more, acl)
 };
 struct ListParts {
     static constexpr Call kCall = Call::ListParts;

@@ -165,7 +165,8 @@ Outcome<Nothing> abort_multipart(Store& store, const AbortMultipart& call) {
 
 Outcome<Parts> list_parts(Store& store, const ListParts& call) {
     const size_t count = std::min<uint64_t>(call.count, kPartsMax);
-    Parts page{TRY(find_upload(store, call.path, call.id)).shown};
+    StoredUpload upload = TRY(find_upload(store, call.path, call.id));
+    Parts page{.upload = std::move(upload.shown), .acl = std::move(upload.attributes.acl)};
     page.parts = parts_of(store, call.id, uint64_t{call.after} + 1, count + 1);
     page.has_more = page.parts.size() > count;
     if (page.has_more) page.parts.pop_back();

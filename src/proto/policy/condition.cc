@@ -119,10 +119,11 @@ Truth Condition::matches(std::string_view given, Inquiry& inquiry) const {
         return truth_of(address && std::ranges::any_of(networks_, has_it));
     }
     const auto number = operator_.type == Type::Date ? second_in(given) : number_in(given);
-    return truth_of(number && std::ranges::any_of(numbers_, [&](double bound) {
-                        const auto order = *number < bound ? kLess : *number > bound ? kGreater : kEqual;
-                        return (operator_.orders & order) != 0;
-                    }));
+    return truth_of(
+        number && std::ranges::any_of(numbers_, [&](double bound) {
+            const auto order = *number < bound ? kLess : *number > bound ? kGreater : kEqual;
+            return (operator_.orders & order) != 0;
+        }));
 }
 
 Truth Condition::holds(Inquiry& inquiry) const {

@@ -12,10 +12,21 @@ using Kind = json::Value::Kind;
 
 // Actions with one of these words belong to features that Asterias lacks. A policy may name them,
 // because no request can need them. Any other unknown action may be a misspelt Deny.
-constexpr std::string_view kAbsentFeatures[] = {
-    "accelerate",  "analytics", "intelligenttiering", "inventory",      "logging",
-    "metadata",    "metrics",   "objectowneroverride", "requestpayment", "replicat",
-    "restoreobject", "torrent", "website",            "listen",         "headbucket"};
+constexpr std::string_view kAbsentFeatures[] = {"accelerate",
+                                                "analytics",
+                                                "intelligenttiering",
+                                                "inventory",
+                                                "logging",
+                                                "metadata",
+                                                "metrics",
+                                                "objectowneroverride",
+                                                "requestpayment",
+                                                "replicat",
+                                                "restoreobject",
+                                                "torrent",
+                                                "website",
+                                                "listen",
+                                                "headbucket"};
 
 auto malformed(std::string why) { return fail(Errc::InvalidArgument, std::move(why)); }
 
@@ -107,8 +118,8 @@ Result<void> add_action(Statement& statement, const std::string& text) {
     const Sender sender;
     const Question question{};
     Inquiry inquiry{sender, question};
-    bool is_known = std::ranges::any_of(kAbsentFeatures,
-                                        [name](std::string_view word) { return name.contains(word); });
+    bool is_known = std::ranges::any_of(
+        kAbsentFeatures, [name](std::string_view word) { return name.contains(word); });
     for (size_t i = 0; i < std::size(kActions); ++i)
         if (pattern.matches(kActions[i].name, inquiry) == Truth::Yes)
             statement.actions[i] = is_known = true;
@@ -156,7 +167,8 @@ Result<Statement> statement_of(const json::Value& value, bool has_variables) {
     const Element resource = TRY(element_of(value, "Resource"));
     const std::vector<std::string> resources = TRY(texts_of(resource.value, "Resource"));
     for (const std::string& text : resources) {
-        const auto name = text == "*" ? std::optional<std::string_view>(text) : resource_in(text, "s3");
+        const auto name =
+            text == "*" ? std::optional<std::string_view>(text) : resource_in(text, "s3");
         if (!name) return malformed("the resource " + text + " does not begin with arn:aws:s3:::");
         statement.resources.push_back(TRY(Pattern::parse(*name, {.has_variables = has_variables})));
     }
@@ -164,8 +176,9 @@ Result<Statement> statement_of(const json::Value& value, bool has_variables) {
 
     if (const json::Value* block = value.find("Condition"))
         TRY(add_conditions(statement, *block, has_variables));
-    statement.is_public = !statement.denies && statement.principals.has_everyone &&
-                          std::ranges::none_of(statement.conditions, &Condition::excludes_the_public);
+    statement.is_public =
+        !statement.denies && statement.principals.has_everyone &&
+        std::ranges::none_of(statement.conditions, &Condition::excludes_the_public);
     return statement;
 }
 

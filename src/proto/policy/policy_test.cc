@@ -69,8 +69,9 @@ TEST_F(PolicyTest, PrincipalsAndActionsMayBeNegated) {
     EXPECT_EQ(named("NotPrincipal", "ann"), No);
     EXPECT_EQ(named("NotPrincipal", "arn:aws:iam::123456789012:root"), Yes);
     EXPECT_EQ(denies(denial(kEveryone, R"("NotAction": "S3:get*")", kAllKeys)), No);
-    EXPECT_EQ(denies(denial(kEveryone, R"("NotAction": ["s3:Put*", "s3:RestoreObject"])", kAllKeys)),
-              Yes);
+    EXPECT_EQ(
+        denies(denial(kEveryone, R"("NotAction": ["s3:Put*", "s3:RestoreObject"])", kAllKeys)),
+        Yes);
 }
 
 TEST_F(PolicyTest, OperatorsCompareTheFactsOfTheRequest) {

@@ -98,7 +98,8 @@ std::optional<double> second_in(std::string_view text) {
                                       chrono::day(*day)};
     const auto time = text.empty() ? std::optional(0.0) : time_of_day_in(text);
     if (!date.ok() || !time) return std::nullopt;
-    return 86'400.0 * static_cast<double>(chrono::sys_days(date).time_since_epoch().count()) + *time;
+    return 86'400.0 * static_cast<double>(chrono::sys_days(date).time_since_epoch().count()) +
+           *time;
 }
 
 std::optional<Network> Network::parse(std::string_view text) {

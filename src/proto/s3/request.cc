@@ -138,14 +138,10 @@ struct Unsupported {
     std::string_view allowed{};  // the values that ask for nothing
 };
 constexpr Unsupported kUnsupportedHeaders[] = {
-    {"x-amz-grant-"},
-    {"x-amz-acl", "private bucket-owner-full-control bucket-owner-read"},
     {"x-amz-write-offset-bytes"},
     {"x-amz-rename-source"},
     {"x-amz-if-match-initiated-time"},
     {"x-amz-mfa"},
-    {"x-amz-expected-bucket-owner"},  // buckets have no owners
-    {"x-amz-source-expected-bucket-owner"},
     {"content-range"},  // a piece would replace the whole object
 };
 

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "proto/http/request.h"
+#include "proto/policy/action.h"
 #include "proto/s3/fault.h"
 #include "proto/s3/host.h"
 
@@ -38,10 +39,7 @@ struct Request {
 
 Checked<Request> read_request(const http::Head& head, const Hosts& hosts = {});
 
-enum class Action : uint8_t {
-#define ACTION(name, ...) name,
-#include "proto/s3/actions.def"
-};
+using policy::Action;
 
 enum class Operation : uint8_t {
 #define OPERATION(id, ...) id,

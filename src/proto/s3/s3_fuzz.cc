@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "proto/s3/acl.h"
 #include "proto/s3/encryption.h"
 #include "proto/s3/test_requests.h"
 #include "proto/s3/versions.h"
@@ -38,6 +39,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     std::ignore = s3::asks_for_master_key(*request);
     std::ignore = s3::read_encryption_rule(body);
     std::ignore = s3::read_completion(body);
+    std::ignore = s3::acl_in_headers(*request, {"ann", "bob"});
+    if (const auto acl = s3::read_acl(body, "ann")) std::ignore = s3::acl_document(*acl).finish();
+    std::ignore = s3::read_public_access_block(body);
+    std::ignore = s3::read_ownership(body);
     std::ignore = s3::check_bucket_configuration(body);
     if (const auto deletion = s3::read_deletion(body))
         for (const auto& object : deletion->objects)

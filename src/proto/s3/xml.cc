@@ -114,8 +114,8 @@ Document::Document(std::string_view root) : open_{root} {
     out_ += root == "Error" ? ">" : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">";
 }
 
-Document& Document::open(std::string_view name) {
-    out_.append("<").append(name).append(">");
+Document& Document::open(std::string_view name, std::string_view attributes) {
+    out_.append("<").append(name).append(attributes.empty() ? "" : " ").append(attributes) += '>';
     open_.push_back(name);
     return *this;
 }

@@ -15,7 +15,8 @@ class Document {
 public:
     explicit Document(std::string_view root);
 
-    Document& open(std::string_view name);
+    // `attributes` are written as they are.
+    Document& open(std::string_view name, std::string_view attributes = {});
     Document& close();
     Document& text(std::string_view name, std::string_view value);
     // Writes a text into the element that is open.

@@ -81,6 +81,7 @@ void Socket::handshake_done() {
 void Socket::name_peer() {
     if (std::string name = tls_->is_between_nodes() ? tls_->key() : tls_->subject(); !name.empty())
         peer_ = {std::move(name), true, std::move(peer_.address)};
+    peer_.is_encrypted = true;
 }
 
 void Socket::adopt(std::unique_ptr<TlsSession> session) {

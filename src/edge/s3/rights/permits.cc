@@ -1,0 +1,191 @@
+// The members of Call that check rights. edge::Access makes each decision.
+#include "edge/s3/call.h"
+#include "port/sync.h"
+
+namespace asterias::edge_s3 {
+namespace {
+
+using Verdict = edge::Access::Verdict;
+
+bool is_allowing(Verdict verdict) { return verdict >= Verdict::ByRules; }
+
+policy::Tags policy_tags(const file::Tags& tags) {
+    policy::Tags pairs;
+    for (const auto& [name, value] : tags)
+        pairs.emplace_back(name, value);
+    return pairs;
+}
+
+std::string version_for_policy(file::VersionId id) {
+    return id == file::kLatest ? "" : file::version_text(id);
+}
+
+void describe_signature(policy::Sender& sender, const s3::Claim& claim, bool is_form,
+                        int64_t second) {
+    sender.facts.emplace("s3:signatureversion", claim.version == 4 ? "AWS4-HMAC-SHA256" : "AWS");
+    sender.facts.emplace("s3:authtype", is_form              ? "POST"
+                                        : claim.is_presigned ? "REST-QUERY-STRING"
+                                                             : "REST-HEADER");
+    // A URL or a form of version 2 does not say when it was signed, so it counts as very old.
+    const int64_t signed_at = claim.not_before + s3::kSkewSecondsMax;
+    sender.facts.emplace("s3:signatureage", std::to_string((second - signed_at) * 1000));
+}
+
+}  // namespace
+
+// Values are decoded as the operations decode them, so that no other spelling gets past a Deny.
+void Call::describe(policy::Sender& sender) const {
+    using enum s3::Operation;
+    sender.continues_upload =
+        operation_ == UploadPart || operation_ == UploadPartCopy || operation_ == CompleteUpload;
+    for (const auto& [name, value] : request.fields)
+        sender.add_header(name, value);
+    for (const std::string name : {"delimiter", "max-keys"})
+        if (const std::string value = request.text(name); !value.empty())
+            sender.facts.emplace("s3:" + name, value);
+    if (request.header("x-amz-copy-source"))
+        if (const auto source = s3::copy_source_of(request))
+            sender.facts.emplace("s3:x-amz-copy-source", source->bucket + "/" + source->key);
+    const bool keeps_tags =
+        operation_ == CopyObject && request.header("x-amz-tagging-directive") != "REPLACE";
+    if (is_upload() && !keeps_tags)
+        if (const auto tags = http::parse_query(request.header("x-amz-tagging").value_or("")))
+            sender.add_tags(*tags);
+    if (claim_)
+        describe_signature(sender, *claim_, form != nullptr,
+                           files.shard().clock().wall().millis() / 1000);
+}
+
+bool Call::is_upload() const {
+    using enum s3::Operation;
+    return operation_ == PutObject || operation_ == CopyObject || operation_ == CreateUpload;
+}
+
+void Call::note_new_tags(const file::Tags& tags) { access_.sender().add_tags(policy_tags(tags)); }
+
+// `settings` are those of the request's bucket, so another bucket needs find().
+Verdict Call::verdict(Action action, const file::Path& path, bool is_prefix) const {
+    const policy::Question question{action, path.bucket, path.key, is_prefix};
+    if (action == Action::ListAllMyBuckets) return access_.decide({}, question, {});
+    if (path.bucket != request.name.bucket) return Verdict::NotAllowed;
+    if (action == Action::CreateBucket) return access_.decide({}, question, {});
+    const bool labels = action == Action::PutObjectAcl || action == Action::PutObjectTagging;
+    if (!is_upload() || is_prefix) return access_.decide(settings, question, {});
+    const policy::Tags none;  // the new object has no tags yet
+    return access_.decide(settings, {action, path.bucket, path.key, false, "", &none},
+                          {.is_part_of_upload = labels});
+}
+
+bool Call::allows(Action action, const file::Path& path, bool is_prefix) const {
+    return is_allowing(verdict(action, path, is_prefix));
+}
+
+bool Call::allows(Action action) const {
+    return is_allowing(access_.decide(settings, {action, request.name.bucket, "", true},
+                                      {.any_key_will_do = true}));
+}
+
+Checked<> Call::permit(Action action, const file::Path& path, bool is_prefix) {
+    return enforce(verdict(action, path, is_prefix), {action, path.bucket, path.key, is_prefix});
+}
+
+Checked<> Call::permit_version(Action action, const std::string& key, file::VersionId id) {
+    const std::string version = version_for_policy(id);
+    const policy::Question question{action, request.name.bucket, key, false, version};
+    return enforce(access_.decide(settings, question, {}), question);
+}
+
+Checked<> Call::permit_on(Action action, const file::Stat& stat, const file::Object& object) {
+    return permit_stored(settings, action, stat, object);
+}
+
+Checked<> Call::permit_stored(const edge::BucketSettings& of_bucket, Action action,
+                              const file::Stat& stat, const file::Object& object) {
+    const std::string version = version_for_policy(stat.version_id);
+    const policy::Tags tags = policy_tags(object.attributes.tags);
+    const policy::Question question{action, stat.path.bucket, stat.path.key, false, version, &tags};
+    return enforce(access_.decide(of_bucket, question, {.object_acl = object.attributes.acl}),
+                   question);
+}
+
+// As in S3, only a caller who may list learns that a key is missing. So does a user whose own rules
+// allow the read, as with FILE.GET.
+Checked<> Call::permit_missing(const edge::BucketSettings& of_bucket, Action action,
+                               const file::Stat& stat) {
+    const std::string version = version_for_policy(stat.version_id);
+    const policy::Tags none;
+    const policy::Question question{action, stat.path.bucket, stat.path.key, false, version, &none};
+    const Verdict found = access_.decide(of_bucket, question, {});
+    if (found == Verdict::ByRules || found == Verdict::Denied) return enforce(found, question);
+    const policy::Question listing{Action::ListBucket, stat.path.bucket, stat.path.key, true};
+    if (is_allowing(access_.decide(of_bucket, listing, {}))) return {};
+    return enforce(Verdict::NotAllowed, question);
+}
+
+port::Task<Checked<file::Object>> Call::find(Action action, file::Stat stat) {
+    edge::BucketSettings of_bucket = settings;
+    if (stat.path.bucket != request.name.bucket)
+        of_bucket = CO_TRY(checked(co_await files.current_settings(stat.path.bucket)));
+    CO_TRY(expect_owner(of_bucket, "x-amz-source-expected-bucket-owner"));
+    file::Outcome<file::Object> found = co_await files.ask(stat, premise());
+    if (found && !found->is_marker) {
+        CO_TRY(permit_stored(of_bucket, action, stat, *found));
+        co_return std::move(*found);
+    }
+    const file::Refusal why = found ? file::Refusal::NoObject : found.error().why;
+    if (why == file::Refusal::NoBucket && reveals_missing_bucket())
+        co_return checked(std::move(found));
+    if (found || fault_of(found.error()).status < 500)
+        CO_TRY(permit_missing(of_bucket, action, stat));
+    co_return checked(std::move(found));
+}
+
+// A page that uses DNS rebinding learns nothing, and a user learns only what its rules allow.
+bool Call::reveals_missing_bucket() const { return !has_user() && !access_.is_doubted; }
+
+Checked<> Call::expect_owner(const edge::BucketSettings& of_bucket, std::string_view header) const {
+    const std::string_view expected = request.header(header).value_or("");
+    if (expected.empty() || of_bucket.is_missing || expected == edge::owner_of(of_bucket))
+        return {};
+    return s3::fault(403, "AccessDenied",
+                     "the bucket has another owner than " + std::string(header));
+}
+
+// Anybody can send anonymous requests, so their refusals would crowd out the rest of the audit log.
+Checked<> Call::enforce(Verdict found, const policy::Question& question) {
+    if (is_allowing(found)) return {};
+    const std::string denial = found == Verdict::Denied ? edge::denial_of(question) : "";
+    if (!has_user()) {
+        const bool is_of_bucket =
+            question.bucket == request.name.bucket && question.action != Action::CreateBucket;
+        if (is_of_bucket && reveals_missing_bucket()) TRY(expect_bucket());
+        return s3::fault(403, "AccessDenied", denial.empty() ? anonymity_ : denial);
+    }
+    const std::string name = std::string(question.bucket) + "/" + std::string(question.key) +
+                             (question.is_prefix ? "*" : "");
+    const std::string command(edge::command_of(question.action).name);
+    const bool runs = access_.runs(question.action) || !denial.empty();
+    if (!denial_)
+        denial_ = edge::AclLogEntry{runs ? "key" : "command", "toplevel", runs ? name : command,
+                                    user_name(), ""};
+    if (!denial.empty()) return s3::fault(403, "AccessDenied", denial);
+    const std::string needed = edge::needs_all_rights(question.action)
+                                   ? "s3:" + std::string(row_of(question.action).name) + " for " +
+                                         name + ". That needs all rights on " +
+                                         std::string(question.bucket) + "/*"
+                                   : command + " for " + name;
+    return s3::fault(403, "AccessDenied", "the user " + user_name() + " has no right to " + needed);
+}
+
+port::Task<> Call::pace() {
+    if (access_.steps < policy::kStepsMax) co_return;
+    access_.steps = 0;
+    co_await port::sleep(files.shard(), milliseconds(1));
+}
+
+bool Call::has_user_named(std::string_view name) const {
+    const edge::DirectoryPtr known = parts_.logins.directory();
+    return known && known->find(name);
+}
+
+}  // namespace asterias::edge_s3
