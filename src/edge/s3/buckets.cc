@@ -53,16 +53,18 @@ Checked<std::string> position_of(const s3::Request& request, std::string_view ot
 }
 
 // The right to list does not include the right to read metadata and tags.
-void add_allowed_details(const Call& call, s3::Document& document, const std::string& key,
-                         file::Details details) {
-    const file::Path path{call.request.name.bucket, key};
-    if (!call.allows(Action::GetObject, path)) details.headers.clear();
-    if (!call.allows(Action::GetObjectTagging, path)) details.tags.clear();
-    add_details(document, details);
+// The references must outlive the task.
+port::Task<> withhold_details(Call& call, file::Listing& listing) {
+    for (size_t i = 0; i < listing.details.size(); ++i) {
+        co_await call.pace();
+        const file::Path path{call.request.name.bucket, listing.entries[i].key};
+        if (!call.allows(Action::GetObject, path)) listing.details[i].headers.clear();
+        if (!call.allows(Action::GetObjectTagging, path)) listing.details[i].tags.clear();
+    }
 }
 
-void add_items(const Call& call, s3::Document& document, const Page& page,
-               const file::Listing& listing, bool has_owners) {
+void add_items(s3::Document& document, const Page& page, const file::Listing& listing,
+               bool has_owners) {
     for (size_t i = 0; i < listing.entries.size(); ++i) {
         const file::Entry& entry = listing.entries[i];
         document.open("Contents")
@@ -71,8 +73,7 @@ void add_items(const Call& call, s3::Document& document, const Page& page,
             .text("ETag", in_quotes(entry.etag))
             .number("Size", entry.bytes);
         add_traits(document, listing.traits[i]);
-        if (i < listing.details.size())
-            add_allowed_details(call, document, entry.key, listing.details[i]);
+        if (i < listing.details.size()) add_details(document, listing.details[i]);
         if (has_owners) add_owner(document, "Owner", page.owner);
         document.close();
     }
@@ -261,6 +262,7 @@ Served list_objects(Call& call) {
     question.with_details = request.text("metadata") == "true";
     file::Listing listing = CO_TRY(checked(co_await call.files.ask(question, call.premise())));
     if (page.count == 0) listing = {};
+    co_await withhold_details(call, listing);
 
     s3::Document result("ListBucketResult");
     result.text("Name", question.bucket).number("MaxKeys", page.count);
@@ -275,7 +277,7 @@ Served list_objects(Call& call) {
         result.text("Marker", page.shown(start));
         if (listing.has_more) result.text("NextMarker", page.shown(listing.last));
     }
-    add_items(call, result, page, listing, !is_second || request.text("fetch-owner") == "true");
+    add_items(result, page, listing, !is_second || request.text("fetch-owner") == "true");
     co_return call.respond(result);
 }
 

@@ -190,6 +190,10 @@ Served head_object(Call& call) { return get_object(call); }
 Served get_object_attributes(Call& call) {
     file::Object object = CO_TRY(co_await find_version(call, Action::GetObjectAttributes,
                                                        Action::GetObjectVersionAttributes));
+    // As in S3, the caller also needs the right to read the object.
+    const NamedVersion read =
+        CO_TRY(named_version(call, Action::GetObject, Action::GetObjectVersion));
+    CO_TRY(call.permit_on(read.action, read.stat, object));
     CO_TRY(unlock(call, object));
     s3::Document result = CO_TRY(attributes_document(call.request, object));
     co_return call.respond(result,

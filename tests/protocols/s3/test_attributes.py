@@ -1,6 +1,7 @@
 """Parts, checksums, storage classes, request IDs, and what MinIO's clients expect besides."""
 import base64
 import hashlib
+import json
 import os
 import re
 
@@ -146,3 +147,17 @@ def test_the_probes_and_listings_of_minio_are_served(node, s3, bucket):
     listing = send(node, "GET", f"/{bucket}?list-type=2&metadata=true")[2]
     assert element("X-Amz-Meta-Mc-Attrs", listing) == ["&#60;1&#62;"] and b"a*b" not in listing
     assert (element("content-type", listing), element("UserTags", listing)) == (["a/b"], ["t=%26"])
+
+
+def test_a_policy_that_denies_a_read_also_hides_metadata_and_attributes(node, s3, bucket):
+    for key in ("open", "secret"):
+        s3.put_object(Bucket=bucket, Key=key, Metadata={"of": key})
+    deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject"}
+    deny["Resource"] = f"arn:aws:s3:::{bucket}/secret"
+    policy = json.dumps({"Version": "2012-10-17", "Statement": [deny]})
+    s3.put_bucket_policy(Bucket=bucket, Policy=policy)
+    listing = send(node, "GET", f"/{bucket}?list-type=2&metadata=true")[2]
+    assert element("Key", listing) == ["open", "secret"]
+    assert element("X-Amz-Meta-Of", listing) == ["open"]
+    asked = {"Bucket": bucket, "Key": "secret", "ObjectAttributes": ["ETag"]}
+    assert code_of(s3.get_object_attributes, **asked) == "AccessDenied"
