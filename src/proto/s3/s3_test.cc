@@ -162,9 +162,9 @@ TEST(S3Payload, RefusesChunksThatDifferFromWhatWasStated) {
 }
 
 TEST(S3Request, NeverTakesAnUnknownSubresourceForTheObject) {
-    for (const char* line : {"PUT /b/k?acl", "PUT /b/k?tagging", "PUT /b/k?partNumber=1",
-                             "DELETE /b/k?tagging", "DELETE /b?policy", "PUT /b?versioning",
-                             "GET /b?versions", "DELETE /b/k?versionId=7", "POST /b", "PATCH /b/k"})
+    for (const char* line :
+         {"DELETE /b/k?acl", "PUT /b/k?partNumber=1", "DELETE /b/k?retention", "PUT /b?location",
+          "DELETE /b?versioning", "PUT /b/k?versionId=7", "POST /b", "PATCH /b/k"})
         EXPECT_EQ(code_of(operation_of(parsed(line).value())), "NotImplemented") << line;
     EXPECT_EQ(operation_of(parsed("PUT /b/k?x-id=PutObject").value()).value(),
               Operation::PutObject);

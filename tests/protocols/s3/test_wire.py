@@ -192,7 +192,7 @@ def test_bad_input_gets_an_error_and_nothing_behind_it_runs(node, s3, bucket):
             (head(put, "Content-Length: 1", "Transfer-Encoding: chunked"), 400),
             (head(put, "Content-Length: -1"), 400),
             (head(put, "a: " + 20_000 * "b"), 431),
-            (head(put + "?acl", f"Content-Length: {len(behind)}"), 501),
+            (head(put + "?renameObject", f"Content-Length: {len(behind)}"), 501),
             (head(f"POST /{bucket}?delete", f"Content-Length: {2**62}"), 400),
         ]:
             with connect(node) as link:

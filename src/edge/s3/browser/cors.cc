@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "edge/s3/operations.h"
+#include "edge/s3/versions.h"
 #include "proto/s3/browser/cors.h"
 
 namespace asterias::edge_s3 {
@@ -91,6 +92,7 @@ Served put_bucket_cors(Call& call) {
         co_return s3::fault(400, "MaxMessageLengthExceeded",
                             "a CORS configuration may have 64 KiB (s3-cors-bytes-max)");
     const s3::CorsRules rules = CO_TRY(s3::read_cors(text));
+    CO_TRY(expect_upgraded(call, true));
     co_return co_await store_cors(call, s3::cors_document(rules), 200);
 }
 
