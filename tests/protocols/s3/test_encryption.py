@@ -128,6 +128,16 @@ def test_the_parts_of_an_upload_need_its_key_but_the_completion_does_not(s3, buc
     for _ in range(2):
         s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
     assert content(s3, bucket, "k", Range="bytes=-2000", **SSE_C) == (first + last)[-2000:]
+    assert content(s3, bucket, "k", PartNumber=2, **SSE_C) == last
+
+
+def test_each_version_keeps_its_own_encryption(s3, bucket):
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    old, new = secret(100), secret(20_000)
+    version = s3.put_object(Bucket=bucket, Key="k", Body=old, **SSE_C)["VersionId"]
+    s3.put_object(Bucket=bucket, Key="k", Body=new, **SSE_S3)
+    assert content(s3, bucket, "k") == new
+    assert content(s3, bucket, "k", VersionId=version, **SSE_C) == old
 
 
 def test_every_door_obeys_the_default_of_a_bucket(node, s3, safe):
