@@ -130,6 +130,7 @@ Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
     change.what = ops.at(arguments.op());
     change.move = arguments.flag("move");
     change.force = arguments.flag("force");
+    change.breaks_locks = arguments.flag("break_object_locks");
     change.restore = arguments.text("restore");
     if (change.restore.size() > catalogue::kLabelBytesMax)
         return invalid("restore: it is too long");
@@ -354,7 +355,10 @@ AdminCommand keyspace_command() {
     std::vector<Parameter> drop{
         {.name = "force",
          .type = Type::Flag,
-         .help = "Drop the keyspace even if it holds keys; this deletes them"}};
+         .help = "Drop the keyspace even if it holds keys; this deletes them"},
+        {.name = "break_object_locks",
+         .type = Type::Flag,
+         .help = "With --force, drop @files even if buckets with object lock hold versions"}};
     std::vector<Parameter> set{
         partitions,
         {.name = "copies",

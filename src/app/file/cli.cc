@@ -41,6 +41,7 @@ void add_copy_operations(cli::Command& file, FileOptions& options) {
     add_path(get, options, "path", "The file, as BUCKET/KEY");
     add_path(get, options, "local", "Local file or folder, or - for standard output; by default, .")
         .required(false);
+    get.option("--version-id", options.version_id, "Download this version instead of the latest");
     for (cli::Command* op : {&put, &get}) {
         op->option("-r,--recursive", options.recursive, "Copy the content of a folder");
         op->option("-q,--quiet", options.quiet, "Show no progress and no summary");
@@ -58,6 +59,26 @@ void add_bucket_operations(cli::Command& bucket, FileOptions& options) {
     add("create", "Create a bucket");
     add("list", "List the buckets");
     add("drop", "Delete an empty bucket");
+    auto& set = bucket.add("set", "Enable or suspend the versioning of a bucket",
+                           "Example: asterias file bucket set docs --versioning enabled");
+    add_path(as_operation(set, options, run_file, "bucket set"), options, "name",
+             "Name of the bucket");
+    set.option("--versioning", options.versioning, "Either enabled or suspended").required();
+}
+
+cli::Command& add_restore_operation(cli::Command& file, FileOptions& options) {
+    auto& restore = add_file_operation(
+        file, "restore", "Bring back a deleted file or an earlier version, as a new version",
+        "Without --version-id and --at, it brings back the deleted files.\n"
+        "Exit code 4 if the path has no versions.\n"
+        "Example: asterias file restore docs/report.pdf\n"
+        "Example: asterias file restore --recursive docs/2024 --at 2024-05-01T12:00:00Z");
+    add_path(restore, options, "path", "The file as BUCKET/KEY, or a folder with --recursive");
+    restore.option("--version-id", options.version_id, "Bring back this version");
+    restore.option("--at", options.at,
+                   "Return to the state at a time such as 2024-05-01T12:00:00Z, or as long ago as "
+                   "2h; files that came later get delete markers");
+    return restore;
 }
 
 }  // namespace
@@ -72,18 +93,25 @@ void declare_file(cli::Command& file) {
                            "Example: asterias file ls\nExample: asterias file ls docs/2024/");
     add_path(list, options, "prefix", "A bucket, or a path prefix").required(false);
     list.option("--uploads", options.uploads, "List the unfinished uploads instead");
+    list.option("--versions", options.versions, "List all versions and delete markers");
     auto& remove = add_file_operation(file, "rm", "Delete files",
                                       "Exit code 4 if one of the files does not exist.\n"
                                       "Example: asterias file rm --recursive docs/2023");
     remove.option("paths", options.paths, "The files, as BUCKET/KEY").required();
     remove.option("--uploads", options.uploads, "Delete the unfinished uploads instead");
+    remove.option("--version-id", options.version_id, "Delete this version permanently");
+    remove.option("--versions", options.versions,
+                  "Delete all versions and delete markers permanently");
+    remove.option("--bypass-governance", options.bypasses,
+                  "Delete versions even if they have a retention of the mode GOVERNANCE");
     auto& move = add_file_operation(file, "mv", "Rename a file or a folder in one step",
                                     "Exit code 4 if the target exists.\n"
                                     "Example: asterias file mv site/new/ site/v2/");
     add_path(move, options, "from", "The file, or a folder with a trailing slash");
     add_path(move, options, "to", "The new path, which may be in another bucket");
     move.option("--replace", options.replaces, "Replace existing files at the new paths");
-    for (cli::Command* op : {&list, &remove, &move})
+    auto& restore = add_restore_operation(file, options);
+    for (cli::Command* op : {&list, &remove, &move, &restore})
         op->option("-r,--recursive", options.recursive, "Include all files below the folder");
     auto& notify =
         add_file_operation(file, "notify", "Put a message into a queue for each new file",

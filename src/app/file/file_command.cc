@@ -10,9 +10,21 @@
 namespace asterias::app {
 namespace {
 
-void report_change(const FileOptions& options, const json::Object& result,
-                   const std::string& sentence) {
-    options.json ? print_json(result) : void(std::printf("%s.\n", sentence.c_str()));
+// A node of an earlier version sends no such field.
+std::string versioning_in(const resp::Value& bucket) {
+    const std::string state = text_in(bucket, "versioning");
+    return state.empty() ? "off" : state;
+}
+
+std::string versioning_text(const resp::Value& bucket) {
+    const std::string state = versioning_in(bucket);
+    if (state == "off") return "-";
+    const auto figure = [&bucket](const char* name) {
+        return static_cast<uint64_t>(part_of(bucket, name).integer);
+    };
+    return (figure("object_lock") ? "object lock" : state) + ", " +
+           count_text(figure("old_versions"), "old version") + " of " +
+           size_text(figure("old_bytes"));
 }
 
 json::Object bucket_object(const resp::Value& bucket) {
@@ -21,13 +33,17 @@ json::Object bucket_object(const resp::Value& bucket) {
             .merge(bytes_field("queue", text_in(rule, "queue")));
     };
     json::Object object = bytes_field("name", text_in(bucket, "name"));
-    for (const char* figure : {"files", "bytes", "created_ms"})
+    for (const char* figure :
+         {"files", "bytes", "created_ms", "old_versions", "old_bytes", "delete_markers"})
         object.add(figure, part_of(bucket, figure).integer);
+    object.add("versioning", versioning_in(bucket))
+        .add("object_lock", part_of(bucket, "object_lock").integer != 0);
     return object.add("arrivals", json::Array::of(part_of(bucket, "arrivals").items, rule_object));
 }
 
 Result<> list_buckets(FileClient& client, const FileOptions& options) {
-    std::vector<std::vector<std::string>> rows{{"bucket", "files", "size", "arrivals"}};
+    std::vector<std::vector<std::string>> rows{
+        {"bucket", "files", "size", "arrivals", "versioning"}};
     json::Array objects;
     const auto ask = [&client](const auto& words) { return client.link().ask(words); };
     const resp::Value all = TRY(all_pages({"FILE.BUCKETS"}, "name", 0, ask));
@@ -38,7 +54,7 @@ Result<> list_buckets(FileClient& client, const FileOptions& options) {
                      shown(text_in(rule, "queue"));
         rows.push_back({text_in(bucket, "name"), text_in(bucket, "files"),
                         size_text(static_cast<uint64_t>(part_of(bucket, "bytes").integer)),
-                        rules.empty() ? "-" : rules});
+                        rules.empty() ? "-" : rules, versioning_text(bucket)});
         objects.add(bucket_object(bucket));
     }
     if (options.json)
@@ -65,10 +81,11 @@ Result<> list_uploads(FileClient& client, const FileOptions& options, const std:
 
 Result<> list_files(FileClient& client, const FileOptions& options) {
     const std::string prefix = options.paths.empty() ? "" : stored_path(options.paths[0]);
-    if (prefix.empty() && (options.uploads || options.recursive))
-        return fail(Errc::InvalidArgument, "--recursive and --uploads need a bucket");
+    if (prefix.empty() && (options.uploads || options.recursive || options.versions))
+        return fail(Errc::InvalidArgument, "--recursive, --uploads and --versions need a bucket");
     if (prefix.empty()) return list_buckets(client, options);
     if (options.uploads) return list_uploads(client, options, prefix);
+    if (options.versions) return list_versions(client, options);
     bool is_found = prefix.find('/') >= prefix.size() - 1;  // listing an empty bucket succeeds
     TRY(client.list(prefix, options.recursive, [&](const FileInfo& file) -> Result<> {
         is_found = true;
@@ -105,6 +122,8 @@ Result<uint64_t> abort_uploads(FileClient& client, const std::string& path, bool
 Result<uint64_t> remove_path(FileClient& client, const FileOptions& options,
                              const std::string& path) {
     if (options.uploads) return abort_uploads(client, path, options.recursive);
+    if (options.versions || !options.version_id.empty())
+        return remove_versions(client, options, path);
     const bool is_folder = as_folder(path) == path || !path.contains('/');
     uint64_t count = options.recursive ? TRY(client.remove_all(as_folder(path))) : 0;
     if (path.find('/') < path.size() - 1 && !(options.recursive && is_folder))
@@ -114,7 +133,16 @@ Result<uint64_t> remove_path(FileClient& client, const FileOptions& options,
 
 // As with rm, a missing file does not keep the others from being deleted.
 Result<> remove_files(FileClient& client, const FileOptions& options) {
-    const char* const noun = options.uploads ? "unfinished upload" : "file";
+    const bool has_id = !options.version_id.empty(), of_versions = options.versions || has_id;
+    if (has_id && (options.versions || options.recursive || options.paths.size() > 1))
+        return fail(Errc::InvalidArgument, "--version-id names one version of one file");
+    if (of_versions && options.uploads)
+        return fail(Errc::InvalidArgument, "unfinished uploads have no versions");
+    if (options.bypasses && !of_versions)
+        return fail(Errc::InvalidArgument, "--bypass-governance needs --version-id or --versions");
+    const char* const noun = options.uploads ? "unfinished upload"
+                             : of_versions   ? "version"
+                                             : "file";
     uint64_t total = 0;
     std::string missing;
     for (const std::string& given : options.paths) {
@@ -185,6 +213,11 @@ Result<> change_bucket(FileClient& client, const FileOptions& options) {
 
 }  // namespace
 
+void report_change(const FileOptions& options, const json::Object& result,
+                   const std::string& sentence) {
+    options.json ? print_json(result) : void(std::printf("%s.\n", sentence.c_str()));
+}
+
 std::string stored_path(std::string_view text) {
     for (const std::string_view prefix : {"files:", "s3://", "/"})
         if (text.starts_with(prefix)) text.remove_prefix(prefix.size());
@@ -205,6 +238,8 @@ int run_file(const FileOptions& options) {
                      : options.op == "ls"          ? list_files
                      : options.op == "rm"          ? remove_files
                      : options.op == "mv"          ? move_files
+                     : options.op == "restore"     ? restore_files
+                     : options.op == "bucket set"  ? set_versioning
                      : options.op == "notify"      ? set_arrivals
                      : options.op == "bucket list" ? list_buckets
                                                    : change_bucket;

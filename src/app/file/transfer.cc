@@ -177,13 +177,15 @@ Result<> get_files(FileClient& client, const FileOptions& options) {
     const std::string local = options.paths.size() > 1 ? options.paths[1] : ".";
     if (local == "-" && (options.json || options.recursive))
         return fail(Errc::InvalidArgument, "standard output takes one file, and no --json");
+    if (options.recursive && !options.version_id.empty())
+        return fail(Errc::InvalidArgument, "--version-id takes one file, and no --recursive");
     Tally tally(options);
     if (options.recursive) {
         TRY(get_folder(client, as_folder(path), local, tally));
         tally.print("Wrote");
         return {};
     }
-    auto found = client.info(path);
+    auto found = client.info(path, options.version_id);
     if (!found && errors::is(found.error().context, errors::NoFile))
         found.error().context += "; a folder needs --recursive";
     const FileInfo file = TRY(std::move(found));

@@ -12,6 +12,11 @@ namespace {
 
 constexpr uint64_t kReadAtOnceBytes = 8 << 20;
 
+RespClient::Command with_version(RespClient::Command command, const std::string& version_id) {
+    if (!version_id.empty()) command.insert(command.end(), {"VERSIONID", version_id});
+    return command;
+}
+
 }  // namespace
 
 FileInfo file_info_in(const resp::Value& reply) {
@@ -34,8 +39,10 @@ Result<bool> FileClient::create_bucket(const std::string& bucket) {
     return TRY(ask({"FILE.CREATE", bucket})).integer != 0;
 }
 
-Result<FileInfo> FileClient::info(const std::string& path) {
-    return file_info_in(TRY(ask({"FILE.INFO", path})));
+Result<FileInfo> FileClient::info(const std::string& path, const std::string& version_id) {
+    FileInfo file = file_info_in(TRY(ask(with_version({"FILE.INFO", path}, version_id))));
+    file.version_id = version_id;
+    return file;
 }
 
 Result<> FileClient::list(const std::string& prefix, bool recursive,
@@ -75,8 +82,10 @@ Result<std::vector<UploadInfo>> FileClient::uploads(const std::string& prefix) {
 Result<Bytes> FileClient::read(const FileInfo& file, uint64_t offset, uint64_t length) {
     length = std::min({length, kReadAtOnceBytes, file.size - std::min(file.size, offset)});
     if (length == 0) return Bytes();
-    const resp::Value reply = TRY(ask({"FILE.GET", file.path, "VERSION", file.version, "OFFSET",
-                                       std::to_string(offset), "LENGTH", std::to_string(length)}));
+    const resp::Value reply =
+        TRY(ask(with_version({"FILE.GET", file.path, "VERSION", file.version, "OFFSET",
+                              std::to_string(offset), "LENGTH", std::to_string(length)},
+                             file.version_id)));
     if (reply.text.size() == length) return reply.text;
     return fail(Errc::Corrupt, shown(file.path) + ": the node has sent a range of another length");
 }

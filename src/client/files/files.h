@@ -18,8 +18,9 @@ struct FileInfo {
     uint64_t size = 0;
     int64_t modified_ms = 0;
     std::string etag{};
-    std::string version{};   // differs for each upload to this path
-    bool is_folder = false;  // in a listing: it stands for all paths that begin with `path`
+    std::string version{};     // differs for each upload to this path
+    bool is_folder = false;    // in a listing: it stands for all paths that begin with `path`
+    std::string version_id{};  // if set, reads use this version of a bucket with versioning
 };
 
 struct UploadInfo {
@@ -49,7 +50,8 @@ public:
 
     // Returns false if the bucket exists already.
     Result<bool> create_bucket(const std::string& bucket);
-    Result<FileInfo> info(const std::string& path);
+    // Describes the latest version, unless `version_id` names one.
+    Result<FileInfo> info(const std::string& path, const std::string& version_id = {});
     // Visits the files whose paths begin with `prefix`, in order. If it is not `recursive`, those
     // with a further slash are one folder.
     Result<> list(const std::string& prefix, bool recursive,

@@ -17,8 +17,17 @@ constexpr int64_t kStepsOfRequestMax = 4 * policy::kStepsMax;
 // The owner of a bucket that was not created by an access key.
 constexpr const char* kUnknownOwner = "asterias";
 
-enum class FileRight : uint8_t { Get, Put, Delete, List, MakeBucket, RemoveBucket, Configure };
-// The commands of these rights. Configure needs all of them.
+enum class FileRight : uint8_t {
+    Get,
+    Put,
+    Delete,
+    List,
+    MakeBucket,
+    RemoveBucket,
+    Configure,
+    Bypass
+};
+// The commands of the rights before Configure, which needs all of them.
 constexpr resp::CommandId kFileCommands[] = {
     resp::CommandId::FileGet,  resp::CommandId::FilePut,    resp::CommandId::FileDelete,
     resp::CommandId::FileList, resp::CommandId::FileCreate, resp::CommandId::FileDrop};
@@ -161,6 +170,7 @@ bool Access::acls_allow(const BucketSettings& settings, const policy::Question& 
 const resp::CommandSpec& command_of(Action action) {
     const FileRight right = right_of(action);
     if (right == FileRight::Configure) return resp::command_spec(resp::CommandId::FileCreate);
+    if (right == FileRight::Bypass) return resp::command_spec(resp::CommandId::FileBypass);
     return resp::command_spec(kFileCommands[std::to_underlying(right)]);
 }
 

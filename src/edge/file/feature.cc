@@ -5,6 +5,7 @@
 #include "edge/file/download.h"
 #include "edge/file/upload.h"
 #include "edge/shared/gateway.h"
+#include "facet/file/versions.h"
 #include "facet/file_commands/requests.h"
 
 namespace asterias::edge {
@@ -39,7 +40,30 @@ bool may_see(const User& user, const file::Bucket& bucket) {
     });
 }
 
-kv::Reply bucket_row(const file::Bucket& bucket) {
+kv::Reply version_id_reply(file::VersionId id) {
+    return id == file::kLatest ? kv::Reply::nil() : bulk_of(file::version_text(id));
+}
+
+kv::Reply state_reply(file::Versioning::State state) {
+    constexpr const char* kStates[] = {"off", "enabled", "suspended"};
+    return bulk_of(kStates[std::to_underlying(state)]);
+}
+
+kv::Reply version_row(const std::string& bucket, const file::Version& version) {
+    const auto [mode, until_ms] = version.lock.retention;
+    const bool is_retained = mode != file::RetentionMode::None;
+    const char* mode_name = mode == file::RetentionMode::Compliance ? "compliance" : "governance";
+    return fields_of(bucket, version.entry)
+        .add("version_id", version_id_reply(version.id))
+        .add("latest", count_of(version.noncurrent_ms == 0))
+        .add("delete_marker", count_of(version.is_marker))
+        .add("retention", is_retained ? bulk_of(mode_name) : kv::Reply::nil())
+        .add("retain_until_ms", until_ms)
+        .add("legal_hold", count_of(version.lock.hold == file::LegalHold::On))
+        .take();
+}
+
+kv::Reply bucket_row(const file::Bucket& bucket, const file::Versioning& versioning) {
     const auto rule_row = [&](const file::ArrivalRule& rule) {
         return Fields()
             .add("prefix", bulk_of(bucket.name + "/" + rule.prefix))
@@ -52,6 +76,11 @@ kv::Reply bucket_row(const file::Bucket& bucket) {
         .add("bytes", count_of(bucket.bytes))
         .add("created_ms", bucket.created_ms)
         .add("arrivals", rows_of(bucket.arrivals, rule_row))
+        .add("versioning", state_reply(versioning.state))
+        .add("object_lock", count_of(versioning.has_object_lock))
+        .add("old_versions", count_of(versioning.history.versions))
+        .add("old_bytes", count_of(versioning.history.bytes))
+        .add("delete_markers", count_of(versioning.history.markers))
         .take();
 }
 
@@ -65,6 +94,9 @@ kv::Reply totals_reply(const file::Surveyed& surveyed) {
         .add("writing", count_of(totals.open_blobs))
         .add("garbage", count_of(totals.retired + totals.garbage))
         .add("arrivals", count_of(totals.arrivals))
+        .add("old_versions", count_of(surveyed.history.versions))
+        .add("old_bytes", count_of(surveyed.history.bytes))
+        .add("delete_markers", count_of(surveyed.history.markers))
         .take();
 }
 
@@ -118,6 +150,7 @@ private:
 
     std::vector<file::Header> headers() const;
     std::string key_after() const;
+    file::Stat stat() const { return {request_.path, request_.version_id}; }
     void write_value(DataKey key, std::function<void()> commit);
     void put();
     void put_after_settings();
@@ -133,6 +166,8 @@ private:
     void read_on();
     void describe();
     void list_files();
+    void list_versions();
+    void delete_version(bool bypasses);
     void list_uploads();
     void list_buckets(const std::string& after);
 
@@ -154,16 +189,26 @@ void FileSteps::begin() {
     const file::Path& path = request_.path;
     const auto count = [](const file::Count& answer) { return count_of(answer.count); };
     const auto one = [](const file::Nothing&) { return count_of(1); };
+    // An earlier version would ignore the ID, and use the latest version.
+    if (request_.version_id != file::kLatest && !files_.is_upgraded())
+        return on_failure(file::failure_of(file::Refusal::NotFinalized));
     switch (request_.command) {
         case FilePut:
             return put();
         case FileGet:
-            return files_.ask(file::Stat{path}).then(then([this](const auto& it) { open(it); }));
+            return files_.ask(stat()).then(then([this](const auto& it) { open(it); }));
         case FileInfo:
             return describe();
         case FileList:
             return list_files();
+        case FileVersions:
+            return list_versions();
+        case FileVersioning:
+            return ask(file::SetVersioning{path.bucket, request_.enables}, one);
+        case FileBypass:
+            return delete_version(true);
         case FileDelete:
+            if (request_.version_id != file::kLatest) return delete_version(false);
             if (request_.is_prefix) return ask(file::RemovePrefix{path.bucket, path.key}, count);
             return ask(file::Remove{path.bucket, {path.key}}, count);
         case FileRename:
@@ -244,7 +289,7 @@ void FileSteps::put_with(DataKey key, const file::Premise& premise) {
 void FileSteps::copy() {
     default_key(files_, request_.target.bucket).then(then([this](const DataKey& key) {
         if (!key) return copy_by_reference(0);
-        files_.ask(file::Stat{request_.path}).then(then([this, key](const file::Object& source) {
+        files_.ask(stat()).then(then([this, key](const file::Object& source) {
             if (file::envelope_header(source.manifest.headers))
                 return copy_by_reference(source.entry.version);
             copy_ = {
@@ -258,7 +303,12 @@ void FileSteps::copy() {
 }
 
 void FileSteps::copy_by_reference(uint64_t version) {
-    ask(file::Copy{request_.path, request_.target, {}, {.version = version}, {request_.if_absent}},
+    ask(file::Copy{request_.path,
+                   request_.target,
+                   {},
+                   {.version = version},
+                   {request_.if_absent},
+                   request_.version_id},
         [this](const auto& entry) { return fields_of(request_.target.bucket, entry).take(); });
 }
 
@@ -341,11 +391,12 @@ void FileSteps::read_on() {
 }
 
 void FileSteps::describe() {
-    ask(file::Stat{request_.path}, [this](const file::Object& object) {
+    ask(stat(), [this](const file::Object& object) {
         const auto& all = object.manifest.headers;
         const auto type = std::ranges::find(all, kMediaTypeHeader, &file::Header::name);
         return fields_of(request_.path.bucket, object.entry)
             .add("type", type == all.end() ? kv::Reply::nil() : bulk_of(type->value))
+            .add("version_id", version_id_reply(object.version_id))
             .take();
     });
 }
@@ -361,6 +412,33 @@ void FileSteps::list_files() {
             .add("folders", rows_of(page.prefixes, path_of))
             .add("next", page.has_more ? path_of(page.last) : kv::Reply::nil())
             .take();
+    });
+}
+
+void FileSteps::list_versions() {
+    const file::ListVersions question{
+        request_.path.bucket, request_.path.key,   request_.is_recursive ? "" : "/",
+        key_after(),          request_.version_id, request_.count};
+    ask(question, [&bucket = request_.path.bucket](const file::Versions& page) {
+        const auto path_of = [&](const std::string& key) { return bulk_of(bucket + "/" + key); };
+        const auto row = [&](const file::Version& one) { return version_row(bucket, one); };
+        return Fields()
+            .add("versions", rows_of(page.versions, row))
+            .add("folders", rows_of(page.prefixes, path_of))
+            .add("next", page.has_more ? path_of(page.last) : kv::Reply::nil())
+            .add("next_version_id", version_id_reply(page.has_more ? page.last_id : file::kLatest))
+            .add("versioning", state_reply(page.state))
+            .take();
+    });
+}
+
+void FileSteps::delete_version(bool bypasses) {
+    const file::Deletion deletion{
+        .key = request_.path.key, .version_id = request_.version_id, .bypasses = bypasses};
+    ask(file::Delete{request_.path.bucket, {deletion}}, [](const kv::Page<file::Deleted>& all) {
+        const file::Deleted& result = all.items.at(0);
+        return result.refusal ? error_of(file::failure_of(*result.refusal).text)
+                              : count_of(result.was_found);
     });
 }
 
@@ -384,9 +462,9 @@ void FileSteps::list_uploads() {
 
 void FileSteps::list_buckets(const std::string& after) {
     files_.ask(file::ListBuckets{after}).then(then([this](const file::Buckets& page) {
-        for (const file::Bucket& bucket : page.items)
-            if (buckets_.items.size() < request_.count && may_see(client_.user, bucket))
-                buckets_.items.push_back(bucket_row(bucket));
+        for (size_t i = 0; i < page.items.size(); ++i)
+            if (buckets_.items.size() < request_.count && may_see(client_.user, page.items[i]))
+                buckets_.items.push_back(bucket_row(page.items[i], page.versioning[i]));
         if (page.has_more && !page.items.empty() && buckets_.items.size() < request_.count)
             return list_buckets(page.items.back().name);
         finish(std::move(buckets_));

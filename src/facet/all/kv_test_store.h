@@ -18,6 +18,27 @@ inline std::vector<Bytes> bytes_of_all(const std::vector<std::string>& texts) {
     return all;
 }
 
+// Counts the elements that a command reads, and one more for each search.
+class CountingView final : public View {
+public:
+    CountingView(const std::map<Bytes, Bytes>& state, size_t& reads)
+        : view_(state), reads_(reads) {}
+    std::optional<Bytes> get(const Bytes& key) override {
+        ++reads_;
+        return view_.get(key);
+    }
+    std::vector<Pair> range(const Bytes& from, const Bytes& to, size_t limit,
+                            Direction direction) override {
+        std::vector<Pair> found = view_.range(from, to, limit, direction);
+        reads_ += 1 + found.size();
+        return found;
+    }
+
+private:
+    MapView view_;
+    size_t& reads_;
+};
+
 struct Store {
     std::map<Bytes, Bytes> state;
     uint64_t random = 1;
@@ -27,7 +48,7 @@ struct Store {
     Level level = kNewestLevel;
     HybridTime label{1};
     AgreedTime agreed_time{};
-    size_t last_writes = 0;
+    size_t last_reads = 0, last_writes = 0;
 
     Reply run(const Command& c) {
         const auto keys = keys_read(c);
@@ -41,7 +62,8 @@ struct Store {
                                  .value();
             found.push_back(it == state.end() ? nullptr : &records[i]);
         }
-        MapView view(state);
+        last_reads = 0;
+        CountingView view(state, last_reads);
         Context context{now_ms, label, revision_of(LogIndex(++index), 0)};
         context.view = &view;
         context.random = ++random;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "base/ascii.h"
 #include "base/check.h"
 #include "base/text.h"
 #include "facet/parse/request.h"
@@ -90,6 +91,22 @@ Result<> set_queue(Request& request, const Given& given) {
     return refuse(in_quotes(request.queue) + " is no name of a queue");
 }
 
+Result<> set_version_id(Request& request, const Given& given) {
+    const auto id = file::version_in(given.view());
+    if (!id)
+        return refuse("a version ID is null or 16 hexadecimal digits, not " +
+                      in_quotes(given.view()));
+    request.version_id = *id;
+    return {};
+}
+
+Result<> set_versioning(Request& request, const Given& given) {
+    const std::string state = upper_case(given.view());
+    request.enables = state == "ENABLED";
+    if (request.enables || state == "SUSPENDED") return {};
+    return refuse("versioning is enabled or suspended, not " + in_quotes(given.view()));
+}
+
 // clang-format off
 constexpr grammar::Type
     kUploadId{Kind::Count, 1, INT64_MAX, "an upload is a number of FILE.BEGIN"},
@@ -107,6 +124,10 @@ constexpr Argument
           kInto<&Request::part>, "Number of the part"},
     kTags{"tags", "tags", {Kind::Text, 1, INT64_MAX, "name the tag of each part, with commas between them"},
           kInto<set_tags>, "The tags of the parts, separated by commas"},
+    kVersion{"id", "id", kText, kInto<set_version_id>, "Version ID that FILE.VERSIONS has returned"},
+    kVersioning{"state", "state", kText, kInto<set_versioning>, "Either enabled or suspended"},
+    kVersionId{"VERSIONID id", "version-id", kText, kInto<set_version_id>, "Use this version of the file instead of the latest"},
+    kRecursive{"RECURSIVE", "recursive", kSwitch, kInto<&Request::is_recursive>, "Include all files below the folders"},
     kType{"TYPE type", "type", kText, kInto<set_type>, "Media type, such as text/html"},
     kEtag{"ETAG tag", "etag", kText, kInto<set_etag>, "Entity tag to store with the bytes"},
     kIfAbsent{"NX", "if-absent", kSwitch, kInto<&Request::if_absent>, "Do not replace an existing file"},
@@ -123,10 +144,13 @@ constexpr Argument kGetOptions[] = {
      kInto<&Request::length>, "Number of bytes to read"},
     {"VERSION version", "version", {Kind::Count, 1, INT64_MAX, "VERSION takes that of FILE.INFO"},
      kInto<&Request::version>, "Read only if the file still has this version"},
+    kVersionId,
 };
-constexpr Argument kListOptions[] = {
-    kAfter, kPageSize,
-    {"RECURSIVE", "recursive", kSwitch, kInto<&Request::is_recursive>, "Include all files below the folders"},
+constexpr Argument kListOptions[] = {kAfter, kPageSize, kRecursive};
+constexpr Argument kVersionListOptions[] = {
+    kAfter,
+    {"VERSIONID id", "version-id", kText, kInto<set_version_id>, "The field next_version_id of the previous page"},
+    kPageSize, kRecursive,
 };
 constexpr Argument kRenameOptions[] = {
     kAsPrefix,
@@ -144,7 +168,8 @@ constexpr Argument kBucketListOptions[] = {
 constexpr Argument kNotifyOptions[] = {
     {"QUEUE queue", "queue", kText, kInto<set_queue>, "Name of the queue; without it, the rule is deleted"},
 };
-constexpr Argument kDeleteOptions[] = {kAsPrefix}, kCopyOptions[] = {kIfAbsent};
+constexpr Argument kInfoOptions[] = {kVersionId}, kDeleteOptions[] = {kAsPrefix, kVersionId};
+constexpr Argument kCopyOptions[] = {kIfAbsent, kVersionId};
 constexpr Argument kBeginOptions[] = {kType}, kPartOptions[] = {kEtag}, kCompleteOptions[] = {kEtag, kIfAbsent};
 
 // These commands have no CLI operation or HTTP route, because `asterias file` combines many
@@ -152,7 +177,7 @@ constexpr Argument kBeginOptions[] = {kType}, kPartOptions[] = {kEtag}, kComplet
 constexpr grammar::Command kCommands[] = {
     {CommandId::FilePut, {kPath, kValue}, kPutOptions},
     {CommandId::FileGet, {kPath}, kGetOptions},
-    {CommandId::FileInfo, {kPath}},
+    {CommandId::FileInfo, {kPath}, kInfoOptions},
     {CommandId::FileList, {kPathPrefix}, kListOptions},
     {CommandId::FileDelete, {kPath}, kDeleteOptions},
     {CommandId::FileRename, {kPath, kTarget}, kRenameOptions},
@@ -167,6 +192,9 @@ constexpr grammar::Command kCommands[] = {
     {CommandId::FileDrop, {kBucket}},
     {CommandId::FileBuckets, {}, kBucketListOptions},
     {CommandId::FileNotify, {kPathPrefix}, kNotifyOptions},
+    {CommandId::FileVersioning, {kBucket, kVersioning}},
+    {CommandId::FileVersions, {kPathPrefix}, kVersionListOptions},
+    {CommandId::FileBypass, {kPath, kVersion}},
     {CommandId::FileStats, {}},
 };
 // clang-format on
@@ -179,6 +207,9 @@ Result<> check_paths(const Request& request) {
     if (!request.path.bucket.empty() && !request.after.empty() &&
         !request.after.starts_with(request.path.bucket + "/"))
         return refuse("AFTER takes a path in the same bucket");
+    if (request.command == CommandId::FileDelete && request.is_prefix &&
+        request.version_id != file::kLatest)
+        return refuse("VERSIONID names a version of one file, so it does not work with PREFIX");
     return {};
 }
 

@@ -23,9 +23,10 @@ struct Request {
     std::string after{}, type{}, etag{}, queue{};
     std::vector<std::string> tags{};
     uint64_t upload = 0, version = 0, offset = 0, count = file::kListedMax;
+    file::VersionId version_id = file::kLatest;
     std::optional<uint64_t> length{};
     uint32_t part = 0;
-    bool if_absent = false, replaces = false, is_recursive = false;
+    bool if_absent = false, replaces = false, is_recursive = false, enables = false;
     bool is_prefix = false;  // the paths are prefixes, not names of single files
 };
 // Parses the arguments after the command's name. Errors: InvalidArgument, with a full reply.

@@ -43,6 +43,9 @@ TEST(FileRequests, EachMistakeIsNamed) {
         {FileComplete, {"logs/a", "1", ""}, "tag of each part"},
         {FileComplete, {"logs/a", "1", "a,,b"}, "a tag has"},
         {FileCreate, {"logs/a"}, "no slash"},
+        {FileGet, {"logs/a", "VERSIONID", "7"}, "16 hexadecimal digits"},
+        {FileDelete, {"logs/a", "PREFIX", "VERSIONID", "null"}, "does not work with PREFIX"},
+        {FileVersioning, {"logs", "off"}, "enabled or suspended"},
         {FileNotify, {"logs", "QUEUE", ""}, "no name of a queue"},
     };
     for (const auto& [command, words, expected] : cases) {

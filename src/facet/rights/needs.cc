@@ -42,6 +42,7 @@ constexpr Exception kExceptions[] = {
      "topic.append topic.create topic.alter topic.delete topic.trim topic.import"},
     {{kWrite, kWrite},
      "file.put file.delete file.begin file.part file.complete file.abort file.create file.drop"},
+    {{kWrite, kWrite}, "file.versioning file.bypass"},
     {{kReadWrite, kWrite}, "file.rename"},
     {{kRead, kWrite}, "file.copy"},
     {{kRead, kRead}, "exchange.bind exchange.unbind topic.commit topic.reset topic.forget"},

@@ -4,6 +4,7 @@
 #include "base/ascii.h"
 #include "proto/s3/dates.h"
 #include "proto/s3/test_requests.h"
+#include "proto/s3/versions.h"
 #include "proto/s3/xml.h"
 
 namespace asterias::s3 {
@@ -185,6 +186,35 @@ TEST(S3Request, RangesAreCutToTheObjectOrIgnored) {
         EXPECT_EQ(range_in(header, 10).value(), std::nullopt) << header;
     for (const char* header : {"bytes=10-", "bytes=-0"})
         EXPECT_EQ(code_of(range_in(header, 10)), "InvalidRange") << header;
+}
+
+TEST(S3Tags, AreSortedAndChecked) {
+    const http::Pairs tags{{"a b", "\xC3\xA9=+"}, {"z", ""}};
+    EXPECT_EQ(tags_in_query("z&a+b=%C3%A9%3D%2B", 2).value(), tags);
+    EXPECT_EQ(tags_in_query(query_of(tags), 2).value(), tags);
+    const std::string wrong[] = {"a&b&c",
+                                 "a=1&a=2",
+                                 "=1",
+                                 "aws:a",
+                                 "a=%0A",
+                                 "a=%FF",
+                                 "a=%3C",
+                                 std::string(129, 'k'),
+                                 "a=" + std::string(257, 'v')};
+    for (const std::string& text : wrong)
+        EXPECT_EQ(code_of(tags_in_query(text, 2)), "InvalidTag") << text;
+}
+
+TEST(S3Retention, KeepsMillisecondsAndLiesInTheFuture) {
+    const auto until = [](const std::string& date, int64_t now_ms) {
+        return read_retention("<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>" + date +
+                                  "</RetainUntilDate></Retention>",
+                              now_ms);
+    };
+    EXPECT_EQ(retention_date_of(until("2140-01-01T01:00:00.025999+01:00", 0).value().until_ms),
+              "2140-01-01T00:00:00.025Z");
+    EXPECT_EQ(code_of(until("1970-01-01T00:00:01Z", 1000)), "InvalidArgument");
+    EXPECT_EQ(code_of(until("", 0)), "MalformedXML");
 }
 
 TEST(S3Xml, KeysStayWhole) {

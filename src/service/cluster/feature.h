@@ -66,6 +66,10 @@ struct Feature {
                                                               ComparePace) = nullptr;
     FindingCode fault = FindingCode::DamageNotRepaired;
 
+    // Names the content that is locked against deletion, or returns an empty text. A drop of the
+    // keyspace needs a further flag unless the text is empty.
+    port::Task<Result<std::string>> (*find_locked)(ClusterAccess&) = nullptr;
+
     // The name of a call between nodes (calls.h), and the handler of that call.
     std::string_view call{};
     port::Task<Result<Bytes>> (*answer)(ClusterAccess&, Registry&) = nullptr;

@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "facet/chunk/inventory.h"
 #include "facet/file/envelope.h"
+#include "facet/file/versions.h"
 #include "service/cluster/access.h"
 
 namespace asterias::node {
@@ -17,9 +18,12 @@ public:
     port::Task<Result<>> run() {
         for (file::ListBuckets next;;) {
             const auto page = CO_TRY(co_await ask_files(next));
-            for (const file::Bucket& bucket : page.items) {
-                CO_TRY(co_await check_bucket(bucket.name));
-                next.after = bucket.name;
+            for (size_t i = 0; i < page.items.size(); ++i) {
+                next.after = page.items[i].name;
+                if (page.versioning[i].state == file::Versioning::State::Off)
+                    CO_TRY(co_await check_bucket(next.after));
+                else
+                    CO_TRY(co_await check_versions(next.after));
             }
             if (!page.has_more) co_return Result<>();
         }
@@ -63,13 +67,29 @@ private:
         }
     }
 
+    port::Task<Result<>> check_versions(std::string bucket) {
+        for (file::ListVersions next{.bucket = bucket};;) {
+            const auto page = CO_TRY(co_await ask_files(next));
+            for (const file::Version& version : page.versions) {
+                const file::Stat stat{{bucket, version.entry.key}, version.id};
+                if (version.entry.bytes > 0) CO_TRY(co_await check_file(stat));
+            }
+            if (!page.has_more) co_return Result<>();
+            next.after = page.last;
+            next.after_id = page.last_id;
+        }
+    }
+
     port::Task<Result<>> check_file(file::Stat stat) {
         const auto object = CO_TRY(co_await ask_files(stat));
         const bool is_whole = CO_TRY(co_await has_all_chunks(object));
         if (is_whole) co_return Result<>();
         const auto again = CO_TRY(co_await ask_files(stat));
-        if (again.entry.version == object.entry.version && broken_++ < kBrokenFilesNamed)
-            paths_.push_back(without_controls(stat.path.bucket + "/" + stat.path.key));
+        if (again.entry.version != object.entry.version || broken_++ >= kBrokenFilesNamed)
+            co_return Result<>();
+        paths_.push_back(without_controls(stat.path.bucket + "/" + stat.path.key));
+        if (stat.version_id != file::kLatest)
+            paths_.back() += " (version " + file::version_text(stat.version_id) + ")";
         co_return Result<>();
     }
 

@@ -56,6 +56,27 @@ port::Task<Result<Findings>> find_file_problems(ClusterAccess& access) {
     co_return found;
 }
 
+// Any version in a bucket with object lock counts, because finding the locked ones needs a scan.
+port::Task<Result<std::string>> find_locked_buckets(ClusterAccess& access) {
+    constexpr size_t kBucketsNamed = 10;
+    std::vector<std::string> locked;
+    for (file::ListBuckets next;;) {
+        const kv::Reply reply = CO_TRY(co_await access.ask_facet(file::command_of(next)));
+        const auto page = file::read<file::Buckets>(reply);
+        if (!page) co_return fail(Errc::Unavailable, page.error().text);
+        for (size_t i = 0; i < page->items.size(); ++i) {
+            next.after = page->items[i].name;
+            const uint64_t count = page->items[i].objects + page->versioning[i].history.versions;
+            if (page->versioning[i].has_object_lock && count > 0)
+                locked.push_back(next.after + " (" + std::to_string(count) +
+                                 (count == 1 ? " version)" : " versions)"));
+        }
+        if (!page->has_more) break;
+    }
+    if (locked.empty()) co_return std::string();
+    co_return "the buckets with object lock " + join_first(locked, kBucketsNamed);
+}
+
 }  // namespace
 
 Feature file_feature() {
@@ -64,6 +85,7 @@ Feature file_feature() {
             .has_public_findings = true,
             .verify = find_broken_files,
             .fault = FindingCode::FileChunksMissing,
+            .find_locked = find_locked_buckets,
             .call = kMasterKeysCall,
             .answer = answer_master_keys};
 }

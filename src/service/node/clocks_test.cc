@@ -1,6 +1,7 @@
 // A node whose clock is wrong: keys live and die by the clock of whoever leads.
 #include "service/cluster/health/clocks.h"
 
+#include "facet/file/versions.h"
 #include "service/node/node_test_cluster.h"
 
 namespace asterias::node::clocks_test {
@@ -67,6 +68,27 @@ TEST(Clocks, AKeyExpiresOnTimeAlthoughTheClockOfItsLeaderWasSetWrong) {
     ASSERT_TRUE(c.world.run_until(
         [&] { return leader_of(c, kDefault) != right && leader_of(c, kDefault) < 3; },
         seconds(30)));
+}
+
+TEST(Clocks, ARetentionOutlastsAJumpOfTheLeadersClock) {
+    Cluster c(3);
+    ASSERT_TRUE(c.start_all());
+    c.world.run_for(seconds(3));
+    const auto ask = [&c]<typename Question>(const Question& question) {
+        return file::read<typename Question::Answer>(c.execute(0, file::command_of(question)));
+    };
+    ASSERT_TRUE(ask(file::MakeBucket{"b", true}));
+    file::Commit commit{{"b", "k"}};
+    commit.attributes.lock.retention = {
+        file::RetentionMode::Compliance,
+        c.processes[0]->shards[0]->clock().wall().millis() + 20'000};
+    const file::Delete deletion{"b", {{"k", ask(commit).value().version_id}}};
+    const size_t wrong = leader_of(c, c.shard(0).known_catalogue()->find("@files")->group());
+    ASSERT_LT(wrong, 3u);
+    c.world.step_wall(c.machines[wrong]->index, seconds(3600));
+    EXPECT_EQ(ask(deletion).value().items[0].refusal, file::Refusal::Locked);
+    c.world.run_for(seconds(25));
+    EXPECT_TRUE(ask(deletion).value().items[0].was_found);
 }
 
 }  // namespace

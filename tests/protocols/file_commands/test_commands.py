@@ -64,7 +64,8 @@ def test_ranges_versions_and_pages(node):
     surely(node, "FILE.CREATE", "ranges")
     assert surely(node, "FILE.CREATE", "ranges") == 0
     first = fields(surely(node, "FILE.PUT", "ranges/a", DATA[: 2 * MIB + 7], "TYPE", "a/b"))
-    assert fields(surely(node, "FILE.INFO", "ranges/a")) == first | {"type": b"a/b"}
+    more = {"type": b"a/b", "version_id": None}
+    assert fields(surely(node, "FILE.INFO", "ranges/a")) == first | more
     for offset, length in [(0, 0), (MIB - 1, 2), (5, 2 * MIB), (2 * MIB, 99), (3 * MIB, 1)]:
         found = surely(node, "FILE.GET", "ranges/a", "OFFSET", offset, "LENGTH", length)
         assert found == DATA[: 2 * MIB + 7][offset : offset + length]

@@ -172,16 +172,11 @@ def test_a_reader_keeps_its_version_while_the_object_is_replaced(node, s3, bucke
 def test_what_is_not_supported_is_refused_and_changes_nothing(s3, bucket):
     name = {"Bucket": bucket, "Key": "k"}
     s3.put_object(**name, Body=b"kept", ACL="private", StorageClass="STANDARD")
-    tags = {"TagSet": [{"Key": "a", "Value": "b"}]}
     refused = [
         code_of(s3.put_object_acl, **name, ACL="private"),
-        code_of(s3.put_object_tagging, **name, Tagging=tags),
-        code_of(s3.delete_object_tagging, **name),
-        code_of(s3.delete_object, **name, VersionId="1"),
         code_of(s3.delete_bucket_policy, Bucket=bucket),
         code_of(s3.put_object, **name, ServerSideEncryption="AES256"),
         code_of(s3.put_object, **name, ACL="public-read"),
-        code_of(s3.put_object, **name, Tagging="a=b"),
         code_of(s3.put_object, **name, ExpectedBucketOwner="1"),
         code_of(s3.delete_object, **name, ExpectedBucketOwner="1"),
         code_of(s3.copy_object, **name, CopySource=name, ExpectedSourceBucketOwner="1"),

@@ -51,7 +51,7 @@ COMMANDS = [
         lock.describe lock.list lock.token queue.peek queue.info queue.list exchange.list
         exchange.bindings asterias.siblings asterias.with
         job.show job.logs job.list
-        file.get file.info file.list file.parts file.uploads file.stats
+        file.get file.info file.list file.parts file.uploads file.stats file.versions
         topic.read topic.list topic.info topic.groups flow.show flow.wait flow.result flow.list"""),
     # They change the keys that they name, or publish.
     (ADMIN, WRITES := """
@@ -72,7 +72,7 @@ COMMANDS = [
         service.deregister service.renew service.link service.unlink queue.put queue.take
         queue.ack queue.nack queue.extend queue.create queue.delete queue.purge queue.retry
         file.put file.delete file.rename file.copy file.begin file.part file.complete file.abort
-        file.create file.drop file.notify job.seen
+        file.create file.drop file.notify file.versioning job.seen
         topic.append topic.commit topic.create topic.alter topic.delete topic.trim topic.reset
         topic.forget topic.import
         flow.start flow.call flow.signal flow.cancel flow.delete service.call
@@ -83,7 +83,7 @@ COMMANDS = [
         client|unblock client|unpause config|resetstat config|set debug flushall
         flushdb function|delete function|flush function|load function|restore latency|doctor
         latency|graph latency|histogram latency|history latency|latest latency|reset monitor
-        job.run job.cron job.kill job.delete
+        job.run job.cron job.kill job.delete file.bypass
         flow.retry flow.skip proxy.set proxy.delete proxy.list proxy.stats
         pfdebug script|flush slowlog|get slowlog|len slowlog|reset vhost.create vhost.delete"""),
 ]

@@ -126,7 +126,9 @@ const fileRow = (file) => [
   new Date(file.modified_ms).toISOString(),
   actions(
     file.bytes <= DOWNLOAD_MOST && small("Download", file.path, () => download(file)),
-    small("Delete", file.path, () => remove("FILE.DELETE", file.path, "This cannot be undone.")),
+    small("Delete", file.path, () =>
+      remove("FILE.DELETE", file.path, "Without versioning, this cannot be undone."),
+    ),
   ),
 ];
 

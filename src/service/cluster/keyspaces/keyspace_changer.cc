@@ -12,6 +12,7 @@
 #include "core/store/fence.h"
 #include "service/cluster/health/mode_state.h"
 #include "service/cluster/membership/copies.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::node {
 namespace {
@@ -282,8 +283,33 @@ port::Task<> KeyspaceChanger::add_bulk_groups() {
     }
 }
 
+// No lock exists before kv::Level::Packs. A keyspace that is being restored can be restored again.
+port::Task<Result<>> KeyspaceChanger::check_locks(KeyspaceChange drop) {
+    const Feature* feature = access_.features().of(drop.name);
+    if (!feature || !feature->find_locked) co_return Result<>();
+    const auto recorded = CO_TRY(co_await access_.read_record());
+    const catalogue::Keyspace* keyspace = recorded.catalogue.find(drop.name);
+    if (!keyspace || keyspace->state != State::Serving ||
+        recorded.catalogue.level < kv::Level::Packs)
+        co_return Result<>();
+    const auto locked = co_await feature->find_locked(access_);
+    if (locked ? locked->empty() : errors::is(locked.error().context, errors::Loading))
+        co_return Result<>();
+    const std::string what = locked ? *locked
+                                    : "any versions under object lock, which cannot be listed (" +
+                                          locked.error().context + ")";
+    if (!drop.breaks_locks)
+        co_return fail(Errc::Conflict, "dropping " + drop.name + " would destroy " + what +
+                                           ". To destroy them despite their retentions and legal "
+                                           "holds, add --break-object-locks");
+    log_.warn("keyspace " + drop.name + ": a drop with --break-object-locks destroys " + what);
+    co_return Result<>();
+}
+
 port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::apply(KeyspaceChange change) {
     if (access_.closing()) co_return fail(Errc::Unavailable, "the node is starting or stopping");
+    if (change.what == KeyspaceChange::What::Drop && change.force)
+        CO_TRY(co_await check_locks(change));
     const auto next =
         CO_TRY(co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
             Catalogue changed = TRY(wished(change, now));

@@ -37,6 +37,7 @@ struct KeyspaceChange {
     std::optional<uint64_t> unsynced_max{};
     std::optional<uint32_t> lag_ms{};
     std::optional<std::vector<NodeId>> excused{};
+    bool breaks_locks = false;  // Drop: delete content that is locked against deletion, too
     bool operator==(const KeyspaceChange&) const = default;
 };
 
@@ -68,6 +69,7 @@ public:
 private:
     Result<catalogue::Catalogue> wished(const KeyspaceChange& change,
                                         const catalogue::Catalogue& now) const;
+    port::Task<Result<>> check_locks(KeyspaceChange drop);
     port::Task<Result<admin::KeyspaceProgress>> await_end(KeyspaceChange change, KeyspaceId id,
                                                           uint64_t generation);
     // `task` is the entry in creating_.

@@ -1,0 +1,234 @@
+// The operations of asterias file on versions.
+#include <chrono>
+#include <cstdio>
+#include <optional>
+
+#include "app/file/commands.h"
+#include "base/units.h"
+#include "client/console/text.h"
+#include "client/reply_map.h"
+#include "proto/s3/dates.h"
+
+namespace asterias::app {
+namespace {
+
+// A row of FILE.VERSIONS, or a folder.
+struct ListedVersion {
+    FileInfo file;
+    bool is_latest = false, is_marker = false, has_hold = false;
+    std::string retention{};  // its mode, or empty
+    int64_t retain_until_ms = 0;
+};
+
+ListedVersion listed_version_in(const resp::Value& row) {
+    const auto is_set = [&row](const char* name) { return part_of(row, name).integer != 0; };
+    ListedVersion version{file_info_in(row),         is_set("latest"),
+                          is_set("delete_marker"),   is_set("legal_hold"),
+                          text_in(row, "retention"), part_of(row, "retain_until_ms").integer};
+    version.file.version_id = text_in(row, "version_id");
+    return version;
+}
+
+enum class Reach : uint8_t { File, Folder, Tree };
+using VersionVisitor = std::function<Result<>(const ListedVersion&)>;
+
+// Visits the versions by path, and for each path from the newest to the oldest. The visitor may
+// change the path that it is given.
+Result<> visit_versions(FileClient& client, const std::string& prefix, Reach reach,
+                        const VersionVisitor& visit) {
+    std::string after, after_id;
+    do {
+        RespClient::Command command{"FILE.VERSIONS", prefix, "AFTER", after};
+        if (!after_id.empty()) command.insert(command.end(), {"VERSIONID", after_id});
+        if (reach != Reach::Folder) command.emplace_back("RECURSIVE");
+        const resp::Value page = TRY(client.ask(std::move(command)));
+        const auto& folders = part_of(page, "folders").items;
+        auto folder = folders.begin();
+        for (const resp::Value& row : part_of(page, "versions").items) {
+            const ListedVersion version = listed_version_in(row);
+            if (reach == Reach::File && version.file.path != prefix) return {};
+            for (; folder != folders.end() && folder->text.view() < version.file.path; ++folder)
+                TRY(visit({{.path = folder->text.str(), .is_folder = true}}));
+            TRY(visit(version));
+        }
+        for (; folder != folders.end(); ++folder)
+            TRY(visit({{.path = folder->text.str(), .is_folder = true}}));
+        after = text_in(page, "next");
+        after_id = text_in(page, "next_version_id");
+    } while (!after.empty());
+    return {};
+}
+
+// Visits the file at `path`, and with --recursive also the folder of that name.
+Result<> visit_chosen(FileClient& client, const FileOptions& options, const std::string& path,
+                      const VersionVisitor& visit) {
+    if (!options.recursive || (path.contains('/') && !path.ends_with('/')))
+        TRY(visit_versions(client, path, Reach::File, visit));
+    if (!options.recursive) return {};
+    return visit_versions(client, as_folder(path), Reach::Tree, visit);
+}
+
+json::Object version_object(const ListedVersion& version) {
+    const FileInfo& file = version.file;
+    json::Object object = bytes_field("path", file.path).add("folder", file.is_folder);
+    if (file.is_folder) return object;
+    object.add("version_id", file.version_id)
+        .add("latest", version.is_latest)
+        .add("delete_marker", version.is_marker)
+        .add("modified_ms", file.modified_ms);
+    if (version.is_marker) return object;
+    object.add("bytes", file.size).add("etag", file.etag).add("legal_hold", version.has_hold);
+    if (!version.retention.empty())
+        object.add("retention", version.retention).add("retain_until_ms", version.retain_until_ms);
+    return object;
+}
+
+void print_version(const ListedVersion& version) {
+    const FileInfo& file = version.file;
+    const std::string time = file.is_folder ? "" : utc_text(file.modified_ms, "%FT%TZ");
+    const std::string size = file.is_folder      ? "folder"
+                             : version.is_marker ? "deleted"
+                                                 : size_text(file.size);
+    std::string name = shown(file.path);
+    if (!version.retention.empty())
+        name += "  (" + version.retention + " until " +
+                utc_text(version.retain_until_ms, "%FT%TZ") + ")";
+    if (version.has_hold) name += "  (legal hold)";
+    std::printf("%20s  %10s  %-16s  %-6s  %s\n", time.c_str(), size.c_str(),
+                file.version_id.c_str(), version.is_latest ? "latest" : "", name.c_str());
+}
+
+Result<bool> destroy_version(FileClient& client, const FileOptions& options,
+                             const std::string& path, const std::string& id) {
+    const resp::Value reply =
+        TRY(options.bypasses ? client.ask({"FILE.BYPASS", path, id})
+                             : client.ask({"FILE.DELETE", path, "VERSIONID", id}));
+    return reply.integer != 0 || client.link().was_repeated();
+}
+
+// A date includes its whole second, because listings show only seconds.
+Result<int64_t> restore_time_in(const std::string& text) {
+    if (const auto second = s3::parse_iso_date(text)) return *second * 1000 + 999;
+    const int64_t now_ms = std::chrono::system_clock::now().time_since_epoch() / milliseconds(1);
+    if (const auto age_ms = units::millis_of(text); age_ms && std::cmp_less(*age_ms, now_ms))
+        return now_ms - static_cast<int64_t>(*age_ms);
+    return fail(Errc::InvalidArgument,
+                "--at takes a time such as 2024-05-01T12:00:00Z, or an age such as 2h");
+}
+
+// Receives the versions of each path from the newest to the oldest, and makes the wanted version
+// the latest. That is the version at `at_ms`, or without a time the newest that has content.
+class Restorer {
+public:
+    Restorer(FileClient& client, std::optional<int64_t> at_ms) : client_(client), at_ms_(at_ms) {}
+
+    Result<> take(const ListedVersion& version) {
+        if (!latest_ || latest_->file.path != version.file.path) {
+            TRY(finish_path());
+            latest_ = version;
+            is_settled_ = false;
+        }
+        const bool is_wanted = at_ms_ ? version.file.modified_ms <= *at_ms_ : !version.is_marker;
+        if (is_settled_ || !is_wanted) return {};
+        if (version.is_marker) return finish_path();
+        is_settled_ = true;
+        // Equal content is not copied, so a second run changes nothing.
+        if (!latest_->is_marker && latest_->file.etag == version.file.etag) return {};
+        return bring_back(version.file);
+    }
+    // Deletes the file of the last path if it did not exist at that time.
+    Result<> finish_path() {
+        if (!latest_ || std::exchange(is_settled_, true) || latest_->is_marker) return {};
+        deleted += TRY(client_.remove(latest_->file.path));
+        return {};
+    }
+    Result<> bring_back(const FileInfo& file) {
+        TRY(client_.ask({"FILE.COPY", file.path, file.path, "VERSIONID", file.version_id}));
+        ++restored;
+        return {};
+    }
+    bool has_seen_versions() const { return latest_.has_value(); }
+
+    uint64_t restored = 0, deleted = 0;
+
+private:
+    FileClient& client_;
+    const std::optional<int64_t> at_ms_;
+    std::optional<ListedVersion> latest_;  // of the path whose versions are arriving
+    bool is_settled_ = false;
+};
+
+}  // namespace
+
+Result<> set_versioning(FileClient& client, const FileOptions& options) {
+    const std::string bucket = stored_path(options.paths[0]);
+    TRY(client.ask({"FILE.VERSIONING", bucket, options.versioning}));
+    report_change(options, bytes_field("name", bucket).add("versioning", options.versioning),
+                  "Versioning of the bucket " + bucket + " is " + options.versioning);
+    return {};
+}
+
+Result<> list_versions(FileClient& client, const FileOptions& options) {
+    const std::string prefix = stored_path(options.paths[0]);
+    bool is_found = prefix.find('/') >= prefix.size() - 1;  // listing an empty bucket succeeds
+    TRY(visit_versions(client, prefix, options.recursive ? Reach::Tree : Reach::Folder,
+                       [&](const ListedVersion& version) -> Result<> {
+                           is_found = true;
+                           options.json ? print_json(version_object(version))
+                                        : print_version(version);
+                           return {};
+                       }));
+    if (is_found) return {};
+    return fail(Errc::NotFound, "no path begins with " + shown(prefix));
+}
+
+// The latest version of a path goes last, so that readers never see an older one in its place.
+Result<uint64_t> remove_versions(FileClient& client, const FileOptions& options,
+                                 const std::string& path) {
+    uint64_t count = 0;
+    const auto destroy = [&](const FileInfo& file) -> Result<> {
+        if (!file.path.empty())
+            count += TRY(destroy_version(client, options, file.path, file.version_id));
+        return {};
+    };
+    FileInfo last{.path = options.versions ? "" : path, .version_id = options.version_id};
+    if (options.versions)
+        TRY(visit_chosen(client, options, path, [&](const ListedVersion& version) {
+            return destroy(version.is_latest ? std::exchange(last, version.file) : version.file);
+        }));
+    TRY(destroy(last));
+    return count;
+}
+
+Result<> restore_files(FileClient& client, const FileOptions& options) {
+    const std::string path = stored_path(options.paths[0]);
+    if (!options.version_id.empty() && (options.recursive || !options.at.empty()))
+        return fail(Errc::InvalidArgument, "--version-id works without --at and --recursive");
+    std::optional<int64_t> at_ms;
+    if (!options.at.empty()) at_ms = TRY(restore_time_in(options.at));
+    const resp::Value first = TRY(client.ask({"FILE.VERSIONS", path, "COUNT", "1"}));
+    if (text_in(first, "versioning") != "enabled")
+        return fail(Errc::Conflict,
+                    "versioning is not enabled for this bucket, so a restore could destroy the "
+                    "current files. Enable it with asterias file bucket set");
+    Restorer restorer(client, at_ms);
+    if (options.version_id.empty()) {
+        TRY(visit_chosen(client, options, path,
+                         [&restorer](const ListedVersion& one) { return restorer.take(one); }));
+        TRY(restorer.finish_path());
+        if (!restorer.has_seen_versions())
+            return fail(Errc::NotFound,
+                        "there is no version at " + shown(path) +
+                            (options.recursive ? "" : "; a folder needs --recursive"));
+    } else {
+        TRY(restorer.bring_back({.path = path, .version_id = options.version_id}));
+    }
+    const std::string rest =
+        restorer.deleted == 0 ? "" : ", and deleted " + count_text(restorer.deleted, "later file");
+    report_change(
+        options, json::Object().add("restored", restorer.restored).add("deleted", restorer.deleted),
+        "Restored " + count_text(restorer.restored, "file") + rest);
+    return {};
+}
+
+}  // namespace asterias::app
