@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <cstdio>
+#include <cstdlib>
 #include <fstream>
 #include <unistd.h>
 
@@ -11,6 +12,7 @@
 #include "base/text.h"
 #include "client/console/secret.h"
 #include "client/login.h"
+#include "core/users/given_keys.h"
 #include "core/users/kafka.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
@@ -49,7 +51,8 @@ admin::User record_of(const edge::Account& account) {
         for (const std::string& rule : users::split_rules(users::describe(binding)))
             record.roles.push_back(rule.substr(rule.find('=') + 1));
     for (const users::Token& token : user.tokens)
-        record.tokens.push_back({token.id, token.created, token.expires});
+        record.tokens.push_back(
+            {std::string(users::shown_id(token)), token.created, token.expires});
     for (const auto& [bits, iterations] : users::scram_iterations_of(user))
         record.scram.push_back("SCRAM-SHA-" + std::to_string(bits));
     return record;
@@ -131,6 +134,11 @@ Result<std::string> make_token(const AdminTarget& target, const Arguments& argum
     token.created = target.access.wall().millis() / 1000;
     if (arguments.has("expires"))
         token.expires = token.created + TRY(seconds_of(arguments.text("expires")));
+    if (arguments.op() == "key" && arguments.has("id")) {
+        TRY(users::check_given_key(arguments.text("id"), arguments.text("secret")));
+        token.id = users::stored_key_id(arguments.text("id"));
+        return token.digest = arguments.text("secret");
+    }
     if (arguments.op() == "key") {
         token.id = std::string(users::kAccessKeyStart) + runtime::random_digits(kKeyIdDigits);
         for (char& c : token.id)
@@ -151,8 +159,8 @@ AdminReply change_users(const AdminTarget& target, const Arguments& arguments) {
     if ((op == "token" || op == "key") && !arguments.has("revoke")) {
         users::Token& token = change->edits[0].token;
         const auto text = CO_TRY(make_token(target, arguments, token));
-        reply.token = text;
-        reply.token_id = token.id;
+        if (!users::is_given_key(token)) reply.token = text;
+        reply.token_id = std::string(users::shown_id(token));
     }
     port::Shard& shard = target.access.shard();
     port::OneShot<Result<size_t>> changed(shard);
@@ -240,6 +248,9 @@ void print_change(const json::Value& value, const Arguments& arguments) {
         std::fprintf(stderr, "Token %s of user %s. It is shown only now:\n",
                      reply.token_id.value_or("").c_str(), reply.name.c_str());
         std::puts(reply.token->c_str());
+    } else if (reply.token_id) {
+        std::printf("The access key %s of user %s is stored.\n", reply.token_id->c_str(),
+                    reply.name.c_str());
     } else if (op == "import") {
         std::printf("Imported %s users and roles.\n", std::to_string(reply.edits).c_str());
     } else if (op == "quota") {
@@ -299,6 +310,35 @@ int run_change(Invocation& call) {
     return kDone;
 }
 
+// A secret is never an option, because ps would show it.
+int run_key(Invocation& call) {
+    const std::string id = call.arguments.text("id");
+    if (!id.empty() && call.arguments.has("revoke"))
+        return call.caller.fail(kUsage, "give either --id or --revoke");
+    if (!id.empty()) {
+        const char* variable = std::getenv("ASTERIAS_SECRET_KEY");
+        const auto secret = variable ? std::optional<std::string>(variable)
+                                     : read_secret(STDIN_FILENO, "Secret of the access key " + id);
+        const auto valid = users::check_given_key(id, secret.value_or(""));
+        if (!valid) return call.caller.fail(kUsage, valid.error().context);
+        call.arguments.values["secret"] = *secret;
+    }
+    const auto body = call.ask();
+    if (!body) return body.error();
+    const json::Value reply = json::parse_or_null(*body);
+    if (!id.empty() && reply.string("token_id") != id)
+        return call.caller.fail(kFailed,
+                                "this node runs an earlier version, which has drawn the key " +
+                                    reply.string("token_id") + " instead. Revoke that key");
+    call.caller.json ? void(std::fputs(body->c_str(), stdout))
+                     : print_change(reply, call.arguments);
+    return kDone;
+}
+
+bool is_token_id(std::string_view id) {
+    return id.size() == edge::kTokenIdDigits && id.find_first_not_of("0123456789abcdef") == id.npos;
+}
+
 std::string logins_of(const admin::User& user) {
     if (!user.enabled) return "off";
     if (user.no_password) return "without password";
@@ -307,7 +347,7 @@ std::string logins_of(const admin::User& user) {
     for (const std::string& subject : user.subjects)
         text += ", " + subject;
     for (const admin::Token& token : user.tokens)
-        text += (token.id.starts_with(users::kAccessKeyStart) ? ", key " : ", token ") + token.id;
+        text += (is_token_id(token.id) ? ", token " : ", key ") + token.id;
     return text.empty() ? "none" : text.substr(2);
 }
 
@@ -392,6 +432,24 @@ Operation user_change(const char* name, const char* help, const char* example,
             .run = run};
 }
 
+Operation key_operation() {
+    return user_change(
+        "key", "Create or revoke an access key with which a user signs S3 requests",
+        "key shop --expires 30d",
+        {name_parameter(),
+         {.name = "expires",
+          .help = "Lifetime, such as 12h or 30d; by default, there is no expiry"},
+         {.name = "id",
+          .help = "Store a key with this ID; its secret is read from ASTERIAS_SECRET_KEY or from "
+                  "standard input"},
+         {.name = "secret",
+          .help = "The secret of the key that id names",
+          .secret = true,
+          .http_only = true},
+         {.name = "revoke", .help = "Revoke the key with this ID"}},
+        run_key);
+}
+
 Operation quota_operation() {
     return user_change(
         "quota", "Limit the bytes that Kafka clients produce and consume on each node",
@@ -454,12 +512,7 @@ AdminCommand user_command() {
                          {.name = "expires",
                           .help = "Lifetime, such as 12h or 30d; by default, there is no expiry"},
                          {.name = "revoke", .help = "Revoke this token, or the one with this ID"}}),
-            user_change("key", "Create or revoke an access key with which a user signs S3 requests",
-                        "key shop --expires 30d",
-                        {name_parameter(),
-                         {.name = "expires",
-                          .help = "Lifetime, such as 12h or 30d; by default, there is no expiry"},
-                         {.name = "revoke", .help = "Revoke the key with this ID"}}),
+            key_operation(),
             user_change("role", "Store a role, or remove it",
                         "role billing --rules '%R~orders:* ~bills:* +@read +@write'",
                         {name_parameter("Name of the role"),

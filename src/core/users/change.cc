@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/text.h"
+#include "core/users/given_keys.h"
 #include "core/users/limits.def"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
@@ -34,13 +35,16 @@ std::optional<User> existing_user(const Table& table, const std::string& name,
 }
 
 Result<void> edit_tokens(User& user, const Edit& edit, int64_t second) {
-    if (edit.kind == Kind::RevokeToken &&
-        std::erase_if(user.tokens, [&](const Token& t) { return t.id == edit.token.id; }) == 0)
+    if (edit.kind == Kind::RevokeToken && std::erase_if(user.tokens, [&](const Token& t) {
+                                              return shown_id(t) == edit.token.id;
+                                          }) == 0)
         return fail(Errc::NotFound,
                     "user " + in_quotes(edit.name) +
                         " has no token with this id; asterias user list shows them");
     if (edit.kind != Kind::AddToken) return {};
-    std::erase_if(user.tokens, [second](const Token& t) { return !t.is_valid_at(second); });
+    // A key that is given again gets the new secret.
+    std::erase_if(user.tokens,
+                  [&](const Token& t) { return !t.is_valid_at(second) || t.id == edit.token.id; });
     if (user.tokens.size() >= kUserTokensMax)
         return fail(Errc::Limit, "a user may have at most 100 tokens (user-tokens-max)");
     user.tokens.push_back(edit.token);
@@ -198,7 +202,7 @@ void remove_others(Table& table, const Change& change, const UserMap& configured
 }
 
 Result<void> check_references(const Table& table) {
-    std::map<std::string_view, std::string_view> owners;
+    std::map<std::string_view, std::string_view> owners, holders;
     for (const auto& [name, user] : table.users) {
         for (const Binding& binding : user.roles)
             if (!std::ranges::count(kBuiltInRoles, binding.role) &&
@@ -207,6 +211,11 @@ Result<void> check_references(const Table& table) {
                                                 in_quotes(binding.role) +
                                                 ", which would not exist. The built-in roles are "
                                                 "admin, writer, reader and observer");
+        for (const Token& token : user.tokens)
+            if (const auto [holder, is_new] = holders.emplace(shown_id(token), name); !is_new)
+                return fail(Errc::Conflict, "the users " + in_quotes(holder->second) + " and " +
+                                                in_quotes(name) +
+                                                " would have keys with the same ID");
         for (const std::string& subject : user.subjects)
             if (const auto [owner, is_new] = owners.emplace(subject, name); !is_new)
                 return fail(Errc::Conflict, "the users " + in_quotes(owner->second) + " and " +
@@ -371,7 +380,7 @@ std::string describe(const Change& change) {
                            : without_secret(edit.name));
         for (const std::string& rule : edit.rules)
             text += " " + without_secret(rule);
-        if (!edit.token.id.empty()) text += " " + edit.token.id;
+        if (!edit.token.id.empty()) text.append(" ").append(shown_id(edit.token));
     }
     return text;
 }

@@ -1,5 +1,6 @@
 #include "core/users/section.h"
 
+#include "core/users/given_keys.h"
 #include "core/users/kafka.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
@@ -24,7 +25,8 @@ Result<catalogue::Catalogue> with_users(const catalogue::Catalogue& catalogue, T
     for (auto& [name, user] : table.users) {
         const size_t passwords = user.passwords.size();
         remove_scram(user);
-        needs_level |= user.passwords.size() < passwords;
+        needs_level |=
+            user.passwords.size() < passwords || std::ranges::any_of(user.tokens, is_given_key);
     }
     constexpr size_t kEarlierBytesMax = 512 * 1024;
     if (!needs_level && encode(table).size() > kEarlierBytesMax)
@@ -34,8 +36,8 @@ Result<catalogue::Catalogue> with_users(const catalogue::Catalogue& catalogue, T
             "and roles. Run asterias upgrade finalize first");
     if (!needs_level) return with_section(catalogue, Section::Users, encode(table));
     return fail(Errc::Conflict,
-                "this cluster was upgraded, and the earlier version cannot read ACLs, quotas or "
-                "SCRAM credentials. Run asterias upgrade finalize first");
+                "this cluster was upgraded, and the earlier version cannot read ACLs, quotas, "
+                "SCRAM credentials or given access keys. Run asterias upgrade finalize first");
 }
 
 bool has_stored_users(const catalogue::Catalogue& catalogue) {

@@ -1,5 +1,6 @@
 #include "edge/s3/call.h"
 
+#include "core/users/given_keys.h"
 #include "edge/s3/browser/form.h"
 #include "edge/s3/limits.def"
 
@@ -109,8 +110,10 @@ Checked<edge::User> Call::user_of(const s3::Claim& claim, int64_t second) {
     const edge::DirectoryPtr known = parts_.logins.directory();
     // A cluster without users accepts any key.
     if (!parts_.logins.has_users()) return guest();
-    const auto secret = known ? known->secret_of(claim.key_id, second) : std::nullopt;
-    auto user = secret ? known->by_token(claim.key_id, *secret, second) : std::nullopt;
+    std::string id = claim.key_id;
+    auto secret = known ? known->secret_of(id, second) : std::nullopt;
+    if (known && !secret) secret = known->secret_of(id = users::stored_key_id(id), second);
+    auto user = secret ? known->by_token(id, *secret, second) : std::nullopt;
     auto chain = user ? s3::verify(request, claim, *secret)
                       : s3::fault(403, "InvalidAccessKeyId",
                                   "the access key is unknown, revoked or expired, or its user is "
