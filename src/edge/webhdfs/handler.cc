@@ -167,6 +167,7 @@ port::Task<Answered<>> rename_path(const Visit& visit) {
     if (visit.request.text("destination").empty())
         co_return problem(Trouble::Invalid, "RENAME needs destination=/BUCKET/KEY");
     Place to = CO_TRY(Place::parse(visit.request.text("destination")));
+    CO_TRY(co_await visit.tree.consult(to));
     const std::string options = http::lower(visit.request.text("renameoptions"));
     if (!options.empty()) {
         if (options != "none" && options != "overwrite")
@@ -257,6 +258,7 @@ private:
                               "the user is at its connections-max or commands-per-second");
         const Operation* operation = CO_TRY(operation_of(request, head.method));
         Tree tree(gateway_, std::move(user), exchange.peer());
+        CO_TRY(co_await tree.consult(request.place));
         const Visit visit{exchange, request, tree};
         co_return co_await operation->run(visit);
     }

@@ -1,2 +1,2 @@
-module(DEPS base port wire/json core/users proto/http proto/resp facet/file edge/shared
+module(DEPS base port wire/json core/users proto/http proto/policy proto/resp facet/file edge/shared
             edge/file edge/web)

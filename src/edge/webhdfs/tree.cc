@@ -26,10 +26,33 @@ Right right_for(Tree::Use use) {
             return {FileCreate, users::kWrite};
         case Tree::Use::RemoveBucket:
             return {FileDrop, users::kWrite};
-        case Tree::Use::Rename:
+        case Tree::Use::RenameFrom:
+        case Tree::Use::RenameTo:
             break;
     }
     return {FileRename, static_cast<users::Access>(users::kRead | users::kWrite)};
+}
+
+std::vector<policy::Action> actions_for(Tree::Use use) {
+    using enum policy::Action;
+    switch (use) {
+        case Tree::Use::List:
+            return {ListBucket};
+        case Tree::Use::Read:
+            return {GetObject};
+        case Tree::Use::Write:
+        case Tree::Use::RenameTo:
+            return {PutObject};
+        case Tree::Use::Remove:
+            return {DeleteObject};
+        case Tree::Use::RenameFrom:
+            return {GetObject, DeleteObject};
+        case Tree::Use::RemoveBucket:
+            return {DeleteBucket};
+        case Tree::Use::MakeBucket:
+            break;
+    }
+    return {};
 }
 
 bool is_missing(const file::Failure& failure) {
@@ -43,10 +66,33 @@ std::unexpected<Problem> no_such(const Place& place) {
 
 }  // namespace
 
+port::Task<Answered<>> Tree::consult(const Place& place) {
+    if (place.bucket.empty() || settings_.contains(place.bucket)) co_return Answered<>();
+    auto found = co_await files().current_settings(place.bucket);
+    if (!found) co_return problem_of(found.error(), place);
+    settings_.emplace(place.bucket, std::move(*found));
+    co_return Answered<>();
+}
+
+// Only the listing of the root meets buckets that were not consulted, and no policy hides a bucket.
+std::string Tree::denial(Use use, const Place& place, Extent extent) const {
+    const auto found = settings_.find(place.bucket);
+    if (found == settings_.end()) return "";
+    const std::string key = extent == Extent::Folder ? place.folder().key : place.key;
+    // A new folder is just its marker.
+    const bool is_prefix = extent == Extent::Folder && use != Use::Write;
+    for (const policy::Action action : actions_for(use)) {
+        const policy::Question question{action, place.bucket, key, is_prefix};
+        if (access_.is_denied(found->second, question)) return edge::denial_of(question);
+    }
+    return "";
+}
+
 bool Tree::may(Use use, const Place& place, Extent extent) const {
     const Right right = right_for(use);
-    if (user_.reads_only && right.access != users::kRead) return false;
-    const users::Rights* rules = user_.restrictions();
+    if (access_.user.reads_only && right.access != users::kRead) return false;
+    if (!denial(use, place, extent).empty()) return false;
+    const users::Rights* rules = access_.user.restrictions();
     return !rules || std::ranges::any_of(rules->grants(), [&](const users::Grant& grant) {
         if (!grant.runs(static_cast<size_t>(right.command))) return false;
         return extent == Extent::File
@@ -58,9 +104,11 @@ bool Tree::may(Use use, const Place& place, Extent extent) const {
 Answered<> Tree::require(Use use, const Place& place, Extent extent) const {
     if (may(use, place, extent)) return {};
     const std::string names = place.name() + (extent == Extent::Folder ? "/*" : "");
-    const std::string user(user_.shown_name());
+    const std::string user(access_.user.shown_name());
     edge::Logins(gateway_.shard, gateway_.options.guard, "webhdfs")
         .record_refusal(peer_, {"key", "toplevel", names.substr(0, 256), user, ""});
+    if (std::string why = denial(use, place, extent); !why.empty())
+        return problem(Trouble::Denied, std::move(why));
     const std::string command(resp::command_spec(right_for(use).command).name);
     return problem(Trouble::Denied,
                    "the user " + user + " lacks the right +" + command + " for " + names);
@@ -327,8 +375,8 @@ port::Task<Answered<>> Tree::rename(const Place& from, const Place& to, bool rep
     if (from.key.empty() || to.key.empty())
         co_return problem(Trouble::Impossible, "a bucket cannot be the source or the new name");
     const Extent extent = source.file ? Extent::File : Extent::Folder;
-    CO_TRY(require(Use::Rename, from, extent));
-    CO_TRY(require(Use::Rename, to, extent));
+    CO_TRY(require(Use::RenameFrom, from, extent));
+    CO_TRY(require(Use::RenameTo, to, extent));
     if (from == to) co_return Answered<>();
     file::Rename move{.from = source.file ? from.file() : from.folder(),
                       .to = source.file ? to.file() : to.folder(),

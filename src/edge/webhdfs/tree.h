@@ -10,6 +10,9 @@
 // Threading: one shard. Each task is awaited at once, so its references outlive it.
 #pragma once
 
+#include <map>
+
+#include "edge/file/access.h"
 #include "edge/file/files.h"
 #include "edge/shared/gateway.h"
 #include "edge/webhdfs/request.h"
@@ -32,14 +35,27 @@ struct Summary {
 
 class Tree {
 public:
-    enum class Use : uint8_t { List, Read, Write, Remove, Rename, MakeBucket, RemoveBucket };
+    enum class Use : uint8_t {
+        List,
+        Read,
+        Write,
+        Remove,
+        RenameFrom,
+        RenameTo,
+        MakeBucket,
+        RemoveBucket
+    };
     enum class Extent : uint8_t { File, Folder };
 
     Tree(edge::Gateway& gateway, edge::User user, const port::PeerIdentity& peer)
-        : gateway_(gateway), user_(std::move(user)), peer_(peer) {}
+        : gateway_(gateway),
+          access_(std::move(user), peer, gateway.shard.clock().wall().millis() / 1000),
+          peer_(peer) {}
 
     edge::Files& files() const { return edge::files_of(gateway_); }
-    // Checks the user's right, and writes a denial to the audit log.
+    // Reads the policy of the place's bucket. Call it before any other method gets the place.
+    port::Task<Answered<>> consult(const Place& place);
+    // Checks the user's right and the policy, and writes a denial to the audit log.
     Answered<> require(Use use, const Place& place, Extent extent) const;
 
     // Errors: NotFound, among others.
@@ -62,6 +78,8 @@ public:
 
 private:
     bool may(Use use, const Place& place, Extent extent) const;
+    // Returns the sentence of a Deny that applies, or an empty text.
+    std::string denial(Use use, const Place& place, Extent extent) const;
     std::string marker_above(const Place& place) const;
     port::Task<Answered<bool>> is_folder(const Place& place);
     port::Task<Answered<>> expect_empty(const Place& place);
@@ -74,7 +92,8 @@ private:
     port::Task<Answered<>> remove_folder(const Place& place, bool is_recursive);
 
     edge::Gateway& gateway_;
-    const edge::User user_;
+    const edge::Access access_;
+    std::map<std::string, edge::BucketSettings> settings_;
     const port::PeerIdentity& peer_;
 };
 
