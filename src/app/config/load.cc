@@ -64,7 +64,8 @@ private:
 
     static bool is_known(const std::string& variable) {
         constexpr std::string_view kOfCommands[] = {
-            "PASSWORD", "SOURCE_PASSWORD", "BACKUP_PASSPHRASE", "PROFILE", "LOCK", "TOKEN"};
+            "PASSWORD", "SOURCE_PASSWORD", "BACKUP_PASSPHRASE", "PROFILE",
+            "LOCK",     "TOKEN",           "SECRET_KEY"};
         return std::ranges::count(kOfCommands, variable.substr(kVariables.size())) > 0 ||
                std::ranges::any_of(rows(),
                                    [&](const Row& r) { return environment_of(r) == variable; });

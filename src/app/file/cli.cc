@@ -48,6 +48,19 @@ void add_copy_operations(cli::Command& file, FileOptions& options) {
     }
 }
 
+void add_policy_operations(cli::Command& file, FileOptions& options) {
+    auto& open = add_file_operation(file, "public",
+                                    "Let everyone read the files with a prefix on the S3 port",
+                                    "It adds a statement to the policy of the bucket.\n"
+                                    "Example: asterias file public photos/site/");
+    add_path(open, options, "prefix", "A bucket, or a path prefix");
+    open.option("--off", options.off, "Remove the statement for this prefix");
+    auto& policy = add_file_operation(file, "policy", "Show the policy of a bucket",
+                                      "Example: asterias file policy photos");
+    add_path(policy, options, "bucket", "Name of the bucket");
+    policy.option("--delete", options.off, "Delete the policy");
+}
+
 void add_bucket_operations(cli::Command& bucket, FileOptions& options) {
     const auto add = [&](const std::string& name, const char* what) {
         const bool has_name = name != "list";
@@ -119,6 +132,7 @@ void declare_file(cli::Command& file) {
     add_path(notify, options, "prefix", "A bucket, or a path prefix");
     notify.option("--queue", options.queue, "Name of the queue");
     notify.option("--off", options.off, "Delete the rule of this prefix");
+    add_policy_operations(file, options);
     add_bucket_operations(file.add("bucket", "Manage buckets, which hold the files"), options);
 }
 

@@ -36,5 +36,7 @@ Result<> restore_files(FileClient& client, const FileOptions& options);
 // Destroys the versions at one path that the options select, and returns their number.
 Result<uint64_t> remove_versions(FileClient& client, const FileOptions& options,
                                  const std::string& path);
+Result<> set_public(FileClient& client, const FileOptions& options);
+Result<> show_policy(FileClient& client, const FileOptions& options);
 
 }  // namespace asterias::app

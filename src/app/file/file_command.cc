@@ -240,6 +240,8 @@ int run_file(const FileOptions& options) {
                      : options.op == "mv"          ? move_files
                      : options.op == "restore"     ? restore_files
                      : options.op == "bucket set"  ? set_versioning
+                     : options.op == "public"      ? set_public
+                     : options.op == "policy"      ? show_policy
                      : options.op == "notify"      ? set_arrivals
                      : options.op == "bucket list" ? list_buckets
                                                    : change_bucket;

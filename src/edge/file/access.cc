@@ -95,7 +95,8 @@ Access::Verdict Access::decide(const BucketSettings& settings, const policy::Que
         return Verdict::Denied;
     if (user.reads_only && !only_reads(action)) return Verdict::NotAllowed;
     if (details.any_key_will_do ? runs(action) : rules_allow(question)) return Verdict::ByRules;
-    if (changes_policy(action)) return Verdict::NotAllowed;
+    // The author of a policy need not have the right to bypass a retention, so it cannot give it.
+    if (changes_policy(action) || right_of(action) == FileRight::Bypass) return Verdict::NotAllowed;
     const Truth enough = details.any_key_will_do ? Truth::Maybe : Truth::Yes;
     const bool is_allowed = (effects.allows_the_public >= enough &&
                              !blocks(settings, policy::kRestrictPublicBuckets)) ||

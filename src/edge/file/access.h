@@ -4,7 +4,8 @@
 // 2. A Deny of the bucket's policy refuses the request, also if it only might apply.
 // 3. The user's own rules allow it. To change the settings of a bucket or an ACL, they must give
 //    all rights on the whole bucket.
-// 4. An Allow of the policy, or an ACL, allows it. Neither can give the right to change the policy.
+// 4. An Allow of the policy, or an ACL, allows it. Neither can give the right to change the policy,
+//    or to bypass a retention.
 // Threading: one shard.
 #pragma once
 

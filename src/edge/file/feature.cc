@@ -1,8 +1,11 @@
 // Runs the commands FILE.* on edge::Files.
 #include <algorithm>
 
+#include "base/text.h"
 #include "core/store/reply/map.h"
+#include "edge/file/access.h"
 #include "edge/file/download.h"
+#include "edge/file/questions.h"
 #include "edge/file/upload.h"
 #include "edge/shared/gateway.h"
 #include "facet/file/versions.h"
@@ -138,7 +141,9 @@ private:
     // Asks the store, converts the answer with `make`, and ends the command with the result.
     template <typename Question, typename Make>
     void ask(const Question& question, Make make) {
-        files_.ask(question).then(then([this, make](const auto& answer) { finish(make(answer)); }));
+        files_.ask(question, premise_).then(then([this, make](const auto& answer) {
+            finish(make(answer));
+        }));
     }
     // finish() and on_failure() may destroy this object.
     void finish(kv::Reply reply) { client_.on_outcome(tag, {std::move(reply)}); }
@@ -148,13 +153,19 @@ private:
         charged_ += bytes;
     }
 
+    bool may_presume() const;
+    void consult(const std::string& bucket);
+    Access access() const;
+    std::optional<policy::Question> denied(const std::string& bucket) const;
+    void refuse(const policy::Question& question, std::string_view why);
+    void run();
+    void use_policy();
+
     std::vector<file::Header> headers() const;
     std::string key_after() const;
     file::Stat stat() const { return {request_.path, request_.version_id}; }
     void write_value(DataKey key, std::function<void()> commit);
     void put();
-    void put_after_settings();
-    void put_with(DataKey key, const file::Premise& premise);
     void copy();
     void copy_by_reference(uint64_t version);
     void copy_on();
@@ -175,7 +186,9 @@ private:
     Gateway& gateway_;
     Files& files_;
     const file_commands::Request request_;
-    size_t charged_ = 0;  // bytes charged to CommandBudget
+    BucketSettings settings_;  // of the bucket that was consulted last
+    file::Premise premise_;    // set while the settings are only presumed
+    size_t charged_ = 0;       // bytes charged to CommandBudget
     std::optional<Upload> upload_;
     std::optional<Download> download_;
     file::Commit copy_;  // of a copy that streams
@@ -184,7 +197,82 @@ private:
     Anchor<FileSteps> anchor_{*this};
 };
 
+// The gateway has checked the user's rules. What remains is a Deny in the policy of a bucket.
 void FileSteps::begin() {
+    const std::string& bucket = request_.path.bucket;
+    if (questions_of(request_).empty()) return run();
+    settings_ = files_.settings.presumed(bucket);
+    if (!may_presume() || denied(bucket)) return consult(bucket);
+    premise_ = settings_.premise(bucket);
+    run();
+}
+
+// These commands pass the premise with their first call, and store nothing before that call.
+bool FileSteps::may_presume() const {
+    using enum resp::CommandId;
+    const resp::CommandId command = request_.command;
+    if (command != FilePut)
+        return command == FileGet || command == FileInfo || command == FileList ||
+               command == FileDelete;
+    return request_.value.size() <= file::kUnchunkedBytesMax &&
+           default_encryption(settings_).kind == Encryption::Kind::None;
+}
+
+void FileSteps::consult(const std::string& bucket) {
+    premise_ = {};
+    files_.current_settings(bucket).then(then([this, bucket](BucketSettings current) {
+        settings_ = std::move(current);
+        if (const auto question = denied(bucket)) return refuse(*question, denial_of(*question));
+        const std::string& target = request_.target.bucket;
+        target.empty() || target == bucket ? run() : consult(target);
+    }));
+}
+
+Access FileSteps::access() const {
+    Access made(client_.user, client_.peer(), gateway_.shard.clock().wall().millis() / 1000);
+    if (request_.upload != 0) made.sender().continues_upload = true;
+    return made;
+}
+
+std::optional<policy::Question> FileSteps::denied(const std::string& bucket) const {
+    if (settings_.text_of(file::Document::Kind::Policy).empty()) return std::nullopt;
+    const Access judge = access();
+    const std::string version =
+        request_.version_id == file::kLatest ? "" : file::version_text(request_.version_id);
+    for (const policy::Question& question : questions_of(request_)) {
+        policy::Question versioned = question;
+        versioned.version = version;
+        if (question.bucket == bucket && judge.is_denied(settings_, versioned)) return question;
+    }
+    return std::nullopt;
+}
+
+void FileSteps::refuse(const policy::Question& question, std::string_view why) {
+    const std::string name = std::string(question.bucket) + "/" + std::string(question.key);
+    client_.logins().record_refusal(
+        client_.peer(), {"key", "toplevel", name, std::string(client_.user.shown_name()), ""});
+    finish(error_of("NOPERM " + without_controls(why)));
+}
+
+void FileSteps::use_policy() {
+    constexpr auto kPolicy = file::Document::Kind::Policy;
+    const std::string& bucket = request_.path.bucket;
+    const policy::Question question = questions_of(request_).front();
+    if (access().decide(settings_, question, {}) < Access::Verdict::ByRules)
+        return refuse(question, "the policy of a bucket needs all rights on " + bucket + "/*");
+    if (settings_.is_missing) return on_failure(file::failure_of(file::Refusal::NoBucket));
+    const std::string_view stored = settings_.text_of(kPolicy);
+    if (!request_.policy)
+        return finish(stored.empty() ? kv::Reply::nil() : bulk_of(std::string(stored)));
+    const std::string& text = *request_.policy;
+    if (text == stored) return finish(kv::Reply::ok());
+    if (const auto valid = text.empty() ? Result<void>() : check_policy(settings_, bucket, text);
+        !valid)
+        return finish(error_of("ERR " + without_controls(valid.error().context)));
+    ask(file::SetDocument{bucket, {kPolicy, text}}, [](file::Nothing) { return kv::Reply::ok(); });
+}
+
+void FileSteps::run() {
     using enum resp::CommandId;
     const file::Path& path = request_.path;
     const auto count = [](const file::Count& answer) { return count_of(answer.count); };
@@ -196,7 +284,7 @@ void FileSteps::begin() {
         case FilePut:
             return put();
         case FileGet:
-            return files_.ask(stat()).then(then([this](const auto& it) { open(it); }));
+            return files_.ask(stat(), premise_).then(then([this](const auto& it) { open(it); }));
         case FileInfo:
             return describe();
         case FileList:
@@ -234,6 +322,8 @@ void FileSteps::begin() {
             return ask(file::RemoveBucket{path.bucket}, one);
         case FileBuckets:
             return list_buckets(request_.after);
+        case FilePolicy:
+            return use_policy();
         case FileNotify:
             return ask(file::SetArrivals{path.bucket, {path.key, request_.queue}}, count);
         default:
@@ -242,7 +332,7 @@ void FileSteps::begin() {
 }
 
 void FileSteps::on_failure(const file::Failure& failure) {
-    if (failure.why == file::Refusal::Stale) return put_after_settings();
+    if (failure.why == file::Refusal::Stale) return consult(request_.path.bucket);
     finish(failure.why == file::Refusal::BucketExists ? count_of(0) : error_of(failure.text));
 }
 
@@ -261,25 +351,13 @@ void FileSteps::write_value(DataKey key, std::function<void()> commit) {
         .then(then([commit](file::Nothing) { commit(); }));
 }
 
-// A small file has no chunks, so nothing is stored before the store has confirmed the settings.
 void FileSteps::put() {
-    const BucketSettings presumed = files_.settings.presumed(request_.path.bucket);
-    if (request_.value.size() > file::kUnchunkedBytesMax ||
-        default_encryption(presumed).kind != Encryption::Kind::None)
-        return put_after_settings();
-    put_with(DataKey(), presumed.premise(request_.path.bucket));
-}
-
-void FileSteps::put_after_settings() {
-    default_key(files_, request_.path.bucket).then(then([this](DataKey key) {
-        put_with(std::move(key), {});
-    }));
-}
-
-void FileSteps::put_with(DataKey key, const file::Premise& premise) {
-    write_value(std::move(key), [this, premise] {
+    if (settings_.is_missing) return on_failure(file::failure_of(file::Refusal::NoBucket));
+    auto key = DataKey::make(files_, default_encryption(settings_));
+    if (!key) return on_failure(key.error());
+    write_value(std::move(*key), [this] {
         const file::Commit commit{request_.path, request_.etag, headers(), {request_.if_absent}};
-        upload_->finish(commit, premise).then(then([this](const file::Entry& entry) {
+        upload_->finish(commit, premise_).then(then([this](const file::Entry& entry) {
             finish(fields_of(request_.path.bucket, entry).take());
         }));
     });

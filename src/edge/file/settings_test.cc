@@ -12,7 +12,8 @@ TEST(RememberedSettings, TakeBoundedMemoryAndNoneForBucketsWithoutDocuments) {
     SettingsCache cache;
     cache.remember("plain", BucketSettings(file::Settings()));
     EXPECT_EQ(cache.bytes(), 0u);
-    const file::Document large{file::Document::Kind::Policy, std::string(kSettingsBytesMax / 10, 'x')};
+    const file::Document large{file::Document::Kind::Policy,
+                               std::string(kSettingsBytesMax / 10, 'x')};
     for (uint64_t stamp = 1; stamp <= 30; ++stamp) {
         const std::string name = "b" + std::to_string(stamp);
         cache.remember(name, BucketSettings(file::Settings{{large}, stamp}));

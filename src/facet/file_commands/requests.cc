@@ -85,6 +85,11 @@ Result<> set_type(Request& request, const Given& given) {
     return refuse("TYPE takes a media type such as text/plain, of at most 255 characters");
 }
 
+Result<> set_policy(Request& request, const Given& given) {
+    request.policy = std::string(given.view());
+    return {};
+}
+
 Result<> set_queue(Request& request, const Given& given) {
     request.queue = given.view();
     if (!request.queue.empty() && queue::Name::read(request.queue)) return {};
@@ -165,6 +170,9 @@ constexpr Argument kBucketListOptions[] = {
     {"AFTER bucket", "after", kLastPath, kInto<&Request::after>, "Last bucket of the previous page"},
     kPageSize,
 };
+constexpr Argument kPolicyOptions[] = {
+    {"SET policy", "set", kText, kInto<set_policy>, "The new policy in the JSON of S3, or an empty text to delete it"},
+};
 constexpr Argument kNotifyOptions[] = {
     {"QUEUE queue", "queue", kText, kInto<set_queue>, "Name of the queue; without it, the rule is deleted"},
 };
@@ -191,6 +199,7 @@ constexpr grammar::Command kCommands[] = {
     {CommandId::FileCreate, {kBucket}},
     {CommandId::FileDrop, {kBucket}},
     {CommandId::FileBuckets, {}, kBucketListOptions},
+    {CommandId::FilePolicy, {kBucket}, kPolicyOptions},
     {CommandId::FileNotify, {kPathPrefix}, kNotifyOptions},
     {CommandId::FileVersioning, {kBucket, kVersioning}},
     {CommandId::FileVersions, {kPathPrefix}, kVersionListOptions},

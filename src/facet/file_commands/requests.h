@@ -22,6 +22,7 @@ struct Request {
     Bytes value{};
     std::string after{}, type{}, etag{}, queue{};
     std::vector<std::string> tags{};
+    std::optional<std::string> policy{};  // an empty one deletes the policy
     uint64_t upload = 0, version = 0, offset = 0, count = file::kListedMax;
     file::VersionId version_id = file::kLatest;
     std::optional<uint64_t> length{};

@@ -38,6 +38,7 @@ ARGUMENTS = {
     "file.bypass": ["k/x", "null"],
     "file.versioning": ["none", "enabled"],
     "file.drop": ["k"],
+    "file.policy": ["k"],
     "flow.start": RUN,
     "flow.call": ["k", "GET", "/", "PATIENCE", "1"],
     "flow.delete": ["k", "2"],

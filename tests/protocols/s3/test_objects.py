@@ -173,13 +173,8 @@ def test_what_is_not_supported_is_refused_and_changes_nothing(s3, bucket):
     name = {"Bucket": bucket, "Key": "k"}
     s3.put_object(**name, Body=b"kept", ACL="private", StorageClass="STANDARD")
     refused = [
-        code_of(s3.put_object_acl, **name, ACL="private"),
-        code_of(s3.delete_bucket_policy, Bucket=bucket),
         code_of(s3.put_object, **name, ServerSideEncryption="AES256"),
-        code_of(s3.put_object, **name, ACL="public-read"),
-        code_of(s3.put_object, **name, ExpectedBucketOwner="1"),
-        code_of(s3.delete_object, **name, ExpectedBucketOwner="1"),
-        code_of(s3.copy_object, **name, CopySource=name, ExpectedSourceBucketOwner="1"),
+        code_of(s3.get_object_torrent, **name),
     ]
     assert set(refused) == {"NotImplemented"}, refused
     assert code_of(s3.put_object, Bucket=bucket, Key=1025 * "k") == "KeyTooLongError"

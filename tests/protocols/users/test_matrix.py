@@ -72,7 +72,7 @@ COMMANDS = [
         service.deregister service.renew service.link service.unlink queue.put queue.take
         queue.ack queue.nack queue.extend queue.create queue.delete queue.purge queue.retry
         file.put file.delete file.rename file.copy file.begin file.part file.complete file.abort
-        file.create file.drop file.notify file.versioning job.seen
+        file.create file.drop file.notify file.policy file.versioning job.seen
         topic.append topic.commit topic.create topic.alter topic.delete topic.trim topic.reset
         topic.forget topic.import
         flow.start flow.call flow.signal flow.cancel flow.delete service.call

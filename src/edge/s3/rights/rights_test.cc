@@ -17,8 +17,7 @@ constexpr const char* kFrequent[] = {"PUT /b/new", "GET /b/k", "HEAD /b/k", "GET
 
 std::string policy_with(const std::string& effect) {
     return R"({"Statement": {"Effect": ")" + effect +
-           R"(", "Principal": "*", "Action": "s3:*", "Resource": "*", "Condition": )" + condition +
-           "}}";
+           R"(", "Principal": "*", "Action": "s3:*", "Resource": "*"}})";
 }
 
 struct S3RightsTest : edge::DoorBench {
@@ -38,7 +37,8 @@ struct S3RightsTest : edge::DoorBench {
         files.ask(file::SetDocument{"b", {kind, std::move(text)}}).value();
     }
     int status_of(const std::string& line, const std::string& headers = "Host: s") {
-        const std::string rest = line.starts_with("PUT") ? "\r\nContent-Length: 2\r\n\r\nab" : "\r\n\r\n";
+        const std::string rest =
+            line.starts_with("PUT") ? "\r\nContent-Length: 2\r\n\r\nab" : "\r\n\r\n";
         return std::stoi(response_to(line + " HTTP/1.1\r\n" + headers + rest).substr(9, 3));
     }
     size_t calls_of(const std::string& line) {
