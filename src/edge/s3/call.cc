@@ -70,8 +70,10 @@ Served Call::attempt(Served (*handler)(Call&)) {
 Served Call::run(s3::Operation operation, Served (*handler)(Call&)) {
     operation_ = operation;
     Checked<> served = co_await attempt(handler);
-    if (!served && (trust_ == Trust::Presumed ||
-                    (trust_ == Trust::Submitted && served.error().code == kStaleCode))) {
+    const bool is_unconfirmed =
+        !served && (trust_ == Trust::Presumed ||
+                    (trust_ == Trust::Submitted && served.error().code == kStaleCode));
+    if (is_unconfirmed && !exchange.is_gone()) {
         CO_TRY(co_await read_settings());
         unread_ = Bytes::copy(replay_);
         denial_.reset();

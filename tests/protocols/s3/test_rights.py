@@ -127,7 +127,7 @@ def test_a_deny_holds_on_every_port(node: Node, s3: Any, ann: Any) -> None:
         ("DELETE", "?op=DELETE&recursive=true", 403),
     ]:
         assert send(node, method, f"/webhdfs/v1/ann/{target}", None, login)[0] == wanted, target
-    assert code_of(ann.copy_object, Bucket="ann", Key="l", CopySource="ann/secret%2Fk") == DENIED
+    assert code_of(ann.copy_object, Bucket="ann", Key="l", CopySource="ann/secret/k") == DENIED
     assert code_of(ann.delete_bucket_policy, Bucket="ann") == DENIED
     s3.delete_bucket_policy(Bucket="ann")
     assert content(ann, "ann", "secret/k") == b"v"
