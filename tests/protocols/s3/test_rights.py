@@ -150,7 +150,8 @@ def test_an_acl_opens_one_object(node: Node, s3: Any, ann: Any, bucket: str) -> 
     name = {"Bucket": bucket, "Key": "k"}
     s3.put_object(**name, Body=b"v", ACL="public-read", ExpectedBucketOwner="root")
     s3.copy_object(Bucket=bucket, Key="copy", CopySource=name)
-    assert [status(node, "GET", f"/{bucket}{key}") for key in ("/k", "/copy", "")] == [200, 403, 403]
+    paths = ["/k", "/copy", ""]
+    assert [status(node, "GET", f"/{bucket}{path}") for path in paths] == [200, 403, 403]
     assert code_of(s3.delete_object, **name, ExpectedBucketOwner="ann") == DENIED
     source = {"CopySource": name, "ExpectedSourceBucketOwner": "ann"}
     assert code_of(s3.copy_object, Bucket=bucket, Key="copy", **source) == DENIED
