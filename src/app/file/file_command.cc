@@ -2,6 +2,7 @@
 #include <cstdio>
 
 #include "app/file/commands.h"
+#include "base/text.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
@@ -27,6 +28,26 @@ std::string versioning_text(const resp::Value& bucket) {
            size_text(figure("old_bytes"));
 }
 
+std::string event_name_in(const resp::Value& name) { return name.text.str(); }
+
+json::Object notification_object(const resp::Value& rule) {
+    json::Object object;
+    for (const char* name : {"id", "prefix", "suffix", "kind", "target"})
+        object.merge(bytes_field(name, text_in(rule, name)));
+    return object.add("events", json::Array::of(part_of(rule, "events").items, event_name_in));
+}
+
+void print_notifications(const resp::Value& buckets) {
+    std::vector<std::vector<std::string>> rows{{"notification", "files", "events", "target"}};
+    for (const resp::Value& bucket : buckets.items)
+        for (const resp::Value& rule : part_of(bucket, "notifications").items)
+            rows.push_back({shown(text_in(rule, "id")),
+                            shown(text_in(rule, "prefix") + "*" + text_in(rule, "suffix")),
+                            join_text(part_of(rule, "events").items, ", ", event_name_in),
+                            text_in(rule, "kind") + " " + shown(text_in(rule, "target"))});
+    if (rows.size() > 1) std::printf("\n%s", table_text(rows).c_str());
+}
+
 json::Object bucket_object(const resp::Value& bucket) {
     const auto rule_object = [](const resp::Value& rule) {
         return bytes_field("prefix", text_in(rule, "prefix"))
@@ -38,6 +59,8 @@ json::Object bucket_object(const resp::Value& bucket) {
         object.add(figure, part_of(bucket, figure).integer);
     object.add("versioning", versioning_in(bucket))
         .add("object_lock", part_of(bucket, "object_lock").integer != 0);
+    object.add("notifications",
+               json::Array::of(part_of(bucket, "notifications").items, notification_object));
     return object.add("arrivals", json::Array::of(part_of(bucket, "arrivals").items, rule_object));
 }
 
@@ -63,6 +86,7 @@ Result<> list_buckets(FileClient& client, const FileOptions& options) {
         std::puts("There is no bucket. Create one with asterias file bucket create NAME.");
     else
         std::fputs(table_text(rows).c_str(), stdout);
+    if (!options.json) print_notifications(all);
     return {};
 }
 

@@ -66,7 +66,20 @@ kv::Reply version_row(const std::string& bucket, const file::Version& version) {
         .take();
 }
 
-kv::Reply bucket_row(const file::Bucket& bucket, const file::Versioning& versioning) {
+kv::Reply event_rule_row(const std::string& bucket, const file::EventRule& rule) {
+    return Fields()
+        .add("id", bulk_of(rule.id))
+        .add("prefix", bulk_of(bucket + "/" + rule.prefix))
+        .add("suffix", bulk_of(rule.suffix))
+        .add("events", rows_of(rule.events, [](const std::string& name) { return bulk_of(name); }))
+        .add("kind", bulk_of(rule.target.is_topic ? "topic" : "queue"))
+        .add("target", bulk_of(rule.target.name))
+        .take();
+}
+
+kv::Reply bucket_row(const file::Bucket& bucket, const file::Versioning& versioning,
+                     const file::EventRules& events) {
+    const auto event_row = [&](const auto& rule) { return event_rule_row(bucket.name, rule); };
     const auto rule_row = [&](const file::ArrivalRule& rule) {
         return Fields()
             .add("prefix", bulk_of(bucket.name + "/" + rule.prefix))
@@ -84,6 +97,7 @@ kv::Reply bucket_row(const file::Bucket& bucket, const file::Versioning& version
         .add("old_versions", count_of(versioning.history.versions))
         .add("old_bytes", count_of(versioning.history.bytes))
         .add("delete_markers", count_of(versioning.history.markers))
+        .add("notifications", rows_of(events.rules, event_row))
         .take();
 }
 
@@ -373,6 +387,7 @@ void FileSteps::copy() {
             copy_ = {
                 request_.target, source.entry.etag, source.manifest.headers, {request_.if_absent}};
             copy_.attributes.tags = source.attributes.tags;
+            copy_.cause = file::EventKind::Copy;
             download_.emplace(files_, source, Download::Range());
             upload_.emplace(files_, key);
             copy_on();
@@ -539,10 +554,12 @@ void FileSteps::list_uploads() {
 }
 
 void FileSteps::list_buckets(const std::string& after) {
-    files_.ask(file::ListBuckets{after}).then(then([this](const file::Buckets& page) {
+    const file::ListBuckets question{.after = after, .with_events = true};
+    files_.ask(question).then(then([this](const file::Buckets& page) {
         for (size_t i = 0; i < page.items.size(); ++i)
             if (buckets_.items.size() < request_.count && may_see(client_.user, page.items[i]))
-                buckets_.items.push_back(bucket_row(page.items[i], page.versioning[i]));
+                buckets_.items.push_back(
+                    bucket_row(page.items[i], page.versioning[i], page.events[i]));
         if (page.has_more && !page.items.empty() && buckets_.items.size() < request_.count)
             return list_buckets(page.items.back().name);
         finish(std::move(buckets_));

@@ -6,7 +6,10 @@
 #include "core/store/evaluation.h"
 #include "edge/file/limits.def"
 #include "edge/shared/gateway.h"
+#include "edge/topic/topics.h"
+#include "facet/queue/orders.h"
 #include "service/feed/channel.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::edge {
 namespace {
@@ -24,6 +27,25 @@ bool needs_upgrade(const kv::Command& command) {
     const kv::CallRow* row = command.op == kv::Op::Call ? kv::find_call(command.number) : nullptr;
     return row && row->level >= kv::Level::Packs &&
            command.number != std::to_underlying(file::Call::ReadSettings);
+}
+
+std::unexpected<file::Failure> unreached(const std::string& error) {
+    const bool is_missing = errors::is(error, errors::NotFound);
+    return std::unexpected(
+        file::Failure{is_missing ? file::Refusal::NoObject : file::Refusal::Unavailable, error});
+}
+
+void reach_topic(Topics& topics, const std::string& name, Pending<TopicPtr>::Done done) {
+    topics.find(name, [&topics, then = std::move(done)](Result<TopicPtr> found) mutable {
+        if (!found) return then(unreached(found.error().context));
+        const TopicPtr topic = *found;
+        topic::Look look;
+        for (const auto& [group, partition] : topic->groups())
+            look.items.push_back({{topic->name, partition}});
+        topics.look({topic}, look, [topic, next = std::move(then)](const auto& seen) mutable {
+            seen ? next(topic) : next(unreached(seen.error().context));
+        });
+    });
 }
 
 }  // namespace
@@ -89,6 +111,18 @@ void Files::read_settings(const std::string& bucket, Pending<BucketSettings>::Do
             if (fresh.stamp() == 0) return current_settings(bucket).then(std::move(then));
             then(std::move(fresh));
         });
+}
+
+Pending<TopicPtr> Files::reach(const file::EventTarget& target) {
+    return Pending<TopicPtr>([this, target](Pending<TopicPtr>::Done done) {
+        if (target.is_topic)
+            return reach_topic(topics_of(gateway_.self), target.name, std::move(done));
+        send(queue::command_of(queue::Call::Info, {Bytes::copy(target.name)}), Manner::Plain,
+             [then = std::move(done)](const kv::Reply& reply) mutable {
+                 if (reply.kind == kv::Reply::Kind::Error) return then(unreached(reply.text.str()));
+                 then(TopicPtr());
+             });
+    });
 }
 
 bool Files::has_room(size_t chunks) const {

@@ -17,6 +17,10 @@
 #include "edge/file/settings.h"
 #include "edge/shared/context.h"
 
+namespace asterias::topic {
+struct Topic;
+}  // namespace asterias::topic
+
 namespace asterias::edge {
 
 class Files {
@@ -41,6 +45,10 @@ public:
 
     // Returns settings that include every change that was acknowledged before this call.
     Pending<BucketSettings> current_settings(const std::string& bucket);
+    // Confirms by reads that all groups of a target have leaders. Returns the topic, or null for a
+    // queue. Refused with NoObject if the target does not exist.
+    using TopicPtr = std::shared_ptr<const topic::Topic>;
+    Pending<TopicPtr> reach(const file::EventTarget& target);
     // Returns false until `asterias upgrade finalize` has raised the cluster to kv::Level::Packs.
     bool is_upgraded() const;
     const port::Cipher* cipher() const { return gateway_.options.cipher; }  // may be null

@@ -69,6 +69,8 @@ public:
     port::Task<Checked<file::Object>> find(Action action, file::Stat stat);
     // Checks a further right to an object of the request's bucket that find() has returned.
     Checked<> permit_on(Action action, const file::Stat& stat, const file::Object& object);
+    // Checks the user's right to write a queue or a topic. No policy of a bucket can give it.
+    Checked<> permit_target(const file::EventTarget& target);
     // Shows policies the tags that the body wants to store. Call it before the check.
     void note_new_tags(const file::Tags& tags);
     // Lets other requests run if policies have worked long for this one.

@@ -1,3 +1,3 @@
-module(DEPS base wire/json port core/users facet/file proto/http proto/policy proto/resp proto/s3 edge/shared
-            edge/file edge/web edge/webhdfs
+module(DEPS base wire/json port core/users facet/file facet/queue facet/rights facet/topic
+            proto/http proto/policy proto/resp proto/s3 edge/shared edge/file edge/web edge/webhdfs
        TEST_DEPS runtime/sim facet/all facet/chunk)

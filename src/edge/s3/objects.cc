@@ -67,6 +67,7 @@ port::Task<Checked<Copied>> rewrite(Call& call, const Source& source, Target tar
         commit.headers.push_back({kChecksumType, "FULL_OBJECT"});
     }
     target.conceal_checksums(commit.headers);
+    commit.cause = file::EventKind::Copy;
     file::Written written = CO_TRY(checked(co_await upload.finish(std::move(commit))));
     co_return Copied{std::move(written), summary.checksum};
 }
@@ -111,6 +112,7 @@ Served put_object(Call& call) {
     file::Commit commit{.path = call.path(), .headers = headers_to_store(call.request)};
     commit.condition = CO_TRY(condition_of(call));
     commit.attributes = CO_TRY(attributes_of(call));
+    if (call.form) commit.cause = file::EventKind::Post;
     s3::Payload payload = CO_TRY(call.payload());
     CO_TRY(call.expect_bucket());
     const Target target = CO_TRY(new_target(call));

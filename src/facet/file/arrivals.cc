@@ -37,19 +37,21 @@ void announce(Store& store, const Bucket& bucket, const Entry& entry) {
     const bool marks_folder = entry.key.ends_with('/') && entry.bytes == 0;
     if (bucket.arrivals.empty() || marks_folder || is_in_draft_folder(entry.key)) return;
     std::set<std::string_view> queues;
-    for (const ArrivalRule& rule : bucket.arrivals) {
-        if (!entry.key.starts_with(rule.prefix) || !queues.insert(rule.queue).second) continue;
-        const std::string key = key_of(Table::Outbox, rule.queue);
-        auto outbox = store.get_as<Outbox>(key);
-        if (!outbox) {
-            outbox = Outbox{rule.queue, store.new_id()};
-            store.ring_chores();
-        }
-        store.put_as(arrival_key(*outbox, outbox->end++),
-                     Arrival{store.now_ms(), message_of(bucket, entry, store.now_ms())});
-        store.put_as(key, *outbox);
-        ++store.head.totals.arrivals;
+    for (const ArrivalRule& rule : bucket.arrivals)
+        if (entry.key.starts_with(rule.prefix) && queues.insert(rule.queue).second)
+            add_to_outbox(store, rule.queue, message_of(bucket, entry, store.now_ms()));
+}
+
+void add_to_outbox(Store& store, const std::string& name, Bytes message) {
+    const std::string key = key_of(Table::Outbox, name);
+    auto outbox = store.get_as<Outbox>(key);
+    if (!outbox) {
+        outbox = Outbox{name, store.new_id()};
+        store.ring_chores();
     }
+    store.put_as(arrival_key(*outbox, outbox->end++), Arrival{store.now_ms(), std::move(message)});
+    store.put_as(key, *outbox);
+    ++store.head.totals.arrivals;
 }
 
 kv::Reply take_arrivals(Store& store, const TakeArrivals& call) {

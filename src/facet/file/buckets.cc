@@ -1,5 +1,6 @@
 #include "facet/file/buckets.h"
 
+#include "facet/file/events/rules.h"
 #include "facet/file/history.h"
 #include "facet/file/multipart.h"
 #include "facet/file/objects.h"
@@ -25,6 +26,18 @@ size_t add_entry(Store& store, const List& call, const std::string& key, const N
     page.details.push_back({manifest.headers, labels_of(store, name).tags});
     return members::encode(page.details.back()).size() + manifest.content.size() +
            manifest.extents.size() * sizeof(Extent) + manifest.part_checksums.size();
+}
+
+// Ends the page early if the rules are large.
+void add_event_rules(Store& store, Buckets& page) {
+    for (size_t bytes = 0; page.events.size() < page.items.size() && bytes < kPageBytes;) {
+        const std::string& name = page.items[page.events.size()].name;
+        page.events.push_back(read_event_rules(store, {name}).value());
+        bytes += members::encode(page.events.back()).size();
+    }
+    page.has_more |= page.events.size() < page.items.size();
+    page.items.resize(page.events.size());
+    page.versioning.resize(page.events.size());
 }
 
 }  // namespace
@@ -75,6 +88,7 @@ Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call) {
         return refuse(Refusal::BucketNotEmpty);
     store.remove(key_of(Table::Bucket, call.bucket));
     store.remove(key_of(Table::Documents, bucket->id));
+    if (bucket->has_event_rules) store.remove(key_of(Table::EventRules, bucket->id));
     --store.head.totals.buckets;
     abort_all(store, bucket->id);
     return Nothing();
@@ -119,6 +133,7 @@ Outcome<Buckets> list_buckets(Store& store, const ListBuckets& call) {
     Buckets page{shown_page<StoredBucket>(found, [](const kv::Pair& pair) { return pair.value; })};
     for (const kv::Pair& pair : std::span(found.items).first(page.items.size()))
         page.versioning.push_back(members::decode<StoredBucket>(pair.value).value().versioning);
+    if (call.with_events) add_event_rules(store, page);
     return page;
 }
 

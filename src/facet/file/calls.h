@@ -100,6 +100,42 @@ struct ArrivalRule {
     bool operator==(const ArrivalRule&) const = default;
     WIRE_FIELDS(prefix, queue)
 };
+// The changes that S3's notifications report (events/calls.h).
+enum class EventKind : uint8_t {
+    Put,
+    Post,
+    Copy,
+    Completion,
+    Delete,
+    Marker,
+    ExpiryDelete,
+    ExpiryMarker,
+    PutTags,
+    DeleteTags,
+    PutAcl,
+    PutRetention,
+    PutLegalHold,
+};
+struct EventTarget {
+    bool is_topic = false;
+    std::string name{};  // of a topic, or the full name of a queue
+    std::string shown() const;
+    WIRE_FIELDS(is_topic, name)
+};
+struct EventRule {
+    std::string id{};
+    EventTarget target{};
+    bool is_minio = false;              // the events have MinIO's names and MinIO's JSON
+    std::vector<std::string> events{};  // such as "s3:ObjectCreated:*"
+    std::string prefix{}, suffix{};
+    std::string arn{}, given_prefix{}, given_suffix{};  // as the client wrote them
+    WIRE_FIELDS(id, target, is_minio, events, prefix, suffix, arn, given_prefix, given_suffix)
+};
+struct EventRules {
+    std::vector<EventRule> rules{};
+    WIRE_FIELDS(rules)
+};
+
 struct Bucket {
     std::string name{};
     int64_t created_ms = 0;
@@ -135,8 +171,12 @@ struct FoundBucket : Bucket {
 };
 struct Buckets : kv::Page<Bucket> {
     std::vector<Versioning> versioning{};  // one for each item
-    void after_decoding() { versioning.resize(items.size()); }
-    WIRE_FIELDS(items, has_more, versioning)
+    std::vector<EventRules> events{};      // likewise
+    void after_decoding() {
+        versioning.resize(items.size());
+        events.resize(items.size());
+    }
+    WIRE_FIELDS(items, has_more, versioning, events)
 };
 
 // A call whose only argument is the name of a bucket.
@@ -172,7 +212,8 @@ struct ListBuckets {
     using Answer = Buckets;
     std::string after{};
     uint64_t count = kListedMax;
-    WIRE_FIELDS(after, count)
+    bool with_events = false;  // the answer has the event rules, and its page may be shorter
+    WIRE_FIELDS(after, count, with_events)
 };
 
 struct Path {
@@ -345,8 +386,9 @@ struct Commit {
     Extent extent{};
     Attributes attributes{};  // Packs
     Folders folders{};
+    EventKind cause = EventKind::Put;  // or Post or Copy
     WIRE_FIELDS(path, etag, headers, condition, content, extent, condition.other_etag, attributes,
-                folders)
+                folders, cause)
 };
 // The copy shares the chunks of its source, and keeps its ETag. The paths may be equal. The copy
 // of an encrypted object keeps the source's envelope, unless `headers` has one.
@@ -496,7 +538,7 @@ struct Totals {
     uint64_t open_blobs = 0;  // uploads that are writing chunks
     uint64_t retired = 0;     // deleted objects that readers may still be reading
     uint64_t garbage = 0;     // blobs that wait for the collector
-    uint64_t arrivals = 0;    // new-object messages that wait for their queue
+    uint64_t arrivals = 0;    // messages in all outboxes, including events
     bool operator==(const Totals&) const = default;
     WIRE_FIELDS(buckets, objects, bytes, multiparts, open_blobs, retired, garbage, arrivals)
 };

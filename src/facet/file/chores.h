@@ -45,10 +45,11 @@ struct Garbage {
     int64_t since_ms = 0;
     WIRE_FIELDS(number, extent, since_ms)
 };
-// The new-object messages that wait for one queue. Their numbers are in [first, end).
+// The new-object messages that wait for one queue, or the events that wait for one target. Their
+// numbers are in [first, end).
 struct Outbox {
-    std::string queue{};
-    uint64_t id = 0;  // a later outbox of the same queue has a different ID
+    std::string queue{};  // for events, the result of outbox_of() in events/calls.h
+    uint64_t id = 0;      // a later outbox of the same queue has a different ID
     uint64_t first = 0, end = 0;
     WIRE_FIELDS(queue, id, first, end)
 };
@@ -65,7 +66,8 @@ struct ReadChores {
     static constexpr Call kCall = Call::ReadChores;
     using Answer = Chores;
     std::string after_queue{};
-    WIRE_FIELDS(after_queue)
+    std::vector<std::string> skipped{};  // sorted names of outboxes; version 0.2 ignores them
+    WIRE_FIELDS(after_queue, skipped)
 };
 // Removes entries from the garbage list. Idempotent. Requires: their chunks are all deleted.
 struct ForgetGarbage {

@@ -4,6 +4,7 @@
 #include "facet/file/arrivals.h"
 #include "facet/file/blobs.h"
 #include "facet/file/buckets.h"
+#include "facet/file/events/rules.h"
 #include "facet/file/multipart.h"
 #include "facet/file/objects.h"
 #include "facet/file/versioning.h"
@@ -16,11 +17,13 @@ using kv::Reply;
 Outcome<Chores> read_chores(Store& store, const ReadChores& call) {
     Chores chores{store.head.totals, oldest_garbage(store, kGarbagePage), horizon(store)};
     if (!chores.garbage.empty()) chores.striping = striping_of(store);
-    for (const Outbox& outbox : outboxes(store, call.after_queue, 1)) {
+    for (const Outbox& outbox : outboxes(store, call.after_queue, call.skipped.size() + 1)) {
+        if (std::ranges::binary_search(call.skipped, outbox.queue)) continue;
         chores.outbox = outbox;
         for (uint64_t at = outbox.first; at < std::min(outbox.end, outbox.first + kArrivalsPage);
              ++at)
             chores.messages.push_back(arrival_in(store, outbox, at).message);
+        break;
     }
     return chores;
 }
@@ -31,6 +34,7 @@ Outcome<Surveyed> take_survey(Store& store, const Survey&) {
     for (const Garbage& oldest : oldest_garbage(store, 1))
         found.garbage_since_ms = oldest.since_ms;
     for (const Outbox& outbox : outboxes(store, "", kListedMax)) {
+        if (target_in(outbox.queue)) continue;  // the collector reports why events wait
         const int64_t since_ms = arrival_in(store, outbox, outbox.first).since_ms;
         if (found.arrival_since_ms != 0 && found.arrival_since_ms <= since_ms) continue;
         found.arrival_since_ms = since_ms;

@@ -1,6 +1,7 @@
 #include "facet/file/history.h"
 
 #include "core/store/lease.h"
+#include "facet/file/events/rules.h"
 
 namespace asterias::file {
 namespace {
@@ -145,15 +146,19 @@ Name push_version(Store& store, StoredBucket& bucket, const std::string& key,
 
 std::optional<Name> delete_current(Store& store, StoredBucket& bucket, const std::string& key,
                                    const std::optional<Name>& current) {
-    if (bucket.is_versioned())
-        return push_version(store, bucket, key, current,
-                            {.entry = {.modified_ms = store.stamp_ms()}, .is_marker = true});
-    if (current) discard_version(store, bucket, key, *current);
+    if (bucket.is_versioned()) {
+        Name marker = push_version(store, bucket, key, current,
+                                   {.entry = {.modified_ms = store.stamp_ms()}, .is_marker = true});
+        report_event(store, bucket, EventKind::Marker, key, marker);
+        return marker;
+    }
+    if (current) destroy_version(store, bucket, key, *current);
     return std::nullopt;
 }
 
 void destroy_version(Store& store, StoredBucket& bucket, const std::string& key, const Name& name) {
     discard_version(store, bucket, key, name);
+    report_event(store, bucket, EventKind::Delete, key, name);
     if (name.noncurrent_ms != 0 || name.sequence == 0) return;
     for (const kv::Pair& older : store.range(version_key(bucket, key, name.sequence),
                                              version_key(bucket, key, 0) + '\0', 1))
@@ -164,6 +169,7 @@ void destroy_version(Store& store, StoredBucket& bucket, const std::string& key,
 Name take_object(Store& store, StoredBucket& bucket, const std::string& key, Name current) {
     if (!bucket.is_versioned()) {
         unlink_version(store, bucket, key, current);
+        report_event(store, bucket, EventKind::Delete, key, current);
         return current;
     }
     const std::string shared = key_of(Table::Shared, current.entry.version);

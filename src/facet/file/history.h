@@ -4,7 +4,8 @@
 // 2. Table::Version has all other versions, the newest first. A delete marker that is the latest
 //    version lies at kTopPosition, and Table::Null has the position of a noncurrent null version.
 //    So no lookup has to search.
-// 3. These functions keep the statistics and the manifests right. They check no condition or lock.
+// 3. These functions keep the statistics and the manifests right, and report the events of
+//    removals. They check no condition or lock.
 #pragma once
 
 #include "facet/file/store.h"

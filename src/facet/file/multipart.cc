@@ -155,7 +155,7 @@ Outcome<Written> complete_multipart(Store& store, const CompleteMultipart& call)
     end_upload(store, upload);
     for (const Extent& extent : object.manifest.extents)
         object.entry.bytes += extent.bytes;
-    return publish(store, *bucket, old, object);
+    return publish(store, *bucket, old, object, EventKind::Completion);
 }
 
 Outcome<Nothing> abort_multipart(Store& store, const AbortMultipart& call) {

@@ -6,6 +6,7 @@
 #include "facet/file/blobs.h"
 #include "facet/file/buckets.h"
 #include "facet/file/envelope.h"
+#include "facet/file/events/rules.h"
 #include "facet/file/folders.h"
 #include "facet/file/history.h"
 #include "facet/file/versioning.h"
@@ -22,10 +23,12 @@ Outcome<Nothing> check_condition(const Entry& entry, const Condition& condition)
 }
 
 Written add_object(Store& store, StoredBucket& bucket, const std::string& key,
-                   const std::optional<Name>& old, const Name& name) {
+                   const std::optional<Name>& old, const Name& name, EventKind cause,
+                   std::span<const Header> headers = {}) {
     const Name stored = push_version(store, bucket, key, old, name);
     Written written{entry_of(stored, key), shown_id(bucket, stored)};
     announce(store, bucket.shown, written);
+    report_event(store, bucket, cause, key, stored, headers);
     return written;
 }
 
@@ -38,6 +41,7 @@ Outcome<Written> commit(Store& store, const Commit& call) {
     const bool has_blob = call.extent.blob != 0;
     if (has_blob ? !call.content.empty() : bytes_in(call) > kUnchunkedBytesMax)
         return refuse(Refusal::Invalid);
+    if (call.cause > EventKind::Copy) return refuse(Refusal::Invalid);
     const auto old = TRY(find_if(store, call.path, call.condition));
     TRY(check_folders(store, call.path.bucket, call.folders));
     Object object{.manifest = {call.headers, call.content}};
@@ -47,7 +51,7 @@ Outcome<Written> commit(Store& store, const Commit& call) {
     object.entry = {call.path.key, version, bytes_in(call), store.stamp_ms(),
                     etag_or_own(call.etag, version)};
     if (has_blob) object.manifest.extents.push_back(call.extent);
-    Written written = publish(store, *bucket, old, object);
+    Written written = publish(store, *bucket, old, object, call.cause);
     // A repeated commit finds its answer in this record.
     if (has_blob && written.version_id != kLatest)
         store.put_as(key_of(Table::Held, version),
@@ -139,7 +143,7 @@ std::string etag_or_own(std::string_view given, uint64_t id) {
 }
 
 Written publish(Store& store, StoredBucket& bucket, const std::optional<Name>& old,
-                const Object& object) {
+                const Object& object, EventKind cause) {
     store.put_as(key_of(Table::Manifest, object.entry.version), object.manifest);
     Name name{.has_blobs = !object.manifest.extents.empty(),
               .entry = object.entry,
@@ -147,7 +151,7 @@ Written publish(Store& store, StoredBucket& bucket, const std::optional<Name>& o
               .traits = traits_of(object.manifest.headers)};
     name.entry.key.clear();
     set_labels(store, name, {object.attributes.tags, object.attributes.acl});
-    return add_object(store, bucket, object.entry.key, old, name);
+    return add_object(store, bucket, object.entry.key, old, name, cause, object.manifest.headers);
 }
 
 Manifest manifest_of(Store& store, const Name& name) {
@@ -210,7 +214,7 @@ Outcome<Written> copy_object(Store& store, const Copy& call) {
         hold(store, extent);
     object.entry.version = store.new_id();
     object.entry.modified_ms = store.stamp_ms();
-    return publish(store, *bucket, old, object);
+    return publish(store, *bucket, old, object, EventKind::Copy);
 }
 
 Outcome<Count> rename_objects(Store& store, const Rename& call) {
@@ -235,7 +239,7 @@ Outcome<Count> rename_objects(Store& store, const Rename& call) {
         moved.lock = lock;
         // The time of a version says from when on it was the key's object.
         if (to.is_versioned()) moved.entry.modified_ms = store.stamp_ms();
-        add_object(store, to, target.key, old, moved);
+        add_object(store, to, target.key, old, moved, EventKind::Copy);
     }
     keep_folder(store, {call.from.bucket, call.folders.kept});
     return Count{sources.size()};

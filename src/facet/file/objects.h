@@ -26,7 +26,7 @@ std::string etag_or_own(std::string_view given, uint64_t id);
 // Stores the object as the successor of `old`. Requires: the manifest already holds references to
 // its blobs, and attributes_in() has returned the attributes.
 Written publish(Store& store, StoredBucket& bucket, const std::optional<Name>& old,
-                const Object& object);
+                const Object& object, EventKind cause);
 // Requires: the version is not a delete marker.
 Manifest manifest_of(Store& store, const Name& name);
 // Ends the grace period for the readers of a deleted object, and releases its blobs.

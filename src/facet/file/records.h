@@ -23,6 +23,7 @@ enum class Table : char {
     Striping = 's',    // a single record
     Upload = 'u',      // by upload ID
     Version = 'v',     // by bucket ID, key and falling sequence number
+    EventRules = 'w',  // by bucket ID
     Null = 'z',        // by bucket ID and key
 };
 using kv::key_of;
@@ -49,9 +50,10 @@ struct StoredBucket {
     Bucket shown{};
     uint64_t stamp = 0;  // repeats Settings::stamp, so that a Premise costs no further read
     Versioning versioning{};
+    bool has_event_rules = false;
 
     bool is_versioned() const { return versioning.state != Versioning::State::Off; }
-    WIRE_FIELDS(id, shown, stamp, versioning)
+    WIRE_FIELDS(id, shown, stamp, versioning, has_event_rules)
 };
 
 // One version of a key (history.h). A listing and a rename touch only this record of an object.

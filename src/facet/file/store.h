@@ -32,6 +32,8 @@ public:
     void ring_chores() { rings_ = true; }
 
     Head head;
+    bool is_expiring = false;  // removals are reported as the work of a lifecycle rule
+    std::map<uint64_t, EventRules> event_rules;  // those that the command has read, by bucket ID
 
 private:
     kv::RecordCache<StoredBucket> buckets_;

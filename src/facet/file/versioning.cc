@@ -4,6 +4,7 @@
 #include <deque>
 
 #include "facet/file/buckets.h"
+#include "facet/file/events/rules.h"
 #include "facet/file/history.h"
 #include "facet/file/objects.h"
 
@@ -43,6 +44,17 @@ bool meets_conditions(const Name& name, const Deletion& deletion) {
     return (deletion.etag.empty() || deletion.etag == entry.etag) &&
            deletion.bytes.value_or(entry.bytes) == entry.bytes &&
            deletion.modified_second.value_or(entry.modified_ms / 1000) == entry.modified_ms / 1000;
+}
+
+void report_amendment(Store& store, const StoredBucket& bucket, const Amend& call,
+                      const Name& name) {
+    const auto report = [&](EventKind kind) {
+        report_event(store, bucket, kind, call.path.key, name);
+    };
+    if (call.tags) report(call.tags->empty() ? EventKind::DeleteTags : EventKind::PutTags);
+    if (call.acl) report(EventKind::PutAcl);
+    if (call.retention) report(EventKind::PutRetention);
+    if (call.hold) report(EventKind::PutLegalHold);
 }
 
 // Reads the records with a prefix in batches. The batches grow, and start small again after a jump,
@@ -214,6 +226,7 @@ Outcome<Written> amend_version(Store& store, const Amend& call) {
         set_labels(store, name, labels);
     }
     rewrite_version(store, bucket, call.path.key, name);
+    report_amendment(store, bucket, call, name);
     return Written{entry_of(name, call.path.key), shown_id(bucket, name)};
 }
 

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "proto/s3/acl.h"
 #include "proto/s3/encryption.h"
+#include "proto/s3/notifications.h"
 #include "proto/s3/test_requests.h"
 #include "proto/s3/versions.h"
 #include "proto/s3/xml.h"
@@ -48,6 +49,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
         for (const auto& object : deletion->objects)
             std::ignore = s3::Document("Deleted").text("Key", object.key).finish();
     std::ignore = s3::deletion_in(*request);
+    if (const auto rules = s3::read_notifications(body))
+        std::ignore = s3::notifications_document(*rules).finish();
     std::ignore = s3::read_versioning(body);
     std::ignore = s3::read_lock_configuration(body, 100);
     std::ignore = s3::read_legal_hold(body);

@@ -100,12 +100,16 @@ const stored = (value) => h("code.stored", shown(value));
 const small = (text, name, work) =>
   button(text, work, { kind: "small", label: `${text} ${shown(name)}` });
 
-const bucketRow = ({ name, files, bytes, arrivals }) => [
+const arrivalLine = ({ prefix, queue }) => h("div", stored(prefix), " to ", stored(queue));
+const eventLine = ({ prefix, suffix, kind, target }) =>
+  h("div", stored(prefix), "*", stored(suffix), ` to ${kind} `, stored(target));
+
+const bucketRow = ({ name, files, bytes, arrivals, notifications = [] }) => [
   stored(name),
   count(files),
   size(bytes),
-  arrivals.length
-    ? arrivals.map((to) => h("div", stored(to.prefix), " to ", stored(to.queue)))
+  arrivals.length + notifications.length
+    ? [...arrivals.map(arrivalLine), ...notifications.map(eventLine)]
     : "–",
   actions(
     small("Open", name, () => go([{ prefix: `${name}/`, after: "" }])),

@@ -1,12 +1,12 @@
-// The worker that deletes unused chunks and delivers the messages about new files to their queues.
+// The worker that deletes unused chunks and delivers the messages that wait in outboxes.
 // It runs while this node leads @files. It is harmless if two nodes both believe that they lead.
 #include "edge/shared/worker.h"
 
 #include <map>
 
 #include "edge/file/collector/chore.h"
+#include "edge/file/collector/courier.h"
 #include "facet/chunk/calls.h"
-#include "facet/queue/orders.h"
 
 namespace asterias::edge_collector {
 namespace {
@@ -77,59 +77,14 @@ private:
     Counter& collected_;
 };
 
-// Moves messages from outboxes to queues. Outboxes take turns, so a full queue blocks no other.
-class Courier final : public Chore {
-public:
-    explicit Courier(edge::Context& gateway)
-        : Chore(gateway),
-          delivered_(gateway.registry.counter(
-              "asterias_file_arrivals_total",
-              "Messages about new files that this node has put into queues.")) {}
-
-private:
-    file::ReadChores question() const override { return {after_queue_}; }
-
-    void work(file::Chores chores) override {
-        after_queue_ = chores.outbox.queue;
-        if (!chores.messages.empty()) return deliver(std::move(chores));
-        const bool has_moved = std::exchange(has_moved_, false);
-        end_round(chores.totals.arrivals == 0 ? Next::Rest : has_moved ? Next::GoOn : Next::Pause);
-    }
-
-    // The messages leave the outbox and enter the queue in one transaction.
-    void deliver(file::Chores chores) {
-        kv::Command all{.op = kv::Op::Batch};
-        all.batch.push_back(
-            file::command_of(file::TakeArrivals{chores.outbox, chores.messages.size()}));
-        const Bytes queue = Bytes::copy(chores.outbox.queue);
-        for (const Bytes& message : chores.messages)
-            all.batch.push_back(
-                queue::command_of(queue::Call::Put, {queue, message, Bytes::literal("CONTENTTYPE"),
-                                                     Bytes::literal("application/json")}));
-        send(std::move(all), [this, own = std::move(chores)](const kv::Reply& reply) mutable {
-            if (reply.kind == kv::Reply::Kind::Array &&
-                std::ranges::count(reply.items, kv::Reply::Kind::Error, &kv::Reply::kind) == 0) {
-                delivered_.add(own.messages.size());
-                has_moved_ = true;
-            } else if (own.messages.size() > 1 &&
-                       gateway_.about.feed->leader_of(kv::Facet::Files)) {
-                // Retry with fewer messages, for which the queue may still have room.
-                own.messages.resize((own.messages.size() + 7) / 8);
-                return deliver(std::move(own));
-            }
-            end_round(Next::GoOn);
-        });
-    }
-
-    std::string after_queue_;
-    bool has_moved_ = false;  // a message has moved during this pass over the outboxes
-    Counter& delivered_;
-};
-
 class Collector final : public edge::BellWorker {
 public:
     explicit Collector(edge::Gateway& gateway)
         : BellWorker(gateway, kv::Facet::Files, file::kChoresBell) {}
+
+    std::vector<admin::Finding> findings() const override {
+        return has_keyspace() && leads() ? courier_.findings() : std::vector<admin::Finding>();
+    }
 
 private:
     void on_bell() override {

@@ -177,6 +177,20 @@ Checked<> Call::enforce(Verdict found, const policy::Question& question) {
     return s3::fault(403, "AccessDenied", "the user " + user_name() + " has no right to " + needed);
 }
 
+Checked<> Call::permit_target(const file::EventTarget& target) {
+    const rights::Subject subject = access_.user.subject(exchange.peer().address);
+    const auto puts = [&target](const users::Grant& grant) {
+        return grant.runs(static_cast<size_t>(resp::CommandId::QueuePut)) &&
+               grant.allows(users::Space::Key, users::kWrite, target.name);
+    };
+    if (target.is_topic ? subject.may(rights::Action::WriteTopic, target.name)
+                        : !subject.rules || std::ranges::any_of(subject.rules->grants(), puts))
+        return {};
+    if (has_user()) denial_ = edge::AclLogEntry{"key", "toplevel", target.name, user_name(), ""};
+    return s3::fault(403, "AccessDenied",
+                     "the user " + user_name() + " has no right to write " + target.shown());
+}
+
 port::Task<> Call::pace() {
     if (access_.steps < policy::kStepsMax) co_return;
     access_.steps = 0;

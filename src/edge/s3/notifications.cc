@@ -1,0 +1,106 @@
+// The rules by which a bucket reports its changes to queues and topics.
+#include "proto/s3/notifications.h"
+
+#include "edge/s3/operations.h"
+#include "facet/file/events/calls.h"
+#include "facet/queue/names.h"
+#include "facet/topic/calls.h"
+
+namespace asterias::edge_s3 {
+namespace {
+
+Checked<> check_event_name(const std::string& name, bool is_minio) {
+    if (file::is_event_name(name, is_minio)) return {};
+    return s3::invalid("Asterias does not support the event '" + name + "'" +
+                       (name.starts_with("s3:ObjectAccessed:")
+                            ? ", because reads cause no events. With mc, add --event put,delete"
+                            : ""));
+}
+
+// No message could ever reach a target with one of the refused names.
+Checked<> check_target_name(const file::EventTarget& target) {
+    if (target.is_topic) {
+        if (topic::check_name(target.name) && !topic::is_reserved(target.name)) return {};
+    } else if (const auto name = queue::Name::read(target.name)) {
+        if (!name->local.empty() && !name->is_reserved()) return {};
+    }
+    return s3::invalid("events cannot be sent to " + target.shown() +
+                       ", because that name is not valid or is reserved");
+}
+
+Checked<file::EventRule> stored_event_rule(const s3::Notification& given) {
+    file::EventRule rule{.id = given.id,
+                         .target = {given.is_topic, given.target},
+                         .is_minio = given.is_minio,
+                         .events = given.events,
+                         .prefix = given.prefix,
+                         .suffix = given.suffix,
+                         .arn = given.arn,
+                         .given_prefix = given.given_prefix,
+                         .given_suffix = given.given_suffix};
+    for (const std::string& name : rule.events)
+        TRY(check_event_name(name, rule.is_minio));
+    TRY(check_target_name(rule.target));
+    return rule;
+}
+
+// Events reveal what the listings show. MinIO's form also has the metadata of objects.
+Checked<> permit_event_rule(Call& call, const file::EventRule& rule) {
+    const file::Path keys{call.request.name.bucket, rule.prefix};
+    TRY(call.permit(Action::ListBucket, keys, true));
+    TRY(call.permit(Action::ListBucketVersions, keys, true));
+    if (rule.is_minio) TRY(call.permit(Action::GetObject, keys, true));
+    return call.permit_target(rule.target);
+}
+
+// The references must outlive the task.
+Served expect_targets(Call& call, const std::vector<file::EventRule>& rules) {
+    if (http::is_named(call.request.header("x-amz-skip-destination-validation").value_or(""),
+                       "true"))
+        co_return Checked<>();
+    for (const file::EventRule& rule : rules) {
+        auto reached = co_await call.files.reach(rule.target);
+        if (!reached && reached.error().why == file::Refusal::NoObject)
+            co_return s3::invalid(rule.target.shown() + " of " + rule.arn +
+                                  " does not exist; create it first");
+        CO_TRY(checked(std::move(reached)));
+    }
+    co_return Checked<>();
+}
+
+}  // namespace
+
+Served get_bucket_notification(Call& call) {
+    CO_TRY(call.permit(Action::GetBucketNotification, call.path(), true));
+    CO_TRY(call.expect_bucket());
+    file::EventRules stored;
+    const file::ReadEventRules question{call.request.name.bucket};
+    if (call.files.is_upgraded()) stored = CO_TRY(checked(co_await call.files.ask(question)));
+    std::vector<s3::Notification> rules;
+    rules.reserve(stored.rules.size());
+    for (const file::EventRule& rule : stored.rules)
+        rules.push_back({rule.id, rule.arn, rule.events, rule.given_prefix, rule.given_suffix});
+    s3::Document document = s3::notifications_document(rules);
+    co_return call.respond(document);
+}
+
+Served put_bucket_notification(Call& call) {
+    CO_TRY(call.permit(Action::PutBucketNotification, call.path(), true));
+    CO_TRY(call.expect_bucket());
+    const std::string text = CO_TRY(co_await call.read_document());
+    const std::vector<s3::Notification> given = CO_TRY(s3::read_notifications(text));
+    // No bucket has a rule before the upgrade is finalized.
+    if (given.empty() && !call.files.is_upgraded()) co_return call.respond(200);
+    file::SetEventRules change{call.request.name.bucket};
+    for (const s3::Notification& one : given) {
+        file::EventRule rule = CO_TRY(stored_event_rule(one));
+        CO_TRY(permit_event_rule(call, rule));
+        change.rules.push_back(std::move(rule));
+        co_await call.pace();
+    }
+    CO_TRY(co_await expect_targets(call, change.rules));
+    CO_TRY(checked(co_await call.files.ask(change)));
+    co_return call.respond(200);
+}
+
+}  // namespace asterias::edge_s3

@@ -1,0 +1,48 @@
+// facet/file/events/calls.h: S3's notifications about the changes of a bucket
+// (docs/internals/adr/0071-events-of-buckets.md). The calls need kv::Level::Packs.
+// 1. The command that makes a change also stores its events, in one outbox for each target.
+// 2. An outbox holds encoded Events. The collector turns each into JSON when it delivers it.
+// Threading: pure functions.
+#pragma once
+
+#include "facet/file/calls.h"
+
+namespace asterias::file {
+
+// Replaces all rules of a bucket. The caller has checked them, and the user's rights.
+struct SetEventRules {
+    static constexpr Call kCall = Call::SetEventRules;
+    using Answer = Nothing;
+    std::string bucket{};
+    std::vector<EventRule> rules{};
+    WIRE_FIELDS(bucket, rules)
+};
+using ReadEventRules = OnBucket<Call::ReadEventRules, EventRules>;
+
+// Returns true if a rule can name this event, such as "s3:ObjectRemoved:*".
+bool is_event_name(std::string_view name, bool is_minio);
+// Returns the name under which the rule reports a change, or an empty text if it does not.
+std::string_view event_name_for(const EventRule& rule, EventKind kind);
+
+struct Event {
+    std::string name{};  // such as "s3:ObjectCreated:Put"
+    std::string rule{};  // the ID of the rule
+    bool is_minio = false;
+    Path path{};
+    uint64_t bytes = 0;
+    std::string etag{};  // empty for a removal
+    VersionId version_id = kLatest;
+    uint64_t sequence = 0;  // rises with each change
+    int64_t time_ms = 0;
+    std::vector<Header> metadata{};  // the type and the user's headers of a new object, for MinIO
+    WIRE_FIELDS(name, rule, is_minio, path, bytes, etag, version_id, sequence, time_ms, metadata)
+};
+// Returns the JSON document that Amazon S3 or MinIO sends for the event.
+std::string json_of(const Event& event);
+
+// Returns the name of the outbox for the events of a target. No queue can have this name.
+std::string outbox_of(const EventTarget& target);
+// Returns nullopt for the outbox of arrivals, which has the name of its queue.
+std::optional<EventTarget> target_in(std::string_view outbox);
+
+}  // namespace asterias::file

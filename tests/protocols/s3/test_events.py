@@ -1,0 +1,164 @@
+"""The events of buckets reach queues and topics, once and in order, and obey rights."""
+import json
+import uuid
+from typing import Any
+
+import pytest
+from _cli import asterias, finished, told
+from _kafka import Wire
+from _locks import fields, surely
+from _s3 import PATIENCE, client, code_of, make_bucket, send
+from _tap import poll
+from _topics import create, read_all
+from _users import add_user, close, order, password_of
+
+pytestmark = pytest.mark.together
+
+CREATED, REMOVED = "s3:ObjectCreated:*", "s3:ObjectRemoved:*"
+SKIP_VALIDATION = {"SkipDestinationValidation": True}
+
+
+def rule(arn: str, *events: str, **filters: str) -> dict[str, Any]:
+    made = {"TopicArn" if ":sns:" in arn else "QueueArn": arn, "Events": list(events)}
+    named = [{"Name": name, "Value": value} for name, value in filters.items()]
+    return made | ({"Filter": {"Key": {"FilterRules": named}}} if named else {})
+
+
+def configure(s3: Any, bucket: str, *rules: dict[str, Any], **more: Any) -> Any:
+    """Returns the code of the error, or None."""
+    configuration = {
+        f"{kind}Configurations": [one for one in rules if f"{kind}Arn" in one]
+        for kind in ("Queue", "Topic")
+    }
+    put = s3.put_bucket_notification_configuration
+    return code_of(put, Bucket=bucket, NotificationConfiguration=configuration, **more)
+
+
+def new_queue(node: Any, *options: Any) -> str:
+    name = "q" + uuid.uuid4().hex[:12]
+    assert surely(node, "QUEUE.CREATE", name, *options) in (0, 1)
+    return name
+
+
+def messages_in(node: Any, queue: str, count: int) -> list[Any]:
+    """Waits for at least so many messages, and returns all."""
+    poll(lambda: len(surely(node, "QUEUE.PEEK", queue, "COUNT", 99)) >= count, PATIENCE, queue)
+    peeked = surely(node, "QUEUE.PEEK", queue, "COUNT", 99)
+    return [json.loads(fields(message)["body"]) for message in peeked]
+
+
+def summary(message: Any) -> str:
+    (record,) = message["Records"]
+    return f"{record['eventName']} {record['s3']['object']['key']}"
+
+
+def test_the_changes_of_all_doors_reach_a_queue(node: Any, s3: Any, bucket: str) -> None:
+    queue = new_queue(node)
+    arn = f"arn:aws:sqs:eu-west-1:123456789012:{queue}"
+    wanted = rule(arn, CREATED, REMOVED, "s3:ObjectTagging:*", prefix="in/") | {"Id": "all"}
+    assert configure(s3, bucket, wanted) is None
+    stored = s3.get_bucket_notification_configuration(Bucket=bucket)
+    assert stored["QueueConfigurations"] == [wanted]
+    name = {"Bucket": bucket, "Key": "in/a b"}
+    tag = s3.put_object(**name, Body=b"four")["ETag"].strip('"')
+    s3.put_object(Bucket=bucket, Key="out/a", Body=b"")
+    s3.copy_object(Bucket=bucket, Key="in/rewritten", CopySource=name, ChecksumAlgorithm="SHA1")
+    s3.put_object_tagging(**name, Tagging={"TagSet": [{"Key": "k", "Value": "v"}]})
+    form = (
+        '--b\r\nContent-Disposition: form-data; name="key"\r\n\r\nin/form\r\n'
+        '--b\r\nContent-Disposition: form-data; name="file"\r\n\r\nx\r\n--b--\r\n'
+    )
+    form_type = {"Content-Type": "multipart/form-data; boundary=b"}
+    assert send(node, "POST", f"/{bucket}", form, form_type)[0] == 204
+    assert surely(node, "FILE.RENAME", f"{bucket}/out/a", f"{bucket}/in/moved") == 1
+    assert send(node, "DELETE", f"/webhdfs/v1/{bucket}/in/moved?op=DELETE")[0] == 200
+    messages = messages_in(node, queue, 6)
+    assert [summary(message) for message in messages] == [
+        "ObjectCreated:Put in/a+b",
+        "ObjectCreated:Copy in/rewritten",
+        "ObjectTagging:Put in/a+b",
+        "ObjectCreated:Post in/form",
+        "ObjectCreated:Copy in/moved",
+        "ObjectRemoved:Delete in/moved",
+    ]
+    assert list(messages[0]) == ["Records"]
+    first = messages[0]["Records"][0]["s3"]
+    assert (first["configurationId"], first["bucket"]["name"]) == ("all", bucket)
+    assert (first["object"]["size"], first["object"]["eTag"]) == (4, tag)
+    assert f"queue {queue}" in asterias(node, "file", "ls")
+    (listed,) = (one for one in told(node, "file", "ls")["buckets"] if one["name"] == bucket)
+    assert [one["target"] for one in listed["notifications"]] == [queue]
+    assert configure(s3, bucket) is None
+    assert "QueueConfigurations" not in s3.get_bucket_notification_configuration(Bucket=bucket)
+
+
+def test_what_cannot_be_delivered_is_refused(node: Any, s3: Any, bucket: str) -> None:
+    arn = f"arn:minio:sqs::{new_queue(node)}:amqp"
+    assert configure(s3, bucket, rule(arn, CREATED, "s3:ObjectAccessed:*")) == "InvalidArgument"
+    assert configure(s3, bucket, rule("arn:minio:sqs::1:webhook", CREATED)) == "NotImplemented"
+    for missing in ("arn:aws:sqs:::missing", "arn:aws:sns:::missing"):
+        assert configure(s3, bucket, rule(missing, CREATED)) == "InvalidArgument"
+    for never in ("arn:aws:sqs:::amq.own", "arn:aws:sns:::__consumer_offsets", "arn:aws:sns:::a/b"):
+        assert configure(s3, bucket, rule(never, CREATED), **SKIP_VALIDATION) == "InvalidArgument"
+    assert configure(s3, "missing", rule(arn, CREATED)) == "NoSuchBucket"
+    assert "QueueConfigurations" not in s3.get_bucket_notification_configuration(Bucket=bucket)
+
+
+def test_a_missing_or_full_target_loses_nothing_and_blocks_no_other(
+    node: Any, s3: Any, bucket: str
+) -> None:
+    topic, full, roomy = bucket, new_queue(node, "MAXLEN", 1), new_queue(node)
+    targets = (f"{topic}:kafka", f"{full}:amqp", f"{roomy}:amqp")
+    rules = [rule(f"arn:minio:sqs::{target}", CREATED, REMOVED) for target in targets]
+    assert configure(s3, bucket, *rules, **SKIP_VALIDATION) is None
+    name = {"Bucket": bucket, "Key": "a/b"}
+    s3.put_object(**name, Body=b"v", ContentType="text/plain", Metadata={"owner": "ann"})
+    s3.delete_object(**name)
+    expected = ["s3:ObjectCreated:Put a%2Fb", "s3:ObjectRemoved:Delete a%2Fb"]
+    messages = messages_in(node, roomy, 2)
+    assert [summary(message) for message in messages] == expected
+    assert messages[0]["Key"] == f"{bucket}/a/b"
+    created = messages[0]["Records"][0]["s3"]["object"]
+    assert created["userMetadata"] == {"content-type": "text/plain", "X-Amz-Meta-Owner": "ann"}
+
+    def are_named() -> bool:
+        text = finished(node, "why").stdout.decode()
+        return f"'{topic}'" in text and f"'{full}'" in text
+
+    poll(are_named, PATIENCE, "both targets in asterias why")
+    create(node, topic, "PARTITIONS", 3)
+    surely(node, "QUEUE.CREATE", full, "MAXLEN", 10)
+    poll(lambda: fields(surely(node, "FILE.STATS"))["arrivals"] == 0, PATIENCE, "all events")
+    assert messages_in(node, full, 2) == messages
+    records = read_all(node, topic)
+    assert [json.loads(record["value"]) for record in records] == messages
+    assert {record["key"] for record in records} == {f"{bucket}/a/b".encode()}
+
+
+@pytest.mark.cluster(nodes=1, s3=True, kafka=True)
+def test_a_rule_needs_the_right_to_write_its_target(cluster: Any) -> None:
+    close(cluster)
+    (node,) = cluster.nodes
+    add_user(node, "ann", "--rules", "+@all ~own/* ~ann.* %R~shared")
+    key = order(node, "user", "key", "ann")
+    ann = client(node, (key["token_id"], key["token"]))
+    make_bucket(ann, "own")
+
+    def verdicts(service: str, *names: str) -> list[Any]:
+        rules = (rule(f"arn:aws:{service}:::{name}", CREATED) for name in names)
+        return [configure(ann, "own", one, **SKIP_VALIDATION) for one in rules]
+
+    for service in ("sqs", "sns"):
+        assert verdicts(service, "ann.a", "shared") == [None, "AccessDenied"]
+    topic, literal, write, deny, allow = 2, 3, 4, 2, 3
+    acl = {"resource_type": topic, "pattern_type": literal, "operation": write}
+    acl_of_ann = acl | {"principal": "User:ann", "host": "*"}
+    acls = [
+        acl_of_ann | {"resource_name": "ann.a", "permission": deny},
+        acl_of_ann | {"resource_name": "shared", "permission": allow},
+    ]
+    with Wire(node) as wire:
+        wire.log_in("root", password_of("root"))
+        assert [one.code for one in wire.call("CreateAcls", 3, acls=acls).outcomes] == [0, 0]
+    assert verdicts("sns", "ann.a", "shared") == ["AccessDenied", None]
+    assert verdicts("sqs", "ann.a", "shared") == [None, "AccessDenied"]
