@@ -10,6 +10,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import _redis  # noqa: E402
 import _redis_py  # noqa: E402
 import librdkafka  # noqa: E402
+import s3_tests  # noqa: E402
 from _table import Table, Unknown, record  # noqa: E402
 
 TABLE = """# words
@@ -152,6 +153,21 @@ class Librdkafka(unittest.TestCase):
         self.assertEqual([run.part for run in runs], ["do_test_list_groups"])
         with self.assertRaises(Unknown):
             librdkafka.plan(table, known | {"0019_new": "default"}, ["0019"])
+
+
+class S3Tests(unittest.TestCase):
+    def test_each_test_that_does_not_pass_is_in_one_group(self):
+        states = {"test_copy_enc[sse-kms-1]": "failed", "test_sse_kms_a": "skipped"}
+        states |= {"test_sse_kms_b": "passed", "test_read_through_new": "failed"}
+        seen = [{"unit": "test_s3.py", "test": n, "state": state} for n, state in states.items()]
+        table, head = Table(s3_tests.TABLE), s3_tests.GROUPS_HEAD
+        self.assertEqual(s3_tests.unexplained(table, seen), seen[-1:])
+        with tempfile.NamedTemporaryFile() as file:
+            page = pathlib.Path(file.name)
+            page.write_text(f"{head}| 9 | old |\n\nrest\n")
+            s3_tests.record_groups(page, table, seen)
+            rows = f"| 2 | {table.reasons['kms']} |\n| 1 | {s3_tests.UNEXPLAINED} |\n"
+            self.assertEqual(page.read_text(), f"{head}{rows}\nrest\n")
 
 
 class Tables(unittest.TestCase):
