@@ -64,6 +64,10 @@ int import_any(const TransferOptions& options, const SourceOptions& source,
                const KafkaOptions& kafka, const std::string& vhost) {
     const std::string& file = options.file;
     const Caller caller{"import", "--node", options.json};
+    if (file.starts_with("s3://"))
+        return caller.fail(kUsage,
+                           "buckets are moved by the program /usr/share/asterias/s3_move.py, which "
+                           "is python/s3_move.py in the source; see docs/guide/s3-move.md");
     if (!is_kafka_url(file) && kafka != KafkaOptions())
         return caller.fail(kUsage, "the options for Kafka need kafka://HOST:PORT as the source");
     if (!source.follows && is_json_file(file)) return run_import_from_rabbitmq(options, vhost);
