@@ -85,7 +85,7 @@ def program(*words, **variables):
     done = subprocess.run(
         [str(word) for word in words], env=environment, capture_output=True, timeout=5 * PATIENCE
     )
-    assert done.returncode == 0, done.stderr.decode()
+    assert done.returncode == 0, (done.stdout + done.stderr).decode()
     return done.stdout.decode()
 
 
