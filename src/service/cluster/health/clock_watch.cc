@@ -16,17 +16,17 @@ constexpr Duration kRoundMost = milliseconds(400);
 
 }  // namespace
 
-port::Task<std::optional<Duration>> ClockWatch::ask(catalogue::Member member) {
+port::Task<std::optional<Duration>> ClockWatch::ask(catalogue::Member member, WallTime own,
+                                                    Instant at) {
     const auto& clock = access_.shard().clock();
     const Instant asked = clock.now();
-    const WallTime before = clock.wall();
     const auto answer = co_await access_.call(member, kClock, {}, kClocksAnswerTime);
     const Duration took = clock.now() - asked;
     if (!answer || took > kRoundMost) co_return std::nullopt;
     wire::Reader in(*answer);
     const auto micros = static_cast<int64_t>(in.u64());
     if (!in.ok()) co_return std::nullopt;
-    co_return microseconds(micros - before.micros) - took / 2;
+    co_return microseconds(micros - own.micros) - (asked - at) - took / 2;
 }
 
 port::Task<> ClockWatch::run() {
@@ -42,7 +42,7 @@ port::Task<> ClockWatch::run() {
         for (const catalogue::Member& member : members) {
             if (access_.closing()) co_return;
             if (member.node == access_.self()) continue;
-            if (const auto found = co_await ask(member))
+            if (const auto found = co_await ask(member, wall, began))
                 ahead[member.node] = *found;
             else
                 all = false;
@@ -50,12 +50,7 @@ port::Task<> ClockWatch::run() {
         if (access_.closing()) co_return;
         if (all && !ahead.empty()) next = access_.now() + kAskEvery;
         take(judge_clocks(ahead));
-        // The answers are relative to this node's wall clock, so it must not have jumped meanwhile.
-        const Duration jump =
-            microseconds(access_.wall().micros - wall.micros) - (access_.now() - began);
-        const bool is_alone = access_.catalogue()->nodes.size() == 1;
-        if (std::chrono::abs(jump) < kClockOff && (is_alone || !ahead.empty()))
-            share_time(wall, began);
+        if (!ahead.empty() || access_.catalogue()->nodes.size() == 1) share_time(wall, began);
     }
 }
 

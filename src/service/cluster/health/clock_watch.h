@@ -18,8 +18,9 @@ public:
     Bytes answer() const;
 
 private:
-    // How far the clock of that node is ahead of this one.
-    port::Task<std::optional<Duration>> ask(catalogue::Member member);
+    // Returns how far the clock of that node is ahead of one that showed `own` at the instant `at`.
+    // So the answer is right even if this node's wall clock has jumped since.
+    port::Task<std::optional<Duration>> ask(catalogue::Member member, WallTime own, Instant at);
     void take(Clocks clocks);
     void share_time(WallTime own, Instant at);
 
