@@ -59,6 +59,7 @@ constexpr Planted kPlanted[] = {
     {"consumer_freed_before_given_up", "topics"},
     {"consumer_commit_ignores_epoch", "topics"},
     {"edge_file_committed_before_chunks", "files"},
+    {"file_time_of_leader_trusted", "files"},
     {"job_copy_outlives_lease", "programs"},
     {"job_lost_copy_starts_again", "programs"},
     {"ap_write_in_doubt_repeated", "ap"},

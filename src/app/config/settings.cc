@@ -80,6 +80,7 @@ const Row kRows[] = {
     {"Node", "http-port", Kind::Number, 0, 65535, "", kStart, "Port for the HTTP API, metrics, status, health checks and operator commands", AT(http_port)},
     {"Node", "peer-port", Kind::Number, 0, 65535, "", kStart, "Port for other nodes", AT(peer_port)},
     {"Node", "s3-domain", Kind::Text, 0, 0, "", kStart, "Host names of the S3 port to which clients may prefix a bucket, as in BUCKET.s3.example.com, separated by commas; the certificates of a secured cluster include these names", AT(s3.domains), checked_domains},
+    {"Node", "s3-lifecycle-day", Kind::Time, 100, 24 * kHour, "", kStart, "For tests: length of a day in the lifecycle rules that clients put through this node; those rules keep it, and other rules are not affected", AT(gateway.lifecycle_day)},
     {"Node", "advertise", Kind::Text, 0, 0, "", kStart, "Host name or address at which other nodes reach this node, if it differs from host; a name is resolved for each new connection", AT(advertise)},
     {"Node", "join", Kind::Text, 0, 0, "", kStart, "Nodes of the cluster to join, or to find again after addresses have changed, separated by commas: HOST, or HOST:PEER_PORT if the port is not 7400", AT(join)},
     {"Node", "join-token", Kind::Text, 0, 0, "", kStart, "Token from asterias init --secure or asterias secure token, with which a node with an empty directory joins a secured cluster; the value is never shown", AT(node.join_token), checked_token},

@@ -1,6 +1,7 @@
 // The operations of multipart uploads. The checksum of a part is stored as "crc32:TEXT".
 #include "base/ascii.h"
 #include "edge/s3/attributes.h"
+#include "edge/s3/lifecycle/lifecycle.h"
 #include "edge/s3/limits.def"
 #include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
@@ -195,6 +196,7 @@ Served repeat_completion(Call& call, const file::CompleteMultipart& completion) 
     if (!checksum_headers(object.manifest.headers).empty()) CO_TRY(encryption);
     const auto checksum = object_checksum(object.manifest.headers);
     CO_TRY(check_statements(call.request, object.manifest.headers, object.entry.bytes, checksum));
+    announce_expiration(call, object.entry, object.attributes.tags);
     co_return respond_completed(call, {object.entry, object.version_id}, checksum,
                                 encryption.value_or(edge::Encryption()));
 }
@@ -224,6 +226,7 @@ Served create_upload(Call& call) {
     target.key.seal(question);
     confirm(target.encryption, fields);
     const file::Count id = CO_TRY(checked(co_await call.files.ask(question)));
+    announce_abort(call, call.files.shard().clock().wall().millis());
     co_return call.respond(s3::Document("InitiateMultipartUploadResult")
                                .text("Bucket", question.path.bucket)
                                .text("Key", question.path.key)
@@ -288,6 +291,7 @@ Served complete_upload(Call& call) {
     target.conceal_checksums(question.headers);
     CO_TRY(checked(edge::DataKey::seal(call.files, stored, question)));
     const file::Written entry = CO_TRY(checked(co_await call.files.ask(question)));
+    CO_TRY(co_await announce_stored_expiration(call, entry));
     co_return respond_completed(call, entry, checksum, target.encryption);
 }
 
@@ -309,6 +313,7 @@ Served list_parts(Call& call) {
     CO_TRY(unlock(call, found));
     const std::string owner =
         edge::object_acl(call.settings, question.path.bucket, found.acl).owner;
+    announce_abort(call, found.upload.began_ms);
     if (count == 0) found = {std::move(found.upload)};
     s3::Document result("ListPartsResult");
     result.text("Bucket", question.path.bucket)

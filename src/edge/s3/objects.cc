@@ -1,6 +1,7 @@
 // The operations on whole objects.
 #include "edge/file/download.h"
 #include "edge/s3/attributes.h"
+#include "edge/s3/lifecycle/lifecycle.h"
 #include "edge/s3/operations.h"
 #include "edge/s3/transfer.h"
 #include "edge/s3/versions.h"
@@ -128,9 +129,11 @@ Served put_object(Call& call) {
     }
     target.conceal_checksums(commit.headers);
     confirm(target.encryption, fields);
+    const file::Tags tags = commit.attributes.tags;
     const file::Written written =
         CO_TRY(checked(co_await upload.finish(std::move(commit), call.premise())));
     announce_new_version(call, written);
+    announce_expiration(call, written, tags);
     co_return call.respond(200, fields);
 }
 
@@ -152,9 +155,11 @@ Served copy_object(Call& call) {
         for (file::Header& header : checksum_headers(source.object.manifest.headers))
             commit.headers.push_back(std::move(header));
     }
+    const file::Tags tags = commit.attributes.tags;
     const auto copy = CO_TRY(can_share_chunks(call, source, target)) ? share_chunks : rewrite;
     const Copied copied = CO_TRY(co_await copy(call, source, target, std::move(commit)));
     announce_new_version(call, copied.written);
+    announce_expiration(call, copied.written, tags);
     http::Pairs fields;
     confirm(target.encryption, fields);
     s3::Document result("CopyObjectResult");
@@ -173,6 +178,7 @@ Served get_object(Call& call) {
     http::Pairs fields = fields_of(object, request);
     confirm(encryption, fields);
     add_attribute_fields(call, object.attributes, fields);
+    if (!request.parameter("versionId")) announce_expiration(call, entry, object.attributes.tags);
     const auto verdict = s3::precondition_of(request, "", entry.etag, entry.modified_ms / 1000);
     if (verdict == s3::Precondition::NotModified) co_return call.respond(304, fields);
     if (verdict == s3::Precondition::Fails)

@@ -41,6 +41,7 @@ struct Options : Live {
     size_t cursors_bytes_max = Cursors::kBytesMost;  // scan-cursors-bytes-max
     uint16_t databases = 16;
     uint16_t cluster_port_offset = 0;  // cluster-port-offset; 0: no port for cluster clients
+    Duration lifecycle_day = std::chrono::hours(24);  // s3-lifecycle-day
     DebugFor debug = DebugFor::Nobody;
     Duration drain_timeout =
         seconds(1);  // how long a node that stops waits for the answers it owes

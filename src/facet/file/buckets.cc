@@ -2,6 +2,7 @@
 
 #include "facet/file/events/rules.h"
 #include "facet/file/history.h"
+#include "facet/file/lifecycle/schedule.h"
 #include "facet/file/multipart.h"
 #include "facet/file/objects.h"
 
@@ -83,14 +84,15 @@ Outcome<Count> set_arrivals(Store& store, const SetArrivals& call) {
 }
 
 Outcome<Nothing> remove_bucket(Store& store, const RemoveBucket& call) {
-    const StoredBucket* bucket = TRY(store.bucket(call.bucket));
+    StoredBucket* bucket = TRY(store.bucket(call.bucket));
     if (bucket->shown.objects > 0 || bucket->versioning.history != History())
         return refuse(Refusal::BucketNotEmpty);
-    store.remove(key_of(Table::Bucket, call.bucket));
+    reset_schedule(store, *bucket, false);
     store.remove(key_of(Table::Documents, bucket->id));
     if (bucket->has_event_rules) store.remove(key_of(Table::EventRules, bucket->id));
     --store.head.totals.buckets;
     abort_all(store, bucket->id);
+    store.remove_bucket(call.bucket);
     return Nothing();
 }
 
@@ -108,6 +110,8 @@ Outcome<Nothing> set_document(Store& store, const SetDocument& call) {
     if (!call.document.text.empty()) settings.documents.push_back(call.document);
     bucket->stamp = settings.stamp = store.new_id();
     store.put_as(key, settings);
+    if (call.document.kind == Document::Kind::Lifecycle)
+        reset_schedule(store, *bucket, !call.document.text.empty());
     return Nothing();
 }
 

@@ -22,6 +22,7 @@ namespace asterias::file {
 inline constexpr size_t kListedMax = 1000;   // the most items in a page, and keys in a Remove
 inline constexpr size_t kTagBytesMax = 256;  // the longest ETag, checksum or owner
 inline constexpr size_t kUnchunkedBytesMax = 16 * 1024;  // larger objects are stored in chunks
+inline constexpr int64_t kDayMs = int64_t{24} * 3600 * 1000;
 
 enum class Call : int16_t {
 #define ROWS_OF "facet/file/commands.def"
@@ -437,7 +438,8 @@ struct RemovePrefix {
     WIRE_FIELDS(bucket, prefix, count, kept)
 };
 
-// A multipart upload. It is aborted if it receives no part for kMultipartDays.
+// A multipart upload. It is aborted if it receives no part for kMultipartDays, unless a lifecycle
+// rule gives it another end.
 
 struct Multipart {
     std::string key{};
@@ -548,7 +550,9 @@ struct Surveyed {
     int64_t now_ms = 0, garbage_since_ms = 0, arrival_since_ms = 0;
     std::string arrival_queue{};  // the queue of the oldest new-object message
     History history{};
-    WIRE_FIELDS(totals, now_ms, garbage_since_ms, arrival_since_ms, arrival_queue, history)
+    uint64_t paused_lifecycles = 0;  // buckets whose lifecycle rules pause after a restore
+    WIRE_FIELDS(totals, now_ms, garbage_since_ms, arrival_since_ms, arrival_queue, history,
+                paused_lifecycles)
 };
 struct Survey {
     static constexpr Call kCall = Call::Survey;

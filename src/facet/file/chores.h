@@ -9,7 +9,8 @@
 
 namespace asterias::file {
 
-// This notification is sent when the garbage list or an outbox gets its first item.
+// This notification is sent when the garbage list or an outbox gets its first item, and when a
+// bucket gets lifecycle rules.
 inline constexpr std::string_view kChoresBell = "chores";
 inline constexpr size_t kGarbagePage = 256;
 inline constexpr size_t kArrivalsPage = 128;
@@ -60,7 +61,9 @@ struct Chores {
     Outbox outbox{};                 // its queue name is empty if there is no outbox
     std::vector<Bytes> messages{};   // the first messages of the outbox
     kv::Striping striping{};         // by blob
-    WIRE_FIELDS(totals, garbage, horizon, outbox, messages, striping)
+    // The time until ApplyLifecycle has work. It is not set if no bucket has lifecycle rules.
+    std::optional<int64_t> lifecycle_wait_ms{};
+    WIRE_FIELDS(totals, garbage, horizon, outbox, messages, striping, lifecycle_wait_ms)
 };
 struct ReadChores {
     static constexpr Call kCall = Call::ReadChores;
@@ -84,6 +87,14 @@ struct TakeArrivals {
     Outbox outbox{};
     uint64_t count = 0;
     WIRE_FIELDS(outbox, count)
+};
+// Takes one step in applying the lifecycle rules of the bucket that is due next. The answer counts
+// the versions and uploads that have expired, and `has_more` is false if no bucket was due.
+struct ApplyLifecycle {
+    static constexpr Call kCall = Call::ApplyLifecycle;
+    using Answer = Count;
+    uint64_t work = kLifecycleWorkMax;
+    WIRE_FIELDS(work)
 };
 
 }  // namespace asterias::file

@@ -5,6 +5,7 @@
 #include "facet/file/blobs.h"
 #include "facet/file/buckets.h"
 #include "facet/file/events/rules.h"
+#include "facet/file/lifecycle/schedule.h"
 #include "facet/file/multipart.h"
 #include "facet/file/objects.h"
 #include "facet/file/versioning.h"
@@ -25,12 +26,14 @@ Outcome<Chores> read_chores(Store& store, const ReadChores& call) {
             chores.messages.push_back(arrival_in(store, outbox, at).message);
         break;
     }
+    chores.lifecycle_wait_ms = lifecycle_wait_ms(store);
     return chores;
 }
 
 Outcome<Surveyed> take_survey(Store& store, const Survey&) {
     Surveyed found{
         .totals = store.head.totals, .now_ms = store.now_ms(), .history = store.head.history};
+    found.paused_lifecycles = store.head.paused_lifecycles;
     for (const Garbage& oldest : oldest_garbage(store, 1))
         found.garbage_since_ms = oldest.since_ms;
     for (const Outbox& outbox : outboxes(store, "", kListedMax)) {
@@ -61,7 +64,7 @@ Reply on_timer(kv::Run& run) {
     const uint64_t id = last_number(lease);
     if (lease == key_of(Table::Open, id)) abandon_blob(store, AbandonBlob{id}).value();
     if (lease == key_of(Table::Manifest, id)) end_grace(store, id);
-    if (lease == key_of(Table::Upload, id)) abort_upload(store, id);
+    if (lease == key_of(Table::Upload, id)) end_idle_upload(store, id);
     if (lease == key_of(Table::UploadName, id)) abort_all(store, id);
     store.finish();
     return Reply::ok();

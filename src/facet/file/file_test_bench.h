@@ -4,7 +4,9 @@
 #include "core/store/lease.h"
 #include "facet/all/kv_test_store.h"
 #include "facet/chunk/calls.h"
+#include "facet/file/lifecycle/rules.h"
 #include "facet/file/records.h"
+#include "facet/file/settings.h"
 
 namespace asterias::file {
 
@@ -46,10 +48,24 @@ struct Bench {
     void end_leases(Table table) {
         const Bytes prefix = kv::data_key({}, kv::kLeaseDatabase, key_of(table));
         const auto& state = stores[kv::Facet::Files].state;
+        // A lifecycle rule renews the lease of an upload. Other leases are ended until none is left.
         for (auto at = state.lower_bound(prefix);
-             at != state.end() && at->first.view().starts_with(prefix.view());
-             at = state.lower_bound(prefix))
-            run(kv::timer_command(kv::Facet::Files, at->first.suffix(kv::kDataPrefixBytes)));
+             at != state.end() && at->first.view().starts_with(prefix.view());) {
+            const Bytes key = at->first;
+            run(kv::timer_command(kv::Facet::Files, key.suffix(kv::kDataPrefixBytes)));
+            at = table == Table::Upload ? state.upper_bound(key) : state.lower_bound(prefix);
+        }
+    }
+    void put_rules(const std::string& bucket, const std::vector<LifecycleRule>& rules) {
+        const std::string text = rules.empty() ? "" : members::encode(Lifecycle{rules}).str();
+        ask(SetDocument{bucket, {Document::Kind::Lifecycle, text}}).value();
+    }
+    // Takes steps until no bucket is due, and returns their number.
+    size_t apply_rules(uint64_t work = kLifecycleWorkMax) {
+        size_t steps = 0;
+        while (ask(ApplyLifecycle{work}).value().has_more)
+            ++steps;
+        return steps;
     }
     void collect() {
         for (Chores chores; !(chores = ask(ReadChores()).value()).garbage.empty();) {

@@ -21,6 +21,7 @@ std::string place_of(const StoredBucket& bucket, const std::string& key, const N
 void count_version(Store& store, StoredBucket& bucket, const Name& name, int64_t sign) {
     const auto one = static_cast<uint64_t>(sign);
     const uint64_t bytes = one * name.entry.bytes;
+    bucket.has_changed = true;
     if (is_current_object(name)) {
         bucket.shown.objects += one;
         bucket.shown.bytes += bytes;
@@ -69,6 +70,7 @@ void set_noncurrent_ms(Store& store, StoredBucket& bucket, const std::string& ke
                        int64_t noncurrent_ms) {
     unlink_version(store, bucket, key, name);
     name.noncurrent_ms = noncurrent_ms;
+    if (noncurrent_ms != 0 && !store.is_time_checked()) name.checked_ms = kUnchecked;
     link_version(store, bucket, key, name);
 }
 
@@ -131,6 +133,7 @@ Name push_version(Store& store, StoredBucket& bucket, const std::string& key,
                   const std::optional<Name>& current, Name name) {
     name.has_id = bucket.versioning.state == Versioning::State::Enabled;
     name.sequence = bucket.is_versioned() ? store.new_id() : 0;
+    if (!store.is_time_checked()) name.checked_ms = kUnchecked;
     if (const auto old = current ? current : latest_marker(store, bucket, key)) {
         if (name.has_id || old->has_id)
             set_noncurrent_ms(store, bucket, key, *old, store.stamp_ms());
@@ -178,7 +181,8 @@ Name take_object(Store& store, StoredBucket& bucket, const std::string& key, Nam
     Name taken{.has_blobs = current.has_blobs,
                .entry = current.entry,
                .is_shared = true,
-               .traits = current.traits};
+               .traits = current.traits,
+               .checked_ms = current.checked_ms};
     set_labels(store, taken, labels_of(store, current));
     delete_current(store, bucket, key, current);
     return taken;

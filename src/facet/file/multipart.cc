@@ -5,23 +5,14 @@
 #include "facet/file/buckets.h"
 #include "facet/file/envelope.h"
 #include "facet/file/history.h"
+#include "facet/file/lifecycle/schedule.h"
 #include "facet/file/objects.h"
 #include "facet/file/versioning.h"
 
 namespace asterias::file {
 namespace {
 
-constexpr int64_t kMultipartMs = kMultipartDays * 24 * 3600 * 1000;
-
-// Each zero byte is escaped as 0x00 0x01, so two zero bytes can end the key and preserve its order.
-std::string upload_prefix(uint64_t bucket_id, std::string_view key) {
-    std::string text = key_of(Table::UploadName, bucket_id);
-    for (const char byte : key) {
-        text.push_back(byte);
-        if (byte == '\0') text.push_back('\1');
-    }
-    return text;
-}
+constexpr int64_t kMultipartMs = kMultipartDays * kDayMs;
 
 std::string upload_name(uint64_t bucket_id, std::string_view key, uint64_t id) {
     return upload_prefix(bucket_id, key).append(2, '\0') + big_endian(id);
@@ -103,16 +94,28 @@ bool has_made(Store& store, const CompleteMultipart& call, const Entry& entry) {
 
 }  // namespace
 
+// Each zero byte is escaped as 0x00 0x01, so two zero bytes can end the key and preserve its order.
+std::string upload_prefix(uint64_t bucket_id, std::string_view key) {
+    std::string text = key_of(Table::UploadName, bucket_id);
+    for (const char byte : key) {
+        text.push_back(byte);
+        if (byte == '\0') text.push_back('\1');
+    }
+    return text;
+}
+
 Outcome<Count> begin_multipart(Store& store, const BeginMultipart& call) {
-    const StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.owner));
+    StoredBucket* bucket = TRY(check_target(store, call.path, call.headers, call.owner));
     // The default retention counts from the completion, so the result is not stored.
     TRY(attributes_in(store, *bucket, call.attributes));
     const uint64_t id = store.new_id();
     const Multipart upload{call.path.key, id, store.stamp_ms(), call.owner, call.headers};
-    store.put_as(key_of(Table::Upload, id), StoredUpload{bucket->id, upload, call.attributes});
+    store.put_as(key_of(Table::Upload, id), StoredUpload{bucket->id, upload, call.attributes,
+                                                         store.is_time_checked() ? 0 : kUnchecked});
     store.put_as(upload_name(bucket->id, call.path.key, id), Count{id});
     kv::begin_lease(store.run(), key_of(Table::Upload, id), kMultipartMs);
     ++store.head.totals.multiparts;
+    bucket->has_changed = true;
     return Count{id};
 }
 
@@ -187,6 +190,15 @@ Outcome<Multiparts> list_multiparts(Store& store, const ListMultiparts& call) {
 void abort_upload(Store& store, uint64_t id) {
     if (const auto upload = store.get_as<StoredUpload>(key_of(Table::Upload, id)))
         end_upload(store, *upload);
+}
+
+// The lease goes on, so that the upload still ends if the rule is deleted.
+void end_idle_upload(Store& store, uint64_t id) {
+    const auto upload = store.get_as<StoredUpload>(key_of(Table::Upload, id));
+    if (!upload) return;
+    const Lifecycle lifecycle = lifecycle_of(store, upload->bucket_id);
+    if (!lifecycle.of_upload(upload->shown.key, 0).rule) return end_upload(store, *upload);
+    kv::begin_lease(store.run(), key_of(Table::Upload, id), kMultipartMs);
 }
 
 void abort_all(Store& store, uint64_t bucket_id) {

@@ -13,8 +13,12 @@ Outcome<Nothing> abort_multipart(Store& store, const AbortMultipart& call);
 Outcome<Parts> list_parts(Store& store, const ListParts& call);
 Outcome<Multiparts> list_multiparts(Store& store, const ListMultiparts& call);
 
+// Returns how the storage keys in Table::UploadName begin for all keys that begin with `key`.
+std::string upload_prefix(uint64_t bucket_id, std::string_view key);
 // Does nothing if there is no such upload.
 void abort_upload(Store& store, uint64_t id);
+// Aborts an upload whose lease has ended, unless a lifecycle rule decides about its end.
+void end_idle_upload(Store& store, uint64_t id);
 // Aborts some uploads of a removed bucket, and sets a timer if more are left.
 void abort_all(Store& store, uint64_t bucket_id);
 

@@ -21,6 +21,7 @@ enum class Table : char {
     Outbox = 'q',      // by queue
     Shared = 'r',      // by version
     Striping = 's',    // a single record
+    Schedule = 't',    // by time and bucket ID
     Upload = 'u',      // by upload ID
     Version = 'v',     // by bucket ID, key and falling sequence number
     EventRules = 'w',  // by bucket ID
@@ -42,7 +43,8 @@ struct Head {
     // Searches for open blobs and for garbage start at these numbers, to skip deleted records.
     uint64_t open_from = 0, garbage_from = 0;
     History history{};
-    WIRE_FIELDS(totals, last_id, open_from, garbage_from, history)
+    uint64_t lifecycles = 0, paused_lifecycles = 0;  // these count visits
+    WIRE_FIELDS(totals, last_id, open_from, garbage_from, history, lifecycles, paused_lifecycles)
 };
 
 struct StoredBucket {
@@ -51,10 +53,34 @@ struct StoredBucket {
     uint64_t stamp = 0;  // repeats Settings::stamp, so that a Premise costs no further read
     Versioning versioning{};
     bool has_event_rules = false;
+    int64_t visit_ms = 0;      // the time of its Visit, or 0 if it has no lifecycle rules
+    bool has_changed = false;  // a version or an upload has, since the last Pass began
 
     bool is_versioned() const { return versioning.state != Versioning::State::Off; }
-    WIRE_FIELDS(id, shown, stamp, versioning, has_event_rules)
+    WIRE_FIELDS(id, shown, stamp, versioning, has_event_rules, visit_ms, has_changed)
 };
+
+// How far the lifecycle rules of a bucket have been applied (lifecycle/pass.h).
+struct Pass {
+    std::string position{};  // the storage key at which the next step begins
+    int64_t expiry_ms = 0;   // the earliest time at which something before the position is due
+
+    bool is_running() const { return !position.empty(); }
+    WIRE_FIELDS(position, expiry_ms)
+};
+// A bucket's entry in the schedule (lifecycle/schedule.h).
+struct Visit {
+    std::string bucket{};
+    uint64_t era = 0;        // a later era means that the cluster was restored or recovered
+    int64_t resumes_ms = 0;  // the end of a pause, or 0
+    Pass pass{};
+    WIRE_FIELDS(bucket, era, resumes_ms, pass)
+};
+
+// The value of `checked_ms` for a time that a leader recorded before it had compared its clock with
+// another. That time may be far too early. So the next Pass stores its own time in `checked_ms`,
+// and lifecycle rules count from the later of the two.
+inline constexpr int64_t kUnchecked = -1;
 
 // One version of a key (history.h). A listing and a rename touch only this record of an object.
 struct Name {
@@ -68,10 +94,11 @@ struct Name {
     uint64_t labels = 0;        // the ID of its Labels, or 0 if it has none
     Lock lock{};
     Traits traits{};
+    int64_t checked_ms = 0;  // see kUnchecked
 
     VersionId id() const { return has_id ? sequence : kNullVersion; }
     WIRE_FIELDS(has_blobs, entry, sequence, has_id, is_marker, noncurrent_ms, is_shared, labels,
-                lock, traits)
+                lock, traits, checked_ms)
 };
 
 // The attributes that are too large for a Name.
@@ -97,7 +124,8 @@ struct StoredUpload {
     uint64_t bucket_id = 0;
     Multipart shown{};
     Attributes attributes{};
-    WIRE_FIELDS(bucket_id, shown, attributes)
+    int64_t checked_ms = 0;  // see kUnchecked
+    WIRE_FIELDS(bucket_id, shown, attributes, checked_ms)
 };
 
 struct Arrival {

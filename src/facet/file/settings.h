@@ -1,5 +1,5 @@
-// facet/file/settings.h: the settings of a bucket that only gateways interpret, such as its policy.
-// The store keeps each as a text. These calls need kv::Level::Packs.
+// facet/file/settings.h: the settings of a bucket, such as its policy. The store keeps each as a
+// text, and interprets only the lifecycle rules. These calls need kv::Level::Packs.
 #pragma once
 
 #include "facet/file/calls.h"
@@ -15,7 +15,8 @@ struct Document {
         Cors,
         Encryption,
         Tags,
-        Region
+        Region,
+        Lifecycle
     };
     Kind kind = Kind::Policy;
     std::string text{};

@@ -1,5 +1,7 @@
 #include "facet/file/store.h"
 
+#include "base/mutant.h"
+
 namespace asterias::file {
 
 Store::Store(kv::Run& run) : FacetStore(run), head(members::decode<Head>(stored_head()).value()) {}
@@ -11,11 +13,13 @@ void Store::finish() {
 }
 
 int64_t Store::surely_passed_ms() const {
+    if (MUTANT(file_time_of_leader_trusted)) return now_ms();
     return std::min(now_ms(), run().context.agreed_time.earliest_ms);
 }
 
 int64_t Store::stamp_ms() const {
     constexpr int64_t kToleratedMs = 1000;  // clocks that differ by less count as right
+    if (MUTANT(file_time_of_leader_trusted)) return now_ms();
     return std::max({now_ms(), run().context.agreed_time.latest_ms - kToleratedMs, int64_t{1}});
 }
 

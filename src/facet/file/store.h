@@ -22,13 +22,18 @@ public:
     // Returns a time that has passed even if one node's clock is wrong, or 0 while the nodes have
     // not compared their clocks. Everything that destroys data at a certain time must use it.
     int64_t surely_passed_ms() const;
-    // Returns the time to record for a version. It is not early even if the leader's clock is
-    // behind, so a period that counts from it does not end early.
+    // Returns the time to record for a version. If is_time_checked(), it is at most a second early
+    // even if the leader's clock is behind, so a period that counts from it does not end early.
     int64_t stamp_ms() const;
+    bool is_time_checked() const { return run().context.agreed_time.earliest_ms != 0; }
     // Returns an ID above all earlier ones, including those from before a drop or a restore.
     uint64_t new_id();
     // The pointer stays valid during the command, and finish() writes any changes to the bucket.
     Outcome<StoredBucket*> bucket(const std::string& name);
+    // Deletes the record of a bucket. Its pointer becomes invalid.
+    void remove_bucket(const std::string& name) {
+        buckets_.load(*this, key_of(Table::Bucket, name)).reset();
+    }
     void ring_chores() { rings_ = true; }
 
     Head head;

@@ -11,19 +11,11 @@
 namespace asterias::file {
 namespace {
 
-constexpr int64_t kDayMs = int64_t{24} * 3600 * 1000;
-
 int64_t end_of_retention(const DefaultRetention& retention, int64_t from_ms) {
     namespace chrono = std::chrono;
     const chrono::sys_days today{chrono::days(from_ms / kDayMs)};
     const chrono::sys_days later(chrono::year_month_day(today) + chrono::years(retention.years));
     return from_ms + ((later - today).count() + int64_t{retention.days}) * kDayMs;
-}
-
-bool is_retained(const Store& store, const Retention& retention, bool bypasses) {
-    if (retention.mode == RetentionMode::None) return false;
-    if (retention.mode == RetentionMode::Governance && bypasses) return false;
-    return retention.until_ms > store.surely_passed_ms();
 }
 
 bool extends(const Retention& next, const Retention& old) {
@@ -179,6 +171,12 @@ private:
 
 }  // namespace
 
+bool is_retained(const Store& store, const Retention& retention, bool bypasses) {
+    if (retention.mode == RetentionMode::None) return false;
+    if (retention.mode == RetentionMode::Governance && bypasses) return false;
+    return retention.until_ms > store.surely_passed_ms();
+}
+
 Outcome<Nothing> set_versioning(Store& store, const SetVersioning& call) {
     Versioning& versioning = TRY(store.bucket(call.bucket))->versioning;
     if (versioning.has_object_lock && !call.is_enabled) return refuse(Refusal::BadBucketState);
@@ -210,7 +208,7 @@ Outcome<Attributes> attributes_in(Store& store, const StoredBucket& bucket, Attr
 }
 
 Outcome<Written> amend_version(Store& store, const Amend& call) {
-    const StoredBucket& bucket = *TRY(store.bucket(call.path.bucket));
+    StoredBucket& bucket = *TRY(store.bucket(call.path.bucket));
     if ((call.retention || call.hold) && !bucket.versioning.has_object_lock)
         return refuse(Refusal::NoObjectLock);
     Name name = TRY(find_object(store, bucket, call.path.key, call.version_id, call.condition));
@@ -227,6 +225,7 @@ Outcome<Written> amend_version(Store& store, const Amend& call) {
     }
     rewrite_version(store, bucket, call.path.key, name);
     report_amendment(store, bucket, call, name);
+    bucket.has_changed = true;
     return Written{entry_of(name, call.path.key), shown_id(bucket, name)};
 }
 

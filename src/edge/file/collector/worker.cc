@@ -1,5 +1,6 @@
-// The worker that deletes unused chunks and delivers the messages that wait in outboxes.
-// It runs while this node leads @files. It is harmless if two nodes both believe that they lead.
+// The worker that deletes unused chunks, delivers the messages that wait in outboxes, and
+// lets the store apply lifecycle rules. It runs while this node leads @files. It is harmless if two
+// nodes both believe that they lead.
 #include "edge/shared/worker.h"
 
 #include <map>
@@ -77,6 +78,42 @@ private:
     Counter& collected_;
 };
 
+// Sets the pace at which the store applies lifecycle rules: one step a round.
+class Expirer final : public Chore {
+public:
+    explicit Expirer(edge::Context& gateway)
+        : Chore(gateway),
+          expired_(gateway.registry.counter(
+              "asterias_file_expired_total",
+              "Files, versions, delete markers and unfinished uploads that lifecycle rules have "
+              "deleted while this node led @files.")),
+          alarm_(gateway.shard) {}
+
+private:
+    // The wait is cut short, because the clocks may be corrected meanwhile.
+    static constexpr Duration kLongestWait = seconds(10);
+    // Each deleted file with chunks has a lease in the leader's memory for some seconds.
+    static constexpr uint64_t kRetiredPaced = 20'000;
+
+    void work(file::Chores chores) override {
+        if (!chores.lifecycle_wait_ms || !gateway_.about.feed->leader_of(kv::Facet::Files))
+            return end_round(Next::Rest);
+        if (const auto wait = milliseconds(*chores.lifecycle_wait_ms); wait > milliseconds(0)) {
+            alarm_.start(std::min<Duration>(wait, kLongestWait), [this] { wake(); });
+            return end_round(Next::Rest);
+        }
+        const Next next = chores.totals.retired < kRetiredPaced ? Next::GoOn : Next::Pause;
+        send(file::command_of(file::ApplyLifecycle()), [this, next](const kv::Reply& reply) {
+            const auto applied = file::read<file::Count>(reply);
+            if (applied) expired_.add(applied->count);
+            end_round(applied ? next : Next::Pause);
+        });
+    }
+
+    Counter& expired_;
+    edge::Timer alarm_;
+};
+
 class Collector final : public edge::BellWorker {
 public:
     explicit Collector(edge::Gateway& gateway)
@@ -90,10 +127,12 @@ private:
     void on_bell() override {
         sweep_.wake();
         courier_.wake();
+        expirer_.wake();
     }
 
     Sweep sweep_{gateway_};
     Courier courier_{gateway_};
+    Expirer expirer_{gateway_};
 };
 
 }  // namespace
