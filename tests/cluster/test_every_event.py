@@ -212,7 +212,7 @@ def drop_all(node: Node) -> None:
     """The parts of a facet go with its first keyspace."""
     for name in keyspaces_of(node):
         if re.fullmatch(r"@\w+|merged", name) and name != "@consumers":
-            asterias(node, "keyspace", "drop", name, "--force")
+            asterias(node, "keyspace", "drop", name, "--force", "--break-object-locks")
     node.call("FLUSHALL")
 
 

@@ -24,7 +24,10 @@ void add_etags(const kv::Reply& reply, std::vector<std::string>& etags) {
 }  // namespace
 
 FileTrial::FileTrial(Cluster& cluster, const WorldSpec& world)
-    : Trial(cluster, world, milliseconds(60)) {}
+    : Trial(cluster, world, milliseconds(60)),
+      versions_(cluster, {.breach = [this](std::string text) { breach(std::move(text)); },
+                          .failure = [this](const file::Failure& failure) { note(failure); },
+                          .site = [this](const char* name) { count(name); }}) {}
 
 void FileTrial::launch(Work work) {
     const uint32_t machine = any_running();
@@ -62,7 +65,7 @@ port::Task<> FileTrial::found(edge::Files& files) {
     const auto made = co_await files.ask(file::MakeBucket{kSimBucket});
     if (!made) note(made.error());
     const auto set = co_await files.ask(file::SetArrivals{kSimBucket, {"in/", kArrivalQueue}});
-    has_succeeded_ = set.has_value();
+    if (set) has_succeeded_ = co_await versions_.make_bucket(files);
 }
 
 void FileTrial::step() {
@@ -71,6 +74,7 @@ void FileTrial::step() {
         &FileTrial::copy, &FileTrial::take_away, &FileTrial::abandon, &FileTrial::get,
         &FileTrial::get,  &FileTrial::get};
     launch(kMenu[prng_.below(std::size(kMenu))]);
+    launch(&FileTrial::use_versions);
 }
 
 std::string FileTrial::any_key(std::string_view folder) {
@@ -194,6 +198,10 @@ port::Task<bool> FileTrial::read(edge::Files& files, std::string key, bool is_wh
     co_return true;
 }
 
+port::Task<> FileTrial::await_expiry(edge::Files& files) {
+    has_succeeded_ = co_await versions_.await_expiry(files);
+}
+
 port::Task<> FileTrial::read_everything(edge::Files& files) {
     // Waits for the garbage collector first, so that the reads notice if it deletes too much.
     const auto survey = co_await files.ask(file::Survey());
@@ -203,10 +211,11 @@ port::Task<> FileTrial::read_everything(edge::Files& files) {
     for (const std::string folder : {"in/", "out/"})
         for (uint64_t number = 0; number < kFileKeys; ++number)
             if (!co_await read(files, folder + std::to_string(number), true)) co_return;
-    has_succeeded_ = true;
+    has_succeeded_ = co_await versions_.read_all(files);
 }
 
 port::Task<> FileTrial::delete_everything(edge::Files& files) {
+    if (!co_await versions_.remove_bucket(files)) co_return;
     if (co_await files.ask(file::RemovePrefix{kSimBucket, ""}))
         if (!co_await files.ask(file::RemoveBucket{kSimBucket})) co_return;
     const auto survey = co_await files.ask(file::Survey());
@@ -225,7 +234,7 @@ std::string FileTrial::judge_arrivals() {
 }
 
 std::string FileTrial::leftovers() {
-    if (!succeeds(&FileTrial::delete_everything)) return "@files is not empty without its bucket";
+    if (!succeeds(&FileTrial::delete_everything)) return "@files is not empty without its buckets";
     size_t groups = kv::kBulkGroupsLeast;
     for (const uint32_t machine : running())
         groups = std::max(groups, bulk_group_count(*cluster_.process(machine)->whole_catalogue(),
@@ -245,6 +254,7 @@ std::string FileTrial::leftovers() {
 std::string FileTrial::conclude() {
     const auto busy = [this] { return is_idle() ? "" : "a request on files never ends"; };
     if (std::string missing = within(world_.liveness, busy); !missing.empty()) return missing;
+    if (!succeeds(&FileTrial::await_expiry)) return "lifecycle rules leave versions that are due";
     if (!succeeds(&FileTrial::read_everything))
         return "the files cannot be read, or garbage or arrivals stay";
     const std::string missing = judge_arrivals();

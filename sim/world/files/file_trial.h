@@ -2,10 +2,12 @@
 // files through the streams of the gateways (`world trial=files`). Beside ledger.h, this must hold:
 // 1. A download returns the bytes of its object or fails, and no live object misses a chunk.
 // 2. When all files are deleted at the end, no record and no chunk is left.
+// A second bucket has versions, locks and lifecycle rules (version_clients.h).
 #pragma once
 
 #include "edge/file/upload.h"
 #include "sim/world/files/ledger.h"
+#include "sim/world/files/version_clients.h"
 #include "sim/world/modes/trial.h"
 
 namespace asterias::sim {
@@ -37,6 +39,8 @@ private:
     port::Task<> copy(edge::Files& files);
     port::Task<> take_away(edge::Files& files);
     port::Task<> get(edge::Files& files);
+    port::Task<> use_versions(edge::Files& files) { return versions_.act(files); }
+    port::Task<> await_expiry(edge::Files& files);
     port::Task<> read_everything(edge::Files& files);
     port::Task<> delete_everything(edge::Files& files);
     // Downloads the file, or a random range of it. Returns false if the download fails.
@@ -52,6 +56,7 @@ private:
     void note(const file::Failure& failure);
 
     FileLedger ledger_;
+    VersionClients versions_;
     std::map<std::string, Bytes> contents_;                   // by ETag
     std::map<std::pair<uint32_t, uint64_t>, uint64_t> busy_;  // by machine and boot
     bool has_succeeded_ = false;
