@@ -91,6 +91,22 @@ TEST_F(BucketEvents, AnEventNamesItsVersion) {
     EXPECT_LT(events[1].sequence, events[2].sequence);
 }
 
+TEST_F(BucketEvents, AnExpiryHasEventsOfItsOwn) {
+    stores[kv::Facet::Files].now_ms = 20'000 * kDayMs;
+    put("plain");
+    watch_all();
+    put_rules("b", {{.date_ms = 0}});
+    apply_rules();
+    EXPECT_EQ(take_names(), Texts{"LifecycleExpiration:Delete plain"});
+    ask(SetVersioning{"b"}).value();
+    put("k");
+    put_rules("b", {{.date_ms = 0}});
+    ask(ApplyLifecycle()).value();
+    const Texts names = take_names();
+    ASSERT_GE(names.size(), 2u);
+    EXPECT_EQ(names[1], "LifecycleExpiration:DeleteMarkerCreated k");
+}
+
 TEST_F(BucketEvents, FiltersSelectAndEachTargetGetsOneMessage) {
     const Texts created{"s3:ObjectCreated:*"};
     watch({{"jpg", {false, "q"}, true, created, "in/", ".jpg"},
