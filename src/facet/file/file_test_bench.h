@@ -48,7 +48,7 @@ struct Bench {
     void end_leases(Table table) {
         const Bytes prefix = kv::data_key({}, kv::kLeaseDatabase, key_of(table));
         const auto& state = stores[kv::Facet::Files].state;
-        // A lifecycle rule renews the lease of an upload. Other leases are ended until none is left.
+        // A lifecycle rule renews the lease of an upload. All other leases are ended for good.
         for (auto at = state.lower_bound(prefix);
              at != state.end() && at->first.view().starts_with(prefix.view());) {
             const Bytes key = at->first;

@@ -51,9 +51,9 @@ port::Task<Result<Findings>> find_file_problems(ClusterAccess& access) {
             "the lifecycle rules of " + std::to_string(survey.paused_lifecycles) +
                 (survey.paused_lifecycles == 1 ? " bucket" : " buckets") +
                 " pause for one to two days, because the cluster may have been restored",
-            "After the pause, the rules delete all restored files that are old enough. To keep such "
-            "files, copy them or delete the rules first. To end a bucket's pause, put its rules "
-            "again.");
+            "After the pause, the rules delete all restored files that are old enough. To keep "
+            "such files, copy them or delete the rules first. To end a bucket's pause, put its "
+            "rules again.");
     if (waited_ms(survey.arrival_since_ms) > kArrivalLateMs)
         found.all.push_back(
             Finding(FindingCode::FileNotificationsLate,
