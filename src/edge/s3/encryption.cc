@@ -69,12 +69,16 @@ Checked<edge::Encryption> unlock(const Call& call, file::Object& object, std::st
     return found;
 }
 
-Checked<Target> unlock(const Call& call, file::Parts& found) {
+Checked<Target> unlock(const Call& call, file::Parts& found, bool needs_checksums) {
     const SseKind kind = edge::encryption_of(found.upload.headers);
     const auto has_checksum = [](const file::Part& part) { return !part.checksum.empty(); };
-    if (TRY(customer_key_of(call, s3::kCustomerPrefix)).empty() &&
-        (kind != SseKind::Customer || std::ranges::none_of(found.parts, has_checksum)))
+    const bool has_key = !TRY(customer_key_of(call, s3::kCustomerPrefix)).empty();
+    if (!has_key && kind != SseKind::Customer) return Target{{kind}, {}};
+    if (!has_key && (!needs_checksums || std::ranges::none_of(found.parts, has_checksum))) {
+        for (file::Part& part : found.parts)
+            part.checksum.clear();
         return Target{{kind}, {}};
+    }
     Target target = TRY(target_of(call, found.upload));
     for (file::Part& part : found.parts)
         part.checksum = target.key.reveal(part.checksum);

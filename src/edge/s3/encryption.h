@@ -27,9 +27,9 @@ Checked<Target> target_of(const Call& call, const file::Multipart& upload);
 // key, so a node without that key can still describe the object.
 Checked<edge::Encryption> unlock(const Call& call, file::Object& object,
                                  std::string_view prefix = s3::kCustomerPrefix);
-// Does the same for the parts of an upload. As in S3, a request needs the SSE-C key only if there
-// are checksums, so the result may lack the data key.
-Checked<Target> unlock(const Call& call, file::Parts& found);
+// Does the same for the parts of an upload. If `needs_checksums` is false, a request may come
+// without the SSE-C key. The parts then lose their checksums, and the result lacks the data key.
+Checked<Target> unlock(const Call& call, file::Parts& found, bool needs_checksums);
 
 // Appends the response headers that name the encryption.
 void confirm(const edge::Encryption& encryption, http::Pairs& fields);

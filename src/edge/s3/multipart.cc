@@ -84,6 +84,15 @@ Checked<std::vector<file::Part>> chosen_parts(const std::vector<s3::ChosenPart>&
     return parts;
 }
 
+// Current SDKs add a checksum to each part unasked, so that alone does not count.
+bool asks_for_checksums(const s3::Request& request, const file::Multipart& upload,
+                        const std::vector<s3::ChosenPart>& chosen) {
+    const auto has_checksum = [](const s3::ChosenPart& part) { return part.checksum.has_value(); };
+    const auto stated = s3::checksum_in(request);
+    return algorithm_of(upload).has_value() || (stated && stated->has_value()) ||
+           std::ranges::any_of(chosen, has_checksum);
+}
+
 // Returns nothing if a part has no checksum of this algorithm.
 std::optional<s3::Checksum> checksum_of_all(const std::vector<file::Part>& parts,
                                             s3::Algorithm algorithm, bool is_composite) {
@@ -283,7 +292,8 @@ Served complete_upload(Call& call) {
     if (!listed && listed.error().why == file::Refusal::NoMultipart)
         co_return co_await repeat_completion(call, question);
     file::Parts stored = CO_TRY(checked(std::move(listed)));
-    const Target target = CO_TRY(unlock(call, stored));
+    const bool needs_checksums = asks_for_checksums(call.request, stored.upload, chosen);
+    const Target target = CO_TRY(unlock(call, stored, needs_checksums));
     const auto parts = CO_TRY(chosen_parts(chosen, stored.parts));
     const auto checksum = CO_TRY(check_whole(call.request, stored.upload, parts));
     CO_TRY(add_kept_condition(question.condition, stored.upload.headers));
@@ -310,7 +320,7 @@ Served list_parts(Call& call) {
                                    static_cast<uint32_t>(std::min<uint64_t>(marker, s3::kPartsMax)),
                                    std::max<uint64_t>(count, 1)};
     file::Parts found = CO_TRY(checked(co_await call.files.ask(question)));
-    CO_TRY(unlock(call, found));
+    CO_TRY(unlock(call, found, algorithm_of(found.upload).has_value()));
     const std::string owner =
         edge::object_acl(call.settings, question.path.bucket, found.acl).owner;
     announce_abort(call, found.upload.began_ms);

@@ -119,7 +119,8 @@ def test_the_parts_of_an_upload_need_its_key_but_the_completion_does_not(s3, buc
     upload = {"Bucket": bucket, "Key": "k"}
     upload["UploadId"] = s3.create_multipart_upload(**upload, **SSE_C)["UploadId"]
     assert code_of(s3.upload_part, **upload, PartNumber=1, Body=b"x") == "InvalidRequest"
-    sent = s3.upload_part(**upload, PartNumber=1, Body=first, **SSE_C)
+    unasked = {"ChecksumCRC32": crc32_text(first)}  # as current SDKs send it
+    sent = s3.upload_part(**upload, PartNumber=1, Body=first, **unasked, **SSE_C)
     copy = upload | SSE_C | {"PartNumber": 7, "CopySource": f"{bucket}/last"}
     copied, again = (s3.upload_part_copy(**copy)["CopyPartResult"]["ETag"] for _ in range(2))
     assert copied == again
@@ -129,6 +130,20 @@ def test_the_parts_of_an_upload_need_its_key_but_the_completion_does_not(s3, buc
         s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
     assert content(s3, bucket, "k", Range="bytes=-2000", **SSE_C) == (first + last)[-2000:]
     assert content(s3, bucket, "k", PartNumber=2, **SSE_C) == last
+
+
+def test_an_upload_that_asks_for_a_checksum_is_completed_with_its_key(s3, bucket):
+    upload, checksum = {"Bucket": bucket, "Key": "k"}, {"ChecksumCRC32": crc32_text(MARK)}
+    begun = s3.create_multipart_upload(**upload, ChecksumAlgorithm="CRC32", **SSE_C)
+    upload["UploadId"] = begun["UploadId"]
+    etag = s3.upload_part(**upload, PartNumber=1, Body=MARK, **checksum, **SSE_C)["ETag"]
+    assert code_of(s3.list_parts, **upload) == "InvalidRequest"
+    upload["MultipartUpload"] = {"Parts": [{"PartNumber": 1, "ETag": etag, **checksum}]}
+    assert code_of(s3.complete_multipart_upload, **upload) == "InvalidRequest"
+    # For this operation, boto3 1.26 does not encode the key itself.
+    raw = {"SSECustomerKey": OWN_KEY, "SSECustomerKeyMD5": hashlib.md5(OWN_KEY).digest()}
+    key = SSE_C | {name: base64.b64encode(value).decode() for name, value in raw.items()}
+    assert s3.complete_multipart_upload(**upload, **key)["ChecksumCRC32"].endswith("-1")
 
 
 def test_each_version_keeps_its_own_encryption(s3, bucket):
