@@ -260,7 +260,10 @@ port::Task<Answered<Summary>> Tree::summarize(const Place& place) {
         page = CO_TRY(co_await list_buckets(bucket.bucket));
         for (const Status& item : page.items) {
             bucket.bucket = item.suffix;
-            CO_TRY(co_await add_folder(bucket, summary));
+            CO_TRY(co_await consult(bucket));
+            const bool is_open = may(Use::List, bucket, Extent::Folder);
+            settings_.erase(bucket.bucket);
+            if (is_open) CO_TRY(co_await add_folder(bucket, summary));
         }
     }
     co_return summary;

@@ -85,6 +85,17 @@ def folder(shared_node):
     return Folder(shared_node)
 
 
+def test_the_summary_of_the_root_skips_a_bucket_that_denies_listings(folder):
+    folder.make("a/file", "b/file")
+    before = folder.hdfs("GETCONTENTSUMMARY", "/")["fileCount"]
+    deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:ListBucket"}
+    deny["Resource"] = f"arn:aws:s3:::{folder.bucket}"
+    policy = {"Version": "2012-10-17", "Statement": [deny]}
+    folder.s3.put_bucket_policy(Bucket=folder.bucket, Policy=json.dumps(policy))
+    assert folder.hdfs("GETCONTENTSUMMARY", "/")["fileCount"] == before - 2
+    folder.s3.delete_bucket_policy(Bucket=folder.bucket)
+
+
 def test_a_folder_outlives_its_last_entry(folder):
     folder.make("a/file", "b/file", "c/sub/file", "d/sub/file", "e/sub/")
     assert folder("DELETE", "a/file") is folder.rename("b/file", "file") is True
