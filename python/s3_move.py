@@ -468,6 +468,11 @@ class Move:
     def copy_key(self, bucket: str, key: str, plan: Plan) -> bool:
         if plan.foreign:
             raise Problem(f"the version {plan.foreign[0].id} in the target is not from this move")
+        if plan.surplus and plan.missing and plan.missing[0].size is None:
+            # A marker over a marker is not essential, so each pass would write another one.
+            newest = self.target.history(bucket, key)[-1:]
+            if not self.options.delete and any(one.size is None for one in newest):
+                raise Problem(f"the marker {newest[0].id} stays in the target without --delete")
         try:
             for version in plan.missing:
                 self.write(version)

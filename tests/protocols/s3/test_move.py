@@ -113,6 +113,19 @@ def test_a_lost_reply_stores_no_version_twice(s3, new, bucket, move, monkeypatch
     assert bodies(new, bucket) == [b"2", b"1"]
 
 
+def test_a_replaced_marker_is_not_copied_again_and_again(s3, new, bucket, move):
+    where = {"Bucket": bucket, "Key": "k"}
+    s3.put_bucket_versioning(Bucket=bucket, **ENABLED)
+    s3.put_object(**where, Body=b"1")
+    marker = s3.delete_object(**where)["VersionId"]
+    assert move("copy") == []
+    s3.delete_object(**where, VersionId=marker)
+    s3.delete_object(**where)
+    assert "without --delete" in move("copy")[0]
+    assert move("copy", "--delete") == move("compare") == []
+    assert len(new.list_object_versions(Bucket=bucket)["DeleteMarkers"]) == 1
+
+
 def test_a_write_to_the_target_is_never_replaced(s3, new, bucket, move):
     for body in (b"1", b"2"):
         s3.put_object(Bucket=bucket, Key="k", Body=body)
