@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "facet/file/envelope.h"
+#include "facet/file/events/calls.h"
 #include "facet/file/file_test_bench.h"
 
 namespace asterias::file::versions_test {
@@ -271,6 +273,31 @@ TEST_F(Versioned, EveryNewVersionGetsTheDefaultRetention) {
     const Retention wanted{Governance, files().now_ms + int64_t{3 * 365 + 1} * 86'400'000};
     for (const char* key : {"parts", "copy", "renamed"})
         EXPECT_EQ(ask(Stat{{"b", key}})->attributes.lock.retention, wanted) << key;
+}
+
+TEST(Restores, OnlyNewFeaturesNeedTheLevel) {
+    const auto needs_level_after = [](const auto& call) {
+        Bench bench;
+        bench.ask(MakeBucket{"b"}).value();
+        bench.ask(call).value();
+        return std::ranges::any_of(bench.stores[kv::Facet::Files].state, [](const auto& pair) {
+            return kv::is_element(pair.first.view()) &&
+                   pair.first.size() > kv::kElementPrefixBytes &&
+                   needs_packs(pair.first.view().substr(kv::kElementPrefixBytes), pair.second);
+        });
+    };
+    const Path path{"b", "k"};
+    const std::vector<Header> sealed{{std::string(kEnvelopeHeader), "x"}};
+    const Attributes tagged{.tags = {{"a", "1"}}};
+    EXPECT_FALSE(needs_level_after(Commit{path}));
+    EXPECT_FALSE(needs_level_after(BeginMultipart{path}));
+    EXPECT_TRUE(needs_level_after(SetVersioning{"b"}));
+    EXPECT_TRUE(needs_level_after(SetDocument{"b", {Document::Kind::Policy, "{}"}}));
+    EXPECT_TRUE(needs_level_after(SetEventRules{"b", {EventRule()}}));
+    EXPECT_TRUE(needs_level_after(Commit{.path = path, .headers = sealed}));
+    EXPECT_TRUE(needs_level_after(Commit{.path = path, .attributes = tagged}));
+    EXPECT_TRUE(needs_level_after(BeginMultipart{path, sealed}));
+    EXPECT_TRUE(needs_level_after(BeginMultipart{.path = path, .attributes = tagged}));
 }
 
 TEST(VersionIds, HaveOneText) {

@@ -2,6 +2,7 @@
 // `default` in a full restore, closes to clients first and opens last. It is sealed before any
 // other group opens, so a later run can tell a restored keyspace from one that clients filled.
 #include <cstdio>
+#include <cstdlib>
 #include <ranges>
 #include <set>
 
@@ -14,9 +15,11 @@
 #include "core/catalogue/nodes.h"
 #include "core/catalogue/units.h"
 #include "core/store/fence.h"
+#include "core/store/level.h"
 #include "core/store/request_result.h"
 #include "facet/consumer/going_back.h"
 #include "facet/etcd/head.h"
+#include "facet/file/records.h"
 #include "facet/topic/going_back.h"
 #include "tool/backup/backup_cluster.h"
 #include "tool/backup/backup_directory.h"
@@ -182,6 +185,24 @@ std::unexpected<Error> taken(const Part& part, const Target& target) {
                     ", or take it back with --cancel");
 }
 
+// Compares the level, because a node of an earlier version calls its own level finalized.
+Result<bool> has_level_of_packs(Link& link, const BackupOptions& options) {
+    port::Address address = link.address();
+    if (options.http.empty()) {
+        const resp::Value setting = TRY(link.demand({"CONFIG", "GET", "http-port"}));
+        if (setting.items.size() < 2) return refusal(setting);
+        address.port =
+            static_cast<uint16_t>(std::strtoul(setting.items[1].text.str().c_str(), nullptr, 10));
+    } else {
+        address = TRY(port::Address::parse(options.http));
+        address = http_port_at(address).value_or(address);
+    }
+    const HttpAnswer answer = TRY(http_ask(address, "GET", "/v1/upgrade", seconds(20)));
+    if (answer.code != 200) return fail(Errc::Conflict, error_in(answer));
+    return TRY(json::parse(Bytes::copy(answer.body))).number("level") >=
+           std::to_underlying(kv::Level::Packs);
+}
+
 class Restore {
 public:
     Restore(const BackupOptions& options, const Caller& caller, BackupCluster& cluster,
@@ -216,7 +237,10 @@ public:
                 if (TRY(cluster_.has_keys(target.group))) return not_empty(part);
             }
         }
-        if (!is_sealed()) TRY(check_rest_of_units(others));
+        if (!is_sealed()) {
+            TRY(check_rest_of_units(others));
+            TRY(check_formats_of_files());
+        }
         std::erase_if(others,
                       [](const auto& one) { return kv::facet_of(one.first) != kv::Facet::None; });
         if (parts_.front().name != "default" || others.empty()) return {};
@@ -293,6 +317,28 @@ private:
             if (live.serves() && std::ranges::any_of(parts_, is_of_its_unit) &&
                 TRY(cluster_.has_keys(live.groups.front())))
                 return in_use(name);
+        }
+        return {};
+    }
+
+    Result<> check_formats_of_files() {
+        const auto files = std::ranges::find(
+            parts_, kv::Facet::Files, [](const Part& part) { return kv::facet_of(part.name); });
+        if (files == parts_.end()) return {};
+        const Result<bool> is_ready = has_level_of_packs(cluster_.link(), options_);
+        if (is_ready.value_or(false)) return {};
+        const auto is_too_new = [](const kv::Item& item) {
+            return item.space == kv::Space::Elements &&
+                   file::needs_packs(item.key.view(), item.value);
+        };
+        for (std::span left = files->saved->chunks; !left.empty(); left = left.subspan(1)) {
+            const auto items = TRY(directory_.read(left));
+            if (std::ranges::none_of(items, is_too_new)) continue;
+            if (!is_ready) return std::unexpected(is_ready.error());
+            return fail(Errc::Conflict,
+                        "the files of the backup use features that version 0.2 lacks, such as "
+                        "versions, tags, policies or encryption. Start this version on all nodes "
+                        "and run asterias upgrade finalize first, or restore into a new cluster");
         }
         return {};
     }
