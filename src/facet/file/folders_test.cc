@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "facet/file/events/calls.h"
 #include "facet/file/file_test_bench.h"
 
 namespace asterias::file::folders_test {
@@ -62,6 +63,26 @@ TEST_F(FolderRules, ARecursiveRemovalTakesOneStepIfItsCountAllows) {
     const Count removed = ask(RemovePrefix{"b", "a/", kRenamedMax}).value();
     EXPECT_EQ(removed.count, kListedMax + 1);
     EXPECT_FALSE(removed.has_more);
+}
+
+TEST_F(FolderRules, ARecursiveRemovalThatWritesTooMuchTakesSeveralSteps) {
+    constexpr size_t kFiles = 500, kTargets = 100;
+    for (size_t i = 0; i < kFiles; ++i)
+        put({"a/" + std::string(1000, 'k') + std::to_string(i)});
+    SetEventRules call{"b"};
+    for (size_t i = 0; i < kTargets; ++i)
+        call.rules.push_back({.target = {false, std::to_string(i)},
+                              .is_minio = true,
+                              .events = {"s3:ObjectRemoved:*"}});
+    ask(call).value();
+    const RemovePrefix removal{"b", "a/", kRenamedMax};
+    const Count first = ask(removal).value();
+    EXPECT_TRUE(first.has_more);
+    EXPECT_EQ(totals().objects, kFiles - first.count);
+    while (ask(removal).value().has_more) {
+    }
+    EXPECT_EQ(keys(), Keys());
+    EXPECT_EQ(totals().arrivals, kFiles * kTargets);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include "base/ascii.h"
 #include "base/big_endian.h"
+#include "core/store/limits.def"
 #include "facet/file/arrivals.h"
 #include "facet/file/blobs.h"
 #include "facet/file/buckets.h"
@@ -82,6 +83,14 @@ std::vector<Found> names_under(Store& store, const Path& prefix, size_t count) {
         found.push_back(
             {pair.key.suffix(skipped).str(), members::decode<Name>(pair.value).value()});
     return found;
+}
+
+// Long keys, delete markers and events can take a command beyond what it may write. The overhead of
+// a write is set so high that this bound also keeps the command below `effects-records-max`.
+bool is_nearly_too_large(const Store& store, size_t removed_key_bytes) {
+    constexpr size_t kOverheadOfWrite = 192, kReserveBytes = size_t{8} * 1024 * 1024;
+    return store.written_bytes() + removed_key_bytes + store.writes() * kOverheadOfWrite >
+           kv::kEffectsBytesMax - kReserveBytes;
 }
 
 Outcome<std::vector<Found>> sources_of(Store& store, const Rename& call) {
@@ -262,13 +271,16 @@ Outcome<Count> remove_objects(Store& store, const Remove& call) {
 Outcome<Count> remove_prefix(Store& store, const RemovePrefix& call) {
     StoredBucket& bucket = *TRY(store.bucket(call.bucket));
     const size_t count = std::clamp<uint64_t>(call.count, 1, kRenamedMax);
-    std::vector<Found> found = names_under(store, {call.bucket, call.prefix}, count + 1);
-    const bool has_more = found.size() > count;
-    if (has_more) found.pop_back();
-    for (const Found& one : found)
+    const std::vector<Found> found = names_under(store, {call.bucket, call.prefix}, count + 1);
+    size_t removed = 0, key_bytes = 0;
+    for (const Found& one : found) {
+        if (removed == count || is_nearly_too_large(store, key_bytes)) break;
         delete_current(store, bucket, one.key, one.name);
-    if (!found.empty()) keep_folder(store, {call.bucket, call.kept});
-    return Count{found.size(), has_more};
+        key_bytes += call.bucket.size() + one.key.size();
+        ++removed;
+    }
+    if (removed > 0) keep_folder(store, {call.bucket, call.kept});
+    return Count{removed, removed < found.size()};
 }
 
 }  // namespace asterias::file
