@@ -78,8 +78,16 @@ User Access::nobody() {
     return {.account = kNoRights, .is_guest = true};
 }
 
+// A doubted request must also pass as one from outside. Else a Deny for all other networks would
+// admit every page that a browser inside has opened.
 Access::Verdict Access::decide(const BucketSettings& settings, const policy::Question& question,
                                const Details& details) const {
+    const Verdict found = judge(settings, question, details, false);
+    return is_doubted ? std::min(found, judge(settings, question, details, true)) : found;
+}
+
+Access::Verdict Access::judge(const BucketSettings& settings, const policy::Question& question,
+                              const Details& details, bool hides_address) const {
     const Action action = question.action;
     if ((changes_policy(action) || action == Action::GetBucketPolicy) && is_administrator())
         return Verdict::ByRules;
@@ -87,7 +95,7 @@ Access::Verdict Access::decide(const BucketSettings& settings, const policy::Que
     if (const auto* stored = policy_of(settings)) {
         if (!*stored) return Verdict::Denied;  // a later version has stored it
         const int64_t budget = std::min(policy::kStepsMax, kStepsOfRequestMax - steps);
-        policy::Inquiry inquiry{sender(), question, budget};
+        policy::Inquiry inquiry{sender(), question, budget, hides_address};
         effects = (*stored)->evaluate(inquiry);
         steps += budget - inquiry.steps_left;
     }
@@ -100,7 +108,7 @@ Access::Verdict Access::decide(const BucketSettings& settings, const policy::Que
     const Truth enough = details.any_key_will_do ? Truth::Maybe : Truth::Yes;
     const bool is_allowed = (effects.allows_the_public >= enough &&
                              !blocks(settings, policy::kRestrictPublicBuckets)) ||
-                            (effects.allows_this_sender >= enough && !is_doubted) ||
+                            effects.allows_this_sender >= enough ||
                             acls_allow(settings, question, details);
     return is_allowed ? Verdict::ByBucket : Verdict::NotAllowed;
 }

@@ -56,6 +56,8 @@ public:
     mutable int64_t steps = 0;
 
 private:
+    Verdict judge(const BucketSettings& settings, const policy::Question& question,
+                  const Details& details, bool hides_address) const;
     bool is_administrator() const;
     bool rules_allow(const policy::Question& question) const;
     bool acls_allow(const BucketSettings& settings, const policy::Question& question,

@@ -120,7 +120,9 @@ void Sender::add_tags(const Tags& tags) {
 std::optional<std::vector<std::string_view>> Inquiry::values_of(std::string_view key,
                                                                 Source source) {
     std::vector<std::string_view> values;
-    if (source == Source::Version) {
+    if (hides_address && key == "aws:sourceip") {
+        values.emplace_back("0.0.0.0");
+    } else if (source == Source::Version) {
         if (!question.version.empty()) values.push_back(question.version);
     } else if (source == Source::Prefix) {
         if (is_listing(question.action)) values.push_back(question.key);

@@ -55,6 +55,7 @@ struct Inquiry {
     const Sender& sender;
     const Question& question;
     int64_t steps_left = kStepsMax;
+    bool hides_address = false;  // the request counts as coming from outside of every network
 
     // Returns no values for an absent key, and nothing if the values are unknown.
     std::optional<std::vector<std::string_view>> values_of(std::string_view key, Source source);

@@ -75,9 +75,13 @@ def test_a_public_prefix_is_read_and_listed_without_a_key(node: Node, s3: Any, b
 def test_an_address_earns_a_foreign_page_nothing(node: Node, s3: Any, bucket: str) -> None:
     s3.put_object(Bucket=bucket, Key="k", Body=b"v")
     near = statement("Allow", "s3:*", f"{bucket}/*", IpAddress={"aws:SourceIp": "127.0.0.0/8"})
-    assert set_policy(s3, bucket, near) is None
+    public = statement("Allow", "s3:*", f"{bucket}/*")
+    far = statement("Deny", "s3:*", f"{bucket}/*", NotIpAddress={"aws:SourceIp": "127.0.0.0/8"})
+    banned = near | {"Effect": "Deny"}
     senders = [{}, {"Host": "rebound.test"}, {"Origin": "http://page.test"}]
-    assert [status(node, "GET", f"/{bucket}/k", **one) for one in senders] == [200, 403, 403]
+    for statements, first in [([near], 200), ([public, far], 200), ([public, banned], 403)]:
+        assert set_policy(s3, bucket, *statements) is None
+        assert [status(node, "GET", f"/{bucket}/k", **one) for one in senders] == [first, 403, 403]
 
 
 def test_conditions_see_users_headers_and_tags(s3: Any, ann: Any, bucket: str) -> None:
