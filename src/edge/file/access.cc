@@ -122,7 +122,10 @@ bool Access::runs(Action action) const {
 policy::Sender& Access::sender() const {
     if (sender_) return *sender_;
     policy::Sender& made = sender_.emplace();
-    if (!is_anonymous()) made.user = user.shown_name();
+    if (!is_anonymous())
+        made.user = user.shown_name();
+    else if (user.account != nobody().account)
+        made.guest = user.shown_name();
     made.is_administrator = is_administrator();
     made.describe(host_of(*peer_), peer_->is_encrypted, second_);
     if (describe) describe(made);

@@ -128,6 +128,25 @@ Result<void> add_action(Statement& statement, const std::string& text) {
     return {};
 }
 
+// A user's rules allow both forms of an action, and every object has the version "null". So a Deny
+// would be worthless if it did not cover versions, as it does in MinIO.
+void extend_to_versions(Statement& statement) {
+    using enum Action;
+    constexpr std::pair<Action, Action> kForms[] = {
+        {GetObject, GetObjectVersion},
+        {GetObjectAttributes, GetObjectVersionAttributes},
+        {GetObjectTagging, GetObjectVersionTagging},
+        {GetObjectAcl, GetObjectVersionAcl},
+        {PutObjectTagging, PutObjectVersionTagging},
+        {PutObjectAcl, PutObjectVersionAcl},
+        {DeleteObjectTagging, DeleteObjectVersionTagging},
+        {DeleteObject, DeleteObjectVersion},
+        {ListBucket, ListBucketVersions}};
+    for (const auto& [plain, of_version] : kForms)
+        if (statement.actions[std::to_underlying(plain)])
+            statement.actions.set(std::to_underlying(of_version));
+}
+
 Result<void> add_conditions(Statement& statement, const json::Value& block, bool has_variables) {
     if (block.kind != Kind::Object) return malformed("Condition must be a JSON object");
     for (size_t i = 0; i < block.items.size(); i += 2) {
@@ -162,7 +181,10 @@ Result<Statement> statement_of(const json::Value& value, bool has_variables) {
     const std::vector<std::string> actions = TRY(texts_of(action.value, "Action"));
     for (const std::string& text : actions)
         TRY(add_action(statement, text));
-    if (action.is_negated) statement.actions.flip();
+    if (action.is_negated)
+        statement.actions.flip();
+    else if (statement.denies)
+        extend_to_versions(statement);
 
     const Element resource = TRY(element_of(value, "Resource"));
     const std::vector<std::string> resources = TRY(texts_of(resource.value, "Resource"));

@@ -11,9 +11,10 @@ namespace {
 bool names_sender(const Statement& statement, const Sender& sender) {
     const Principals& named = statement.principals;
     const bool means_all_users = statement.denies && !statement.negates_principals;
-    const bool is_of_account = means_all_users ? !sender.user.empty() : sender.is_administrator;
-    const bool is_named = named.has_everyone || (named.has_account && is_of_account) ||
-                          named.users.contains(sender.user);
+    const std::string& user = sender.user.empty() ? sender.guest : sender.user;
+    const bool is_of_account = means_all_users ? !user.empty() : sender.is_administrator;
+    const bool is_named =
+        named.has_everyone || (named.has_account && is_of_account) || named.users.contains(user);
     return is_named != statement.negates_principals;
 }
 

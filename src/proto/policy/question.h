@@ -22,7 +22,8 @@ using Tags = std::vector<std::pair<std::string, std::string>>;
 
 // What is known of a request as a whole.
 struct Sender {
-    std::string user{};  // empty for an anonymous request
+    std::string user{};   // empty for an anonymous request
+    std::string guest{};  // the user whose rules an anonymous request has, if there is one
     bool is_administrator = false;
     // The request adds to an upload whose headers were judged when the upload began.
     bool continues_upload = false;

@@ -118,6 +118,7 @@ def test_a_deny_holds_on_every_port(node: Node, s3: Any, ann: Any) -> None:
         for command in """FILE.GET ann/secret/k; FILE.INFO ann/secret/k; FILE.PUT ann/secret/l v
             ; FILE.COPY ann/secret/k shared/ann/k; FILE.COPY ann/open/k ann/secret/l
             ; FILE.RENAME ann/s ann/t PREFIX; FILE.DELETE ann/ PREFIX; FILE.BEGIN ann/secret/l
+            ; FILE.GET ann/secret/k VERSIONID null; FILE.DELETE ann/secret/k VERSIONID null
             ; FILE.POLICY ann SET {}""".split(";"):
             with pytest.raises(Exception, match="NOPERM the policy"):
                 redis.call(*command.split())

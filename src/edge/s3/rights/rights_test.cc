@@ -106,6 +106,16 @@ TEST_F(S3RightsTest, AForeignPageGetsOnlyWhatIsPublic) {
     EXPECT_EQ(status_of("GET /b/k"), 403);
 }
 
+TEST_F(S3RightsTest, ADenyCoversVersionsAndTheUserDefault) {
+    begin();
+    set(Kind::Policy, R"({"Statement": {"Effect": "Deny", "Principal": {"AWS": "default"},
+        "Action": ["s3:GetObject", "s3:DeleteObject", "s3:ListBucket"], "Resource": "*"}})");
+    for (const char* line :
+         {"GET /b/k", "GET /b/k?versionId=null", "DELETE /b/k?versionId=null", "GET /b?versions"})
+        EXPECT_EQ(status_of(line), 403) << line;
+    EXPECT_EQ(status_of("PUT /b/k"), 200);
+}
+
 TEST_F(S3RightsTest, AnAdministratorCanAlwaysRepairAPolicy) {
     begin();
     for (const std::string& text : {policy_with("Deny"), std::string("unreadable")}) {
