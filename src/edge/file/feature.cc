@@ -171,6 +171,7 @@ private:
     void consult(const std::string& bucket);
     Access access() const;
     std::optional<policy::Question> denied(const std::string& bucket) const;
+    std::optional<policy::Question> lacking() const;
     void refuse(const policy::Question& question, std::string_view why);
     void run();
     void use_policy();
@@ -237,6 +238,11 @@ void FileSteps::consult(const std::string& bucket) {
     files_.current_settings(bucket).then(then([this, bucket](BucketSettings current) {
         settings_ = std::move(current);
         if (const auto question = denied(bucket)) return refuse(*question, denial_of(*question));
+        if (const auto question = lacking())
+            return refuse(*question, needs_all_rights(question->action)
+                                         ? "this command needs all rights on " + bucket + "/*"
+                                         : "this command also needs the right +" +
+                                               std::string(command_of(question->action).name));
         const std::string& target = request_.target.bucket;
         target.empty() || target == bucket ? run() : consult(target);
     }));
@@ -261,6 +267,17 @@ std::optional<policy::Question> FileSteps::denied(const std::string& bucket) con
     return std::nullopt;
 }
 
+// Stored rules such as "+@all -file.list" allow every command that came later. So these commands
+// also need the rights of the same requests of S3.
+std::optional<policy::Question> FileSteps::lacking() const {
+    using enum resp::CommandId;
+    constexpr resp::CommandId kLater[] = {FilePolicy, FileVersioning, FileVersions, FileBypass};
+    if (std::ranges::count(kLater, request_.command) == 0) return std::nullopt;
+    for (const policy::Question& question : questions_of(request_))
+        if (access().decide({}, question, {}) != Access::Verdict::ByRules) return question;
+    return std::nullopt;
+}
+
 void FileSteps::refuse(const policy::Question& question, std::string_view why) {
     const std::string name = std::string(question.bucket) + "/" + std::string(question.key);
     client_.logins().record_refusal(
@@ -271,9 +288,6 @@ void FileSteps::refuse(const policy::Question& question, std::string_view why) {
 void FileSteps::use_policy() {
     constexpr auto kPolicy = file::Document::Kind::Policy;
     const std::string& bucket = request_.path.bucket;
-    const policy::Question question = questions_of(request_).front();
-    if (access().decide(settings_, question, {}) < Access::Verdict::ByRules)
-        return refuse(question, "the policy of a bucket needs all rights on " + bucket + "/*");
     if (settings_.is_missing) return on_failure(file::failure_of(file::Refusal::NoBucket));
     const std::string_view stored = settings_.text_of(kPolicy);
     if (!request_.policy)

@@ -151,6 +151,19 @@ def test_only_a_user_with_all_rights_shares_a_bucket(node: Node, s3: Any, ann: A
     assert status(node, "GET", "/shared/ann/k") == 200
 
 
+def test_new_commands_give_stored_rules_no_new_right(node: Node, bucket: str) -> None:
+    with logged_in(node, "root") as redis:
+        redis.call("FILE.PUT", f"{bucket}/k", "v")
+        rules = f"on >{password_of('bob')} ~{bucket}/* +@file -file.list -file.delete"
+        redis.call("ACL", "SETUSER", "bob", *rules.split())
+    commands = ["VERSIONS {}", "VERSIONING {} enabled", "BYPASS {}/k null", "POLICY {}"]
+    with logged_in(node, "bob") as redis:
+        for command in commands:
+            with pytest.raises(Exception, match="NOPERM this command"):
+                redis.call(*f"FILE.{command.format(bucket)}".split())
+        assert redis.call("FILE.GET", f"{bucket}/k") == b"v"
+
+
 def test_an_acl_opens_one_object(node: Node, s3: Any, ann: Any, bucket: str) -> None:
     name = {"Bucket": bucket, "Key": "k"}
     s3.put_object(**name, Body=b"v", ACL="public-read", ExpectedBucketOwner="root")
