@@ -11,6 +11,12 @@ std::vector<policy::Question> questions_of(const file_commands::Request& request
     const file::Path& path = request.path;
     const bool is_latest = request.version_id == file::kLatest;
     const policy::Action reading = is_latest ? GetObject : GetObjectVersion;
+    const auto with_tags = [&](std::vector<policy::Question> questions) {
+        if (path.bucket == request.target.bucket) return questions;
+        questions.push_back(on(is_latest ? GetObjectTagging : GetObjectVersionTagging, path));
+        questions.push_back(on(PutObjectTagging, request.target));
+        return questions;
+    };
     switch (request.command) {
         case FileCreate:
         case FileBuckets:
@@ -29,9 +35,10 @@ std::vector<policy::Question> questions_of(const file_commands::Request& request
         case FileBypass:
             return {on(DeleteObjectVersion, path), on(BypassGovernanceRetention, path)};
         case FileCopy:
-            return {on(reading, path), on(PutObject, request.target)};
+            return with_tags({on(reading, path), on(PutObject, request.target)});
         case FileRename:
-            return {on(GetObject, path), on(DeleteObject, path), on(PutObject, request.target)};
+            return with_tags(
+                {on(GetObject, path), on(DeleteObject, path), on(PutObject, request.target)});
         case FileParts:
             return {on(ListMultipartUploadParts, path)};
         case FileAbort:
@@ -47,7 +54,8 @@ std::vector<policy::Question> questions_of(const file_commands::Request& request
         case FileDrop:
             return {on(DeleteBucket, path)};
         case FileNotify:
-            return {on(PutBucketNotification, path)};
+            if (request.queue.empty()) return {on(PutBucketNotification, path)};
+            return {on(PutBucketNotification, path), on(ListBucket, path)};
         case FilePolicy:
             if (!request.policy) return {on(GetBucketPolicy, path)};
             return {on(request.policy->empty() ? DeleteBucketPolicy : PutBucketPolicy, path)};

@@ -102,6 +102,7 @@ private:
     // rights/permits.cc has these, and the public methods that check rights.
     void describe(policy::Sender& sender) const;
     bool is_upload() const;
+    bool copies_tags() const;
     bool reveals_missing_bucket() const;
     Checked<> expect_owner(const edge::BucketSettings& of_bucket, std::string_view header) const;
     Checked<> permit_stored(const edge::BucketSettings& of_bucket, Action action,

@@ -102,7 +102,13 @@ Checked<file::Attributes> attributes_of_copy(Call& call, const file::Object& sou
     if (directive != "COPY" && directive != "REPLACE")
         return s3::invalid("x-amz-tagging-directive must be COPY or REPLACE");
     file::Attributes attributes = TRY(attributes_of(call));
-    if (directive == "COPY") attributes.tags = source.attributes.tags;
+    if (directive == "REPLACE") return attributes;
+    attributes.tags = source.attributes.tags;
+    if (attributes.tags.empty()) return attributes;
+    // Tags can give rights, so a policy judges copied ones like those of a header.
+    call.note_new_tags(attributes.tags);
+    TRY(call.permit(Action::PutObject, call.path()));
+    TRY(call.permit(Action::PutObjectTagging, call.path()));
     return attributes;
 }
 

@@ -385,6 +385,13 @@ port::Task<Answered<>> Tree::rename(const Place& from, const Place& to, bool rep
                       .to = source.file ? to.file() : to.folder(),
                       .is_prefix = !source.file,
                       .replaces = replaces};
+    const policy::Question tagging[] = {
+        {policy::Action::GetObjectTagging, from.bucket, move.from.key, move.is_prefix},
+        {policy::Action::PutObjectTagging, to.bucket, move.to.key, move.is_prefix}};
+    for (const policy::Question& question : tagging)
+        if (from.bucket != to.bucket &&
+            access_.is_denied(settings_[std::string(question.bucket)], question))
+            co_return problem(Trouble::Denied, edge::denial_of(question));
     if (move.is_prefix && replaces) move.replaces = CO_TRY(co_await is_folder(to));
     if (move.is_prefix && move.replaces) {
         CO_TRY(co_await expect_empty(to));

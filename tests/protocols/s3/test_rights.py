@@ -164,6 +164,27 @@ def test_new_commands_give_stored_rules_no_new_right(node: Node, bucket: str) ->
         assert redis.call("FILE.GET", f"{bucket}/k") == b"v"
 
 
+def test_a_copy_carries_no_tags_past_a_deny(node: Node, s3: Any, bucket: str) -> None:
+    source, other = {"Bucket": bucket, "Key": "k"}, make_bucket(s3, bucket + "-tags")
+    s3.put_object(**source, Tagging="show=yes")
+    copy = {"Bucket": other, "Key": "k", "CopySource": source}
+    shown = {"s3:RequestObjectTag/show": "yes"}
+    by_value = statement("Deny", "s3:PutObject", f"{other}/*", StringEquals=shown)
+    assert set_policy(s3, other, by_value) is None
+    assert code_of(s3.copy_object, **copy) == DENIED
+    s3.delete_bucket_policy(Bucket=other)
+    login = {"Authorization": basic("root", ROOT_PASSWORD)}
+    rename = f"/webhdfs/v1/{bucket}/k?op=RENAME&destination=/{other}/moved"
+    for name, action in [(bucket, "s3:GetObjectTagging"), (other, "s3:PutObjectTagging")]:
+        assert set_policy(s3, name, statement("Deny", action, f"{name}/*")) is None
+        assert code_of(s3.copy_object, **copy) == DENIED
+        s3.copy_object(**copy, TaggingDirective="REPLACE")
+        assert send(node, "PUT", rename, None, login)[0] == 403
+        with logged_in(node, "root") as redis, pytest.raises(Exception, match="NOPERM the policy"):
+            redis.call("FILE.COPY", f"{bucket}/k", f"{other}/k")
+        s3.delete_bucket_policy(Bucket=name)
+
+
 def test_an_acl_opens_one_object(node: Node, s3: Any, ann: Any, bucket: str) -> None:
     name = {"Bucket": bucket, "Key": "k"}
     s3.put_object(**name, Body=b"v", ACL="public-read", ExpectedBucketOwner="root")

@@ -46,9 +46,7 @@ void Call::describe(policy::Sender& sender) const {
     if (request.header("x-amz-copy-source"))
         if (const auto source = s3::copy_source_of(request))
             sender.facts.emplace("s3:x-amz-copy-source", source->bucket + "/" + source->key);
-    const bool keeps_tags =
-        operation_ == CopyObject && request.header("x-amz-tagging-directive") != "REPLACE";
-    if (is_upload() && !keeps_tags)
+    if (is_upload() && !copies_tags())
         if (const auto tags = http::parse_query(request.header("x-amz-tagging").value_or("")))
             sender.add_tags(*tags);
     if (claim_)
@@ -59,6 +57,11 @@ void Call::describe(policy::Sender& sender) const {
 bool Call::is_upload() const {
     using enum s3::Operation;
     return operation_ == PutObject || operation_ == CopyObject || operation_ == CreateUpload;
+}
+
+bool Call::copies_tags() const {
+    return operation_ == s3::Operation::CopyObject &&
+           request.header("x-amz-tagging-directive") != "REPLACE";
 }
 
 void Call::note_new_tags(const file::Tags& tags) { access_.sender().add_tags(policy_tags(tags)); }
@@ -130,6 +133,10 @@ port::Task<Checked<file::Object>> Call::find(Action action, file::Stat stat) {
     file::Outcome<file::Object> found = co_await files.ask(stat, premise());
     if (found && !found->is_marker) {
         CO_TRY(permit_stored(of_bucket, action, stat, *found));
+        const Action of_tags = stat.version_id == file::kLatest ? Action::GetObjectTagging
+                                                                : Action::GetObjectVersionTagging;
+        if (copies_tags() && !found->attributes.tags.empty())
+            CO_TRY(permit_stored(of_bucket, of_tags, stat, *found));
         co_return std::move(*found);
     }
     const file::Refusal why = found ? file::Refusal::NoObject : found.error().why;
