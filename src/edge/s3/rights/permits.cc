@@ -150,10 +150,13 @@ port::Task<Checked<file::Object>> Call::find(Action action, file::Stat stat) {
 // A page that uses DNS rebinding learns nothing, and a user learns only what its rules allow.
 bool Call::reveals_missing_bucket() const { return !has_user() && !access_.is_doubted; }
 
+// Earlier versions ignored the header, so their buckets, which have no owner, pass any value.
+// A cluster is one account, so the ID of any account passes too.
 Checked<> Call::expect_owner(const edge::BucketSettings& of_bucket, std::string_view header) const {
     const std::string_view expected = request.header(header).value_or("");
-    if (expected.empty() || of_bucket.is_missing || expected == edge::owner_of(of_bucket))
-        return {};
+    if (expected.empty() || (expected.size() == 12 && http::number_of(expected))) return {};
+    const std::string owner = edge::owner_of(of_bucket);
+    if (owner == expected || owner == edge::owner_of({})) return {};
     return s3::fault(403, "AccessDenied",
                      "the bucket has another owner than " + std::string(header));
 }

@@ -116,6 +116,16 @@ TEST_F(S3RightsTest, ADenyCoversVersionsAndTheUserDefault) {
     EXPECT_EQ(status_of("PUT /b/k"), 200);
 }
 
+TEST_F(S3RightsTest, OnlyTheNameOfAnotherUserIsAnUnexpectedOwner) {
+    begin();
+    const std::string expecting = "Host: s\r\nx-amz-expected-bucket-owner: ";
+    EXPECT_EQ(status_of("GET /b/k", expecting + "bob"), 200);
+    set(Kind::Acl, "ann f=ann");
+    EXPECT_EQ(status_of("GET /b/k", expecting + "bob"), 403);
+    EXPECT_EQ(status_of("GET /b/k", expecting + "ann"), 200);
+    EXPECT_EQ(status_of("GET /b/k", expecting + "123456789012"), 200);
+}
+
 TEST_F(S3RightsTest, AnAdministratorCanAlwaysRepairAPolicy) {
     begin();
     for (const std::string& text : {policy_with("Deny"), std::string("unreadable")}) {
