@@ -109,6 +109,8 @@ Result<std::string> BackupCluster::order(const std::string& path) {
 
 Result<uint64_t> BackupCluster::era() { return TRY(get("/v1/keyspace")).number("era"); }
 
+Result<uint64_t> BackupCluster::level() { return TRY(get("/v1/upgrade")).number("level"); }
+
 Result<uint64_t> BackupCluster::begin_era(uint64_t after) {
     std::string path = "/v1/keyspace?op=restored";
     if (TRY(get("/v1/keyspace")).has("era"))

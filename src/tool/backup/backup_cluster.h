@@ -72,6 +72,8 @@ public:
     // Invalidates all leases and fencing tokens, and returns the new era. The era is greater than
     // `after`, unless the node runs an earlier version.
     Result<uint64_t> begin_era(uint64_t after);
+    // Returns the kv::Level of the formats that the cluster may store.
+    Result<uint64_t> level();
 
     struct Slice {
         std::string next;  // the next cursor, or empty at the end

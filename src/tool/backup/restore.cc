@@ -2,7 +2,6 @@
 // `default` in a full restore, closes to clients first and opens last. It is sealed before any
 // other group opens, so a later run can tell a restored keyspace from one that clients filled.
 #include <cstdio>
-#include <cstdlib>
 #include <ranges>
 #include <set>
 
@@ -185,24 +184,6 @@ std::unexpected<Error> taken(const Part& part, const Target& target) {
                     ", or take it back with --cancel");
 }
 
-// Compares the level, because a node of an earlier version calls its own level finalized.
-Result<bool> has_level_of_packs(Link& link, const BackupOptions& options) {
-    port::Address address = link.address();
-    if (options.http.empty()) {
-        const resp::Value setting = TRY(link.demand({"CONFIG", "GET", "http-port"}));
-        if (setting.items.size() < 2) return refusal(setting);
-        address.port =
-            static_cast<uint16_t>(std::strtoul(setting.items[1].text.str().c_str(), nullptr, 10));
-    } else {
-        address = TRY(port::Address::parse(options.http));
-        address = http_port_at(address).value_or(address);
-    }
-    const HttpAnswer answer = TRY(http_ask(address, "GET", "/v1/upgrade", seconds(20)));
-    if (answer.code != 200) return fail(Errc::Conflict, error_in(answer));
-    return TRY(json::parse(Bytes::copy(answer.body))).number("level") >=
-           std::to_underlying(kv::Level::Packs);
-}
-
 class Restore {
 public:
     Restore(const BackupOptions& options, const Caller& caller, BackupCluster& cluster,
@@ -325,8 +306,8 @@ private:
         const auto files = std::ranges::find(
             parts_, kv::Facet::Files, [](const Part& part) { return kv::facet_of(part.name); });
         if (files == parts_.end()) return {};
-        const Result<bool> is_ready = has_level_of_packs(cluster_.link(), options_);
-        if (is_ready.value_or(false)) return {};
+        const Result<uint64_t> level = cluster_.level();
+        if (level.value_or(0) >= std::to_underlying(kv::Level::Packs)) return {};
         const auto is_too_new = [](const kv::Item& item) {
             return item.space == kv::Space::Elements &&
                    file::needs_packs(item.key.view(), item.value);
@@ -334,7 +315,7 @@ private:
         for (std::span left = files->saved->chunks; !left.empty(); left = left.subspan(1)) {
             const auto items = TRY(directory_.read(left));
             if (std::ranges::none_of(items, is_too_new)) continue;
-            if (!is_ready) return std::unexpected(is_ready.error());
+            if (!level) return std::unexpected(level.error());
             return fail(Errc::Conflict,
                         "the files of the backup use features that version 0.2 lacks, such as "
                         "versions, tags, policies or encryption. Start this version on all nodes "

@@ -17,7 +17,7 @@ constexpr int kGcmNonceBytes = 12, kGcmTagBytes = 16;
 constexpr size_t kMasterKeyIdBytes = 8;
 static_assert(kGcmNonceBytes + kGcmTagBytes == port::Cipher::kOverheadBytes);
 
-const uint8_t* octets_of(std::string_view text) {
+const uint8_t* address_of_octets(std::string_view text) {
     return reinterpret_cast<const uint8_t*>(text.data());
 }
 
@@ -41,7 +41,7 @@ bool run_gcm(const GcmRun& run, uint8_t* head, uint8_t* out) {
     int count = 0;
     // OpenSSL takes input without an output for data that is only authenticated.
     const auto add = [&](std::string_view text, uint8_t* to) {
-        return text.empty() || EVP_CipherUpdate(state, to, &count, octets_of(text),
+        return text.empty() || EVP_CipherUpdate(state, to, &count, address_of_octets(text),
                                                 static_cast<int>(text.size())) == 1;
     };
     const auto pass_tag = [&](int way) {
@@ -49,7 +49,7 @@ bool run_gcm(const GcmRun& run, uint8_t* head, uint8_t* out) {
     };
     std::array<uint8_t, EVP_MAX_BLOCK_LENGTH> rest{};  // GCM leaves no rest
     return state &&
-           EVP_CipherInit_ex(state, EVP_aes_256_gcm(), nullptr, octets_of(run.key), head,
+           EVP_CipherInit_ex(state, EVP_aes_256_gcm(), nullptr, address_of_octets(run.key), head,
                              run.encrypts) == 1 &&
            add(run.context, nullptr) && add(run.input, out) &&
            (run.encrypts || pass_tag(EVP_CTRL_GCM_SET_TAG)) &&
@@ -102,8 +102,8 @@ std::string AesGcm::random_key() const {
 std::string AesGcm::derive(std::string_view key, std::string_view label) const {
     std::string derived(kKeyBytes, '\0');
     const uint8_t* done =
-        HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()), octets_of(label), label.size(),
-             reinterpret_cast<uint8_t*>(derived.data()), nullptr);
+        HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()), address_of_octets(label),
+             label.size(), reinterpret_cast<uint8_t*>(derived.data()), nullptr);
     CHECK(done, "OpenSSL has SHA-256");
     return derived;
 }
@@ -120,7 +120,7 @@ bool AesGcm::open(std::string_view key, std::string_view context, std::string_vi
                   BytesBuilder& out) const {
     if (box.size() < kOverheadBytes) return false;
     std::array<uint8_t, kOverheadBytes> head{};
-    std::copy_n(octets_of(box), head.size(), head.begin());
+    std::copy_n(address_of_octets(box), head.size(), head.begin());
     box.remove_prefix(kOverheadBytes);
     const size_t before = out.size();
     uint8_t* plain = box.empty() ? nullptr : out.extend(box.size());
