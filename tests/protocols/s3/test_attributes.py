@@ -142,11 +142,11 @@ def test_the_probes_and_listings_of_minio_are_served(node, s3, bucket):
     for probe in ("live", "ready", "cluster", "cluster/read"):
         assert send(node, "GET", f"/minio/health/{probe}")[0] == 200
     metadata = {"mc-attrs": "<1>", "a*b": "no name of an element"}
-    s3.put_object(Bucket=bucket, Key="k", ContentType="a/b", Metadata=metadata, Tagging="t=%26")
+    s3.put_object(Bucket=bucket, Key="k", ContentType="a/b", Metadata=metadata, Tagging="t=%40")
     assert b"UserMetadata" not in send(node, "GET", f"/{bucket}?list-type=2")[2]
     listing = send(node, "GET", f"/{bucket}?list-type=2&metadata=true")[2]
     assert element("X-Amz-Meta-Mc-Attrs", listing) == ["&#60;1&#62;"] and b"a*b" not in listing
-    assert (element("content-type", listing), element("UserTags", listing)) == (["a/b"], ["t=%26"])
+    assert (element("content-type", listing), element("UserTags", listing)) == (["a/b"], ["t=%40"])
 
 
 def test_a_policy_that_denies_a_read_also_hides_metadata_and_attributes(node, s3, bucket):

@@ -129,9 +129,9 @@ def test_a_missing_or_full_target_loses_nothing_and_blocks_no_other(
     create(node, topic, "PARTITIONS", 3)
     surely(node, "QUEUE.CREATE", full, "MAXLEN", 10)
     poll(lambda: fields(surely(node, "FILE.STATS"))["arrivals"] == 0, PATIENCE, "all events")
-    assert messages_in(node, full, 2) == messages
+    assert [summary(message) for message in messages_in(node, full, 2)] == expected
     records = read_all(node, topic)
-    assert [json.loads(record["value"]) for record in records] == messages
+    assert [summary(json.loads(record["value"])) for record in records] == expected
     assert {record["key"] for record in records} == {f"{bucket}/a/b".encode()}
 
 

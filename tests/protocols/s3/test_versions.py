@@ -14,7 +14,7 @@ from _users import add_user, close, order
 
 pytestmark = pytest.mark.together
 
-LATER = datetime.datetime(2140, 1, 1, 0, 0, 0, 250_000, tzinfo=datetime.timezone.utc)
+LATER = datetime.datetime(2140, 1, 1, tzinfo=datetime.timezone.utc)
 GOVERNED = {"ObjectLockMode": "GOVERNANCE", "ObjectLockRetainUntilDate": LATER}
 CHUNKED = 20_000 * b"x"
 
@@ -121,8 +121,10 @@ def test_no_door_passes_a_lock(node: Any, s3: Any, bucket: str) -> None:
     assert head["ObjectLockMode"] == "COMPLIANCE"
     version = name | {"VersionId": head["VersionId"]}
     assert code_of(s3.delete_object, **version, BypassGovernanceRetention=True) == "AccessDenied"
-    assert isinstance(node.call("FILE.BYPASS", f"{bucket}/k", head["VersionId"]), Error)
-    assert isinstance(node.call("FILE.VERSIONING", bucket, "suspended"), Error)
+    with pytest.raises(Error, match="object lock"):
+        node.call("FILE.BYPASS", f"{bucket}/k", head["VersionId"])
+    with pytest.raises(Error, match="object lock"):
+        node.call("FILE.VERSIONING", bucket, "suspended")
     asterias(node, "file", "mv", f"{bucket}/k", f"{bucket}/moved")
     assert "object lock" in asterias(node, "file", "rm", "-r", "--versions", bucket, code=REFUSED)
     assert b"true" in send(node, "DELETE", f"/webhdfs/v1/{bucket}/moved?op=DELETE")[2]

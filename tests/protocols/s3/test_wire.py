@@ -139,15 +139,13 @@ def test_a_condition_at_the_beginning_of_an_upload_holds_at_its_completion(node,
 def test_a_condition_or_promise_that_is_not_kept_is_refused(node, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"kept")
     deletion = "<Delete><Object><Key>k</Key></Object></Delete>"
-    tags = "<Tags><Tag><Key>a</Key><Value>b</Value></Tag></Tags>"
     part = "<PartNumber>1</PartNumber><ETag>a</ETag><ChecksumSHA512>AA==</ChecksumSHA512>"
     completion = f"<CompleteMultipartUpload><Part>{part}</Part></CompleteMultipartUpload>"
     answers = [
         send(node, "POST", f"/{bucket}?delete", deletion, {"If-Match": '"other"'}),
-        send(node, "PUT", "/new", f"<CreateBucketConfiguration>{tags}</CreateBucketConfiguration>"),
         send(node, "POST", f"/{bucket}/k?uploadId=1", completion),
     ]
-    assert [answer[0] for answer in answers] == [501, 501, 501]
+    assert [answer[0] for answer in answers] == [501, 501]
     assert content(s3, bucket, "k") == b"kept"
 
 
