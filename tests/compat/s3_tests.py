@@ -73,11 +73,12 @@ def write_settings(path, store, keys, owner):
 
 @contextlib.contextmanager
 def asterias(folder, nodes):
-    """All users share one prefix for buckets, so a key pattern cannot give the other users their
-    own buckets without giving them those of the main user. They may only create buckets."""
+    """All users share one prefix for buckets, so a key pattern cannot give a user its own buckets
+    without giving it those of the main user. The tests expect refusals for `alt`, so it may only
+    create buckets. They expect none for `tenant`, so it gets all buckets."""
     with stores.asterias("--s3-lifecycle-day", OUR_DAY, nodes=nodes) as (cluster, plain):
-        for name in OTHER_USERS:
-            rights = "--role", "writer", "--keys", f"{name}/*", "--rules", "+file.create ~*"
+        for name, pattern in ("alt", "alt/*"), ("tenant", "*"):
+            rights = "--role", "writer", "--keys", pattern, "--rules", "+file.create ~*"
             add_user(cluster.nodes[0], name, *rights)
         keys = {name: stores.access_key(cluster, name) for name in OTHER_USERS}
         tls = dataclasses.replace(plain, ca=pathlib.Path(cluster.directory, "ca.crt"))
@@ -99,7 +100,8 @@ def minio(folder, _nodes):
             stores.mc(store, "admin", "policy", "create", "store", "others", policy)
             for name, key in keys.items():
                 stores.mc(store, "admin", "user", "add", "store", *key)
-                stores.mc(store, "admin", "policy", "attach", "store", "others", "--user", name)
+                rights = "readwrite" if name == "tenant" else "others"
+                stores.mc(store, "admin", "policy", "attach", "store", rights, "--user", name)
             write_settings(folder / file, store, keys, MINIO_OWNER)
         yield tls.ca
 
