@@ -13,6 +13,7 @@
 #include "facet/all/notices.h"
 #include "facet/all/translate.h"
 #include "facet/ap/orders.h"
+#include "facet/file/space/growth.h"
 #include "facet/keys/operations.h"
 #include "facet/script/call.h"
 #include "facet/script/host.h"
@@ -513,6 +514,7 @@ Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
     Reply reply = handle(run);
     run.finish(reply);
     Evaluation evaluation{std::move(reply), {}, work_of(allowance), allowance.expired};
+    if (command.op == Op::Call) evaluation.grows = file::takes_space(command, evaluation.reply);
     add_notices(run, evaluation.notices);
     elements.move_to(run.writes);
     evaluation.writes = std::move(run.writes);

@@ -71,6 +71,11 @@ bool encrypts_by_default(Store& store, const std::string& bucket) {
     return !read_settings(store, {bucket}).value().text_of(Document::Kind::Encryption).empty();
 }
 
+void drop_acl(Store& store, Name& name) {
+    Labels labels = labels_of(store, name);
+    if (!labels.acl.empty()) set_labels(store, name, {std::move(labels.tags)});
+}
+
 struct Found {
     std::string key;
     Name name;
@@ -246,6 +251,7 @@ Outcome<Count> rename_objects(Store& store, const Rename& call) {
         const auto old = call.replaces ? store.get_as<Name>(key_of(target)) : std::nullopt;
         Name moved = take_object(store, from, source.key, source.name);
         moved.lock = lock;
+        if (&from != &to) drop_acl(store, moved);
         // The time of a version says from when on it was the key's object.
         if (to.is_versioned()) moved.entry.modified_ms = store.stamp_ms();
         add_object(store, to, target.key, old, moved, EventKind::Copy);

@@ -236,10 +236,10 @@ Deleted delete_version(Store& store, StoredBucket& bucket, const Deletion& delet
     if (!name && (deletion.version_id != kLatest || deletion.is_conditional()))
         return {.version_id = deletion.version_id};
     if (deletion.version_id == kLatest) {
-        const auto marker = delete_current(store, bucket, deletion.key,
-                                           name && !name->is_marker ? name : std::nullopt);
-        return {std::nullopt, marker ? marker->id() : kLatest, marker.has_value(),
-                name.has_value()};
+        const auto object = name && !name->is_marker ? name : std::nullopt;
+        const auto marker = delete_current(store, bucket, deletion.key, object);
+        return {std::nullopt, marker ? marker->id() : kLatest, marker.has_value(), name.has_value(),
+                marker && !object};
     }
     if (name->lock.hold == LegalHold::On ||
         is_retained(store, name->lock.retention, deletion.bypasses))

@@ -64,7 +64,8 @@ struct Deleted {
     VersionId version_id = kLatest;    // the named version, or else the new delete marker
     bool is_marker = false;            // that version is a delete marker
     bool was_found = false;            // the named version existed, or else any version
-    WIRE_FIELDS(refusal, version_id, is_marker, was_found)
+    bool hides_nothing = false;        // the key had no object when it got the new marker
+    WIRE_FIELDS(refusal, version_id, is_marker, was_found, hides_nothing)
 };
 // Runs the deletions in their order. Each succeeds or fails by itself.
 struct Delete {

@@ -5,6 +5,7 @@
 #include "facet/file/envelope.h"
 #include "facet/file/events/calls.h"
 #include "facet/file/file_test_bench.h"
+#include "facet/file/space/growth.h"
 
 namespace asterias::file::versions_test {
 namespace {
@@ -273,6 +274,46 @@ TEST_F(Versioned, EveryNewVersionGetsTheDefaultRetention) {
     const Retention wanted{Governance, files().now_ms + int64_t{3 * 365 + 1} * 86'400'000};
     for (const char* key : {"parts", "copy", "renamed"})
         EXPECT_EQ(ask(Stat{{"b", key}})->attributes.lock.retention, wanted) << key;
+}
+
+TEST_F(Versioned, AnObjectLosesItsAclForGoodInAnotherBucket) {
+    const Attributes shared{.tags = {{"a", "1"}}, .acl = "b/ann r*"};
+    ask(MakeBucket{"c"}).value();
+    put("k", "one", shared);
+    ask(Rename{{"b", "k"}, {"b", "l"}}).value();
+    EXPECT_EQ(ask(Stat{{"b", "l"}})->attributes, shared);
+    ask(Rename{{"b", "l"}, {"c", "l"}}).value();
+    ask(Rename{{"c", "l"}, {"b", "l"}}).value();
+    EXPECT_EQ(ask(Stat{{"b", "l"}})->attributes, Attributes{shared.tags});
+}
+
+TEST_F(Versioned, OnlyAMarkerThatHidesNothingTakesSpace) {
+    const auto grows = [this](const Deletion& deletion) {
+        const kv::Command command = command_of(Delete{"b", {deletion}});
+        return takes_space(command, run(command));
+    };
+    EXPECT_FALSE(grows({"missing"}));
+    enable();
+    const VersionId id = put("k", "one");
+    EXPECT_FALSE(grows({"k"}));
+    EXPECT_TRUE(grows({"k"}));
+    EXPECT_TRUE(grows({"missing"}));
+    EXPECT_FALSE(grows({"k", id}));
+}
+
+TEST(FullDisks, RefuseNewTagsAndLongSettingsButNoRemoval) {
+    const auto grows = [](const auto& call) {
+        const kv::Command command = command_of(call);
+        return kv::evaluate(command, kv::keys_read(command), {nullptr}, {}).grows;
+    };
+    const std::string text(1000, 'x');
+    EXPECT_TRUE(grows(SetDocument{"b", {Document::Kind::Policy, text}}));
+    EXPECT_TRUE(grows(Amend{.tags = Tags{{"a", "1"}}}));
+    EXPECT_TRUE(grows(Amend{.acl = text}));
+    EXPECT_FALSE(grows(SetDocument{"b", {Document::Kind::Policy, ""}}));
+    EXPECT_FALSE(grows(Amend{.tags = Tags()}));
+    EXPECT_FALSE(grows(Amend{.acl = "b/ann f=ann"}));
+    EXPECT_FALSE(grows(Amend{.hold = LegalHold::Off}));
 }
 
 TEST(Restores, OnlyNewFeaturesNeedTheLevel) {
