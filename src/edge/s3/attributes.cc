@@ -57,7 +57,7 @@ Checked<Piece> numbered_piece(const s3::Request& request, const file::Object& ob
     else
         fields.emplace_back("x-amz-mp-parts-count", std::to_string(pieces.size()));
     if (number <= pieces.size()) return pieces[number - 1];
-    return s3::fault(400, "InvalidPart",
+    return s3::fault(416, "InvalidPartNumber",
                      "the object's last part has the number " + std::to_string(pieces.size()));
 }
 

@@ -160,6 +160,13 @@ Checked<> check_existence(Call& call, Action action) {
     return call.expect_bucket();
 }
 
+// Returns true if another user has created the bucket, and the caller may not write all of it.
+bool is_foreign_bucket(const Call& call) {
+    const std::string owner = edge::owner_of(call.settings);
+    return owner != edge::owner_of({}) && owner != call.user_name() &&
+           !call.allows(Action::PutObject, call.path(), true);
+}
+
 }  // namespace
 
 Served list_buckets(Call& call) {
@@ -213,6 +220,8 @@ Served create_bucket(Call& call) {
     // As in Amazon's region us-east-1, creating an existing bucket is not an error, unless the
     // client would then believe that the bucket has its lock, its tags or its ACL.
     const auto made = co_await call.files.ask(question);
+    if (!made && made.error().why == file::Refusal::BucketExists && is_foreign_bucket(call))
+        co_return s3::fault(409, "BucketAlreadyExists", "another user has a bucket of this name");
     if (!made && (made.error().why != file::Refusal::BucketExists || asks_for_more))
         co_return std::unexpected(fault_of(made.error()));
     if (!asked.tags.empty()) CO_TRY(co_await store_bucket_tags(call, asked.tags));

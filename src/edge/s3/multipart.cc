@@ -63,9 +63,8 @@ Checked<s3::Range> copied_range(const s3::Request& request, uint64_t size) {
                                  std::to_string(range->offset + range->length - 1))
         return s3::invalid("x-amz-copy-source-range must be bytes=FIRST-LAST");
     if (range->offset + range->length <= size) return *range;
-    return s3::fault(
-        400, "InvalidRange",
-        "x-amz-copy-source-range must lie within the source's " + std::to_string(size) + " bytes");
+    return s3::invalid("x-amz-copy-source-range must lie within the source's " +
+                       std::to_string(size) + " bytes");
 }
 
 // Returns the stored parts that the client has listed. Both lists are sorted by part number.

@@ -93,6 +93,8 @@ TEST(S3Signature, AClaimThatCannotBeReadHasTheCodeOfS3) {
         EXPECT_EQ(code("Authorization: AWS key:x\r\nx-amz-date: " + date), "AccessDenied") << date;
     const auto lifeless = parsed("GET /b/k?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Expires=0");
     EXPECT_EQ(code_of(claim_of(lifeless.value())), "AccessDenied");
+    const auto negative = parsed("GET /b/k?X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Expires=-1");
+    EXPECT_EQ(code_of(claim_of(negative.value())), "AuthorizationQueryParametersError");
 }
 
 TEST(S3Payload, OnlyABodyWithADecodedLengthMustDeclareItsFraming) {

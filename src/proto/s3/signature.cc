@@ -104,10 +104,10 @@ Checked<Claim> claim_in_query(const Request& request) {
     if (request.text("X-Amz-Algorithm") != kScheme)
         return malformed(claim, "X-Amz-Algorithm must be AWS4-HMAC-SHA256");
     const auto life = to_number<int64_t>(request.text("X-Amz-Expires"));
-    if (life && *life <= 0) return expired();
-    if (!life || *life > kPresignedSecondsMax)
+    if (life && *life == 0) return expired();
+    if (!life || *life < 0 || *life > kPresignedSecondsMax)
         return malformed(claim,
-                         "X-Amz-Expires must be at most 604800 seconds (s3-presigned-time-max)");
+                         "X-Amz-Expires must be from 0 to 604800 seconds (s3-presigned-time-max)");
     return finish_claim(std::move(claim), request.text("X-Amz-Credential"), *life);
 }
 

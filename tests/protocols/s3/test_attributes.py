@@ -36,7 +36,7 @@ def test_the_parts_of_an_object_and_of_its_copy_are_read_by_their_numbers(s3, bu
     assert last["ContentRange"] == f"bytes {5 * MIB}-{5 * MIB + 2}/{5 * MIB + 3}"
     assert last["ChecksumCRC32"] == crc32_text(b"end")
     assert s3.head_object(**source, PartNumber=1)["ContentLength"] == 5 * MIB
-    assert code_of(s3.get_object, **name, PartNumber=3) == "InvalidPart"
+    assert code_of(s3.get_object, **name, PartNumber=3) == "InvalidPartNumber"
     assert code_of(s3.get_object, **name, PartNumber=0) == "InvalidArgument"
     assert code_of(s3.get_object, **name, PartNumber=1, Range="bytes=0-1") == "InvalidRequest"
 
@@ -59,7 +59,7 @@ def test_an_object_without_parts_is_its_own_first_part(s3, bucket, size):
     s3.put_object(**name, Body=bytes(size))
     found = s3.get_object(**name, PartNumber=1)
     assert (found["Body"].read(), found.get("PartsCount")) == (bytes(size), None)
-    assert code_of(s3.get_object, **name, PartNumber=2) == "InvalidPart"
+    assert code_of(s3.get_object, **name, PartNumber=2) == "InvalidPartNumber"
     found = s3.get_object_attributes(**name, ObjectAttributes=["ObjectParts", "ObjectSize"])
     assert found["ObjectSize"] == size and not {"ObjectParts", "ETag"} & set(found)
     assert code_of(s3.get_object_attributes, **name, ObjectAttributes=["X"]) == "InvalidArgument"

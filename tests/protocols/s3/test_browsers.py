@@ -151,7 +151,7 @@ def test_a_form_uploads_what_its_policy_allows(
     data = os.urandom(2 * MIB)
     status, headers, body = submit(node, form, data, {"x-amz-checksum-crc32": crc32_text(data)})
     assert (status, headers["Location"]) == (201, f"{endpoint(node)}/{bucket}/u/a.png")
-    assert b"<Key>u/a.png</Key>" in body
+    assert b"<PostResponse>" in body and b"<Key>u/a.png</Key>" in body
 
     signature = next(name for name in form["fields"] if name.endswith("signature"))
     for sent, changes, code in [

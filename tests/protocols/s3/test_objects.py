@@ -111,7 +111,7 @@ def test_an_object_of_parts_appears_when_it_is_completed(s3, bucket):
     for number, data in ((1, b"replaced"), (1, parts[0]), (2, parts[1])):
         s3.upload_part(**upload, PartNumber=number, Body=data, ChecksumAlgorithm="CRC32")
     copy = upload | {"PartNumber": 3, "CopySource": f"{bucket}/source"}
-    assert code_of(s3.upload_part_copy, **copy, CopySourceRange="bytes=2-104") == "InvalidRange"
+    assert code_of(s3.upload_part_copy, **copy, CopySourceRange="bytes=2-104") == "InvalidArgument"
     s3.upload_part_copy(**copy, CopySourceRange="bytes=2-101")
     pages = s3.get_paginator("list_parts").paginate(**upload, PaginationConfig={"PageSize": 2})
     assert list(pages.search("Parts[].[ETag, Size, ChecksumCRC32]")) == [

@@ -258,3 +258,12 @@ def test_a_given_key_signs_until_it_is_revoked(node: Node, ann: Any) -> None:
         assert operate(node, "user", "key", user, "--id", name, stdin=secret).returncode != 0
     order(node, "user", "key", "ann", "--revoke", key[0])
     assert code_of(client(node, key).list_buckets) == "InvalidAccessKeyId"
+
+
+def test_creating_the_bucket_of_another_user_is_an_error(node: Node, bucket: str) -> None:
+    rights = "--role", "writer", "--keys", "maker/*", "--rules", "+file.create ~*"
+    add_user(node, "maker", *rights)
+    maker = signer(node, "maker")
+    assert code_of(maker.create_bucket, Bucket=bucket) == "BucketAlreadyExists"
+    for _ in range(2):
+        maker.create_bucket(Bucket=bucket + "-own")

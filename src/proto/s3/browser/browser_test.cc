@@ -145,6 +145,7 @@ TEST(S3FormPolicy, HalfASignatureIsNotTakenForNone) {
     EXPECT_EQ(code_of(claim_of(upload({{"awsaccesskeyid", "a"}}, all).value().put)),
               "InvalidArgument");
     EXPECT_EQ(code_of(upload({{"awsaccesskeyid", "a"}, {"signature", "b"}})), "InvalidArgument");
+    EXPECT_EQ(code_of(upload({{"awsaccesskeyid", "a"}}, R"({"key": "other"})")), "InvalidArgument");
     EXPECT_FALSE(claim_of(upload({}, all).value().put).value().has_value());
 }
 

@@ -5,6 +5,7 @@
 #include "base/result.h"
 #include "proto/http/percent.h"
 #include "proto/s3/browser/form_policy.h"
+#include "proto/s3/signature.h"
 #include "proto/s3/versions.h"
 #include "wire/json/json.h"
 
@@ -138,7 +139,11 @@ Checked<FormUpload> upload_of(const Request& post, FormFields fields, int64_t se
         return invalid("the name of an object must be UTF-8 without NUL");
     fields.values["bucket"] = post.name.bucket;
     FormUpload upload{.put = TRY(put_of(post, fields)), .redirect = redirect_in(fields)};
-    if (!upload.put.form_signature.empty()) upload.sizes = TRY(check_form_policy(fields, second));
+    if (!upload.put.form_signature.empty()) {
+        const auto sizes = check_form_policy(fields, second);
+        if (!sizes) TRY(claim_of(upload.put));  // S3 reports an incomplete signature first
+        upload.sizes = TRY(sizes);
+    }
     if (fields["success_action_status"] == "200") upload.status = 200;
     if (fields["success_action_status"] == "201") upload.status = 201;
     return upload;
