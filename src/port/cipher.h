@@ -17,12 +17,12 @@ struct MasterKey {
 // The first key encrypts new data. All keys decrypt.
 using MasterKeys = std::vector<MasterKey>;
 
-class Cipher {
+class FileCipher {
 public:
     static constexpr size_t kKeyBytes = 32;
     static constexpr size_t kOverheadBytes = 28;  // the nonce and the tag, with which a box begins
 
-    virtual ~Cipher() = default;
+    virtual ~FileCipher() = default;
 
     virtual MasterKeys master_keys() const = 0;
     virtual std::string random_key() const = 0;

@@ -32,7 +32,7 @@ public:
         Registry& registry;
         Log log;
         std::string settings_file;
-        const port::Cipher& cipher;
+        const port::FileCipher& cipher;
     };
 
     explicit Gateways(Parts parts);

@@ -9,7 +9,7 @@
 namespace asterias::edge {
 namespace {
 
-constexpr size_t kBoxOverhead = port::Cipher::kOverheadBytes;
+constexpr size_t kBoxOverhead = port::FileCipher::kOverheadBytes;
 static_assert(file::kSegmentOverheadBytes == kBoxOverhead);
 static_assert(chunk::kChunkBytes % file::kSegmentBytes == 0);
 static_assert(file::encrypted_bytes(chunk::kChunkBytes) ==
@@ -51,7 +51,7 @@ std::string layout_of(const std::vector<file::Extent>& extents) {
 }
 
 // Returns the key that has wrapped the data key of this envelope.
-file::Outcome<std::string> outer_key(const port::Cipher* cipher, const file::Envelope& envelope,
+file::Outcome<std::string> outer_key(const port::FileCipher* cipher, const file::Envelope& envelope,
                                      std::string_view customer_key) {
     using enum file::Refusal;
     const std::string& id = envelope.master_key_id;
@@ -120,7 +120,8 @@ file::Outcome<file::Nothing> DataKey::wrap(const Encryption& encryption) {
         if (keys.empty()) return key_refusal(file::Refusal::NoMasterKey);
         outer = keys.front();
     }
-    CHECK(outer.secret.size() == port::Cipher::kKeyBytes, "the door has checked the client's key");
+    CHECK(outer.secret.size() == port::FileCipher::kKeyBytes,
+          "the door has checked the client's key");
     envelope_.master_key_id = outer.id;
     envelope_.salt = cipher_->random_key();
     BytesBuilder box;
@@ -165,7 +166,7 @@ file::Outcome<file::Nothing> DataKey::seal(const Files& files, const file::Parts
     if (!header) return file::Nothing();
     file::Envelope envelope = TRY(envelope_in(*header));
     std::string key = std::exchange(envelope.completion_key, {});
-    if (key.size() != port::Cipher::kKeyBytes || !files.cipher())
+    if (key.size() != port::FileCipher::kKeyBytes || !files.cipher())
         key = TRY(unwrap(files, stored.upload.headers)).key_for(kManifestLabel);
     std::vector<file::Extent> extents;
     for (const file::CompleteMultipart::Named& named : call.parts) {

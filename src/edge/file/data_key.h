@@ -20,7 +20,7 @@ class Files;
 struct Encryption {
     enum class Kind : uint8_t { None, Master, Customer };
     Kind kind = Kind::None;
-    std::string customer_key{};  // has port::Cipher::kKeyBytes, or is empty for the other kinds
+    std::string customer_key{};  // has port::FileCipher::kKeyBytes, or is empty for the other kinds
 };
 Encryption default_encryption(const BucketSettings& settings);
 // Returns the kind of a stored object or upload.
@@ -74,7 +74,7 @@ private:
     file::Outcome<file::Nothing> wrap(const Encryption& encryption);
     std::string key_for(std::string_view purpose) const { return cipher_->derive(key_, purpose); }
 
-    const port::Cipher* cipher_ = nullptr;
+    const port::FileCipher* cipher_ = nullptr;
     std::string key_;
     file::Envelope envelope_;
 };

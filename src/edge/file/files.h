@@ -51,7 +51,7 @@ public:
     Pending<TopicPtr> reach(const file::EventTarget& target);
     // Returns false until `asterias upgrade finalize` has raised the cluster to kv::Level::Packs.
     bool is_upgraded() const;
-    const port::Cipher* cipher() const { return gateway_.options.cipher; }  // may be null
+    const port::FileCipher* cipher() const { return gateway_.options.cipher; }  // may be null
     Duration lifecycle_day() const { return gateway_.options.lifecycle_day; }
 
     SettingsCache settings;

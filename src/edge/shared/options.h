@@ -46,10 +46,10 @@ struct Options : Live {
     Duration drain_timeout =
         seconds(1);  // how long a node that stops waits for the answers it owes
     // These outlive the gateway.
-    Guard* guard = nullptr;                // nullptr: it is open
-    Parameters* parameters = nullptr;      // nullptr: there is nothing to set
-    SharedRecords* records = nullptr;      // of the node; nullptr: this gateway is all of it
-    const port::Cipher* cipher = nullptr;  // nullptr: no file can be encrypted or decrypted
+    Guard* guard = nullptr;                    // nullptr: it is open
+    Parameters* parameters = nullptr;          // nullptr: there is nothing to set
+    SharedRecords* records = nullptr;          // of the node; nullptr: this gateway is all of it
+    const port::FileCipher* cipher = nullptr;  // nullptr: no file can be encrypted or decrypted
 };
 
 // What the process takes of its machine.

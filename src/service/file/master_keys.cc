@@ -30,7 +30,7 @@ Finding finding_of_missing_key(NodeId node, const std::string& id, NodeId holder
 
 port::Task<Result<Bytes>> answer_master_keys(ClusterAccess& access, Registry&) {
     MasterKeyIds own;
-    if (const port::Cipher* cipher = access.options().cipher)
+    if (const port::FileCipher* cipher = access.options().cipher)
         for (const port::MasterKey& key : cipher->master_keys())
             own.ids.push_back(key.id);
     co_return members::encode(own);

@@ -1,5 +1,5 @@
-// facet/file/space/growth.h: tells which calls a full disk or a quota refuses, where the flag kDenyOom
-// cannot, because the same call also frees space or takes a right away.
+// facet/file/space/growth.h: tells which calls a full disk or a quota refuses. The flag kDenyOom
+// cannot do that for a call that also frees space or takes a right away.
 // Threading: a pure function.
 #pragma once
 

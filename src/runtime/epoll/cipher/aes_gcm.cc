@@ -15,7 +15,7 @@ namespace {
 
 constexpr int kGcmNonceBytes = 12, kGcmTagBytes = 16;
 constexpr size_t kMasterKeyIdBytes = 8;
-static_assert(kGcmNonceBytes + kGcmTagBytes == port::Cipher::kOverheadBytes);
+static_assert(kGcmNonceBytes + kGcmTagBytes == port::FileCipher::kOverheadBytes);
 
 const uint8_t* address_of_octets(std::string_view text) {
     return reinterpret_cast<const uint8_t*>(text.data());
@@ -33,7 +33,7 @@ struct GcmRun {
 
 // `head` is the nonce followed by the tag. Encryption writes the tag, and decryption checks it.
 bool run_gcm(const GcmRun& run, uint8_t* head, uint8_t* out) {
-    CHECK(run.key.size() == port::Cipher::kKeyBytes, "AES-256 has keys of 32 bytes");
+    CHECK(run.key.size() == port::FileCipher::kKeyBytes, "AES-256 has keys of 32 bytes");
     const std::unique_ptr<EVP_CIPHER_CTX, decltype(&EVP_CIPHER_CTX_free)> owner(
         EVP_CIPHER_CTX_new(), EVP_CIPHER_CTX_free);
     EVP_CIPHER_CTX* state = owner.get();
@@ -73,7 +73,7 @@ Result<port::MasterKeys> parse_master_keys(std::string_view text) {
         text.remove_prefix(std::min(length + 1, text.size()));
         if (line.empty() || line.starts_with('#')) continue;
         std::string secret = from_hex(line).value_or("");
-        if (secret.size() != port::Cipher::kKeyBytes)
+        if (secret.size() != port::FileCipher::kKeyBytes)
             return fail(Errc::InvalidArgument,
                         "line " + std::to_string(number) + " is not 64 hexadecimal digits");
         std::string id = to_hex(AesGcm().derive(secret, "id").substr(0, kMasterKeyIdBytes));

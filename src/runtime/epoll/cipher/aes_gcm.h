@@ -1,4 +1,4 @@
-// runtime/epoll/cipher/aes_gcm.h: port::Cipher with OpenSSL's AES-256-GCM and HMAC-SHA-256.
+// runtime/epoll/cipher/aes_gcm.h: port::FileCipher with OpenSSL's AES-256-GCM and HMAC-SHA-256.
 // Threading: any thread.
 #pragma once
 
@@ -13,7 +13,7 @@ namespace asterias::runtime {
 // digits. Errors: InvalidArgument, with a text that quotes nothing of the file.
 Result<port::MasterKeys> parse_master_keys(std::string_view text);
 
-class AesGcm final : public port::Cipher {
+class AesGcm final : public port::FileCipher {
 public:
     explicit AesGcm(port::MasterKeys keys = {}) : master_keys_(std::move(keys)) {}
 

@@ -52,7 +52,7 @@ struct Options {
     port::Keyring* keyring = nullptr;    // outlives the node; required for a secured cluster
     kv::Level knows = kv::kNewestLevel;  // tests lower this to simulate an earlier version
     // Encrypts files, and outlives the node. The simulator has none.
-    const port::Cipher* cipher = nullptr;
+    const port::FileCipher* cipher = nullptr;
     BalanceOptions balance;
     RepairOptions repair;
     std::string check_networks = "auto";  // parsed by names::Networks
