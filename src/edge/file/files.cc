@@ -38,7 +38,7 @@ std::unexpected<file::Failure> unreached(const std::string& error) {
 void reach_topic(Topics& topics, const std::string& name, Pending<TopicPtr>::Done done) {
     topics.find(name, [&topics, then = std::move(done)](Result<TopicPtr> found) mutable {
         if (!found) return then(unreached(found.error().context));
-        const TopicPtr topic = *found;
+        const TopicPtr& topic = *found;
         topic::Look look;
         for (const auto& [group, partition] : topic->groups())
             look.items.push_back({{topic->name, partition}});
