@@ -61,7 +61,8 @@ void Detector::receive(Instant now, NodeId from, const Beat& beat) {
 }
 
 void Detector::learn(Peer& peer, Duration gap, Duration delay) {
-    if (gap >= timing_.outage || delay >= timing_.outage) return;
+    if (gap >= timing_.outage || delay >= timing_.outage) peer.settles_until = clock_ + kSettling;
+    if (clock_ < peer.settles_until) return;
     peer.peak.note(clock_, std::max(gap - timing_.beat_interval, delay));
     if (peer.suspected) peer.regretted_until = clock_ + kRegret;
 }
@@ -83,7 +84,8 @@ void Detector::tick(Instant now) {
 
 Duration Detector::timeout_of(const Peer& peer) const {
     if (MUTANT(liveness_never_adapts)) return timing_.timeout_min;
-    if (peer.beats < kWarmUpBeats || clock_ < peer.regretted_until) return timing_.timeout_max;
+    if (peer.beats < kWarmUpBeats || clock_ < std::max(peer.settles_until, peer.regretted_until))
+        return timing_.timeout_max;
     const Duration delay = std::max(peer.peak.at(clock_), own_peak_.at(clock_));
     return std::clamp(timing_.beat_interval + kMargin * delay, timing_.timeout_min,
                       timing_.timeout_max);

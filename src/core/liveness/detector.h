@@ -4,9 +4,9 @@
 // 1. The time-out is the interval plus four times the longest recent delay, within Timing's bounds.
 //    Delays are beats that came late, and ticks that came late on either node.
 // 2. A delay counts half after kHalfLife. A delay of Timing::outage or more is a failure, and does
-//    not count.
-// 3. The time-out is the longest one for the first kWarmUpBeats of a start of that node, and for
-//    kRegret after a suspicion that proved wrong.
+//    not count. Neither do the delays of the next kSettling, in which connections are made again.
+// 3. The time-out is the longest one for the first kWarmUpBeats of a start of that node, for
+//    kSettling after a failure, and for kRegret after a suspicion that proved wrong.
 // 4. While this node stands still it receives nothing, so that time is no silence of the others.
 // 5. A node is suspected until its first beat.
 // Threading: none; one owner, which tells it the time.
@@ -23,6 +23,7 @@ namespace asterias::liveness {
 
 inline constexpr Duration kHalfLife = seconds(30);
 inline constexpr Duration kRegret = seconds(600);
+inline constexpr Duration kSettling = seconds(2);
 inline constexpr uint64_t kWarmUpBeats = 20;
 
 struct Timing {
@@ -80,7 +81,7 @@ private:
         Instant heard;
         bool suspected = true;
         Peak peak;
-        Instant regretted_until;
+        Instant settles_until, regretted_until;
     };
 
     void advance(Instant now);

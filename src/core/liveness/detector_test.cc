@@ -77,6 +77,17 @@ TEST_F(Liveness, AnOutageTeachesNothing) {
     beat.delay = seconds(2);
     beat_after(seconds(2));
     EXPECT_EQ(detector->take_verdicts().back(), Verdict{kPeer});
+    beat.delay = {};
+    beat_for(kSettling);
+    EXPECT_EQ(timeout_ms(), 250);
+}
+
+TEST_F(Liveness, AGapWhileConnectionsReturnAfterAnOutageTeachesNothing) {
+    beat_after(seconds(2));
+    EXPECT_EQ(detector->take_verdicts().size(), 2u);
+    beat_after(milliseconds(400));
+    EXPECT_TRUE(detector->take_verdicts().empty());
+    beat_for(kSettling);
     EXPECT_EQ(timeout_ms(), 250);
 }
 
