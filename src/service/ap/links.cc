@@ -97,6 +97,7 @@ void Links::depart(Batch batch, kv::Command command) {
     const GroupId group = batch.to.group();
     Duration remaining = std::max<Duration>(batch.deadline - now(), milliseconds(1));
     if (!router_.known_leader_of(group)) remaining = std::min(remaining, kLeaderlessTime);
+    batch.deadline = now() + remaining;
     under_way_.emplace(++departed_, std::move(batch));
     router_.execute_in(
         group, {std::move(command), {}, remaining, execute::StreamId(kLinkStreams + departed_)},
@@ -110,6 +111,8 @@ void Links::end(uint64_t number, execute::Outcome outcome) {
     kv::Reply& reply = outcome.reply;
     // A replica replies "moved" when it is closed because its keyspace is being dropped.
     if (execute::says_moved(reply)) reply = kv::Reply::error(execute::kKeyspaceChanged);
+    // An outcome is unknown before the deadline if a connection broke. The next one may serve.
+    const bool was_cut_off = errors::is(reply, errors::Unknown) && now() < batch.deadline;
     for (size_t i = 0; i < batch.done.size(); ++i) {
         Heard heard{.index = outcome.evidence.index};
         if (batch.is_plain || reply.kind == kv::Reply::Kind::Error)
@@ -121,7 +124,7 @@ void Links::end(uint64_t number, execute::Outcome outcome) {
         if (heard.report && heard.report->stop == Stop::Sealed &&
             batch.to.standing != RingCopy::Standing::Left)
             heard = {.reply = kv::Reply::error(execute::kKeyspaceChanged)};
-        const bool has_failed = heard.is_unavailable() || heard.is_in_doubt();
+        const bool has_failed = heard.is_unavailable() || (heard.is_in_doubt() && !was_cut_off);
         const bool is_full = errors::is(heard.reply, errors::DiskFull);
         if (has_failed) (is_full ? full_ : avoided_)[batch.to.id] = now() + kAvoidedFor;
         batch.done[i](std::move(heard));
