@@ -73,7 +73,10 @@ MARKS = {
         Mark("acknowledged", "single records : NATS"),
     ],
     "records": [Mark(r"MiB/s .* (\S+ partitions)", r"large records, \1 : fio", 0.35)],
-    "objects": [Mark(r"MiB/s (\w+)", r"objects \1 : Garage", 1)],
+    "objects": [
+        Mark(r"MiB/s (\w+)", r"large objects \1 : MinIO", 1),
+        Mark(r"(PUT|GET)/s", r"\1 of small objects : MinIO", 1),
+    ],
     "proxy": [Mark(r"proxied .* (\S+ bytes).* against (\w+)", r"proxy, \1 : \2", 0.9)],
     "flows": [Mark("flows.* 32 ", "flows : Temporal on SQLite")],
     "sql": [Mark(r"pgbench (\S+?)(?: \w+)?/s(, \d+ clients?)", r"\1\2 : HAProxy", 1)],

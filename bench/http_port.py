@@ -5,12 +5,13 @@ import json
 import os
 import pathlib
 import subprocess
+from collections.abc import Iterable
 from functools import partial
 from typing import Any
 
 from measuring import Bench
 from processes import cpu_seconds, free_port_base
-from systems import Asterias, Etcd
+from systems import Asterias, Etcd, System
 
 KEYS = 10_000
 CLIENTS = 64
@@ -28,19 +29,28 @@ def theirs(method: str, key: str) -> str:
     return f"POST\t/v3/kv/{'put' if method == 'PUT' else 'range'}\t{json.dumps(body)}\n"
 
 
-def load(bench: Bench, system: Any, ports: list[int], method: str) -> dict[str, float]:
-    line = theirs if system.protocol == "etcd" else ours
+def run_wrk(
+    bench: Bench, system: System, port: int, clients: int, lines: Iterable[str]
+) -> dict[str, float]:
+    """Each line is a request, in the form that http_port.lua reads."""
     requests = pathlib.Path(system.directory, "requests")
-    requests.write_text("".join(line(method, f"key:{i:012}") for i in range(KEYS)))
-    command = ["wrk", "-t1", f"-c{CLIENTS}", f"-d{max(1, round(bench.options.seconds))}"]
-    command += ["-s", str(SCRIPT), f"http://127.0.0.1:{ports[system.leader() or 0]}", str(requests)]
+    requests.write_text("".join(lines))
+    command = ["wrk", "-t1", f"-c{clients}", f"-d{max(1, round(bench.options.seconds))}"]
+    command += ["-s", str(SCRIPT), f"http://127.0.0.1:{port}", str(requests)]
     os.sync()
     before = cpu_seconds(system.pids())
     done = subprocess.run(command, capture_output=True, text=True, check=True)
-    figures = json.loads(done.stdout.splitlines()[-1])
+    figures: dict[str, float] = json.loads(done.stdout.splitlines()[-1])
     if figures["failed"] or not figures["requests"]:
-        raise RuntimeError(f"{system.name}, {method}: {done.stdout}")
+        raise RuntimeError(f"{system.name}: {done.stdout}")
     figures["cpu_us"] = (cpu_seconds(system.pids()) - before) * 1e6 / figures["requests"]
+    return figures
+
+
+def load(bench: Bench, system: Any, ports: list[int], method: str) -> dict[str, float]:
+    line = theirs if system.protocol == "etcd" else ours
+    lines = (line(method, f"key:{i:012}") for i in range(KEYS))
+    figures = run_wrk(bench, system, ports[system.leader() or 0], CLIENTS, lines)
     bench.raw.append(dict(figures, system=system.name, mode=f"http {method}", clients=CLIENTS))
     return figures
 

@@ -1,113 +1,83 @@
-"""The rows `objects`: large objects through one S3 port, beside three nodes of Garage."""
+"""The rows `objects`: large and small objects through one S3 port, beside three nodes of MinIO."""
 import contextlib
 import http.client
 import os
-import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 from _usage import MIB
-from botocore.auth import SigV4Auth
+from botocore.auth import S3SigV4QueryAuth, SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from bulk import PATIENCE, WRITES_AIM, Meter
 from conda import installed_prefix
+from http_port import run_wrk
 from measuring import Bench
 from processes import free_port_base, wait_until
 from sizes import Figures
 from systems import System
 
+HOST = "127.0.0.1"
 NODES = 3
 OBJECT_MIB = 64
 CLIENTS = 4
 REGION = "us-east-1"
-KEY_ID, SECRET = "GK" + 24 * "0", 64 * "0"  # made up, in the form that Garage demands
-STAMP_BYTES = 16
-
-GARAGE_SETTINGS = """metadata_dir = "{directory}/meta"
-data_dir = "{directory}/data"
-replication_factor = {nodes}
-metadata_fsync = true
-data_fsync = true
-compression_level = "none"
-rpc_bind_addr = "127.0.0.1:{rpc_port}"
-rpc_public_addr = "127.0.0.1:{rpc_port}"
-rpc_secret = "{secret}"
-
-[s3_api]
-api_bind_addr = "127.0.0.1:{s3_port}"
-s3_region = "{region}"
-"""
+KEY_ID, SECRET = "bench", 40 * "0"
+SMALL_BYTES, SMALL_OBJECTS, SMALL_CLIENTS = 4096, 2000, 32
 
 
-def stamped(content: bytes) -> Iterator[bytes | memoryview]:
-    """Each MiB gets a new beginning, because Garage stores equal blocks only once."""
-    for at in range(0, len(content), MIB):
-        yield os.urandom(STAMP_BYTES)
-        yield memoryview(content)[at + STAMP_BYTES : at + MIB]
-
-
-def succeeds(port: int, method: str, path: str, content: bytes = b"") -> bool:
+def succeeds(port: int, method: str, path: str, content: bytes = b"", bytes_min: int = 0) -> bool:
     """Signs the headers, and not the payload. Reads the response to its end, and discards it."""
     headers = {"Content-Length": str(len(content)), "X-Amz-Content-SHA256": "UNSIGNED-PAYLOAD"}
-    request = AWSRequest(method, f"http://127.0.0.1:{port}{path}", headers)
+    request = AWSRequest(method, f"http://{HOST}:{port}{path}", headers)
     SigV4Auth(Credentials(KEY_ID, SECRET), "s3", REGION).add_auth(request)
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, PATIENCE)) as link:
-        link.request(method, path, stamped(content), dict(request.headers))
+    with contextlib.closing(http.client.HTTPConnection(HOST, port, PATIENCE)) as link:
+        link.request(method, path, content, dict(request.headers))
         response, buffer, count = link.getresponse(), bytearray(MIB), 0
         while received := response.readinto(buffer):
             count += received
-        return response.status < 300 and (method != "GET" or count == OBJECT_MIB * MIB)
+        return response.status < 300 and count >= bytes_min
 
 
-class Garage(System):
-    """Three nodes with three copies, which sync data and metadata, and do not compress."""
+class Minio(System):
+    """Three nodes with one drive each. An object has two parts of data and one of parity."""
 
-    name = "garage 3"
+    name = "minio 3"
 
     def __init__(self, directory: str) -> None:
         super().__init__(directory)
-        self.program = str(installed_prefix("garage", "garage=2.2", "garage") / "bin" / "garage")
-        self.base = free_port_base(2 * NODES)  # the S3 ports, and then those between the nodes
-
-    def command(self, index: int, *words: str) -> list[str]:
-        """The environment is empty, since its variables would override the settings."""
-        settings = f"{self.directory}/{index}.toml"
-        return ["env", "-i", "RUST_LOG=warn", self.program, "-c", settings, *words]
-
-    def order(self, index: int, *words: str) -> str:
-        command = self.command(index, *words)
-        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-        if done.returncode != 0:
-            raise OSError(f"garage {' '.join(words)}: {done.stderr.strip()}")
-        return done.stdout.strip()
+        prefix = installed_prefix("minio", "minio-server minio-client", "minio")
+        self.program = str(prefix / "bin" / "minio")
+        self.base = free_port_base(NODES)
 
     def launch(self) -> None:
+        # The environment is otherwise empty. MINIO_CI_CD permits drives on the system's disk.
+        command = ["env", "-i", f"HOME={self.directory}", "MINIO_CI_CD=1", "MINIO_UPDATE=off"]
+        command += [f"MINIO_ROOT_USER={KEY_ID}", f"MINIO_ROOT_PASSWORD={SECRET}"]
+        command += ["MINIO_BROWSER=off", self.program, "server", "--quiet"]
+        # In a container, MinIO refuses loopback addresses for its nodes (see the README).
+        host = os.environ.get("MINIO_ADDRESS", HOST)
+        drives = [f"http://{host}:{self.base + i}{self.directory}/{i}" for i in range(NODES)]
         for index in range(NODES):
-            settings = GARAGE_SETTINGS.format(
-                directory=f"{self.directory}/{index}",
-                nodes=NODES,
-                s3_port=self.base + index,
-                rpc_port=self.base + NODES + index,
-                secret=SECRET,
-                region=REGION,
-            )
-            Path(self.directory, f"{index}.toml").write_text(settings)
-            self.processes.start(f"garage{index}", self.command(index, "server"))
-        for index in range(NODES):
-            wait_until("a node of Garage", lambda: self.order(index, "status"), PATIENCE)
-            node = self.order(index, "node", "id", "--quiet")
-            for earlier in range(index):
-                self.order(earlier, "node", "connect", node)
-            self.order(0, "layout", "assign", "-z", f"z{index}", "-c", "1T", node.partition("@")[0])
-        self.order(0, "layout", "apply", "--version", "1")
+            address = f"{HOST if host == HOST else ''}:{self.base + index}"
+            self.processes.start(f"minio{index}", [*command, "--address", address, *drives])
 
     def ready(self) -> bool:
-        if KEY_ID not in self.order(0, "key", "list"):
-            self.order(0, "key", "import", "--yes", KEY_ID, SECRET)
-        return bool(self.order(0, "key", "allow", "--create-bucket", KEY_ID))
+        return all(succeeds(self.base + index, "GET", "/") for index in range(NODES))
+
+
+def small_objects(bench: Bench, system: System, port: int, method: str) -> Figures:
+    """wrk sends presigned requests for random ones of the small objects."""
+
+    def line(number: int) -> str:
+        request = AWSRequest(method, f"http://{HOST}:{port}/bench/small/{number}")
+        S3SigV4QueryAuth(Credentials(KEY_ID, SECRET), "s3", REGION).add_auth(request)
+        body = os.urandom(SMALL_BYTES // 2).hex() if method == "PUT" else ""
+        return f"{method}\t{request.url.partition(str(port))[2]}\t{body}\n"
+
+    figures = run_wrk(bench, system, port, SMALL_CLIENTS, map(line, range(SMALL_OBJECTS)))
+    return {method: figures["per_second"], f"{method}_cpu_us": figures["cpu_us"]}
 
 
 def transfer(bench: Bench, system: System, port: int) -> Figures:
@@ -135,7 +105,12 @@ def transfer(bench: Bench, system: System, port: int) -> Figures:
         wait_until("a bucket", lambda: succeeds(port, "PUT", "/bench"), PATIENCE)
         wait_until("an object", lambda: succeeds(port, "PUT", "/bench/first", first), PATIENCE)
         figures = timed("written", lambda path: succeeds(port, "PUT", path, content))
-        figures |= timed("read", lambda path: succeeds(port, "GET", path))
+        figures |= timed("read", lambda path: succeeds(port, "GET", path, b"", len(content)))
+        for number in range(SMALL_OBJECTS):
+            if not succeeds(port, "PUT", f"/bench/small/{number}", content[:SMALL_BYTES]):
+                raise RuntimeError(f"{system.name}: a small object was refused")
+        for method in ("PUT", "GET"):
+            figures |= small_objects(bench, system, port, method)
     bench.raw.append(dict(figures, system=system.name, mode="objects"))
     return figures
 
@@ -146,14 +121,18 @@ def objects(bench: Bench) -> None:
         cluster.command += f" --s3-port {port}"
         return transfer(bench, cluster, port)
 
-    def of_garage() -> Figures:
-        garage = bench.make(Garage)
-        return transfer(bench, garage, garage.base)
+    def of_minio() -> Figures:
+        minio = bench.make(Minio)
+        return transfer(bench, minio, minio.base)
 
-    a, b = bench.alternate(of_asterias, of_garage)
+    a, b = bench.alternate(of_asterias, of_minio)
     for name in ("written", "read"):
         bench.table.compare(f"MiB/s {name} over S3 in objects of {OBJECT_MIB} MiB", a, b, name)
         bench.table.compare("  CPU ms for each MiB on a node", a, b, f"{name}_cpu_ms", "{:.1f}")
         if name == "written":
             what = f"  writes of each byte on a node (aim {WRITES_AIM})"
             bench.table.compare(what, a, b, "written_writes", "{:.2f}")
+    for method in ("PUT", "GET"):
+        what = f"{method}/s over S3 of {SMALL_BYTES // 1024} KiB, {SMALL_CLIENTS} clients"
+        bench.table.compare(what, a, b, method)
+        bench.table.compare("  CPU us each", a, b, f"{method}_cpu_us")
