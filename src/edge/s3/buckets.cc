@@ -86,7 +86,7 @@ void add_version(s3::Document& document, const Page& page, const file::Version& 
         .text("Key", page.shown(version.entry.key))
         .text("VersionId", file::version_text(version.id))
         .flag("IsLatest", version.noncurrent_ms == 0)
-        .text("LastModified", s3::iso_date_of(version.entry.modified_ms / 1000));
+        .text("LastModified", s3::exact_date_of(version.entry.modified_ms));
     if (!version.is_marker) {
         document.text("ETag", in_quotes(version.entry.etag)).number("Size", version.entry.bytes);
         add_traits(document, version.traits);

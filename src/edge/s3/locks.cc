@@ -1,6 +1,7 @@
 // The operations of object lock. The store enforces the locks (facet/file/versioning.h).
 #include "edge/s3/operations.h"
 #include "edge/s3/versions.h"
+#include "proto/s3/dates.h"
 #include "proto/s3/versions.h"
 
 namespace asterias::edge_s3 {
@@ -55,7 +56,7 @@ void add_lock_fields(const Call& call, const file::Lock& lock, http::Pairs& fiel
     const auto [mode, until_ms] = lock.retention;
     if (mode != file::RetentionMode::None && call.allows(Action::GetObjectRetention, call.path())) {
         fields.emplace_back("x-amz-object-lock-mode", mode_text(mode));
-        fields.emplace_back("x-amz-object-lock-retain-until-date", s3::retention_date_of(until_ms));
+        fields.emplace_back("x-amz-object-lock-retain-until-date", s3::exact_date_of(until_ms));
     }
     if (lock.hold != file::LegalHold::None && call.allows(Action::GetObjectLegalHold, call.path()))
         fields.emplace_back("x-amz-object-lock-legal-hold", hold_text(lock.hold));
@@ -95,7 +96,7 @@ Served get_object_retention(Call& call) {
     co_return call.respond(
         s3::Document("Retention")
             .text("Mode", mode_text(lock.retention.mode))
-            .text("RetainUntilDate", s3::retention_date_of(lock.retention.until_ms)));
+            .text("RetainUntilDate", s3::exact_date_of(lock.retention.until_ms)));
 }
 
 Served put_object_retention(Call& call) {

@@ -26,6 +26,7 @@ constexpr std::string_view kAbsentFeatures[] = {"accelerate",
                                                 "torrent",
                                                 "website",
                                                 "listen",
+                                                "forcedelete",
                                                 "headbucket"};
 
 auto malformed(std::string why) { return fail(Errc::InvalidArgument, std::move(why)); }

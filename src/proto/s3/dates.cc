@@ -70,4 +70,9 @@ std::string iso_date_of(int64_t second) {
     return text.data();
 }
 
+std::string exact_date_of(int64_t ms) {
+    std::string text = iso_date_of(ms / 1000);
+    return text.replace(text.size() - 4, 3, std::to_string(1000 + ms % 1000).substr(1));
+}
+
 }  // namespace asterias::s3

@@ -16,5 +16,7 @@ std::optional<int64_t> parse_http_date(std::string_view text);
 std::optional<int64_t> parse_iso_date(std::string_view text);
 // "1994-11-06T08:49:37.000Z"
 std::string iso_date_of(int64_t second);
+// "1994-11-06T08:49:37.250Z"
+std::string exact_date_of(int64_t ms);
 
 }  // namespace asterias::s3

@@ -244,6 +244,9 @@ Checked<Operation> operation_of(const Request& request) {
         for (const char* condition : {"if-match", "if-none-match", "if-unmodified-since"})
             if (request.header(condition))
                 return unsupported(std::string("the header ") + condition + " for a whole bucket");
+    if (route->operation == Operation::DeleteObject &&
+        http::is_named(request.header("x-minio-force-delete").value_or(""), "true"))
+        return unsupported("MinIO's purge. Use mc rm --versions --force instead");
     const bool copies = request.header("x-amz-copy-source").has_value();
     if (copies && route->operation == Operation::UploadPart) return Operation::UploadPartCopy;
     if (request.header("x-amz-copy-source-range"))

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "proto/s3/acl.h"
+#include "proto/s3/dates.h"
 #include "proto/s3/encryption.h"
 #include "proto/s3/notifications.h"
 #include "proto/s3/test_requests.h"
@@ -56,7 +57,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     std::ignore = s3::read_legal_hold(body);
     std::ignore = s3::legal_hold_in(*request);
     for (const auto& retention : {s3::read_retention(body, 0), s3::retention_in(*request, 0)})
-        if (retention) std::ignore = s3::retention_date_of(retention->until_ms);
+        if (retention) std::ignore = s3::exact_date_of(retention->until_ms);
     const std::string_view tagging = request->header("x-amz-tagging").value_or("");
     for (const auto& tags : {s3::read_tagging(body, 10), s3::tags_in_query(tagging, 10)})
         if (tags)

@@ -213,7 +213,7 @@ TEST(S3Retention, KeepsMillisecondsAndLiesInTheFuture) {
                                   "</RetainUntilDate></Retention>",
                               now_ms);
     };
-    EXPECT_EQ(retention_date_of(until("2140-01-01T01:00:00.025999+01:00", 0).value().until_ms),
+    EXPECT_EQ(exact_date_of(until("2140-01-01T01:00:00.025999+01:00", 0).value().until_ms),
               "2140-01-01T00:00:00.025Z");
     EXPECT_EQ(code_of(until("1970-01-01T00:00:01Z", 1000)), "InvalidArgument");
     EXPECT_EQ(code_of(until("", 0)), "MalformedXML");

@@ -133,11 +133,6 @@ Checked<Retention> retention_in(const Request& request, int64_t now_ms) {
         "x-amz-object-lock-retain-until-date");
 }
 
-std::string retention_date_of(int64_t ms) {
-    std::string text = iso_date_of(ms / 1000);
-    return text.replace(text.size() - 4, 3, std::to_string(1000 + ms % 1000).substr(1));
-}
-
 Checked<bool> read_legal_hold(std::string_view text) {
     const Element root = TRY(Element::parse(text, "LegalHold"));
     const std::string status = root.child("Status").text();

@@ -28,8 +28,6 @@ struct Retention {
 // after `now_ms`.
 Checked<Retention> read_retention(std::string_view text, int64_t now_ms);
 Checked<Retention> retention_in(const Request& request, int64_t now_ms);
-// "1994-11-06T08:49:37.250Z"
-std::string retention_date_of(int64_t ms);
 
 // These parse the body of PutObjectLegalHold, and the header of a new object. True means ON.
 Checked<bool> read_legal_hold(std::string_view text);

@@ -196,3 +196,19 @@ def test_the_command_line_brings_files_back(node: Any, s3: Any, bucket: str) -> 
     assert told(node, "file", "rm", path, "--version-id", second)["deleted"] == 1
     assert told(node, "file", "rm", "-r", "--versions", bucket)["deleted"] == 5
     asterias(node, "file", "bucket", "drop", bucket)
+
+
+def test_a_listing_of_versions_has_milliseconds(s3: Any, bucket: str) -> None:
+    set_versioning(s3, bucket)
+    for _ in range(5):
+        put(s3, bucket, "k")
+    rows = s3.list_object_versions(Bucket=bucket)["Versions"]
+    assert any(row["LastModified"].microsecond for row in rows)
+
+
+def test_minios_purge_is_refused_and_adds_no_marker(node: Any, s3: Any, bucket: str) -> None:
+    set_versioning(s3, bucket)
+    version = put(s3, bucket, "k")
+    status, _, body = send(node, "DELETE", f"/{bucket}/k", None, {"x-minio-force-delete": "true"})
+    assert status == 501 and b"mc rm --versions" in body
+    assert s3.head_object(Bucket=bucket, Key="k")["VersionId"] == version
