@@ -38,7 +38,7 @@ from xml.etree import ElementTree
 import boto3
 import botocore.config
 from botocore.exceptions import BotoCoreError, ClientError
-from botocore.handlers import add_expect_header
+from botocore.handlers import add_expect_header, validate_ascii_metadata
 from urllib3.exceptions import HTTPError
 
 MIB = 2**20
@@ -52,6 +52,7 @@ CANNED_ACLS = {
     ("AuthenticatedUsers READ",): "authenticated-read",
 }
 OTHER_ACL = "grants that are not a canned ACL"
+DENY_NOTE = "its policy has a Deny, which binds users in Asterias and in S3, but not in MinIO"
 Fields = dict[str, Any]
 
 
@@ -111,6 +112,13 @@ def note_order(http_response: Any, parsed: Fields, **_: Any) -> None:
         parsed["Order"] = [tag + "s" for tag in tags if tag in ("Version", "DeleteMarker")]
 
 
+def header_text(value: Any) -> Any:
+    """boto3 reads a header as Latin-1, and writes it as UTF-8."""
+    with contextlib.suppress(UnicodeError):
+        return value.encode("latin-1").decode() if isinstance(value, str) else value
+    return value
+
+
 def canned_acl(reply: Fields) -> str:
     owner, grants = reply.get("Owner", {}).get("ID"), set()
     for grant in reply.get("Grants", []):
@@ -139,6 +147,9 @@ class Store:
             )
             # After an empty put with `Expect`, boto3 misreads MinIO's next reply, and hangs.
             s3.meta.events.unregister("before-call.s3", add_expect_header)
+            for operation in ("PutObject", "CreateMultipartUpload"):  # MinIO stores UTF-8
+                event = f"before-parameter-build.s3.{operation}"
+                s3.meta.events.unregister(event, validate_ascii_metadata)
             return s3
 
         for name in ("ENDPOINT", "ACCESS_KEY_ID", "SECRET_ACCESS_KEY"):
@@ -164,17 +175,26 @@ class Store:
     def history(self, bucket: str, key: str) -> list[Version]:
         return essential(list(self.versions_of(bucket, key, 100))[::-1])
 
+    def hides(self, bucket: str, key: str, name: str) -> bool:
+        """MinIO serves the key `a/b`, but does not list it, while it has a version of `a`."""
+        where = {"Bucket": bucket, "Key": key, "VersionId": name.partition(" ")[0]}
+        is_listed = next(self.versions_of(bucket, key, 1), None) is not None
+        return not is_listed and bool(unless_absent(self.s3.head_object, **where))
+
     def describe(self, version: Version) -> Fields:
         """All but the content, as arguments of PutObject."""
         head = self.s3.head_object(**version.address(), IfMatch=version.etag)
-        found = {name: head[name] for name in HEADERS.split() if head.get(name)}
-        found["Metadata"] = {name.lower(): text for name, text in head["Metadata"].items()}
+        found = {name: header_text(head[name]) for name in HEADERS.split() if head.get(name)}
+        metadata = head["Metadata"].items()
+        found["Metadata"] = {name.lower(): header_text(text) for name, text in metadata}
         tags = unless_absent(self.s3.get_object_tagging, **version.address()).get("TagSet")
         if tags:
             pairs = sorted((tag["Key"], tag["Value"]) for tag in tags)
             found["Tagging"] = urllib.parse.urlencode(pairs, quote_via=urllib.parse.quote)
         until = head.get("ObjectLockRetainUntilDate")
         if until and until > datetime.datetime.now(datetime.timezone.utc):
+            # A fraction of a second does not arrive in every store, so it is rounded up.
+            until += datetime.timedelta(microseconds=-until.microsecond % 10**6)
             found |= {"ObjectLockMode": head["ObjectLockMode"], "ObjectLockRetainUntilDate": until}
         if head.get("ObjectLockLegalHoldStatus") == "ON":
             found["ObjectLockLegalHoldStatus"] = "ON"
@@ -305,6 +325,13 @@ def only(reply: Fields, *names: str) -> Fields:
     return {name: reply[name] for name in names if name in reply}
 
 
+def rules_in(reply: Fields, with_action: bool) -> Fields:
+    """boto3 drops MinIO's own actions from a lifecycle rule, which may leave none."""
+    no_actions = {"ID", "Status", "Filter", "Prefix"}
+    rules = [rule for rule in reply["Rules"] if bool(rule.keys() - no_actions) == with_action]
+    return {"Rules": rules} if rules else {}
+
+
 ENCRYPTED = {"Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]}
 SETTINGS = {
     "versioning": Setting(
@@ -319,9 +346,12 @@ SETTINGS = {
     "CORS rules": Setting("bucket_cors", dict, "CORSConfiguration", "delete_bucket_cors"),
     "lifecycle rules": Setting(
         "bucket_lifecycle_configuration",
-        lambda reply: only(reply, "Rules"),
+        lambda reply: rules_in(reply, True),
         "LifecycleConfiguration",
         "delete_bucket_lifecycle",
+    ),
+    "lifecycle rules with only DelMarkerExpiration": Setting(
+        "bucket_lifecycle_configuration", lambda reply: bool(rules_in(reply, False))
     ),
     "encryption": Setting(
         "bucket_encryption",
@@ -449,10 +479,16 @@ class Move:
     def copy_bucket(self, bucket: str) -> None:
         self.prepare(bucket)
         for key, original, size, upload in self.state.open_writes(bucket):
-            if upload:
-                where = {"Bucket": bucket, "Key": key, "UploadId": upload}
-                unless_absent(self.target.s3.abort_multipart_upload, **where)
-            self.settle(bucket, key, original, size)
+            try:
+                if upload:
+                    where = {"Bucket": bucket, "Key": key, "UploadId": upload}
+                    unless_absent(self.target.s3.abort_multipart_upload, **where)
+                self.settle(bucket, key, original, size)
+            except ClientError as error:
+                if status_of(error) != 400:
+                    raise
+                self.report(f"{bucket}/{key}", error)  # the target cannot store this key
+                self.state.end_write(bucket, key)
         self.each_key(bucket, self.copy_key)
 
     def settle(self, bucket: str, key: str, original: str, size: int | None) -> bool:
@@ -483,6 +519,11 @@ class Move:
             if self.options.command == "follow" and is_read and status_of(error) in (404, 412):
                 return True  # the source has changed since the listing
             raise
+        if plan.surplus and not plan.pairs and not plan.missing:
+            originals = self.state.originals(bucket, key)
+            names = (originals[copy.name()] for copy in plan.surplus if copy.size is not None)
+            if any(self.source.hides(bucket, key, name) for name in names):
+                raise Problem("the source has this object but does not list it, so the copy stays")
         self.delete(plan)
         pairs = [] if self.options.quick else plan.pairs
         refreshed = [self.refresh(*pair) for pair in pairs if pair[0].size is not None]
@@ -589,6 +630,8 @@ class Move:
             with self.reporting(f"{bucket}, {name}"):
                 self.put_setting(bucket, SETTINGS[name], wanted)
                 self.changes += 1
+                if name == "policy" and '"Deny"' in json.dumps(wanted):
+                    print(f"{bucket}: {DENY_NOTE}", file=sys.stderr)
 
     def put_setting(self, bucket: str, setting: Setting, wanted: Any) -> None:
         if not setting.argument or wanted == OTHER_ACL:

@@ -8,7 +8,7 @@ import pytest
 import s3_move
 from _cli import USAGE
 from _cluster import run
-from _s3 import MIB, client, code_of, content, endpoint, make_bucket
+from _s3 import MIB, client, code_of, content, endpoint, make_bucket, send
 from s3_move import Version, essential, plan_for
 
 pytestmark = pytest.mark.together
@@ -158,6 +158,64 @@ def test_a_lock_is_passed_only_on_request(s3, new, move):
     assert "AccessDenied" in move("copy", where["Bucket"], "--delete")[0]
     assert move("copy", where["Bucket"], "--delete", "--bypass-locks") == []
     assert code_of(new.get_object, **where) == "NoSuchKey"
+
+
+def test_the_copy_of_an_object_that_is_served_but_not_listed_stays(
+    s3, new, bucket, move, monkeypatch
+):
+    s3.put_object(Bucket=bucket, Key="report/a", Body=b"precious")
+    assert move("copy") == []
+    versions = s3_move.Store.versions
+
+    def hide(store, *words, **more):
+        return iter(()) if store.side == "old" else versions(store, *words, **more)
+
+    monkeypatch.setattr(s3_move.Store, "versions", hide)
+    assert "does not list it" in move("copy", "--delete")[0]
+    assert bodies(new, bucket) == [b"precious"]
+    s3.delete_object(Bucket=bucket, Key="report/a")
+    assert move("copy", "--delete") == bodies(new, bucket) == []
+
+
+def test_headers_in_utf_8_keep_their_bytes(node, new_node, bucket, move):
+    headers = {"Content-Disposition": "Müller.pdf".encode(), "x-amz-meta-name": "Ωmega".encode()}
+    assert send(node, "PUT", f"/{bucket}/k", b"1", headers)[0] == 200
+    assert move("copy") == move("compare") == []
+    found = send(new_node, "HEAD", f"/{bucket}/k")[1]
+    assert {name: found[name].encode("latin-1") for name in headers} == headers
+
+
+def test_a_key_that_the_target_refuses_stops_no_other(s3, new, bucket, move, monkeypatch, tmp_path):
+    s3.put_object(Bucket=bucket, Key="z", Body=b"z")
+    state = s3_move.State(str(tmp_path / "state"), "old", "new")
+    state.begin_write(Version(bucket, "a//b", "null", 1))
+    state.file.close()
+    versions_of = s3_move.Store.versions_of
+
+    def refuse(store, name, key, page):
+        if key == "a//b":
+            reply = {"Error": {}, "ResponseMetadata": {"HTTPStatusCode": 400}}
+            raise botocore.exceptions.ClientError(reply, "ListObjectVersions")
+        return versions_of(store, name, key, page)
+
+    monkeypatch.setattr(s3_move.Store, "versions_of", refuse)
+    assert [len(move("copy")) for _ in range(2)] == [1, 0]
+    assert bodies(new, bucket) == [b"z"]
+
+
+def test_a_rule_that_boto3_cannot_read_is_listed_and_the_others_move(node, new, bucket, move):
+    actions = {"plain": "Expiration", "markers": "DelMarkerExpiration"}
+    rules = "".join(
+        f"<Rule><ID>{name}</ID><Status>Enabled</Status><Filter/>"
+        f"<{tag}><Days>3</Days></{tag}></Rule>"
+        for name, tag in actions.items()
+    )
+    document = f"<LifecycleConfiguration>{rules}</LifecycleConfiguration>"
+    assert send(node, "PUT", f"/{bucket}?lifecycle", document)[0] == 200
+    (problem,) = move("settings")
+    assert "DelMarkerExpiration" in problem
+    carried = new.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
+    assert [rule["ID"] for rule in carried] == ["plain"]
 
 
 def test_the_import_points_to_the_move():
