@@ -21,6 +21,7 @@ CONNECTIONS, PIPELINE = 60, 50
 PAGE, LISTINGS = 1000, 40
 SLOWDOWN_MAX = 1.5
 IDLE_PERCENT_MAX = 1
+EMPTIED_SECONDS_MAX = 1
 
 
 def put_files(cluster: Cluster, paths: Iterable[str]) -> None:
@@ -148,4 +149,11 @@ def test_files_expiry(claims: Claims, chosen: argparse.Namespace) -> None:
             expect(files_left(cluster) > 0, "it ended earlier; choose fewer --seconds")
             poll(lambda: files_left(cluster) == 0, 900, "an empty bucket")
             print(f"  {chosen.size / (time.monotonic() - began):.0f} objects/s", flush=True)
+        with claims.claim(f"the emptied bucket is listed within {EMPTIED_SECONDS_MAX} s"):
+            for _ in range(3):
+                began = time.monotonic()
+                equal(send(cluster.nodes[0], "GET", "/large?list-type=2")[0], 200, "the listing")
+                seconds = time.monotonic() - began
+                print(f"  {1e3 * seconds:.1f} ms", flush=True)
+                expect(seconds <= EMPTIED_SECONDS_MAX, f"it takes {seconds:.1f} s")
         bystander.claim_no_election()

@@ -16,8 +16,8 @@ if [[ -n "$EARLIER_PROGRAM" ]]; then
 fi
 
 cp bench/soak/debian/package_inside.bash "$BARE"
-in_root apt-get satisfy -y --no-install-recommends "$(dpkg-deb -f "$PACKAGE" Depends)" \
-    >"$STATE/dependencies"
+in_root apt-get satisfy -y "$(dpkg-deb -f "$PACKAGE" Depends)" \
+    "$(dpkg-deb -f "$PACKAGE" Recommends)" >"$STATE/dependencies"
 # A network of its own, because the nodes take their default ports.
 in_root unshare --net bash /package_inside.bash 2>&1 | tee "$STATE/output"
 echo "figure: $(sed -n 's/^package: //p' "$STATE/output" | paste -sd ';')"
