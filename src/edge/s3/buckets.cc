@@ -69,7 +69,7 @@ void add_items(s3::Document& document, const Page& page, const file::Listing& li
         const file::Entry& entry = listing.entries[i];
         document.open("Contents")
             .text("Key", page.shown(entry.key))
-            .text("LastModified", s3::iso_date_of(entry.modified_ms / 1000))
+            .text("LastModified", s3::exact_date_of(entry.modified_ms))
             .text("ETag", in_quotes(entry.etag))
             .number("Size", entry.bytes);
         add_traits(document, listing.traits[i]);

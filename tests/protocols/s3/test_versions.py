@@ -198,12 +198,14 @@ def test_the_command_line_brings_files_back(node: Any, s3: Any, bucket: str) -> 
     asterias(node, "file", "bucket", "drop", bucket)
 
 
-def test_a_listing_of_versions_has_milliseconds(s3: Any, bucket: str) -> None:
-    set_versioning(s3, bucket)
-    for _ in range(5):
-        put(s3, bucket, "k")
-    rows = s3.list_object_versions(Bucket=bucket)["Versions"]
-    assert any(row["LastModified"].microsecond for row in rows)
+def test_listings_have_milliseconds(s3: Any, bucket: str) -> None:
+    for key in "abcde":
+        put(s3, bucket, key)
+    for rows in (
+        s3.list_object_versions(Bucket=bucket)["Versions"],
+        s3.list_objects_v2(Bucket=bucket)["Contents"],
+    ):
+        assert any(row["LastModified"].microsecond for row in rows)
 
 
 def test_minios_purge_is_refused_and_adds_no_marker(node: Any, s3: Any, bucket: str) -> None:
