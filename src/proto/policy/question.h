@@ -20,7 +20,7 @@ constexpr Truth operator!(Truth truth) { return static_cast<Truth>(2 - std::to_u
 
 using Tags = std::vector<std::pair<std::string, std::string>>;
 
-// What is known of a request as a whole.
+// The facts of a request that are the same for every right that it needs.
 struct Sender {
     std::string user{};   // empty for an anonymous request
     std::string guest{};  // the user whose rules an anonymous request has, if there is one

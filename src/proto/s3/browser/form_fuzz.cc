@@ -1,4 +1,4 @@
-// The body of a form, and its policy. What is read does not depend on how the body is cut.
+// Fuzzes the body of a form and its policy. The parser must read the same fields at any cut.
 #include "base/check.h"
 #include "proto/s3/browser/form_policy.h"
 #include "proto/s3/browser/test_forms.h"
