@@ -9,7 +9,7 @@
 #include "client/console/private_file.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
-#include "tool/rabbitmq/definitions.h"
+#include "facet/definitions/definitions.h"
 #include "tool/rabbitmq/limits.def"
 #include "tool/transfer/transfer_link.h"
 #include "tool/transfer/transfer_report.h"
@@ -28,13 +28,14 @@ Result<std::string> beginning_of(const std::string& path, size_t bytes) {
     return text;
 }
 
-Result<std::vector<BrokerEntry>> entries_in(const std::string& path, const std::string& vhost) {
+Result<std::vector<definitions::Entry>> entries_in(const std::string& path,
+                                                   const std::string& vhost) {
     const std::string text = TRY(beginning_of(path, kDefinitionsBytesMax + 1));
     if (text.size() > kDefinitionsBytesMax)
         return fail(Errc::InvalidArgument,
                     "it has more than 256 MiB (import-definitions-bytes-max); export each vhost "
                     "by itself");
-    return read_definitions(Bytes::copy(text), vhost);
+    return definitions::read(Bytes::copy(text), {.vhost = vhost});
 }
 
 struct Tally {
@@ -43,10 +44,10 @@ struct Tally {
 };
 
 // An error about a single entry is stored as that entry's reason. Any other error ends the import.
-Result<> send_batch(Link& link, const std::vector<BrokerEntry*>& batch, Tally& tally) {
+Result<> send_batch(Link& link, const std::vector<definitions::Entry*>& batch, Tally& tally) {
     std::vector<Link::Command> commands;
     commands.reserve(batch.size());
-    for (BrokerEntry* entry : batch)
+    for (definitions::Entry* entry : batch)
         commands.push_back(std::move(entry->command));
     const auto replies = TRY(link.ask_all(std::move(commands)));
     for (size_t i = 0; i < batch.size(); ++i) {
@@ -63,11 +64,11 @@ Result<> send_batch(Link& link, const std::vector<BrokerEntry*>& batch, Tally& t
 }
 
 // A link may retry a batch's commands in any order, so each batch has only one kind of entry.
-Result<Tally> send_entries(Link& link, std::vector<BrokerEntry>& entries) {
+Result<Tally> send_entries(Link& link, std::vector<definitions::Entry>& entries) {
     Tally tally;
     for (const char* kind : kImportedKinds) {
-        std::vector<BrokerEntry*> batch;
-        for (BrokerEntry& entry : entries) {
+        std::vector<definitions::Entry*> batch;
+        for (definitions::Entry& entry : entries) {
             if (entry.kind == kind && entry.reason.empty()) batch.push_back(&entry);
             if (batch.size() == kEntriesAtOnce)
                 TRY(send_batch(link, std::exchange(batch, {}), tally));
@@ -78,7 +79,7 @@ Result<Tally> send_entries(Link& link, std::vector<BrokerEntry>& entries) {
 }
 
 // `tally` is empty if --strict prevented all writes.
-void print_import(const Caller& caller, const std::vector<BrokerEntry>& left_out,
+void print_import(const Caller& caller, const std::vector<definitions::Entry>& left_out,
                   std::optional<Tally> tally) {
     Tally counts = tally.value_or(Tally());
     json::Object result;
@@ -91,7 +92,7 @@ void print_import(const Caller& caller, const std::vector<BrokerEntry>& left_out
     if (counts.existing) sentence += " " + std::to_string(counts.existing) + " existed already.";
     if (!tally) sentence = "Nothing was written, because of --strict.";
     if (!left_out.empty()) sentence += " Left out: " + std::to_string(left_out.size()) + ".";
-    for (const BrokerEntry& entry : left_out) {
+    for (const definitions::Entry& entry : left_out) {
         json::Object problem = json::Object().add("kind", entry.kind);
         if (!entry.vhost.empty()) problem.add("vhost", entry.vhost);
         problems.add(problem.add("name", entry.name).add("reason", entry.reason));
@@ -124,7 +125,7 @@ int run_import_from_rabbitmq(const TransferOptions& options, const std::string& 
     if (!entries)
         return caller.fail(kUsage, shown(options.file) + " cannot be imported as definitions of " +
                                        "RabbitMQ: " + entries.error().context);
-    const auto is_taken = [](const BrokerEntry& entry) { return entry.reason.empty(); };
+    const auto is_taken = [](const definitions::Entry& entry) { return entry.reason.empty(); };
     std::optional<Tally> tally;
     if (!options.strict || std::ranges::all_of(*entries, is_taken)) {
         auto link = Link::open(options, caller);

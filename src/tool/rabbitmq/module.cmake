@@ -1,1 +1,1 @@
-module(COLD DEPS base wire/errors wire/json facet/queue client client/console tool/transfer)
+module(COLD DEPS base wire/errors wire/json facet/definitions client client/console tool/transfer)

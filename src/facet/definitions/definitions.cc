@@ -1,4 +1,4 @@
-#include "tool/rabbitmq/definitions.h"
+#include "facet/definitions/definitions.h"
 
 #include <algorithm>
 #include <set>
@@ -8,7 +8,7 @@
 #include "wire/json/document.h"
 #include "wire/json/writer.h"
 
-namespace asterias::app {
+namespace asterias::definitions {
 namespace {
 
 using JsonKind = json::Value::Kind;
@@ -117,7 +117,7 @@ public:
     }
 
     void add_exchange(const json::Value& given) {
-        BrokerEntry entry = begin("exchange", given);
+        Entry entry = begin("exchange", given);
         if (entry.name.empty() || std::ranges::count(kBuiltInExchanges, entry.name)) return;
         const std::string type = given.string("type");
         entry.command = {"EXCHANGE.CREATE", full_name(entry, entry.name), type};
@@ -128,7 +128,7 @@ public:
     }
 
     void add_queue(const json::Value& given) {
-        BrokerEntry entry = begin("queue", given);
+        Entry entry = begin("queue", given);
         entry.command = {"QUEUE.CREATE", full_name(entry, entry.name)};
         if (given.string("type").contains("stream") ||
             given["arguments"].string("x-queue-type") == "stream")
@@ -137,7 +137,7 @@ public:
     }
 
     void add_binding(const json::Value& given) {
-        BrokerEntry entry = begin("binding", given);
+        Entry entry = begin("binding", given);
         const std::string source = given.string("source"), key = given.string("routing_key");
         const std::string target = given.string("destination");
         const std::string kind = given.string("destination_type");
@@ -170,31 +170,31 @@ public:
                                      given.string("pattern") + "'";
     }
 
-    std::vector<BrokerEntry> entries;
+    std::vector<Entry> entries;
 
 private:
     std::string vhost_of(const json::Value& given) const {
         return given.has("vhost") ? given.string("vhost") : vhost_;
     }
 
-    static std::string full_name(const BrokerEntry& entry, const std::string& local) {
+    static std::string full_name(const Entry& entry, const std::string& local) {
         return queue::Name{entry.vhost, local}.full().str();
     }
 
-    BrokerEntry begin(const char* kind, const json::Value& given) {
+    Entry begin(const char* kind, const json::Value& given) {
         add_vhost(vhost_of(given));
         return {kind, vhost_of(given), given.string("name")};
     }
 
     // Some RabbitMQ versions write an empty table as an empty array.
-    static void add_arguments(BrokerEntry& entry, const json::Value& given) {
+    static void add_arguments(Entry& entry, const json::Value& given) {
         const json::Value& arguments = given["arguments"];
         const bool is_empty = arguments.items.empty() && arguments.text.empty();
         entry.command.emplace_back("ARGUMENTS");
         entry.command.push_back(is_empty ? json::Object().text() : json::document_of(arguments));
     }
 
-    void declare(BrokerEntry entry, const json::Value& given, queue::Call call) {
+    void declare(Entry entry, const json::Value& given, queue::Call call) {
         add_arguments(entry, given);
         if (given.string("durable") == "false") entry.command.emplace_back("TRANSIENT");
         if (given.boolean("auto_delete")) entry.command.emplace_back("AUTODELETE");
@@ -202,7 +202,7 @@ private:
         if (!add(std::move(entry), call)) refused_.insert(thing);
     }
 
-    bool add(BrokerEntry entry, queue::Call call) {
+    bool add(Entry entry, queue::Call call) {
         if (entry.reason.empty()) entry.reason = refusal_of_entry(call, entry.command);
         if (!entry.reason.empty()) entry.command.clear();
         return entries.emplace_back(std::move(entry)).reason.empty();
@@ -214,7 +214,8 @@ private:
 
 }  // namespace
 
-Result<std::vector<BrokerEntry>> read_definitions(const Bytes& text, const std::string& vhost) {
+Result<std::vector<Entry>> read(const Bytes& text, const Choice& choice) {
+    const std::string& vhost = choice.vhost;
     const Export all = TRY(Export::of(text));
     const json::Value& outline = all.outline;
     if (!outline.has("queues") && !outline.has("exchanges") && !outline.has("vhosts") &&
@@ -238,4 +239,4 @@ Result<std::vector<BrokerEntry>> read_definitions(const Bytes& text, const std::
     return std::move(plan.entries);
 }
 
-}  // namespace asterias::app
+}  // namespace asterias::definitions

@@ -1,0 +1,37 @@
+// facet/definitions/definitions.h: RabbitMQ's export of definitions, as commands of the Redis port.
+// `asterias import` and the management API share this translation.
+// 1. Each entry is one command, which may be repeated, or the reason why it has none.
+// 2. An entry follows those that it depends on, and entries of one kind do not depend on each other.
+// Threading: pure functions.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/result.h"
+
+namespace asterias::definitions {
+
+struct Entry {
+    // "vhost", "policy", "operator policy", "exchange", "queue", "binding" or "user". An entry that
+    // is left out may have another kind, such as "parameter".
+    std::string kind;
+    std::string vhost, name;
+    std::vector<std::string> command{};  // for a user, it is ACL SETUSER with the permissions
+    std::string reason{};                // why it is not imported; then it has no command
+};
+
+struct Choice {
+    // The target of the export of a single virtual host. If it is empty, the target is the virtual
+    // host that the file names, or "/".
+    std::string vhost{};
+    // The user who imports. It is left out, so that its password and its rights keep working.
+    std::string importer{};
+};
+
+// The text may be UTF-8 or UTF-16, with or without a byte order mark. Errors: InvalidArgument, with
+// the position of the damage.
+Result<std::vector<Entry>> read(const Bytes& text, const Choice& choice);
+
+}  // namespace asterias::definitions

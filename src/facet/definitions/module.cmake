@@ -1,0 +1,1 @@
+module(COLD DEPS base wire/json facet/queue)
