@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/ascii.h"
+#include "base/text.h"
 #include "facet/parse/request.h"
 #include "facet/queue/leases.h"
 
@@ -80,6 +81,23 @@ Result<> set_headers(Reading& request, const Given& given) {
 
 void set_content_type(Reading& request, const Given& given) {
     request.properties[amqp::Property::ContentType] = given.text();
+}
+
+Result<> set_definition(Request& request, const Given& given) {
+    auto table = amqp::table_from_json(given.text());
+    if (!table) return refuse("a definition is an object of JSON: " + table.error().context);
+    request.policy.definition = std::move(*table);
+    return {};
+}
+
+constexpr std::string_view kTargetsError =
+    "APPLYTO takes all, queues, classic_queues, quorum_queues, streams or exchanges";
+
+Result<> set_target(Request& request, const Given& given) {
+    const auto target = target_named(lower_case(given.view()));
+    if (!target) return refuse(kTargetsError);
+    request.policy.target = *target;
+    return {};
 }
 
 // clang-format off
@@ -186,6 +204,21 @@ constexpr Argument kBindOptions[] = {
     kArguments,
     {"EXCHANGE", "to-exchange", kSwitch, kInto<flip<flag::kToExchange>>, "The destination is an exchange"},
 };
+constexpr Argument
+    kPolicyName{"name", "name", kText, kInto<set_name<&Step::name>>, "Name of the policy, or @VHOST/NAME"},
+    kPolicyPattern{"pattern", "pattern", {Takes::Text, 0, kPolicyPatternBytesMax, "the pattern of a policy has at most 4096 bytes (policy-pattern-bytes-max)"},
+                   kInto<&Request::policy, &Policy::pattern>, "Regular expression that occurs in the names, such as ^orders"},
+    kPolicyDefinition{"definition", "definition", kAmqpTable, kInto<set_definition>, "Keys and values, as a JSON object"},
+    kOfOperator{"OPERATOR", "operator", kSwitch, kInto<&Request::is_operator>, "Use operator policies, which cap what clients and policies set"};
+constexpr Argument kPolicyOptions[] = {
+    {"APPLYTO kind", "apply-to", {Takes::Text, 1, kNameBytesMax, kTargetsError, "all|queues|classic_queues|quorum_queues|streams|exchanges"},
+     kInto<set_target>, "What it applies to: all (the default), queues, classic_queues, quorum_queues or exchanges"},
+    {"PRIORITY priority", "priority", {Takes::Count, INT32_MIN, INT32_MAX, "the priority of a policy is an integer of 32 bits"},
+     kInto<&Request::policy, &Policy::priority>, "Of the policies that match, only the one with the highest priority applies"},
+    kOfOperator,
+};
+constexpr Argument kPolicyDeleteOptions[] = {kOfOperator};
+constexpr Argument kPolicyListOptions[] = {kListOptions[0], kOfOperator, kAfter, kPageSize};
 
 constexpr grammar::Command kCommands[] = {
     {CommandId::QueuePut, {kQueueName, kBody}, kMessageOptions, "queue put", {"/v1/queue/put"}},
@@ -211,6 +244,9 @@ constexpr grammar::Command kCommands[] = {
     {CommandId::VhostCreate, {kHostName}, {}, "queue vhost create", {"/v1/vhost/create"}},
     {CommandId::VhostDelete, {kHostName}, {}, "queue vhost delete", {"/v1/vhost/delete"}},
     {CommandId::VhostList, {}, kHostListOptions, "queue vhost list", {"/v1/vhost/list", "vhosts", "name"}},
+    {CommandId::PolicySet, {kPolicyName, kPolicyPattern, kPolicyDefinition}, kPolicyOptions, "queue policy set", {"/v1/policy/set"}},
+    {CommandId::PolicyDelete, {kPolicyName}, kPolicyDeleteOptions, "queue policy delete", {"/v1/policy/delete"}},
+    {CommandId::PolicyList, {}, kPolicyListOptions, "queue policy list", {"/v1/policy/list", "policies", "name", "definition"}},
 };
 
 Verb verb_of(Call call) {
@@ -237,6 +273,9 @@ Result<> complete(Call call, Reading& request) {
         !dead.local.empty() && (request.dead_queue == step.name || dead.is_reserved() ||
                                 dead.host != Name::of(step.name).host))
         return refuse("DEADLETTER takes another queue of the same vhost");
+    if (call == Call::SetPolicy)
+        if (const auto checked = check_policy(request.policy, request.is_operator); !checked)
+            return refuse(without_controls(checked.error().text));
     if (call != Call::Put && call != Call::Publish) return {};
     constexpr uint8_t kPersistent = 2;
     properties[amqp::Property::DeliveryMode] = amqp::Writer().u8(kPersistent).take();

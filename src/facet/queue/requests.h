@@ -6,6 +6,7 @@
 
 #include "facet/parse/grammar.h"
 #include "facet/queue/limits.def"
+#include "facet/queue/policy.h"
 #include "facet/queue/settings.h"
 
 namespace asterias::queue {
@@ -26,6 +27,8 @@ struct Request {
         max_bytes{}, max_age_ms{}, dedup_ms{};
     std::optional<Overflow> overflow{};
     Bytes dead_queue{};  // the name includes the virtual host (names.h)
+    Policy policy{};
+    bool is_operator = false;
 };
 // `words` are the command's arguments. Errors: InvalidArgument, with the complete error reply.
 Result<Request> read_request(Call call, std::span<const Bytes> words);
