@@ -208,6 +208,9 @@ bool Consuming::deliver(const Claim& claim) {
 
 // A part of the present step of the clock has passed already, and does not count.
 void Consuming::await_ack(uint64_t claim, std::optional<uint64_t> timeout_ms) {
+    if (const Duration usual = line_.parts().options.consumer_timeout;
+        !timeout_ms && usual > Duration())
+        timeout_ms = usual / milliseconds(1);
     const uint64_t due_ms = timeout_ms ? listened_ms_ + kTimeoutStepMs + *timeout_ms : queue::kNone;
     unacked_.emplace_hint(unacked_.end(), last_tag_, Delivery{claim, due_ms});
     first_due_ms_ = std::min(first_due_ms_, due_ms);
@@ -225,7 +228,8 @@ void Consuming::check_timeouts() {
                 return outbox_.close_with(
                     {Code::PreconditionFailed,
                      "the acknowledgement of delivery " + std::to_string(tag) +
-                         " timed out; acknowledge sooner, or raise x-consumer-timeout"});
+                         " timed out; acknowledge sooner, or raise x-consumer-timeout, the policy's "
+                         "consumer-timeout or the setting amqp-consumer-timeout"});
             first_due_ms_ = std::min(first_due_ms_, delivery.due_ms);
         }
         // A rollback would make these unacknowledged again.

@@ -25,8 +25,9 @@ Metrics::Metrics(Registry& registry)
           "asterias_amqp_blocked_connections",
           "Connections whose messages are held back because a disk or the quota is full.")) {}
 
-Parts::Parts(edge::Gateway& owner)
+Parts::Parts(edge::Gateway& owner, const Options& settings)
     : gateway(owner),
+      options(settings),
       metrics(owner.registry),
       logins(owner.shard, owner.options.guard, "amqp"),
       wrong_passwords(owner.log.named("amqp")) {}
@@ -38,8 +39,8 @@ constexpr std::string_view kNeedsTls{"AMQP\x02\x01\0\0", 8};
 
 class AmqpDoor final : public edge::Door {
 public:
-    AmqpDoor(edge::Gateway& gateway, edge::DoorOptions options)
-        : options_(std::move(options)), parts_(gateway) {}
+    AmqpDoor(edge::Gateway& gateway, Options options)
+        : options_(std::move(options)), parts_(gateway, options_) {}
 
     Result<void> listen() override {
         listener_ = TRY(options_.listener(
@@ -81,7 +82,7 @@ private:
         connections_.add(parts_, std::move(socket));
     }
 
-    const edge::DoorOptions options_;
+    const Options options_;
     Parts parts_;
     edge::Connections<Connection> connections_{
         parts_.gateway.shard, options_, {kConnectionsMax, milliseconds(500)}};
@@ -90,7 +91,7 @@ private:
 
 }  // namespace
 
-std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, edge::DoorOptions options) {
+std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
     return std::make_unique<AmqpDoor>(gateway, std::move(options));
 }
 

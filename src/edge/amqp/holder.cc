@@ -4,14 +4,6 @@
 #include "edge/shared/gateway.h"
 
 namespace asterias::edge_amqp {
-namespace {
-
-constexpr edge::HeldLease::Terms kLeaseTerms{
-    .time = queue::kHolderTime,
-    .if_ended = "the lease of this node has ended",
-    .if_silent = "this node has not reached the leader of the queues for 6 s; use another node"};
-
-}  // namespace
 
 Session& Holder::open(Session::Listener& listener, Bytes connection) {
     if (id_.empty()) begin();
@@ -36,12 +28,23 @@ void Holder::begin() {
                                                   Bytes::copy(queue::bell_of_session(id_.view()))},
                                        .facet = kv::Facet::Queues},
                        static_cast<feed::Listener&>(*this));
-    lease_.emplace(gateway.shard, static_cast<Owner&>(*this), kLeaseTerms).begin();
+    // A leader of an earlier version would ignore the time that is asked for.
+    const bool may_choose =
+        !gateway.about.feed || gateway.about.feed->layout().level() >= kv::Level::Packs;
+    time_ = may_choose ? wanted_time_ : queue::kHolderTime;
+    const edge::HeldLease::Terms terms{
+        .time = time_,
+        .if_ended = "the lease of this node has ended",
+        .if_silent =
+            "this node has not reached the leader of the queues within amqp-lease; use "
+            "another node"};
+    lease_.emplace(gateway.shard, static_cast<Owner&>(*this), terms).begin();
 }
 
 void Holder::send_renewal(bool is_held, edge::HeldLease::Replied replied) {
+    const Bytes time_ms = Bytes::copy(std::to_string(time_ / milliseconds(1)));
     courier.send_urgent(is_held ? kv::lease_command(kv::Facet::Queues, kv::LeaseStep::Renew, id_)
-                                : queue::command_of(queue::Call::Hold, {id_}),
+                                : queue::command_of(queue::Call::Hold, {id_, time_ms}),
                         std::move(replied));
 }
 

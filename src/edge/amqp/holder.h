@@ -15,7 +15,7 @@ namespace asterias::edge_amqp {
 
 class Holder final : private feed::Listener, private edge::HeldLease::Owner {
 public:
-    explicit Holder(edge::Gateway& owner) : gateway(owner) {}
+    Holder(edge::Gateway& owner, Duration lease_time) : gateway(owner), wanted_time_(lease_time) {}
 
     // It lives until it has told its listener that it has ended, or until it has ended after
     // Session::abandon().
@@ -44,7 +44,9 @@ private:
     void begin();
     void ring_all();
 
-    Bytes id_;  // empty while there is no lease
+    const Duration wanted_time_;
+    Duration time_{};  // of the present lease
+    Bytes id_;         // empty while there is no lease
     uint64_t last_session_ = 0;
     std::map<Bytes, std::unique_ptr<Session>> sessions_;
     std::optional<feed::Subscription> bells_;

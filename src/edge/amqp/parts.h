@@ -3,6 +3,7 @@
 
 #include "edge/amqp/holder.h"
 #include "edge/amqp/limits.def"
+#include "edge/amqp/options.h"
 #include "edge/shared/users/logins.h"
 
 namespace asterias::edge_amqp {
@@ -19,13 +20,14 @@ struct Metrics {
 };
 
 struct Parts {
-    explicit Parts(edge::Gateway& owner);
+    Parts(edge::Gateway& owner, const Options& settings);
 
     edge::Gateway& gateway;
+    const Options& options;
     Metrics metrics;
     const edge::Logins logins;
     edge::WrongPasswordLog wrong_passwords;
-    Holder holder{gateway};
+    Holder holder{gateway, options.lease};
     // These two and Holder::queued_bytes add up to the AMQP server's buffer memory.
     size_t unfinished_bytes = 0, unread_bytes = 0;
 };

@@ -86,10 +86,11 @@ Checked<> Publishing::take_header(const Bytes& payload, const Bytes& reply_queue
             Code::SyntaxError,
             "the properties of this message cannot be read, or their tables have more than "
             "16 levels (amqp-table-depth-max)");
-    if (*body_bytes_ > queue::kBodyBytesMax)
-        return fault(Code::PreconditionFailed,
-                     "message size " + std::to_string(*body_bytes_) +
-                         " is larger than the limit of 16777216 bytes (queue-message-bytes-max)");
+    if (const size_t most = line_.parts().options.message_bytes_max; *body_bytes_ > most)
+        return fault(Code::PreconditionFailed, "message size " + std::to_string(*body_bytes_) +
+                                                   " is larger than configured max size " +
+                                                   std::to_string(most) +
+                                                   " (amqp-message-bytes-max)");
     TRY(read_properties(std::move(*properties), reply_queue));
     return line_.permit(queue::Name::of(step_->name).local.empty()
                             ? resp::CommandId::QueuePut

@@ -1,4 +1,5 @@
 // The calls that gateways make for their AMQP clients, and the call of the leader's timer.
+#include "base/ascii.h"
 #include "base/mutant.h"
 #include "core/store/command.h"
 #include "core/store/lease.h"
@@ -281,7 +282,9 @@ Reply queue_hold(Run& run) {
     queue::Store store(run);
     const std::string key = queue::key_of(queue::Kind::Holder, id);
     if (!store.get(key)) store.put(key, queue::encode(queue::Number{store.head.epoch}));
-    begin_lease(run, id, queue::kHolderTime / milliseconds(1), run.context.era);
+    const auto asked_ms =
+        run.c.values.size() > 1 ? to_number<int64_t>(run.c.values[1].view()) : std::nullopt;
+    begin_lease(run, id, asked_ms.value_or(queue::kHolderTime / milliseconds(1)), run.context.era);
     queue::conclude(store);
     return Reply::ok();
 }

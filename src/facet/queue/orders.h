@@ -27,6 +27,7 @@ enum class Call : int16_t {
 };
 kv::Command command_of(Call call, std::vector<Bytes> words);
 
+// The time of a lease, unless Call::Hold has another one in milliseconds as its second value.
 inline constexpr Duration kHolderTime = seconds(6);
 inline constexpr size_t kHolderIdBytes = 8;
 inline constexpr size_t kSessionIdBytes = 16;  // a session id begins with its gateway's lease id

@@ -158,7 +158,7 @@ def test_another_protocol_is_told_the_header_of_this_one(address):
 def test_a_size_beyond_the_limit_is_refused_before_its_body(address):
     with Wire(address, opening() + PUBLISH + header_frame(1 << 63)) as wire:
         close = wire.await_method(spec.Channel.Close)
-        assert close.reply_code == 406 and "queue-message-bytes-max" in close.reply_text
+        assert close.reply_code == 406 and "amqp-message-bytes-max" in close.reply_text
         again = method_frame(spec.Channel.CloseOk()) + method_frame(spec.Channel.Open())
         wire.send(frame(3, 1, b"dropped") + again)
         wire.await_method(spec.Channel.OpenOk)
