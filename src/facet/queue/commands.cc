@@ -64,10 +64,11 @@ Checked<Reply> take_messages(Store& store, const Request& request) {
         return fault(Code::ResourceLocked,
                      Name::of(request.step.name).shown("queue") + " has an exclusive consumer");
     Reply all = Reply::list();
-    for (const auto& [receipt, message] :
-         take(store, queue, request.count.value_or(1),
-              request.lease_ms.value_or(queue.settings().lease_ms)))
+    for (auto& [receipt, message] : take(store, queue, request.count.value_or(1),
+                                         request.lease_ms.value_or(queue.settings().lease_ms))) {
+        if (request.is_as_amqp) message.content.properties = delivered_properties(message);
         all.items.push_back(message_reply(store, message, receipt));
+    }
     return all.items.empty() ? Reply::nil_array() : all;
 }
 
@@ -97,7 +98,9 @@ Checked<Reply> extend(Store& store, const Request& request) {
 }
 
 Checked<uint64_t> delete_named(Store& store, const Step& step) {
-    return delete_queue(store, TRY(find_queue(store, step.name, {})));
+    const Queue queue = TRY(find_queue(store, step.name, {}));
+    TRY(check_deletion(queue, step));
+    return delete_queue(store, queue);
 }
 
 Checked<uint64_t> purge_named(Store& store, const Step& step) {
@@ -144,6 +147,19 @@ Checked<Reply> create(Store& store, const Request& request) {
     return reply_with(is_new);
 }
 
+Checked<Reply> set_host_meta(Store& store, const Request& request) {
+    TRY(check_host(store, request.step.name.view()));
+    const std::string key = key_of(Kind::HostMeta, request.step.name);
+    request.step.arguments.empty() ? store.remove(key) : store.put(key, request.step.arguments);
+    return Reply::ok();
+}
+
+Checked<Reply> get_host_meta(Store& store, const Request& request) {
+    TRY(check_host(store, request.step.name.view()));
+    const Bytes table = store.get(key_of(Kind::HostMeta, request.step.name)).value_or(Bytes());
+    return Reply::bulk(Bytes::copy(amqp::to_json(amqp::read_table(table))));
+}
+
 }  // namespace
 }  // namespace asterias::queue
 
@@ -181,6 +197,9 @@ Reply vhost_list(Run& run) {
     if (run.c.number2 == kAskForUse) return queue::reply_with(queue::Store(run).head.definitions);
     return with_request(run, queue::list_hosts);
 }
+
+Reply vhost_set_meta(Run& run) { return with_request(run, queue::set_host_meta); }
+Reply vhost_get_meta(Run& run) { return with_request(run, queue::get_host_meta); }
 
 Reply vhost_create(Run& run) {
     return with_change(

@@ -44,17 +44,12 @@ Checked<Outcome> run_on_queue(Store& store, const Orders& orders, Session& sessi
     if (!found && found.error().code == Code::NotFound && step.verb == Verb::DeleteQueue)
         return Outcome();
     const Queue queue = TRY(found);
-    const auto refused = [&step](std::string_view why) {
-        return fault(Code::PreconditionFailed, Name::of(step.name).shown("queue").append(why));
-    };
     switch (step.verb) {
         case Verb::DeclareQueue:
             note_use(store, queue);
             return Outcome{.first = queue.state.ready, .second = queue.state.consumers};
         case Verb::DeleteQueue:
-            if (step.has(flag::kIfUnused) && queue.state.consumers > 0) return refused(" in use");
-            if (step.has(flag::kIfEmpty) && queue.state.ready + queue.state.delayed > 0)
-                return refused(" not empty");
+            TRY(check_deletion(queue, step));
             return Outcome{.first = delete_queue(store, queue)};
         case Verb::Purge:
             return Outcome{.first = purge(store, queue)};

@@ -14,6 +14,7 @@ namespace asterias::queue {
 
 // A key begins with its table's letter. Each comment gives the rest of the key, then the meaning.
 enum class Kind : char {
+    HostMeta = 'V',      // by the name of a virtual host: an AMQP table, which has no effect
     Listener = 'a',      // by queue, rank and order: each consumer of a queue
     Binding = 'b',       // by exchange, words of the pattern, destination and fingerprint
     Content = 'c',       // by number

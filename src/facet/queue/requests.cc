@@ -100,6 +100,30 @@ Result<> set_target(Request& request, const Given& given) {
     return {};
 }
 
+// The store does not know the user, so it cannot vouch for the property user_id as AMQP does.
+Result<> set_properties(Reading& request, const Given& given) {
+    using amqp::Property;
+    auto properties = amqp::Properties::of(amqp::read_table(TRY(table_in(given))));
+    if (!properties) return refuse(properties.error().context);
+    request.properties = std::move(*properties);
+    request.is_as_amqp = true;
+    if (request.properties[Property::UserId])
+        return refuse("only an AMQP client can set the property user_id");
+    if (const auto& priority = request.properties[Property::Priority])
+        request.step.priority = static_cast<uint8_t>((*priority)[0]);
+    if (const auto& expiration = request.properties[Property::Expiration]) {
+        request.step.ttl_ms = to_number(expiration->view()).value_or(kNone);
+        if (request.step.ttl_ms > kTimeMsMax)
+            return refuse("expiration takes whole milliseconds, up to 3650 days (queue-days-max)");
+    }
+    return {};
+}
+
+Result<> set_metadata(Request& request, const Given& given) {
+    request.step.arguments = TRY(table_in(given));
+    return {};
+}
+
 // clang-format off
 constexpr grammar::Type
     kAnyTime{Takes::Time, 0, kTimeMsMax, "a time is in milliseconds, from 0 to 3650 days (queue-days-max)"},
@@ -169,12 +193,15 @@ constexpr Argument kMessageOptions[] = {
     {"HEADERS json", "headers", kAmqpTable, kInto<set_headers>, "Headers, as a JSON object"},
     {"CONTENTTYPE type", "content-type", {Takes::MediaType, 1, kNameBytesMax, "a content type has 1 to 255 bytes"},
      kInto<set_content_type>, "Media type, such as application/json"},
+    {"PROPERTIES json", "properties", kAmqpTable, kInto<set_properties>,
+     "All AMQP properties, as a JSON object; they replace those of earlier options", {kHidden, kHidden}},
 };
 constexpr Argument kTakeOptions[] = {
     {"COUNT count", "count", kCount, kInto<&Request::count>, "Maximum number of messages to take", {.by_default = 1}},
     {"LEASE milliseconds", "lease", kLeaseTime, kInto<&Request::lease_ms>,
      "Time after which unacknowledged messages are delivered again"},
     {"WAIT milliseconds", "wait", kAnyTime, kInto<&Request::wait_ms>, "Time to wait for a message", {.omits_zero = true}},
+    {"AMQP", "amqp", kSwitch, kInto<&Request::is_as_amqp>, "Add the history to the headers, as for an AMQP consumer", {kHidden, kHidden}},
 };
 constexpr Argument kNackOptions[] = {
     {"DELAY milliseconds", "delay", kAnyTime, kInto<&Request::delay_ms>,
@@ -182,6 +209,14 @@ constexpr Argument kNackOptions[] = {
     {"DEAD", "dead", kSwitch, kInto<&Request::is_dead>, "Make the message a dead letter", {.is_alternative = true}},
     {"UNTRIED", "untried", kSwitch, kInto<&Request::is_untried>, "Give the message back as if it had not been delivered", {kHidden, kHidden}},
 };
+constexpr Argument kDeleteOptions[] = {
+    {"IFUNUSED", "if-unused", kSwitch, kInto<flip<flag::kIfUnused>>,
+     "Fail if a queue has consumers, or an exchange has bindings", {kHidden, kHidden}},
+    {"IFEMPTY", "if-empty", kSwitch, kInto<flip<flag::kIfEmpty>>, "Fail if messages wait in the queue", {kHidden, kHidden}},
+};
+constexpr Argument kExchangeDeleteOptions[] = {kDeleteOptions[0]};
+constexpr Argument kMetadata{"json", "metadata", {Takes::Object, 0, kArgumentsBytesMax, "metadata has at most 16384 bytes (queue-arguments-bytes-max)"},
+                             kInto<set_metadata>, "Description, tags and other notes, as a JSON object"};
 constexpr Argument kPeekOptions[] = {
     {"COUNT count", "count", kCount, kInto<&Request::count>, "Number of messages to show", {.by_default = kPeeked}},
 };
@@ -227,14 +262,14 @@ constexpr grammar::Command kCommands[] = {
     {CommandId::QueueNack, {kQueueName, kReceipt}, kNackOptions, "queue nack", {"/v1/queue/nack"}},
     {CommandId::QueueExtend, {kQueueName, kReceipt, kNewLease}, {}, "queue extend", {"/v1/queue/extend"}},
     {CommandId::QueueCreate, {kQueueName}, kCreateOptions, "queue create", {"/v1/queue/create"}},
-    {CommandId::QueueDelete, {kQueueName}, {}, "queue delete", {"/v1/queue/delete"}},
+    {CommandId::QueueDelete, {kQueueName}, kDeleteOptions, "queue delete", {"/v1/queue/delete"}},
     {CommandId::QueuePurge, {kQueueName}, {}, "queue purge", {"/v1/queue/purge"}},
     {CommandId::QueueRetry, {kQueueName}, kRetryOptions, "queue retry", {"/v1/queue/retry"}},
     {CommandId::QueuePeek, {kQueueName}, kPeekOptions, "queue peek", {"/v1/queue/peek", "messages", "", "properties"}},
     {CommandId::QueueInfo, {kQueueName}, {}, "queue describe", {"/v1/queue/info", "", "", "arguments"}},
     {CommandId::QueueList, {}, kListOptions, "queue list", {"/v1/queue/list", "queues", "name"}},
     {CommandId::ExchangeCreate, {kExchangeName, kExchangeType}, kExchangeOptions, "queue exchange create", {"/v1/exchange/create"}},
-    {CommandId::ExchangeDelete, {kExchangeName}, {}, "queue exchange delete", {"/v1/exchange/delete"}},
+    {CommandId::ExchangeDelete, {kExchangeName}, kExchangeDeleteOptions, "queue exchange delete", {"/v1/exchange/delete"}},
     {CommandId::ExchangeBind, {kExchangeName, kDestination, kPattern}, kBindOptions, "queue exchange bind", {"/v1/exchange/bind"}},
     {CommandId::ExchangeUnbind, {kExchangeName, kDestination, kPattern}, kBindOptions, "queue exchange unbind", {"/v1/exchange/unbind"}},
     {CommandId::ExchangePublish, {kExchangeName, kRoutingKey, kBody}, kMessageOptions, "queue exchange publish", {"/v1/exchange/publish"}},
@@ -243,6 +278,8 @@ constexpr grammar::Command kCommands[] = {
      {"/v1/exchange/bindings", "bindings", "cursor", "arguments"}},
     {CommandId::VhostCreate, {kHostName}, {}, "queue vhost create", {"/v1/vhost/create"}},
     {CommandId::VhostDelete, {kHostName}, {}, "queue vhost delete", {"/v1/vhost/delete"}},
+    {CommandId::VhostSetMeta, {kHostName, kMetadata}},
+    {CommandId::VhostGetMeta, {kHostName}},
     {CommandId::VhostList, {}, kHostListOptions, "queue vhost list", {"/v1/vhost/list", "vhosts", "name"}},
     {CommandId::PolicySet, {kPolicyName, kPolicyPattern, kPolicyDefinition}, kPolicyOptions, "queue policy set", {"/v1/policy/set"}},
     {CommandId::PolicyDelete, {kPolicyName}, kPolicyDeleteOptions, "queue policy delete", {"/v1/policy/delete"}},
@@ -278,7 +315,8 @@ Result<> complete(Call call, Reading& request) {
             return refuse(without_controls(checked.error().text));
     if (call != Call::Put && call != Call::Publish) return {};
     constexpr uint8_t kPersistent = 2;
-    properties[amqp::Property::DeliveryMode] = amqp::Writer().u8(kPersistent).take();
+    if (!request.is_as_amqp)
+        properties[amqp::Property::DeliveryMode] = amqp::Writer().u8(kPersistent).take();
     if (step.priority > 0)
         properties[amqp::Property::Priority] =
             amqp::Writer().u8(static_cast<uint8_t>(step.priority)).take();
@@ -286,7 +324,7 @@ Result<> complete(Call call, Reading& request) {
     // The properties must fit into one AMQP frame, together with history headers added later.
     if (step.content.properties.size() > kPropertiesBytesMax)
         return refuse("headers have at most 131072 bytes (queue-properties-bytes-max)");
-    step.flags |= flag::kAnyPriority;
+    if (!request.is_as_amqp) step.flags |= flag::kAnyPriority;
     return {};
 }
 

@@ -22,6 +22,7 @@ struct Request {
     Bytes prefix{}, after{};
     std::optional<uint64_t> count{}, wait_ms{}, delay_ms{};
     bool is_dead = false, is_untried = false, is_declaration = false;
+    bool is_as_amqp = false;  // the properties of the messages are those that AMQP clients see
     // QUEUE.CREATE changes only the settings that are given. A limit of 0 is parsed as kNone.
     std::optional<uint64_t> lease_ms{}, backoff_ms{}, backoff_max_ms{}, attempts{}, max_length{},
         max_bytes{}, max_age_ms{}, dedup_ms{};

@@ -154,6 +154,7 @@ Checked<bool> delete_host(Store& store, const Bytes& host) {
         drop_exchange(store, decoded<Number>(id).value, key.suffix(1));
     --store.head.definitions;
     store.remove(key_of(Kind::Host, host));
+    if (const std::string meta = key_of(Kind::HostMeta, host); store.get(meta)) store.remove(meta);
     return true;
 }
 
@@ -201,6 +202,16 @@ Checked<Queue> declare_queue(Store& store, const Step& step, const Bytes& connec
     if (origin == Origin::Created) asked.settings = combined(stored->settings(), asked.settings);
     *store.find<Definition>(key_of(Kind::Definition, stored->id)) = std::move(asked);
     return *stored;
+}
+
+Checked<> check_deletion(const Queue& queue, const Step& step) {
+    const auto refused = [&step](std::string_view why) {
+        return fault(Code::PreconditionFailed, Name::of(step.name).shown("queue").append(why));
+    };
+    if (step.has(flag::kIfUnused) && queue.state.consumers > 0) return refused(" in use");
+    if (step.has(flag::kIfEmpty) && queue.state.ready + queue.state.delayed > 0)
+        return refused(" not empty");
+    return {};
 }
 
 uint64_t delete_queue(Store& store, const Queue& queue) {

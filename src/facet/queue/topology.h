@@ -18,6 +18,8 @@ Checked<Queue> need_queue(Store& store, const Bytes& name);
 Checked<Queue> declare_queue(Store& store, const Step& step, const Bytes& connection);
 // Returns the number of its waiting messages.
 uint64_t delete_queue(Store& store, const Queue& queue);
+// Checks the flags kIfUnused and kIfEmpty of a step that deletes the queue.
+Checked<> check_deletion(const Queue& queue, const Step& step);
 // Starts the time anew after which an unused queue is deleted.
 void note_use(Store& store, const Queue& queue);
 

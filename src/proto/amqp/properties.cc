@@ -29,6 +29,33 @@ std::optional<Properties> Properties::read(const Bytes& bytes) {
     return properties;
 }
 
+Result<Properties> Properties::of(const Table& fields) {
+    Properties properties;
+    for (size_t i = 0; i < kPropertyTypes.size(); ++i) {
+        const Field* field = find_field(fields, kPropertyNames[i]);
+        if (!field || field->type == 'V') continue;
+        const char type = kPropertyTypes[i];
+        const int64_t number = field->integer().value_or(-1);
+        std::optional<Bytes>& value = properties.values_[i];
+        // Erlang's encoders write an empty table as an empty array.
+        const bool is_table = field->type == 'F' || (field->type == 'A' && field->value.empty());
+        if (type == 'F' ? is_table
+                        : type == 'S' && field->is_text() && field->value.size() <= UINT8_MAX)
+            value = field->value;
+        else if (type == 'B' && number >= 0 && number <= UINT8_MAX)
+            value = Writer().u8(static_cast<uint8_t>(number)).take();
+        else if (type == 'T' && number >= 0)
+            value = Writer().u64(static_cast<uint64_t>(number)).take();
+        else
+            return fail(Errc::InvalidArgument, "the property " + field->name.str() + " takes " +
+                                                   (type == 'F'   ? "an object"
+                                                    : type == 'S' ? "a text of at most 255 bytes"
+                                                    : type == 'B' ? "an integer from 0 to 255"
+                                                                  : "the seconds since 1970"));
+    }
+    return properties;
+}
+
 Bytes Properties::write() const {
     uint16_t flags = 0;
     for (size_t i = 0; i < values_.size(); ++i)

@@ -33,6 +33,9 @@ class Properties {
 public:
     // Nothing if the bytes are no properties.
     static std::optional<Properties> read(const Bytes& bytes);
+    // Reads the fields that are named like properties, and ignores the others. Errors:
+    // InvalidArgument, if a field does not fit its property.
+    static Result<Properties> of(const Table& fields);
     Bytes write() const;
 
     // A text or a table without its length, or a big-endian number.
