@@ -44,7 +44,8 @@ std::string cell_of(const resp::Value& map, std::string_view field) {
     const resp::Value& value = part_of(map, field);
     if (value.is_null()) return "none";
     if (field == "oldest_ms" && part_of(map, "ready").integer == 0) return "-";
-    if (field == "oldest_ms" || field == "age_ms") return span_text(value.integer);
+    if (field == "oldest_ms" || field == "age_ms" || field == "held_ms")
+        return span_text(value.integer);
     if (field.ends_with("bytes")) return size_text(static_cast<uint64_t>(value.integer));
     if (field == "body")
         return cut(shown(value.text.view().substr(0, 2 * kBodyColumns)), kBodyColumns);
@@ -78,6 +79,14 @@ const QueueListing* listing_of(CommandId command) {
          "bindings",
          {"pattern", "kind", "destination", "arguments"},
          "cursor"},
+        {CommandId::AmqpConnections,
+         "connections",
+         {"name", "node", "user", "vhost", "client", "channels", "age_ms"},
+         nullptr},
+        {CommandId::AmqpHolders,
+         "holders",
+         {"connection", "user", "client", "channel", "consumer", "unacked", "oldest_id", "held_ms"},
+         nullptr},
         {CommandId::VhostList, "vhosts", {}, ""},
     };
     const auto* found = std::ranges::find(kListings, command, &QueueListing::command);

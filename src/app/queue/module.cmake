@@ -1,1 +1,1 @@
-module(COLD DEPS base facet/queue client client/console app/cli)
+module(COLD DEPS base facet/queue facet/management client client/console app/cli)

@@ -1,5 +1,6 @@
 #include "app/queue/operations.h"
 
+#include "facet/management/requests.h"
 #include "facet/queue/requests.h"
 
 namespace asterias::app {
@@ -67,6 +68,16 @@ constexpr PortOperation kQueueOperations[] = {
      "queues"},
 };
 
+constexpr PortOperation kConnectionOperations[] = {
+    {CommandId::AmqpConnections, "List the AMQP connections of all nodes",
+     "Example: asterias queue connections --vhost shop"},
+    {CommandId::AmqpHolders, "Show which AMQP connections hold unacknowledged messages of a queue",
+     "Example: asterias queue holders jobs"},
+    {CommandId::AmqpClose, "Close an AMQP connection, which returns its messages to their queues",
+     "Example: asterias queue disconnect '10.0.0.7:41652 -> 10.0.0.1:5672'",
+     "Closed the connection %.", "there is no connection %", "removed"},
+};
+
 constexpr LocalOption kLocalOptions[] = {
     {{CommandId::QueueTake}, "--ack", grammar::Kind::Switch, "Acknowledge the messages once they are printed"},
     {{CommandId::QueueTake}, "--raw", grammar::Kind::Switch,
@@ -81,6 +92,8 @@ void declare_queue(cli::Command& command) {
     command.suggested_for = {"rabbitmq", "amqp"};
     const PortFeature queues{queue::command_table(), kQueueOperations, kLocalOptions, run_queue};
     add_port_operations(command, queues);
+    add_port_operations(command,
+                        {management::command_table(), kConnectionOperations, {}, run_queue});
     add_port_operations(
         command.add("vhost", "Manage virtual hosts, which are separate sets of names"), queues);
     add_port_operations(command.add("exchange", "Manage exchanges, which route messages to queues"),

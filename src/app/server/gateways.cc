@@ -104,6 +104,13 @@ edge::Doors& Gateways::open(ShardId shard) {
     parts_.node.cluster().diagnoser().add_source([this] {
         return node::findings_of_limits(highest_uses(), refusals(), settings_in_force());
     });
+    const auto amqp_door = [this](ShardId other) {
+        const auto& theirs = opened_[other.value].doors;
+        return theirs ? theirs->find<edge_amqp::Inspected>() : nullptr;
+    };
+    census_.emplace(Census::Parts{parts_.runtime, parts_.node.cluster().access(), fetches_,
+                                  addresses_, amqp_door},
+                    parts_.node.calls());
     sample_timer_.emplace(home());
     sample_uses();
     return *doors;
@@ -156,6 +163,7 @@ edge::About Gateways::about(ShardId shard) {
         return out + "asterias_keyspaces:" + names + "\r\n";
     };
     about.find_cursor = std::bind_front(&Gateways::find_cursor, this, shard);
+    about.ask_census = std::bind_front(&Gateways::ask_census, this, shard);
     about.layout = [&member] { return layout_of(member); };
     about.is_of_default = [&member](std::string_view key) {
         return member.router().catalogue().of(key).id == catalogue::kDefault;
@@ -384,6 +392,20 @@ port::Task<> Gateways::fetch_place(uint64_t cursor, PlaceFound found) {
         co_await parts_.node.fetch_cursor(Cursors::node_of(cursor), 12, cursor);
     if (!bytes) co_return found(std::unexpected(bytes.error()));
     found(Cursors::decode(*bytes));
+}
+
+// Runs on the shard `asker`, and calls `done` there.
+void Gateways::ask_census(ShardId asker, NodeId node, Bytes query, edge::About::Surveyed done) {
+    auto back = [this, asker, to = std::move(done)](Result<Bytes> page) mutable {
+        home().submit(
+            asker, [page = std::move(page), to = std::move(to)]() mutable { to(std::move(page)); });
+    };
+    parts_.runtime.shard(asker).submit(
+        ShardId(0), [this, node, query = std::move(query), to = std::move(back)]() mutable {
+            if (closing_ || !census_)
+                return to(fail(Errc::Unavailable, "this node is starting or stopping"));
+            census_->ask(node, std::move(query), std::move(to));
+        });
 }
 
 // Runs on the shard `asker`, and calls `found` there unless the node is stopping.

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "app/config/load.h"
+#include "app/server/census.h"
 #include "app/server/machine/descriptors.h"
 #include "app/server/parameters.h"
 #include "app/server/records.h"
@@ -75,6 +76,7 @@ private:
     void find_cursor(ShardId asker, uint64_t cursor, edge::About::Found found);
     void place_of(uint64_t cursor, PlaceFound found);
     port::Task<> fetch_place(uint64_t cursor, PlaceFound found);
+    void ask_census(ShardId asker, NodeId node, Bytes query, edge::About::Surveyed done);
     void find_brokers(ShardId asker, edge_kafka::Options::Found found);
     port::Task<> fetch_brokers(ShardId asker, edge_kafka::Options::Found found);
 
@@ -90,6 +92,7 @@ private:
     bool closing_ = false;            // this and the members below belong to shard 0
     std::vector<limits::Uses> uses_;  // by shard
     std::optional<edge::Timer> sample_timer_;
+    std::optional<Census> census_;
     port::Scope fetches_{home()};
 };
 

@@ -21,6 +21,7 @@ public:
     void detach();
     void on_room();
     void review_rights();
+    bool inspect(Inspection& inspection, std::vector<management::Channel>& all) const;
 
 private:
     enum class State : uint8_t {

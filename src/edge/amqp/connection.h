@@ -22,6 +22,7 @@ public:
     bool give_way() const { return !seat_is_taken_; }
     void shut_down(std::string why);
     void review_user();
+    bool inspect(Inspection& inspection, uint16_t own_port);
     // Twice a second: heartbeats and time-outs.
     void tick();
     void excuse(Duration standstill);
@@ -81,6 +82,7 @@ private:
     const std::unique_ptr<port::Connection> socket_;
     const port::PeerIdentity peer_;
     const std::function<void()> destroy_;
+    const int64_t connected_ms_;  // since 1970
     State state_ = State::Header;
     Terms terms_;
     edge::Seat seat_;

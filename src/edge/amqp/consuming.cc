@@ -77,7 +77,8 @@ Checked<> Consuming::consume(amqp::Reader& in, const Bytes& last_queue) {
     }
     tags_.emplace(tag, step.number);
     consumers_.emplace(step.number,
-                       Consumer{tag, step.name, is_no_ack, is_for_replies, ack_timeout_ms});
+                       Consumer{tag, step.name, is_no_ack, is_for_replies, ack_timeout_ms,
+                                is_exclusive, prefetch_, Bytes::copy(arguments.view())});
     line_.parts().metrics.consumers.add(1);
     // The reply to the same command may bring its first messages.
     outbox_.order(
@@ -121,10 +122,10 @@ Checked<> Consuming::get(amqp::Reader& in, const Bytes& last_queue) {
     if (!in.ok()) return malformed();
     Step step{.verb = Verb::Get, .name = line_.full_name(TRY(queue_or_last(given, last_queue)))};
     TRY(line_.permit(CommandId::QueueTake, step));
-    outbox_.order({std::move(step), [this, is_no_ack](const Step&, const Outcome& outcome) {
+    outbox_.order({std::move(step), [this, is_no_ack](const Step& done, const Outcome& outcome) {
                        if (outcome.first)
                            gettings_[outcome.first] = {outcome.second, is_no_ack,
-                                                       to_number(outcome.text.view())};
+                                                       to_number(outcome.text.view()), done.name};
                        else
                            outbox_.send(amqp::method(Method::BasicGetEmpty).short_text(""));
                    }});
@@ -200,19 +201,22 @@ bool Consuming::deliver(const Claim& claim) {
     if (is_consumed ? consumer->second.is_no_ack : getting->second.is_no_ack)
         order_one(Verb::Ack, claim.number);
     else
-        await_ack(claim.number,
+        await_ack(claim, is_consumed ? consumer->second.queue : getting->second.queue,
                   is_consumed ? consumer->second.ack_timeout_ms : getting->second.ack_timeout_ms);
     if (!is_consumed) gettings_.erase(getting);
     return true;
 }
 
 // A part of the present step of the clock has passed already, and does not count.
-void Consuming::await_ack(uint64_t claim, std::optional<uint64_t> timeout_ms) {
+void Consuming::await_ack(const Claim& claim, const Bytes& queue,
+                          std::optional<uint64_t> timeout_ms) {
     if (const Duration usual = line_.parts().options.consumer_timeout;
         !timeout_ms && usual > Duration())
         timeout_ms = usual / milliseconds(1);
     const uint64_t due_ms = timeout_ms ? listened_ms_ + kTimeoutStepMs + *timeout_ms : queue::kNone;
-    unacked_.emplace_hint(unacked_.end(), last_tag_, Delivery{claim, due_ms});
+    Origin origin{queue, claim.consumer, claim.message.id, line_.parts().gateway.now()};
+    unacked_.emplace_hint(unacked_.end(), last_tag_,
+                          Delivery{claim.number, due_ms, std::move(origin)});
     first_due_ms_ = std::min(first_due_ms_, due_ms);
     if (timeout_ms && !timeout_timer_.running())
         timeout_timer_.start(milliseconds(kTimeoutStepMs), [this] { check_timeouts(); });

@@ -34,6 +34,7 @@ public:
     const Bytes& reply_queue() const { return reply_queue_; }
     // The fault if the user may no longer read one of the queues.
     Checked<> review_rights();
+    bool inspect(Inspection& inspection, management::Channel& shown) const;
 
 private:
     struct Consumer {
@@ -41,15 +42,27 @@ private:
         Bytes queue;  // its full name
         bool is_no_ack = false, is_for_replies = false;
         std::optional<uint64_t> ack_timeout_ms{};
+        // Only operators read the next three members.
+        bool is_exclusive = false;
+        uint16_t prefetch = 0;
+        Bytes arguments{};
     };
     struct Getting {
         uint64_t messages_left = 0;
         bool is_no_ack = false;
         std::optional<uint64_t> ack_timeout_ms{};
+        Bytes queue{};
+    };
+    // What an operator needs to find the holder of a message.
+    struct Origin {
+        Bytes queue{};
+        uint64_t consumer = 0, message = 0;
+        Instant since{};
     };
     struct Delivery {
         uint64_t claim = 0;
         uint64_t due_ms = queue::kNone;  // by `listened_ms_`
+        Origin origin{};
     };
     using Deliveries = std::map<uint64_t, Delivery>;  // by delivery tag
 
@@ -60,7 +73,8 @@ private:
     }
     Checked<> settle_range(Verb verb, Deliveries::iterator from, Deliveries::iterator to,
                            bool may_wait_for_commit);
-    void await_ack(uint64_t claim, std::optional<uint64_t> timeout_ms);
+    void await_ack(const Claim& claim, const Bytes& queue, std::optional<uint64_t> timeout_ms);
+    bool inspect_deliveries(Inspection& inspection, management::Channel& shown) const;
     void check_timeouts();
 
     Line& line_;

@@ -37,7 +37,7 @@ namespace {
 // The header of AMQP 1.0 over TLS, which makes a 0-9-1 client report a protocol mismatch.
 constexpr std::string_view kNeedsTls{"AMQP\x02\x01\0\0", 8};
 
-class AmqpDoor final : public edge::Door {
+class AmqpDoor final : public edge::Door, public Inspected {
 public:
     AmqpDoor(edge::Gateway& gateway, Options options)
         : options_(std::move(options)), parts_(gateway, options_) {}
@@ -62,6 +62,20 @@ public:
     void tune() override {
         for (Connection& connection : connections_.all())
             connection.review_user();
+    }
+
+    bool inspect(Inspection& inspection) override {
+        management::Place& from = inspection.query.from;
+        for (auto& [id, connection] : connections_.from(from.connection)) {
+            if (id != from.connection) from = {from.shard, id};
+            if (inspection.is_full() || !connection.inspect(inspection, options_.address.port))
+                return false;
+        }
+        return true;
+    }
+    void count(management::Node& node) const override {
+        node.connections = static_cast<uint64_t>(parts_.metrics.connections.value());
+        node.channels = static_cast<uint64_t>(parts_.metrics.channels.value());
     }
 
     // Waits until the sessions have run their last steps and requeued their messages.

@@ -64,7 +64,8 @@ amqp::Writer tune_method() {
 }
 
 Checked<Credentials> read_start_ok(amqp::Reader& in, Terms& terms) {
-    const amqp::Table properties = amqp::read_table(read_arguments(in));
+    terms.client_properties = Bytes::copy(read_arguments(in).view());
+    const amqp::Table properties = amqp::read_table(terms.client_properties);
     const Bytes mechanism = in.short_text(), response = in.long_text();
     if (!in.ok()) return malformed();
     if (const Field* table = find_field(properties, "capabilities"); table && table->type == 'F')

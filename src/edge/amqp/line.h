@@ -1,6 +1,7 @@
 // edge/amqp/line.h: a connection as its channels see it.
 #pragma once
 
+#include "edge/amqp/inspection.h"
 #include "edge/amqp/parts.h"
 #include "facet/queue/names.h"
 #include "proto/resp/command_table.h"
@@ -12,8 +13,9 @@ using amqp::Checked, amqp::Code, amqp::fault, amqp::Method;
 // What the handshake has settled.
 struct Terms {
     edge::User user;
-    std::string login;  // the name that the client has given
-    queue::Name host;   // its local name is empty
+    std::string login;        // the name that the client has given
+    Bytes client_properties;  // an encoded table, for operators
+    queue::Name host;         // its local name is empty
     uint32_t frame_bytes_max = amqp::kFrameBytesMin;
     uint16_t channels_max = kChannelsMax, heartbeat_seconds = 0;
     bool hears_cancels = false, hears_blocked = false;

@@ -21,6 +21,7 @@ public:
     Checked<> take_content(const amqp::Frame& frame, const Bytes& reply_queue);
     void drop_message();
 
+    uint64_t unconfirmed() const { return last_published_ - last_confirmed_; }
     bool has_confirms() const { return has_confirms_; }
     void begin_confirms() { has_confirms_ = true; }
     // Confirms the messages whose results have come, with one method.

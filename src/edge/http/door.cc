@@ -20,6 +20,7 @@ const Route* DoorParts::find(std::string_view path) const {
 
 Door::Door(port::Shard& shard, Options options, const Log& log)
     : parts_(new DoorParts{shard, std::move(options), log.named("http")}) {
+    if (!parts_->options.serves_events) return;
     add({"/v1/events", "GET", Rule::Operator, [this](Request&) {
              if (events().viewers() >= (room() + 1) / 2)
                  return at_once(problem(

@@ -22,7 +22,7 @@ public:
     Gate(port::Shard& shard, const Options& options, const Log& log)
         : shard_(shard),
           options_(options),
-          logins_(shard, options.guard, "http"),
+          logins_(shard, options.guard, options.door),
           wrong_passwords_(log) {}
 
     // These return the refusal, if there is one. The first checks all but the user.

@@ -25,6 +25,8 @@ struct Options : edge::DoorOptions {
     std::string open = "orders";  // http-open: changes (or orders), status, probes or none
     std::map<std::string, std::string> openapi_paths{};  // for extra routes; see openapi.h
     std::vector<void (*)(Api&)> feature_routes{};
+    bool serves_events = true;       // the route /v1/events
+    std::string_view door = "http";  // a literal, for the audit log
     size_t connections_max = 16384;
     size_t head_bytes_max = 16 * 1024;
     size_t body_bytes_max = 32 * 1024 * 1024;

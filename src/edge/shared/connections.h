@@ -33,6 +33,8 @@ public:
 
     size_t size() const { return all_.size(); }
     auto all() { return std::views::values(all_); }
+    // The pairs of an ID and a connection, from this ID on. IDs rise, and none is used twice.
+    auto from(uint64_t id) { return std::ranges::subrange(all_.lower_bound(id), all_.end()); }
 
     // For one more connection. In a full door, the oldest one that gives way is destroyed.
     bool make_room() { return size() < room() || drop_one(); }

@@ -89,6 +89,10 @@ struct About {
     // this shard, never inside. Errors: NotFound (it is lost), Unavailable. Empty: nobody knows.
     using Found = std::move_only_function<void(Result<Cursors::Place>)>;
     std::function<void(uint64_t cursor, Found found)> find_cursor;
+    // Sends an encoded management::Query to a node, which may be this one. `done` is called once
+    // with the encoded page, on this shard, never inside. If this is empty, no node can be asked.
+    using Surveyed = std::move_only_function<void(Result<Bytes>)>;
+    std::function<void(NodeId node, Bytes query, Surveyed done)> ask_census;
     // As this shard knows them. Options::cluster_port_offset requires these two.
     std::function<Layout()> layout;
     std::function<bool(std::string_view key)> is_of_default;
