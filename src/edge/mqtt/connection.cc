@@ -37,6 +37,7 @@ Connection::Connection(Parts& shared, std::unique_ptr<port::Connection> socket,
       last_short_(last_heard_),
       delay_(shared.gateway.shard) {
     parts.metrics.connections.add(1);
+    parts.statistics.traffic.add(mqtt::Count::Sockets);
     socket_->start(*this);
 }
 
@@ -88,6 +89,7 @@ Checked<port::Consumed> Connection::take_frames(const Bytes& available) {
             TRY(session_->take(frame));
         if (session_ && session_->has_put_off()) break;
         at += frame.bytes;
+        parts.statistics.traffic.add_received(frame.bytes);
         parts.relay.spend(1, frame.bytes);
         if (!parts.relay.is_turn_over() || parts.relay.spent() - spent_before < kUnitsOfEach)
             continue;

@@ -27,7 +27,7 @@ public:
     // For the session.
     bool is_open() const { return !is_closed_; }
     // Requires: is_open().
-    mqtt::Replies replies() { return {socket_->out(), terms}; }
+    mqtt::Replies replies() { return {socket_->out(), terms, &parts.statistics.traffic}; }
     // The rights are those of PUBLISH and SUBSCRIBE on a channel of this name.
     enum class Use : bool { Publish, Subscribe };
     bool allows(Use use, std::string_view name) const;

@@ -4,14 +4,11 @@
 
 #include "core/store/lease.h"
 #include "edge/shared/gateway.h"
-#include "edge/shared/retry.h"
 #include "proto/mqtt/topic.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::edge_mqtt {
 namespace {
-
-using edge::is_error;
 
 constexpr Duration kRetryPause = milliseconds(50);
 constexpr size_t kStepsOfOrders = 128, kBytesOfOrders = 256 * 1024, kShareLeast = 4;
@@ -138,10 +135,10 @@ void Holder::add(Link& link, mqtt::Step step) {
     flush_later();
 }
 
-// Drops the unsent QoS 1 and 2 messages of an ended connection, but keeps its Disconnect step.
+// Drops the unsent messages of an ended connection, but keeps its Disconnect step.
 void Holder::withdraw_messages(Link& link) {
     link.steps_.remove_if([&](const mqtt::Step& step) {
-        if (step.verb != mqtt::Verb::Publish || step.message->qos == 0) return false;
+        if (step.verb != mqtt::Verb::Publish) return false;
         link.queued_bytes_ -= step.bytes();
         queued_bytes_ -= step.bytes();
         return true;
@@ -180,7 +177,7 @@ void Holder::send_orders(mqtt::Call call) {
         if (lease_->held.is_lost_by(reply)) return;
         switch (errors::classify(reply, {errors::DiskFull})) {
             case errors::None:
-                if (const auto report = members::decode<mqtt::Report>(reply.text);
+                if (const auto report = kv::answer_in<mqtt::Report>(reply);
                     report && report->outcomes.size() <= lease_->orders.steps.size())
                     return on_report(*report);
                 return lose("this node cannot read the leader's reply");
@@ -254,7 +251,7 @@ void Holder::send_fetch() {
 void Holder::on_pages(const std::vector<mqtt::Want>& wants, const kv::Reply& reply) {
     if (lease_->held.is_lost_by(reply)) return;
     lease_->is_fetching = false;
-    auto read = is_error(reply) ? std::nullopt : members::decode<mqtt::Pages>(reply.text);
+    auto read = kv::answer_in<mqtt::Pages>(reply);
     lease_->wants_feeds |= !read;
     if (!read) lease_->read_again.start(kRetryPause, [this] { flush_later(); });
     if (read && read->feeds) feeds_ = std::move(*read->feeds);

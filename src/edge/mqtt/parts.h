@@ -4,6 +4,7 @@
 #include "edge/mqtt/holder.h"
 #include "edge/mqtt/limits.def"
 #include "edge/mqtt/relay.h"
+#include "edge/mqtt/statistics.h"
 #include "edge/shared/users/logins.h"
 
 namespace asterias::edge_mqtt {
@@ -29,6 +30,7 @@ struct Parts {
     edge::WrongPasswordLog wrong_passwords;
     Holder holder{gateway};
     Relay relay;
+    Statistics statistics{gateway, relay};
     // These totals include only connections that buffer more than kSmallBytes.
     size_t unfinished_bytes = 0, unread_bytes = 0;
     std::optional<Instant> last_logged;

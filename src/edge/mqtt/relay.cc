@@ -10,6 +10,8 @@ constexpr size_t kDoorIdBytes = 10;
 constexpr size_t kLooksOfMessage = 8192, kUnitsOfTurn = 2048, kBytesOfUnit = 256;
 constexpr size_t kParcelBytesGoal = 256 * 1024, kParcelsBytesMost = 64 * 1024 * 1024;
 
+constexpr size_t kSendersKept = 32 * 1024;
+
 // No pattern begins like it.
 std::string new_door_id(port::Shard& shard) {
     return std::string(wire::Writer().raw("##").u64(shard.entropy().next()).view());
@@ -61,6 +63,11 @@ void Relay::unsubscribe(uint64_t link, std::string_view filter) {
     if (is_last) names_.erase(found);
 }
 
+bool Relay::has_filter_below(std::string_view prefix) const {
+    const auto first = names_.lower_bound(prefix);
+    return first != names_.end() && first->first.starts_with(prefix);
+}
+
 void Relay::when_known(const std::function<void()>& known) {
     if (hub_.subscribe(0, *this, kKind, {}, known) != pubsub::Messages::Taken::Later) known();
 }
@@ -71,6 +78,15 @@ std::string_view Relay::first_name(std::string_view from) {
     if (looks_left_ == 0) return {};
     --looks_left_;
     return hub_.first_name(kKind, from);
+}
+
+// Fills `matched_`. Returns false if that is too much work.
+bool Relay::match(std::string_view topic) {
+    matched_.clear();
+    looks_left_ = kLooksOfMessage;
+    walk(mqtt::Levels(topic), !mqtt::is_hidden(topic));
+    spend(kLooksOfMessage - looks_left_);
+    return looks_left_ > 0;
 }
 
 // The path is empty, or ends with a slash.
@@ -123,39 +139,54 @@ void Relay::keep_one_from(size_t first) {
 
 // --- messages ------------------------------------------------------------------------------------
 
-bool Relay::publish(const mqtt::Message& message, uint64_t sender) {
-    matched_.clear();
-    looks_left_ = kLooksOfMessage;
-    walk(mqtt::Levels(message.topic.view()), !mqtt::is_hidden(message.topic.view()));
-    spend(kLooksOfMessage - looks_left_);
-    if (looks_left_ == 0) return false;
+bool Relay::publish(const mqtt::Message& message, Sender& sender) {
+    if (!match(message.topic.view())) return false;
     std::ranges::sort(matched_, {}, door_in);
     bool is_parcel_full = false;
     for (auto from = matched_.begin(), to = from; from != matched_.end(); from = to) {
         const std::string_view door = door_in(*from);
         to = std::ranges::upper_bound(from, matched_.end(), door, {}, door_in);
         if (door == id_) {
-            deliver(message, {from, to}, sender);
+            deliver(message, {from, to}, sender.link, sender.origin);
             continue;
         }
-        if (outgoing_.empty())
-            shard_.post([self = anchor_.weak()] {
-                if (self.get()) self.get()->send_parcels();
-            });
-        wire::Writer& parcel = outgoing_.try_emplace(std::string(door)).first->second;
-        members::write_member(parcel, message);
-        parcel.varint(static_cast<uint64_t>(to - from));
+        Outgoing& parcel = parcel_for(door);
+        // Without a stamp, the other door may be of a version that knows no notes.
+        if (sender.origin.stamp) {
+            sender.round = arrivals_.next_round();
+            if (std::exchange(parcel.round, sender.round) != sender.round)
+                arrivals_.note_parcel_for(door);
+        }
+        if (std::exchange(parcel.origin, sender.origin) != sender.origin)
+            write_note(parcel, {Note::Kind::Origin, sender.origin});
+        members::write_member(parcel.out, message);
+        parcel.out.varint(static_cast<uint64_t>(to - from));
         for (const std::string_view name : std::span(from, to))
-            parcel.bytes(name);
+            parcel.out.bytes(name);
         spend(1, message.bytes());
-        is_parcel_full |= parcel.size() >= kParcelBytesGoal;
+        is_parcel_full |= parcel.out.size() >= kParcelBytesGoal;
     }
     if (is_parcel_full) send_parcels();
     return true;
 }
 
+void Relay::announce(const mqtt::Message& message) {
+    match(message.topic.view());
+    deliver(message, matched_, 0, {});
+}
+
+bool Relay::advance(const mqtt::Origin& origin) {
+    if (!origin.session) return true;
+    newest_.resize(kSendersKept);
+    Newest& newest = newest_[origin.session % kSendersKept];
+    if (newest.session == origin.session && newest.stamp > origin.stamp) return false;
+    newest = {origin.session, origin.stamp};
+    return true;
+}
+
 void Relay::deliver(const mqtt::Message& message, std::span<const std::string_view> names,
-                    uint64_t sender) {
+                    uint64_t sender, const mqtt::Origin& origin) {
+    if (!advance(origin)) return dropped_.add();
     reached_.clear();
     for (const std::string_view name : names) {
         const auto found = names_.find(name);
@@ -171,7 +202,7 @@ void Relay::deliver(const mqtt::Message& message, std::span<const std::string_vi
         last_chosen = link;
         mqtt::Manner manner;
         manner.add(chosen.options, message);
-        chosen.subscriber->on_live(message, manner);
+        chosen.subscriber->on_live(message, manner, origin);
     }
     if (names.size() > 1) std::ranges::sort(reached_, {}, [](auto* one) { return one->first; });
     mqtt::Manner manner;
@@ -179,21 +210,57 @@ void Relay::deliver(const mqtt::Message& message, std::span<const std::string_vi
         const auto& [link, listening] = *reached_[i];
         manner.add(listening.options, message);
         if (i + 1 == reached_.size() || reached_[i + 1]->first != link)
-            listening.subscriber->on_live(message, std::exchange(manner, {}));
+            listening.subscriber->on_live(message, std::exchange(manner, {}), origin);
     }
     const size_t copies = names.size() + reached_.size();
     spend(copies, copies * message.bytes());
 }
 
+// --- parcels -------------------------------------------------------------------------------------
+
+Relay::Outgoing& Relay::parcel_for(std::string_view door) {
+    if (const auto found = outgoing_.find(door); found != outgoing_.end()) return found->second;
+    if (outgoing_.empty())
+        shard_.post([self = anchor_.weak()] {
+            if (self.get()) self.get()->send_parcels();
+        });
+    return outgoing_.try_emplace(std::string(door)).first->second;
+}
+
+void Relay::write_note(Outgoing& parcel, const Note& note) {
+    members::write_member(parcel.out, mqtt::Message());
+    members::write_member(parcel.out, note);
+}
+
+void Relay::read_note(Incoming& parcel) {
+    Note note;
+    members::read_member(parcel.in, note);
+    if (!parcel.in.ok()) return;
+    if (note.kind == Note::Kind::Origin)
+        parcel.origin = note.origin;
+    else if (note.kind == Note::Kind::Question)
+        write_note(parcel_for(note.door), {Note::Kind::Answer, {}, id_, note.round});
+    else if (note.kind == Note::Kind::Answer)
+        arrivals_.on_answer(note.door, note.round);
+}
+
+bool Relay::is_reachable(std::string_view door) const { return hub_.listeners(kKind, door) > 0; }
+
+void Relay::ask(const std::string& door, uint64_t round) {
+    // A door without subscribers does not listen yet. The hub sends its name before the question.
+    hub_.subscribe(0, *this, kKind, {id_}, [] {});
+    write_note(parcel_for(door), {Note::Kind::Question, {}, id_, round});
+}
+
 void Relay::send_parcels() {
     for (auto& [door, parcel] : std::exchange(outgoing_, {})) {
-        const size_t bytes = parcel.size();
+        const size_t bytes = parcel.out.size();
         const auto has_left = [self = anchor_.weak(), bytes](uint64_t) {
             if (self.get()) self.get()->parcel_bytes_ -= bytes;
         };
         if (parcel_bytes_ > kParcelsBytesMost)
             dropped_.add();
-        else if (!hub_.publish({kKind, Bytes::copy(door), parcel.take()}, has_left))
+        else if (!hub_.publish({kKind, Bytes::copy(door), parcel.out.take()}, has_left))
             parcel_bytes_ += bytes;
     }
 }
@@ -201,20 +268,24 @@ void Relay::send_parcels() {
 void Relay::on_message(const pubsub::Message& parcel, const std::string*) {
     if (parcel_bytes_ > kParcelsBytesMost) return dropped_.add();
     parcel_bytes_ += parcel.payload.size();
-    incoming_.emplace_back(parcel.payload);
+    incoming_.push_back({wire::Reader(parcel.payload)});
     open_parcels();
 }
 
 void Relay::open_parcels() {
     std::vector<std::string_view> names;
     while (!incoming_.empty() && !is_turn_over()) {
-        wire::Reader& in = incoming_.front();
+        wire::Reader& in = incoming_.front().in;
         mqtt::Message message;
         members::read_member(in, message);
-        names.clear();
-        for (uint64_t left = in.varint(); left > 0 && in.ok(); --left)
-            names.push_back(in.bytes().view());  // the reader keeps the bytes
-        if (in.ok()) deliver(message, names, 0);
+        if (message.topic.empty()) {
+            read_note(incoming_.front());
+        } else {
+            names.clear();
+            for (uint64_t left = in.varint(); left > 0 && in.ok(); --left)
+                names.push_back(in.bytes().view());  // the reader keeps the bytes
+            if (in.ok()) deliver(message, names, 0, incoming_.front().origin);
+        }
         if (!in.at_end()) continue;
         parcel_bytes_ -= in.position();
         incoming_.pop_front();

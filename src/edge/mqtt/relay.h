@@ -4,6 +4,8 @@
 // 2. The door of the publisher finds the names that match, and chooses one door of each group.
 //    It sends another door one parcel in each turn.
 // 3. The work of a turn is bounded. Publishers and parcels beyond the bound wait for the next.
+// 4. A message that arrives behind a later one of its sender is dropped
+//    (docs/internals/adr/0075-order-of-mqtt.md).
 // Threading: one shard.
 #pragma once
 
@@ -12,7 +14,9 @@
 #include <map>
 
 #include "base/metrics.h"
+#include "edge/mqtt/arrivals.h"
 #include "edge/shared/lifetime.h"
+#include "facet/mqtt/calls.h"
 #include "proto/mqtt/replies.h"
 #include "proto/mqtt/topic.h"
 #include "service/pubsub/messages.h"
@@ -23,13 +27,20 @@ namespace asterias::edge_mqtt {
 class Subscriber {
 public:
     // It must not call the relay.
-    virtual void on_live(const mqtt::Message& message, const mqtt::Manner& manner) = 0;
+    virtual void on_live(const mqtt::Message& message, const mqtt::Manner& manner,
+                         const mqtt::Origin& origin) = 0;
 
 protected:
     ~Subscriber() = default;
 };
 
-class Relay final : private pubsub::Listener {
+struct Sender {
+    uint64_t link = 0;
+    mqtt::Origin origin{};
+    uint64_t round = 0;  // of Arrivals; it covers the last message that went to another door
+};
+
+class Relay final : private pubsub::Listener, private Arrivals::Post {
 public:
     // The references outlive it.
     Relay(port::Shard& shard, pubsub::Messages& hub, Counter& dropped);
@@ -42,7 +53,13 @@ public:
     // Calls `known`, perhaps at once, when the other doors know all subscriptions so far.
     void when_known(const std::function<void()>& known);
     // Returns false, and sends nothing, if the topic meets too many filters for one turn.
-    bool publish(const mqtt::Message& message, uint64_t sender);
+    bool publish(const mqtt::Message& message, Sender& sender);
+    // Delivers a message only to the subscribers of this door.
+    void announce(const mqtt::Message& message);
+    bool has_filter_below(std::string_view prefix) const;
+    // Notes that a subscriber receives a message. Returns false if it is behind a later one.
+    bool advance(const mqtt::Origin& origin);
+    Arrivals& arrivals() { return arrivals_; }
 
     // One unit is about one short packet.
     void spend(size_t units, size_t bytes = 0);
@@ -62,14 +79,44 @@ private:
         uint64_t last_chosen = 0;
     };
 
+    // In a parcel, it follows a message without a topic.
+    struct Note {
+        // Origin applies to the messages behind it. The other two belong to a round of Arrivals.
+        enum class Kind : uint8_t { Origin, Question, Answer };
+        Kind kind{};
+        mqtt::Origin origin{};
+        std::string door{};
+        uint64_t round = 0;
+
+        WIRE_FIELDS(kind, origin, door, round)
+    };
+    struct Outgoing {
+        wire::Writer out{};
+        mqtt::Origin origin{};  // of its last message
+        uint64_t round = 0;     // that covers its last message
+    };
+    struct Incoming {
+        wire::Reader in;
+        mqtt::Origin origin{};
+    };
+    struct Newest {
+        uint64_t session = 0, stamp = 0;
+    };
+
+    bool is_reachable(std::string_view door) const override;
+    void ask(const std::string& door, uint64_t round) override;
     void on_message(const pubsub::Message& parcel, const std::string* pattern) override;
     std::string name_of(const mqtt::Filter& filter) const;
     std::string_view first_name(std::string_view from);
+    bool match(std::string_view topic);
     void walk(mqtt::Levels rest, bool with_wildcards);
     void collect(std::string_view last_level = {});
     void keep_one_from(size_t first);
     void deliver(const mqtt::Message& message, std::span<const std::string_view> names,
-                 uint64_t sender);
+                 uint64_t sender, const mqtt::Origin& origin);
+    Outgoing& parcel_for(std::string_view door);
+    static void write_note(Outgoing& parcel, const Note& note);
+    void read_note(Incoming& parcel);
     void send_parcels();
     void open_parcels();
     void begin_turn();
@@ -84,12 +131,14 @@ private:
     std::string path_, behind_;
     std::vector<std::string_view> matched_;
     std::vector<const std::pair<const uint64_t, Listening>*> reached_;
-    std::map<std::string, wire::Writer, std::less<>> outgoing_;
-    std::deque<wire::Reader> incoming_;
-    size_t parcel_bytes_ = 0;  // incoming, or waiting in the hub
+    std::map<std::string, Outgoing, std::less<>> outgoing_;
+    std::deque<Incoming> incoming_;
+    std::vector<Newest> newest_;  // a cache by session, or empty before its first use
+    size_t parcel_bytes_ = 0;     // incoming, or waiting in the hub
     size_t spent_ = 0, looks_left_ = 0;
     std::vector<port::Callback> resting_;
     edge::Timer turn_timer_;
+    Arrivals arrivals_{shard_, *this};
     edge::Anchor<Relay> anchor_{*this};
 };
 

@@ -15,6 +15,7 @@ constexpr Fault kTakenOver{Reason::TakenOver,
 constexpr Fault kHubFull{Reason::QuotaExceeded,
                          "this node has too many subscriptions (pubsub-names-bytes-max)"};
 constexpr size_t kAnswersMost = 64;
+constexpr size_t kDetoursMost = 64, kDetourBytesMost = 4096;
 
 std::string_view pattern_in(std::string_view filter) {
     return mqtt::read_filter(filter).value().pattern;
@@ -24,6 +25,7 @@ std::string_view pattern_in(std::string_view filter) {
 mqtt::Message compacted(mqtt::Message message) {
     message.topic = message.topic.compact();
     message.payload = message.payload.compact();
+    message.properties = message.properties.compact();
     return message;
 }
 
@@ -39,6 +41,8 @@ Session::Session(Connection& connection, mqtt::Connect connect)
     if (is_id_assigned_) client_ = "auto-" + std::to_string(parts_.gateway.shard.entropy().next());
     const edge::User& user = connection.user;
     parts_.holder.join(*this);
+    sender_.link = number();
+    parts_.statistics.traffic.add(mqtt::Count::Connections);
     add({.verb = Verb::Connect,
          .number = connect.will_delay_s,
          .name = client_,
@@ -80,10 +84,13 @@ Checked<> Session::take(const mqtt::Frame& frame) {
 
 void Session::on_outcome(const mqtt::Step& step, const mqtt::Outcome& outcome) {
     if (outcome.reason == Reason::TakenOver) connection_.fail(kTakenOver);
-    retained_until_ = std::max(retained_until_, step.verb == Verb::Connect ? 0 : outcome.next);
+    retained_until_ = std::max(retained_until_, outcome.next);
     if (step.verb == Verb::Connect) {
         on_connected(outcome);
     } else if (step.verb == Verb::Publish) {
+        --storing_;
+        if (outcome.reason == Reason::Success && outcome.stamp)
+            sender_.origin = {session_, outcome.stamp, true};
         on_published(step, {outcome.reason, outcome.why});
     } else if (step.verb == Verb::Subscribe || step.verb == Verb::Unsubscribe) {
         on_filter(step, outcome);
@@ -110,6 +117,9 @@ void Session::go_on() {
 void Session::on_connected(const mqtt::Outcome& outcome) {
     if (is_failure(outcome.reason)) return connection_.fail({outcome.reason, outcome.why});
     session_ = outcome.session;
+    // An earlier connection may have stored messages, or a will like that of this one.
+    if (outcome.stamp)
+        sender_.origin = {session_, outcome.stamp, outcome.is_resumed || !will_topic_.empty()};
     outbox_.next = outcome.first;
     if (has_ended_) return say_farewell();
     for (const mqtt::Subscribed& one : outcome.subscriptions) {
@@ -136,6 +146,8 @@ void Session::end() {
 }
 
 void Session::say_farewell() {
+    if (!will_topic_.empty() && !discards_will_ && await_arrival()) return;
+    has_left_ = true;
     add({.verb = Verb::Disconnect, .expiry_s = expiry_s_, .is_clean = discards_will_});
 }
 
@@ -168,36 +180,87 @@ Checked<> Session::take_publish(mqtt::Publish publish) {
     // A refusal must not overtake the answers to earlier messages.
     has_put_off_ = queued_bytes() > 0 && !connection_.allows(Use::Publish, message.topic.view());
     if (has_put_off_) return {};
+    const Way way = way_of(message);
+    has_put_off_ = way == Way::NotYet;
+    if (has_put_off_) return {};
+    if (message.qos == 2 && !publish.is_duplicate && connection_.terms.is_v5() &&
+        ++unreleased_ > mqtt::kUnreleasedMax)
+        return fault(Reason::ReceiveMaxExceeded,
+                     "at most 32768 messages may await their PUBREL (mqtt-unreleased-max)");
     if (auto allowed = connection_.permit(Use::Publish, message.topic.view()); !allowed) {
         if (message.qos == 0) return allowed;
         on_published({.number = publish.id, .message = message}, allowed.error());
         return {};
     }
     parts_.metrics.published.add();
-    if (is_stored(message) || !parts_.relay.publish(message, number()))
-        add({.verb = Verb::Publish, .number = publish.id, .message = compacted(message)});
+    parts_.statistics.traffic.add(mqtt::Count::MessagesIn);
+    parts_.statistics.traffic.add(mqtt::Count::PayloadBytesIn, message.payload.size());
+    if (way == Way::Relay && parts_.relay.publish(message, sender_)) return {};
+    ++storing_;
+    add({.verb = Verb::Publish,
+         .number = publish.id,
+         .message = compacted(message),
+         .is_clean = !will_topic_.empty()});
     return {};
 }
 
-// Behind a retained message, the others of its topic take the same way, which keeps their order.
-bool Session::is_stored(const mqtt::Message& message) {
-    if (message.qos > 0 || parts_.holder.has_feed_for(message.topic.view())) return true;
-    if (!message.retain && retained_topics_.empty()) return false;
-    const auto mark = static_cast<uint16_t>(crc32c(message.topic.view()) % 4096);
+// A few plain messages follow stored ones through the store, so that a mixed pipeline does not wait
+// for a commit at each change. Further ones wait, so that a flood returns to the relay.
+Session::Way Session::way_of(const mqtt::Message& message) {
+    if (needs_store(message)) {
+        detours_ = 0;
+        return await_arrival() ? Way::NotYet : Way::Store;
+    }
+    if (storing_ == 0) return Way::Relay;
+    const bool follows = message.bytes() <= kDetourBytesMost && ++detours_ <= kDetoursMost;
+    return follows ? Way::Store : Way::NotYet;
+}
+
+bool Session::needs_store(const mqtt::Message& message) {
+    const std::string_view topic = message.topic.view();
+    if (message.qos > 0 || parts_.holder.has_feed_for(topic) || mqtt::is_reserved(topic))
+        return true;
+    if (sender_.origin.stamp || (!message.retain && retained_topics_.empty()))
+        return message.retain;
+    // Without stamps, the messages of a retained topic keep their order only in the store.
+    const auto mark = static_cast<uint16_t>(crc32c(topic) % 4096);
     if (message.retain) retained_topics_.insert(mark);
     return retained_topics_.contains(mark);
 }
 
-void Session::on_published(const mqtt::Step& step, const Fault& result) {
+// Returns true if live messages of this client may still be on their way to other doors.
+bool Session::await_arrival() {
+    Arrivals& arrivals = parts_.relay.arrivals();
+    if (arrivals.has_ended(sender_.round)) return false;
+    if (std::exchange(awaits_arrival_, true)) return true;
+    arrivals.await(sender_.round, [weak = anchor_.weak()] {
+        Session* self = weak.get();
+        if (!self) return;
+        self->awaits_arrival_ = false;
+        if (self->has_ended_ && !self->has_left_) self->say_farewell();
+        self->go_on();
+    });
+    return true;
+}
+
+void Session::on_published(const mqtt::Step& step, Fault result) {
     const uint8_t qos = step.message->qos;
+    // As at Mosquitto, a client that cannot be told keeps its connection, such as a bridge for $SYS.
+    if (result.reason == Reason::NotAuthorized && mqtt::is_reserved(step.message->topic.view()) &&
+        (qos == 0 || !connection_.terms.is_v5())) {
+        count_dropped();
+        result = {};
+    }
     if (qos == 0 && is_failure(result.reason)) {
-        parts_.metrics.dropped.add();
-        parts_.relay.publish(*step.message, number());
+        count_dropped();
+        if (result.reason != Reason::TakenOver && !has_lost_message_)
+            parts_.relay.publish(*step.message, sender_);
     }
     if (qos == 0) return;
+    if (qos == 2 && is_failure(result.reason)) unreleased_ -= unreleased_ > 0;
     // Before version 5, an acknowledgement can only say yes.
     if (is_failure(result.reason) && !(connection_.terms.is_v5() && connection_.is_open())) {
-        withdraws_messages = true;
+        withdraws_messages = has_lost_message_ = true;
         connection_.fail(result);
     }
     if (!connection_.is_open()) return;
@@ -250,6 +313,7 @@ bool Session::listen(const mqtt::Subscribed& subscribed) {
 
 void Session::on_filter(const mqtt::Step& step, const mqtt::Outcome& outcome) {
     Fault result{outcome.reason, outcome.why};
+    const bool is_new = !filters_.contains(step.name);
     if (step.verb == Verb::Unsubscribe) {
         if (filters_.erase(step.name)) parts_.relay.unsubscribe(number(), step.name);
         replays_.erase(step.name);
@@ -258,11 +322,32 @@ void Session::on_filter(const mqtt::Step& step, const mqtt::Outcome& outcome) {
         result = kHubFull;
         add({.verb = Verb::Unsubscribe, .name = step.name});
     }
+    if (step.verb == Verb::Subscribe) {
+        waiting_.forget_outdated();
+        const auto wanted = is_new ? mqtt::Retained::IfNew : mqtt::Retained::Always;
+        if (!is_failure(result.reason) && step.options.retained <= wanted &&
+            step.name.starts_with(mqtt::kSystemPrefix))
+            send_figures(step.name, step.options);
+    }
     if (step.count == 0) return;
     Answer& answer = *std::ranges::find_if(answers_, &Answer::steps_left);
     if (result.reason != Reason::Success) answer.reasons[step.count - 1] = result.reason;
     if (!result.why.empty()) answer.why = result.why;
     if (--answer.steps_left == 0) complete(answer);
+}
+
+// The figures stand in for retained messages.
+void Session::send_figures(const std::string& filter, const mqtt::Options& options) {
+    parts_.statistics.read(
+        [weak = anchor_.weak(), filter, options](std::span<const mqtt::Message> figures) {
+            Session* self = weak.get();
+            if (!self || !self->filters_.contains(filter)) return;
+            self->parts_.relay.spend(figures.size());
+            mqtt::Manner manner{.retain = true};
+            manner.add(options, {});
+            for (const mqtt::Message& figure : figures)
+                if (mqtt::matches(filter, figure.topic.view())) self->on_live(figure, manner, {});
+        });
 }
 
 // An answer stays in the list until it is ready.
@@ -290,6 +375,7 @@ Checked<> Session::take_ack(Type type, const mqtt::Ack& ack) {
         discards_will_ = ack.reason == Reason::Success;
         end();
     } else if (type == Type::PubRel) {
+        unreleased_ -= unreleased_ > 0;
         add({.verb = Verb::Release, .number = ack.id});
     } else if (const auto entry = outbox_.take(type, ack.id)) {
         const bool goes_on = type == Type::PubRec && !is_failure(ack.reason);
@@ -309,13 +395,20 @@ uint64_t Session::room() const {
     return outbox_.room(std::min<size_t>(kInFlightMax, connection_.terms.receive_max));
 }
 
+bool Session::are_retained_due() const {
+    return outbox_.next < retained_until_ || is_replaying_ || !replays_.empty();
+}
+
 void Session::on_room() {
     if (!is_sending()) return;
     if (outbox_.has_more && room() > 0) parts_.holder.fetch(*this);
-    const bool has_retained = outbox_.next < retained_until_;
-    if (held_ && (!has_retained || room() == 0))
-        connection_.replies().forward(*std::exchange(held_, nullptr));
-    if (has_retained || is_replaying_ || replays_.empty()) return;
+    if (waiting_.bytes() > 0 && !are_retained_due()) {
+        waiting_.forget_outdated();
+        for (const WaitingRoom::Live& live : waiting_.take_ready())
+            write(live.message, live.manner);
+        connection_.count_unread();
+    }
+    if (outbox_.next < retained_until_ || is_replaying_ || replays_.empty()) return;
     is_replaying_ = true;
     add({.verb = Verb::Replay, .name = replays_.extract(replays_.begin()).value()});
 }
@@ -332,9 +425,20 @@ void Session::on_page(const mqtt::Page& page) {
     if (page.is_lost) return connection_.fail(kTakenOver);
     outbox_.has_more = page.has_more || !is_sending();
     if (!is_sending()) return;
-    for (const mqtt::Delivery& delivery : page.deliveries)
-        send(delivery);
+    for (size_t i = 0; i < page.deliveries.size(); ++i) {
+        const mqtt::Delivery& delivery = page.deliveries[i];
+        const mqtt::Origin& origin = page.stamps.origins[i];
+        outbox_.next = delivery.number;
+        for (const WaitingRoom::Live& live : waiting_.take_before(origin, are_retained_due()))
+            write(live.message, live.manner);
+        parts_.relay.advance(origin);
+        const bool is_outdated = !origin.session && delivery.manner.retain &&
+                                 delivery.state == mqtt::Delivery::State::New &&
+                                 waiting_.is_outdated(delivery.message.topic.view());
+        is_outdated ? send({delivery.number, mqtt::Delivery::State::Void}) : send(delivery);
+    }
     outbox_.next = page.end;
+    waiting_.note_sent_through(page.stamps.through);
     connection_.count_unread();
     on_room();
 }
@@ -347,24 +451,38 @@ void Session::send(const mqtt::Delivery& delivery) {
         outbox_.await(entry, Type::PubComp);
         return connection_.replies().ack(Type::PubRel, id);
     }
-    const bool is_sent = state != Void &&
-                         connection_.allows(Use::Subscribe, message.topic.view()) &&
-                         connection_.replies().publish(message, manner, id, state == Repeated);
-    (is_sent ? parts_.metrics.delivered : parts_.metrics.dropped).add();
+    const bool is_due = state != Void && connection_.allows(Use::Subscribe, message.topic.view());
+    if (!is_due) count_dropped();
+    const bool is_sent = is_due && write(message, manner, id, state == Repeated);
     if (is_sent && manner.qos > 0)
         outbox_.await(entry, manner.qos == 1 ? Type::PubAck : Type::PubRec);
     else
         add({.verb = Verb::Settle, .number = entry, .count = 1});
 }
 
-void Session::on_live(const mqtt::Message& message, const mqtt::Manner& manner) {
+void Session::on_live(const mqtt::Message& message, const mqtt::Manner& manner,
+                      const mqtt::Origin& origin) {
     if (!connection_.allows(Use::Subscribe, message.topic.view())) return;
-    if (!connection_.has_room_for_live(message.bytes())) return parts_.metrics.dropped.add();
-    if (!held_ && (!is_sending() || (outbox_.next < retained_until_ && room() > 0)))
-        held_ = std::make_unique<Chain>();
-    mqtt::Replies out = held_ ? mqtt::Replies(*held_, connection_.terms) : connection_.replies();
-    (out.publish(message, manner) ? parts_.metrics.delivered : parts_.metrics.dropped).add();
+    if (!connection_.has_room_for_live(message.bytes())) return count_dropped();
+    if (is_sending() && !are_retained_due() &&
+        (waiting_.lets_pass(origin) || MUTANT(mqtt_live_overtakes_stored)))
+        write(message, manner);
+    else if (waiting_.add({compacted(message), manner, origin}))
+        parts_.holder.fetch(*this);
     connection_.count_unread();
+}
+
+bool Session::write(const mqtt::Message& message, const mqtt::Manner& manner, uint16_t id,
+                    bool is_duplicate) {
+    const bool fits =
+        connection_.replies().publish(message, manner, id, is_duplicate, &own_aliases_);
+    fits ? parts_.metrics.delivered.add() : count_dropped();
+    return fits;
+}
+
+void Session::count_dropped() {
+    parts_.metrics.dropped.add();
+    parts_.statistics.traffic.add(mqtt::Count::MessagesDropped);
 }
 
 }  // namespace asterias::edge_mqtt

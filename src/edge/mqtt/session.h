@@ -1,7 +1,9 @@
 // edge/mqtt/session.h: the packets of one client behind its CONNECT.
 // 1. CONNACK, SUBACK, UNSUBACK, PUBACK, PUBREC, PUBREL and PUBCOMP are sent after the commit of
 //    their step. If its outcome is unknown, the connection closes, and the client repeats it.
-// 2. Other packets wait behind a SUBSCRIBE, and live messages behind its first retained ones.
+// 2. Other packets wait behind a SUBSCRIBE, and live messages behind its retained ones.
+// 3. The client's messages and its will keep their order between the relay and the store
+//    (docs/internals/adr/0075-order-of-mqtt.md).
 // Threading: one shard.
 #pragma once
 
@@ -9,6 +11,7 @@
 
 #include "edge/mqtt/outbox.h"
 #include "edge/mqtt/parts.h"
+#include "edge/mqtt/waiting_room.h"
 
 namespace asterias::edge_mqtt {
 
@@ -31,8 +34,10 @@ public:
     bool was_accepted() const { return was_accepted_; }
     bool takes_packets() const { return was_accepted_ && !has_ended_ && !has_put_off_; }
     bool has_put_off() const { return has_put_off_; }
-    bool has_finished() const { return has_ended_ && queued_bytes() == 0 && answers_.empty(); }
-    size_t held_bytes() const { return held_ ? held_->size() : 0; }
+    bool has_finished() const {
+        return has_ended_ && !awaits_arrival_ && queued_bytes() == 0 && answers_.empty();
+    }
+    size_t held_bytes() const { return waiting_.bytes(); }
 
 private:
     // A SUBACK or UNSUBACK that is being collected.
@@ -49,24 +54,33 @@ private:
     std::optional<mqtt::Want> want() override;
     void on_page(const mqtt::Page& page) override;
     void on_lost(std::string_view why) override;
-    void on_live(const mqtt::Message& message, const mqtt::Manner& manner) override;
+    void on_live(const mqtt::Message& message, const mqtt::Manner& manner,
+                 const mqtt::Origin& origin) override;
 
     void add(mqtt::Step step);
     void go_on();
     void on_connected(const mqtt::Outcome& outcome);
     void say_farewell();
     Checked<> take_publish(mqtt::Publish publish);
-    bool is_stored(const mqtt::Message& message);
-    void on_published(const mqtt::Step& step, const Fault& result);
+    enum class Way : uint8_t { Relay, Store, NotYet };
+    Way way_of(const mqtt::Message& message);
+    bool needs_store(const mqtt::Message& message);
+    bool await_arrival();
+    void on_published(const mqtt::Step& step, Fault result);
     void on_released(uint16_t id);
     void take_filters(Type type, mqtt::Subscribe packet);
     bool listen(const mqtt::Subscribed& subscribed);
     void on_filter(const mqtt::Step& step, const mqtt::Outcome& outcome);
+    void send_figures(const std::string& filter, const mqtt::Options& options);
     void complete(Answer& answer);
     Checked<> take_ack(Type type, const mqtt::Ack& ack);
     bool is_sending() const;
     uint64_t room() const;
+    bool are_retained_due() const;
     void send(const mqtt::Delivery& delivery);
+    bool write(const mqtt::Message& message, const mqtt::Manner& manner, uint16_t id = 0,
+               bool is_duplicate = false);
+    void count_dropped();
 
     Connection& connection_;
     Parts& parts_;
@@ -75,16 +89,22 @@ private:
     uint32_t expiry_s_;
     const bool is_id_assigned_;
     bool was_accepted_ = false, has_put_off_ = false, has_ended_ = false, discards_will_ = false;
+    Sender sender_;
+    size_t storing_ = 0;  // messages that the store has not answered
+    size_t detours_ = 0;  // plain messages that have followed the last one that needs the store
+    size_t unreleased_ = 0;
+    bool awaits_arrival_ = false, has_lost_message_ = false, has_left_ = false;
     std::map<uint16_t, Bytes> aliases_;
+    mqtt::Aliases own_aliases_;
     std::set<uint16_t> retained_topics_;  // a part of the checksum of each
     std::vector<bool> is_refused_;  // by the packet id of QoS 2; empty until the first refusal
     std::set<std::string> filters_;
     std::list<Answer> answers_;
     std::set<std::string> replays_;  // filters that have further retained messages
     bool is_replaying_ = false;      // such a step is under way
-    uint64_t retained_until_ = 0;    // the entry behind the last retained one
+    uint64_t retained_until_ = 0;    // the entry behind the last one that may be retained
     Outbox outbox_;
-    std::unique_ptr<Chain> held_;  // live messages that wait
+    WaitingRoom waiting_;
     edge::Anchor<Session> anchor_{*this};
 };
 

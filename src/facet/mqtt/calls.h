@@ -4,6 +4,8 @@
 // 2. A holder has one request batch (Orders) in flight. A retry receives the same Report. The reply
 //    is nil if the store has ended the holder's lease.
 // 3. A holder's notification names the links that should fetch. If it is empty, all should fetch.
+// 4. Each step has a stamp, which is higher than all earlier ones, and which the messages that it
+//    stores carry (docs/internals/adr/0075-order-of-mqtt.md). Below kv::Level::Packs, stamps are 0.
 #pragma once
 
 #include "base/time.h"
@@ -49,10 +51,23 @@ struct Hold {
     WIRE_FIELDS(holder, node)
 };
 
+// The place of a message among those of its sender. A stored message has the stamp of its step. A
+// live message comes behind the sender's step with this stamp, and before the sender's next step.
+struct Origin {
+    uint64_t session = 0;  // 0 if the message has no sender whose order counts
+    uint64_t stamp = 0;
+    bool follows_stored = false;  // inboxes may hold earlier messages of the sender
+
+    // The stamp up to which an inbox must be sent before a live message.
+    uint64_t barrier() const { return follows_stored ? stamp : 0; }
+    bool operator==(const Origin&) const = default;
+    WIRE_FIELDS(session, stamp, follows_stored)
+};
+
 enum class Verb : uint8_t {
     Connect,      // `name` is the client id, `message` the will, and `number` the will's delay
     Disconnect,   // `is_clean` discards the will
-    Publish,      // `number` is the packet id
+    Publish,      // `number` is the packet id; `is_clean` refuses QoS 0 after a takeover
     Release,      // PUBREL has arrived for the packet id `number`
     Subscribe,    // `name` is the topic filter, also for Unsubscribe and Replay
     Unsubscribe,  // removes the subscription to the filter
@@ -97,6 +112,7 @@ struct Outcome {
     uint64_t session = 0, first = 0, next = 0;  // `first` and `next` bound the session's inbox
     bool is_resumed = false, is_replaying = false;
     std::vector<Subscribed> subscriptions{};
+    uint64_t stamp = 0;  // travels in the Report
 
     WIRE_FIELDS(reason, why, session, first, next, is_resumed, is_replaying, subscriptions)
 };
@@ -104,8 +120,13 @@ struct Outcome {
 // The outcomes of the first steps of a batch, at least one. The remaining steps have not run.
 struct Report {
     std::vector<Outcome> outcomes{};
+    uint64_t first_stamp = 0;  // the steps have consecutive stamps
 
-    WIRE_FIELDS(outcomes)
+    void after_decoding() {
+        for (size_t i = 0; first_stamp && i < outcomes.size(); ++i)
+            outcomes[i].stamp = first_stamp + i;
+    }
+    WIRE_FIELDS(outcomes, first_stamp)
 };
 
 // Asks for `count` entry numbers of an inbox, starting at `from` or at the first entry if later.
@@ -133,11 +154,19 @@ struct Delivery {
     WIRE_FIELDS(number, state, manner, message)
 };
 
+struct PageStamps {
+    uint64_t through = 0;           // all entries up to this stamp come before the end of the page
+    std::vector<Origin> origins{};  // one for each delivery
+
+    WIRE_FIELDS(through, origins)
+};
+
 struct Page {
     bool is_lost = false;  // this connection does not own the session any more
     bool has_more = false;
     uint64_t end = 0;
     std::vector<Delivery> deliveries{};
+    PageStamps stamps{};  // travels in the Pages
 
     WIRE_FIELDS(is_lost, has_more, end, deliveries)
 };
@@ -161,8 +190,42 @@ struct Feeds {
 struct Pages {
     std::vector<Page> pages{};     // one page per Want, in order; may stop early after the first
     std::optional<Feeds> feeds{};  // set if their version differs from Fetch::feeds_version
+    std::vector<PageStamps> stamps{};  // one for each page
 
-    WIRE_FIELDS(pages, feeds)
+    void after_decoding() {
+        stamps.resize(pages.size());
+        for (size_t i = 0; i < pages.size(); ++i) {
+            pages[i].stamps = std::move(stamps[i]);
+            pages[i].stamps.origins.resize(pages[i].deliveries.size());
+        }
+    }
+    WIRE_FIELDS(pages, feeds, stamps)
+};
+
+// The traffic of a door since its last tally, in the order of Count.
+struct Tally {
+    std::vector<uint64_t> counts{};
+
+    WIRE_FIELDS(counts)
+};
+
+inline constexpr std::array<uint32_t, 3> kLoadMinutes{1, 5, 15};
+inline constexpr uint64_t kLoadScale = 100'000;
+
+struct Meter {
+    uint64_t total = 0;
+    // The count per minute times kLoadScale, as a moving average over each of kLoadMinutes.
+    std::vector<uint64_t> loads{};
+
+    WIRE_FIELDS(total, loads)
+};
+
+struct Figures {
+    uint64_t sessions = 0, connected = 0, connected_most = 0;
+    uint64_t subscriptions = 0, waiting = 0, retained = 0;
+    std::vector<Meter> meters{};  // in the order of Count
+
+    WIRE_FIELDS(sessions, connected, connected_most, subscriptions, waiting, retained, meters)
 };
 
 // A change to a session or a feed. The reply is 1 if anything has changed, 0 if not, or an error.

@@ -3,10 +3,12 @@
 
 #include "core/collection/evaluate_call.h"
 #include "core/store/lease.h"
+#include "facet/mqtt/figures.h"
 #include "facet/mqtt/messages.h"
 #include "facet/mqtt/operate.h"
 #include "facet/mqtt/sessions.h"
 #include "facet/mqtt/subscriptions.h"
+#include "proto/mqtt/topic.h"
 
 namespace asterias::mqtt {
 namespace {
@@ -19,14 +21,17 @@ bool owns(Store& store, uint64_t holder, const auto& asked) {
 }
 
 // A QoS 2 packet id is stored together with the message, so a resend through any node is detected.
-Outcome take_message(Store& store, const Step& step) {
+Outcome take_message(Store& store, const Step& step, bool is_owner) {
     const Message& message = step.message.value();
     const std::string receipt = key_of(Table::Receipt, step.session, step.number);
     if (message.qos == 2 && store.get(receipt)) return {};
     const bool deletes = message.retain && message.payload.empty();
+    if (!deletes && is_reserved(message.topic.view()))
+        return {Reason::NotAuthorized, "only the broker publishes below $SYS/broker"};
     if (store.run().c.number == std::to_underlying(Call::FrugalOrders) && !deletes)
         return {Reason::QuotaExceeded, "a disk or the quota of @mqtt is full; run asterias why"};
-    const auto has_matched = publish(store, message, step.session);
+    const auto has_matched =
+        publish(store, message, step.session, is_owner ? Source::Client : Source::ReplacedClient);
     if (!has_matched) return outcome_of(has_matched.error());
     if (message.qos < 2) return {*has_matched ? Reason::Success : Reason::NoSubscribers};
     store.put_as(receipt, Number());
@@ -46,11 +51,14 @@ Outcome release_packet_id(Store& store, const Step& step) {
 Outcome run_step(Store& store, const Hold& by, const Step& step) {
     if (step.verb == Verb::Connect) return connect(store, by, step);
     // QoS 0 is accepted even from a replaced connection, since the client never resends it.
-    const bool is_sent_once = step.verb == Verb::Publish && step.message.value().qos == 0;
-    if (!is_sent_once && !owns(store, by.holder, step)) return {Reason::TakenOver};
+    // A connection with a will asks for a refusal instead, because nothing may follow its will.
+    const bool is_sent_once =
+        step.verb == Verb::Publish && step.message.value().qos == 0 && !step.is_clean;
+    const bool is_owner = owns(store, by.holder, step);
+    if (!is_sent_once && !is_owner) return {Reason::TakenOver};
     switch (step.verb) {
         case Verb::Publish:
-            return take_message(store, step);
+            return take_message(store, step, is_owner);
         case Verb::Release:
             return release_packet_id(store, step);
         case Verb::Subscribe:
@@ -85,8 +93,11 @@ kv::Reply run_orders(Store& store, const Orders& orders) {
     if (orders.sequence == holder->sequence) return kv::Reply::bulk(holder->report);
     if (orders.sequence != ++holder->sequence) return kv::Reply::nil();
     Report report;
-    for (size_t i = 0; i < orders.steps.size() && store.has_budget(); ++i)
+    for (size_t i = 0; i < orders.steps.size() && store.has_budget(); ++i) {
+        store.begin_step();
+        if (i == 0) report.first_stamp = store.head.stamp;
         report.outcomes.push_back(run_step(store, {orders.holder, holder->node}, orders.steps[i]));
+    }
     holder->report = members::encode(report);
     store.put_as(key, *holder);
     return kv::Reply::bulk(holder->report);
@@ -108,6 +119,7 @@ Pages read_pages(Store& store, const Fetch& fetch) {
         const Want& want = fetch.wants[i];
         all.pages.push_back(owns(store, fetch.holder, want) ? read_inbox(store, want)
                                                             : Page{.is_lost = true});
+        if (store.is_upgraded()) all.stamps.push_back(std::move(all.pages.back().stamps));
     }
     if (fetch.feeds_version != store.head.feeds_version) all.feeds = store.feeds();
     return all;
@@ -118,6 +130,7 @@ kv::Reply on_lease_end(kv::Run& evaluation) {
     if (evaluation.keys.size() != 1 || id.empty()) return kv::Reply::error(kv::kSyntaxError);
     Store store(evaluation);
     kv::end_lease(evaluation, id);
+    store.begin_step();
     const auto kind = static_cast<Lease>(id[0]);
     uint64_t number = 0;
     std::from_chars(id.begin() + 1, id.end(), number);

@@ -35,7 +35,7 @@ Content content_of(Store& store, const Message& message, size_t copies) {
 }
 
 // If it returns true, the caller counts a use of the content.
-bool append(Store& store, uint64_t session, const Entry& entry) {
+bool append(Store& store, uint64_t session, Entry entry) {
     Inbox& inbox = *store.inbox(session);
     if (!inbox.holder && entry.manner.qos == 0) return false;
     if (is_full(inbox)) {
@@ -45,6 +45,7 @@ bool append(Store& store, uint64_t session, const Entry& entry) {
         store.head.overflow_ms = store.now();
         return false;
     }
+    entry.stamp = store.head.stamp;
     store.put_as(key_of(Table::Entry, session, inbox.next++), entry);
     ++inbox.entries;
     inbox.bytes += entry.content.bytes;
@@ -94,9 +95,41 @@ bool hand_on(Store& store, const Entry& entry) {
     return append(store, heir->id, {entry.content, manner, entry.group});
 }
 
+void append_retained(Store& store, uint64_t session, const Options& options, const Kept& kept) {
+    Manner manner{.retain = true};
+    manner.add(options, {.qos = kept.qos});
+    if (append(store, session, {kept.content, manner})) count_uses(store, kept.content, 1);
+}
+
+// Gives the topic's retained message to each replay that has yet to reach it. The message then gets
+// a new number, so these replays pass it.
+void replay_early(Store& store, std::span<const Member> members, std::string_view topic) {
+    const auto is_replaying = [](const Member& member) { return !member.replaying.empty(); };
+    if (std::ranges::none_of(members, is_replaying)) return;
+    const std::string key = key_of(Table::Kept, topic);
+    auto kept = store.find<Kept>(key);
+    if (!kept) return;
+    for (const Member& member : members) {
+        if (!is_replaying(member) || store.inbox(member.id).value().has_ended) continue;
+        const Subscription subscription =
+            store.find<Subscription>(key_of(Table::Subscription, member.id, member.replaying))
+                .value_or(Subscription());
+        if (subscription.replay_from && *subscription.replay_from <= key &&
+            kept->number <= subscription.number)
+            append_retained(store, member.id, subscription.options, *kept);
+    }
+    kept->number = store.new_number();
+    store.put_as(key, *kept);
+}
+
 }  // namespace
 
-Checked<bool> publish(Store& store, const Message& message, uint64_t sender, bool is_will) {
+Checked<bool> publish(Store& store, const Message& message, uint64_t sender, Source source) {
+    if (is_reserved(message.topic.view())) {
+        if (message.retain && message.payload.empty()) forget_retained(store, message.topic.view());
+        return false;
+    }
+    const bool is_will = source == Source::Will;
     const auto [members, is_whole] = matches_of(store, message.topic.view());
     if (!is_whole && !is_will)
         return fault(Reason::QuotaExceeded,
@@ -113,11 +146,15 @@ Checked<bool> publish(Store& store, const Message& message, uint64_t sender, boo
     }
     const bool is_kept = message.retain && !message.payload.empty();
     const Content content = content_of(store, message, targets.size() + is_kept);
-    if (message.retain) forget_retained(store, message.topic.view());
+    if (message.retain)
+        forget_retained(store, message.topic.view());
+    else
+        replay_early(store, members, message.topic.view());
     if (is_kept) keep(store, message, content);
     int64_t uses = is_kept;
+    const uint64_t origin = source != Source::ReplacedClient && store.is_upgraded() ? sender : 0;
     for (auto& [to, manner] : targets)
-        uses += append(store, to.first, {content, std::move(manner), to.second});
+        uses += append(store, to.first, {content, std::move(manner), to.second, false, origin});
     count_uses(store, content, uses);
     return !targets.empty();
 }
@@ -144,6 +181,7 @@ bool replay(Store& store, uint64_t session, std::string_view filter) {
     else if (auto value = store.get(prefix))
         found.push_back({Bytes::copy(prefix), std::move(*value)});
     store.spend(found.size());
+    const bool is_first_step = from->empty();
     from.reset();
     for (size_t i = 0, bytes = 0; i < found.size(); ++i) {
         if (i == kReplayStep || bytes > kPacketBytesMax) {
@@ -153,12 +191,12 @@ bool replay(Store& store, uint64_t session, std::string_view filter) {
         const Kept kept = members::decode<Kept>(found[i].value).value();
         if (kept.number > subscription->number || !matches(filter, found[i].key.view().substr(1)))
             continue;
-        Manner manner{.retain = true};
-        manner.add(subscription->options, {.qos = kept.qos});
-        if (append(store, session, {kept.content, manner})) count_uses(store, kept.content, 1);
+        append_retained(store, session, subscription->options, kept);
         bytes += kept.content.bytes;
     }
     store.put_as(key, *subscription);
+    if (is_first_step == from.has_value())
+        mark_replaying(store, session, filter, subscription->options, from.has_value());
     return from.has_value();
 }
 
@@ -167,10 +205,16 @@ Page read_inbox(Store& store, const Want& want) {
     Page page{.end = std::max(want.from, inbox.first)};
     for (const uint64_t end = std::min(inbox.next, page.end + want.count);
          page.end < end && store.has_budget(); ++page.end)
-        if (auto entry = store.find<Entry>(key_of(Table::Entry, want.session, page.end)))
+        if (auto entry = store.find<Entry>(key_of(Table::Entry, want.session, page.end))) {
+            page.stamps.origins.push_back({entry->sender, entry->stamp});
             page.deliveries.push_back(
                 delivery_of(store, page.end, std::move(*entry), page.end < inbox.repeated_below));
+        }
     page.has_more = page.end < inbox.next;
+    if (!page.has_more)
+        page.stamps.through = store.head.stamp;
+    else if (const auto next = store.find<Entry>(key_of(Table::Entry, want.session, page.end)))
+        page.stamps.through = std::max<uint64_t>(next->stamp, 1) - 1;
     return page;
 }
 

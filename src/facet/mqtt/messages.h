@@ -3,6 +3,7 @@
 //    chooses it. A session whose client is away receives nothing at QoS 0.
 // 2. A full inbox drops the message and counts it, so that one device cannot stop a publisher.
 //    A full feed refuses the publisher.
+// 3. A retained message enters an inbox before any newer message of its topic.
 // Each function that takes a session requires that its inbox exists.
 #pragma once
 
@@ -10,8 +11,10 @@
 
 namespace asterias::mqtt {
 
-// Returns whether a subscription has matched. A will is never refused.
-Checked<bool> publish(Store& store, const Message& message, uint64_t sender, bool is_will = false);
+enum class Source : uint8_t { Client, ReplacedClient, Will };
+// Returns whether a subscription has matched. A will is never refused. A message for a reserved
+// topic can only delete a retained message, which version 0.2 may have stored there.
+Checked<bool> publish(Store& store, const Message& message, uint64_t sender, Source source);
 void forget_retained(Store& store, std::string_view topic);
 // Puts the next retained messages of a subscription into its inbox. True if more may follow.
 bool replay(Store& store, uint64_t session, std::string_view filter);

@@ -69,6 +69,7 @@ kv::Reply apply_change(Store& store, const Change& change) {
     using enum Change::Kind;
     if (change.kind == DeleteSession) {
         const auto session = store.find<Number>(key_of(Table::Client, change.client));
+        store.begin_step();
         if (session) end_session(store, session->value);
         return kv::Reply::number(session.has_value());
     }

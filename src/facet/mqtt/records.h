@@ -24,6 +24,7 @@ enum class Table : char {
     Body = 'b',          // by body number: a Message
     Uses = 'u',          // by body number: the reference count, as a Number
     Feeds = 'd',
+    Meters = 't',
 };
 using kv::key_of;
 
@@ -32,9 +33,19 @@ struct Head {
     uint64_t sessions = 0, connected = 0, subscriptions = 0, waiting = 0, retained = 0, dropped = 0;
     uint64_t overflowing = 0;  // the last session that has dropped a message
     int64_t overflow_ms = 0;
+    uint64_t stamp = 0;  // of the last step
+    uint64_t connected_most = 0;
 
     WIRE_FIELDS(last_number, feeds_version, sessions, connected, subscriptions, waiting, retained,
-                dropped, overflowing, overflow_ms)
+                dropped, overflowing, overflow_ms, stamp, connected_most)
+};
+
+struct Meters {
+    int64_t at_ms = 0;
+    uint64_t dropped_by_store = 0;  // the part of Head::dropped that `all` includes
+    std::vector<Meter> all{};
+
+    WIRE_FIELDS(at_ms, dropped_by_store, all)
 };
 
 struct Number {
@@ -93,8 +104,9 @@ struct Entry {
     Manner manner{};
     std::string group{};  // for a shared subscription, the key of its Branch
     bool is_received = false;
+    uint64_t sender = 0, stamp = 0;  // as in Origin
 
-    WIRE_FIELDS(content, manner, group, is_received)
+    WIRE_FIELDS(content, manner, group, is_received, sender, stamp)
 };
 
 // A retained message.
@@ -131,8 +143,10 @@ struct Member {
     uint64_t id = 0;
     Options options{};
     std::string group{};
+    std::string
+        replaying{};  // the session's filter, while its retained messages take several steps
 
-    WIRE_FIELDS(id, options, group)
+    WIRE_FIELDS(id, options, group, replaying)
 };
 
 }  // namespace asterias::mqtt

@@ -72,7 +72,7 @@ Outcome connect(Store& store, const Hold& by, const Step& step) {
                  Session{step.name, step.user, by.node, store.now(), step.expiry_s,
                          static_cast<uint32_t>(step.number), step.message});
     store.put_as(key_of(Table::Online, by.holder, session), Number{session});
-    ++store.head.connected;
+    store.head.connected_most = std::max(store.head.connected_most, ++store.head.connected);
     Inbox& inbox = *store.inbox(session);
     inbox.holder = by.holder;
     inbox.link = step.link;
@@ -103,7 +103,7 @@ void disconnect(Store& store, uint64_t session, const Step* farewell) {
 void send_will(Store& store, uint64_t session) {
     auto record = session_at(store, session);
     if (!record || !record->will) return;
-    std::ignore = publish(store, *std::exchange(record->will, std::nullopt), session, true);
+    std::ignore = publish(store, *std::exchange(record->will, std::nullopt), session, Source::Will);
     store.put_as(key_of(Table::Session, session), *record);
 }
 
@@ -117,7 +117,7 @@ void end_session(Store& store, uint64_t session) {
     store.remove(key_of(Table::Session, session));
     --store.head.sessions;
     sweep(store, session);
-    if (record->will) std::ignore = publish(store, *record->will, session, true);
+    if (record->will) std::ignore = publish(store, *record->will, session, Source::Will);
 }
 
 void sweep(Store& store, uint64_t session) {

@@ -24,6 +24,11 @@ void Store::finish() {
     if (writes() > 0) store_head(members::encode(head));
 }
 
+// The stamp is based on the commit time, so none is reused after a drop or a restore.
+void Store::begin_step() {
+    if (is_upgraded()) head.stamp = std::max(head.stamp + 1, run().context.commit_time.value);
+}
+
 void Store::spend(size_t records, size_t bytes) { spent_ += records + bytes / kBytesOfRecord; }
 
 bool Store::has_budget() const {

@@ -116,8 +116,10 @@ Checked<> subscribe(Store& store, uint64_t session, std::string_view filter, Opt
     if (!read) return fault(Reason::BadFilter, kFilterRule);
     const std::string key = key_of(Table::Subscription, session, filter);
     const auto earlier = store.find<Subscription>(key);
+    const bool begins_replay =
+        read->group.empty() && options.retained <= (earlier ? Retained::Always : Retained::IfNew);
     if (earlier) {
-        Path(store, *read).replace({session, options});
+        mark_replaying(store, session, filter, options, earlier->replay_from && !begins_replay);
     } else {
         Inbox& inbox = *store.inbox(session);
         if (inbox.subscriptions >= kSubscriptionsMax ||
@@ -132,8 +134,7 @@ Checked<> subscribe(Store& store, uint64_t session, std::string_view filter, Opt
     }
     Subscription made = earlier.value_or(Subscription());
     made.options = options;
-    if (read->group.empty() && options.retained <= (earlier ? Retained::Always : Retained::IfNew))
-        made = {options, store.new_number(), ""};
+    if (begins_replay) made = {options, store.new_number(), ""};
     store.put_as(key, made);
     return {};
 }
@@ -149,6 +150,13 @@ bool unsubscribe(Store& store, uint64_t session, std::string_view filter) {
     inbox.filter_bytes -= filter.size();
     --store.head.subscriptions;
     return true;
+}
+
+void mark_replaying(Store& store, uint64_t session, std::string_view filter, Options options,
+                    bool is_replaying) {
+    Member member{session, options};
+    if (is_replaying && store.is_upgraded()) member.replaying = filter;
+    Path(store, read_filter(filter).value()).replace(member);
 }
 
 std::vector<Subscribed> subscriptions_of(Store& store, uint64_t session, size_t limit,

@@ -7,10 +7,13 @@
 
 namespace asterias::mqtt {
 
-// The next three functions require that the session's inbox exists.
+// The next four functions require that the session's inbox exists.
 Checked<> subscribe(Store& store, uint64_t session, std::string_view filter, Options options);
 // Returns false if there was no such subscription.
 bool unsubscribe(Store& store, uint64_t session, std::string_view filter);
+// Sets or clears Member::replaying. Requires: the subscription exists.
+void mark_replaying(Store& store, uint64_t session, std::string_view filter, Options options,
+                    bool is_replaying);
 std::vector<Subscribed> subscriptions_of(Store& store, uint64_t session,
                                          size_t limit = kSubscriptionsMax,
                                          std::string_view from = {});

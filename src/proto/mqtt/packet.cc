@@ -149,12 +149,14 @@ Checked<Frame> read_frame(const Bytes& input, size_t at, bool is_first) {
 Checked<Connect> read_connect(const Frame& frame, Terms& terms) {
     Input in(frame.body);
     const Bytes name = in.binary();
-    const uint8_t level = in.u8();
+    const uint8_t marked_level = in.u8();
+    const int level = marked_level & 0x7F;
     in.require(name.view() == "MQTT" || name.view() == "MQIsdp");
     TRY(in.check());
     if (name.view() == "MQTT" ? level != 4 && level != 5 : level != 3)
         return fault(Reason::BadVersion, "this port speaks MQTT 3.1, 3.1.1 and 5");
     terms.version = static_cast<Version>(level);
+    terms.is_bridge = marked_level != level;
     const uint8_t flags = in.u8();
     const bool has_will = flags & 4, has_password = flags & 0x40, has_user = flags & 0x80;
     in.require(!(flags & 1) && (has_will || !(flags & 0x38)));
@@ -165,6 +167,7 @@ Checked<Connect> read_connect(const Frame& frame, Terms& terms) {
     terms.wants_problems = properties[WantsProblems].value_or(1);
     terms.receive_max = static_cast<uint16_t>(properties[ReceiveMax].value_or(UINT16_MAX));
     terms.packet_bytes_max = properties[PacketBytesMax].value_or(UINT32_MAX);
+    terms.aliases_max = static_cast<uint16_t>(properties[AliasMax].value_or(0));
     const bool stays = !terms.is_v5() && !connect.is_clean;
     connect.expiry_s = stays ? kNeverExpires : properties[SessionExpiry].value_or(0);
     connect.client = in.text().str();
@@ -179,11 +182,21 @@ Checked<Connect> read_connect(const Frame& frame, Terms& terms) {
     return connect;
 }
 
+// The refusal has the code that Mosquitto sends.
+Checked<> limit_keep_alive(Connect& connect, Terms& terms, uint16_t max_s) {
+    if (max_s == 0 || (connect.keep_alive_s > 0 && connect.keep_alive_s <= max_s)) return {};
+    if (!terms.is_v5())
+        return fault(Reason::BadClientId, "the keep-alive time is 0 or above mqtt-keep-alive-max");
+    connect.keep_alive_s = terms.imposed_keep_alive_s = max_s;
+    return {};
+}
+
 Checked<Publish> read_publish(const Frame& frame, const Terms& terms) {
     Input in(frame.body);
     Publish publish{{.topic = in.binary(),
                      .qos = static_cast<uint8_t>(frame.flags >> 1 & 3),
                      .retain = (frame.flags & 1) != 0}};
+    publish.is_duplicate = (frame.flags & 8) != 0;
     Message& message = publish.message;
     in.require(message.qos < 3);
     if (message.qos > 0) publish.id = in.packet_id();
@@ -213,12 +226,15 @@ Checked<Subscribe> read_subscribe(const Frame& frame, const Terms& terms) {
                          "a packet has at most 20000 filters (mqtt-subscriptions-max)");
         std::string filter = in.text().str();
         const uint8_t bits = adds ? in.u8() : 0;
-        const Options options{static_cast<uint8_t>(bits & 3), (bits & 4) != 0, (bits & 8) != 0,
-                              static_cast<Retained>(bits >> 4),
-                              properties[SubscriptionId].value_or(0)};
+        Options options{static_cast<uint8_t>(bits & 3), (bits & 4) != 0, (bits & 8) != 0,
+                        static_cast<Retained>(bits >> 4), properties[SubscriptionId].value_or(0)};
         in.require(options.qos < 3 && bits < (terms.is_v5() ? 0x30 : 3));
         if (options.no_local && filter.starts_with("$share/"))
             return fault(Reason::ProtocolError, "a shared subscription excludes No Local");
+        if (terms.is_bridge && !terms.is_v5()) {
+            options.no_local = !filter.starts_with("$share/");
+            options.keeps_retain = true;
+        }
         subscribe.filters.emplace_back(std::move(filter), options);
     } while (in.remaining() > 0);
     TRY(in.check());

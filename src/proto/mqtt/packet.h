@@ -56,6 +56,7 @@ enum class Reason : uint8_t {
     BadFilter = 0x8F,
     BadTopic = 0x90,
     UnknownPacketId = 0x92,
+    ReceiveMaxExceeded = 0x93,
     BadAlias = 0x94,
     TooLarge = 0x95,
     QuotaExceeded = 0x97,
@@ -71,6 +72,7 @@ enum class Property : uint8_t {
     SubscriptionId = 11,
     SessionExpiry = 17,
     AssignedId = 18,
+    ServerKeepAlive = 19,
     AuthMethod = 21,
     AuthData = 22,
     WantsProblems = 23,
@@ -129,6 +131,11 @@ struct Terms {
     bool wants_problems = true;
     uint16_t receive_max = UINT16_MAX;
     uint32_t packet_bytes_max = UINT32_MAX;
+    uint16_t aliases_max = 0;
+    uint16_t imposed_keep_alive_s = 0;  // 0 if the client's own time holds
+    // Mosquitto's bridges set the top bit of the version. Before MQTT 5, the bit stands for the
+    // subscription options No Local and Retain As Published.
+    bool is_bridge = false;
 
     bool is_v5() const { return version == Version::V5; }
 };
@@ -153,10 +160,13 @@ struct Connect {
 };
 // Fills in `terms` even if parsing fails later, so that the refusal is in the client's format.
 Checked<Connect> read_connect(const Frame& frame, Terms& terms);
+// Shortens a keep-alive time above `max_s`, which only MQTT 5 allows. 0 means no limit.
+Checked<> limit_keep_alive(Connect& connect, Terms& terms, uint16_t max_s);
 
 struct Publish {
     Message message;  // the topic may be empty if `alias` is set
     uint16_t id = 0, alias = 0;
+    bool is_duplicate = false;
 };
 Checked<Publish> read_publish(const Frame& frame, const Terms& terms);
 

@@ -39,8 +39,11 @@ void Manner::add(const Options& options, const Message& message) {
 
 void Replies::write(Type type, std::string_view body) {
     const int flags = type == Type::PubRel ? 2 : 0;
-    out_.append(byte_of(std::to_underlying(type) << 4 | flags) + varint_of(body.size()));
+    const std::string start =
+        byte_of(std::to_underlying(type) << 4 | flags) + varint_of(body.size());
+    out_.append(start);
     out_.append(body);
+    if (traffic_) traffic_->add_sent(start.size() + body.size());
 }
 
 // The properties of a packet, with their length.
@@ -56,7 +59,10 @@ void Replies::accept(bool has_session, std::string_view assigned_id) {
     const std::string start = byte_of(has_session && terms_.version != Version::V31) + byte_of(0);
     if (!terms_.is_v5()) return write(Type::ConnAck, start);
     std::string all = byte_of(Property::AliasMax) + u16_of(kAliasesMax) +
-                      byte_of(Property::PacketBytesMax) + u32_of(kPacketBytesMax);
+                      byte_of(Property::PacketBytesMax) + u32_of(kPacketBytesMax) +
+                      byte_of(Property::ReceiveMax) + u16_of(kUnreleasedMax);
+    if (terms_.imposed_keep_alive_s)
+        all += byte_of(Property::ServerKeepAlive) + u16_of(terms_.imposed_keep_alive_s);
     if (!assigned_id.empty()) all += byte_of(Property::AssignedId) + text_of(assigned_id);
     write(Type::ConnAck, start + varint_of(all.size()) + all);
 }
@@ -99,23 +105,46 @@ void Replies::ack_filters(Type type, uint16_t id, std::span<const Reason> reason
 
 void Replies::pong() { write(Type::PingResp, {}); }
 
-bool Replies::publish(const Message& message, const Manner& manner, uint16_t id,
-                      bool is_duplicate) {
+bool Replies::publish(const Message& message, const Manner& manner, uint16_t id, bool is_duplicate,
+                      Aliases* aliases) {
+    const std::string_view topic = message.topic.view();
+    if (aliases && terms_.aliases_max > 0) {
+        const auto known = aliases->find(topic);
+        const bool is_new = known == aliases->end();
+        const auto alias = is_new ? static_cast<uint16_t>(aliases->size() + 1) : known->second;
+        // The alias takes three bytes, so a packet may fit only without it.
+        if (alias <= std::min(terms_.aliases_max, kAliasesMax) &&
+            write_publish(message, is_new ? topic : "", manner, id, is_duplicate, alias)) {
+            if (is_new) aliases->emplace(topic, alias);
+            return true;
+        }
+    }
+    return write_publish(message, topic, manner, id, is_duplicate, 0);
+}
+
+bool Replies::write_publish(const Message& message, std::string_view topic, const Manner& manner,
+                            uint16_t id, bool is_duplicate, uint16_t alias) {
     std::string middle = manner.qos > 0 ? u16_of(id) : std::string();
     if (terms_.is_v5()) {
         std::string own;
         if (message.expiry_s) own = byte_of(Property::MessageExpiry) + u32_of(*message.expiry_s);
+        if (alias) own += byte_of(Property::Alias) + u16_of(alias);
         for (const uint32_t subscription : manner.subscription_ids)
             own += byte_of(Property::SubscriptionId) + varint_of(subscription);
         middle += varint_of(own.size() + message.properties.size()) + own;
     }
-    const size_t length = 2 + message.topic.size() + middle.size() + message.payload.size() +
+    const size_t length = 2 + topic.size() + middle.size() + message.payload.size() +
                           (terms_.is_v5() ? message.properties.size() : 0);
     std::string start = byte_of(0x30 | is_duplicate << 3 | manner.qos << 1 | int{manner.retain});
     start += varint_of(length);
     if (start.size() + length > terms_.packet_bytes_max) return false;
-    out_.append(start += u16_of(message.topic.size()));
-    out_.append(message.topic.view());
+    if (traffic_) {
+        traffic_->add_sent(start.size() + length);
+        traffic_->add(Count::MessagesOut);
+        traffic_->add(Count::PayloadBytesOut, message.payload.size());
+    }
+    out_.append(start += u16_of(topic.size()));
+    out_.append(topic);
     out_.append(middle);
     if (terms_.is_v5()) out_.append(message.properties);
     // A slice would keep its whole buffer for as long as the client does not read.

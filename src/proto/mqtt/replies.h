@@ -3,8 +3,11 @@
 // Threading: pure functions.
 #pragma once
 
+#include <map>
+
 #include "base/chain.h"
 #include "proto/mqtt/packet.h"
+#include "proto/mqtt/traffic.h"
 
 namespace asterias::mqtt {
 
@@ -19,10 +22,14 @@ struct Manner {
     auto fields(this auto& self) { return std::tie(self.qos, self.retain, self.subscription_ids); }
 };
 
-// The chain and the terms outlive it.
+// The aliases that a server has given on one connection. The first topics keep them.
+using Aliases = std::map<std::string, uint16_t, std::less<>>;
+
+// The chain, the terms and the traffic outlive it.
 class Replies {
 public:
-    Replies(Chain& out, const Terms& terms) : out_(out), terms_(terms) {}
+    Replies(Chain& out, const Terms& terms, Traffic* traffic = nullptr)
+        : out_(out), terms_(terms), traffic_(traffic) {}
 
     void accept(bool has_session, std::string_view assigned_id);
     // These two write nothing if the version has no packet for the fault. Neither does refuse() for
@@ -34,18 +41,19 @@ public:
     // SUBACK or UNSUBACK.
     void ack_filters(Type type, uint16_t id, std::span<const Reason> reasons, std::string_view why);
     void pong();
-    // Packets that were written earlier.
-    void forward(const Chain& packets) { out_.append(packets.flatten()); }
     // Returns false, and writes nothing, if the packet is too large for the client.
     bool publish(const Message& message, const Manner& manner, uint16_t id = 0,
-                 bool is_duplicate = false);
+                 bool is_duplicate = false, Aliases* aliases = nullptr);
 
 private:
     void write(Type type, std::string_view body);
+    bool write_publish(const Message& message, std::string_view topic, const Manner& manner,
+                       uint16_t id, bool is_duplicate, uint16_t alias);
     std::string explanation(std::string_view why, size_t other_bytes = 0) const;
 
     Chain& out_;
     const Terms& terms_;
+    Traffic* const traffic_;
 };
 
 }  // namespace asterias::mqtt

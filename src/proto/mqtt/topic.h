@@ -44,6 +44,11 @@ inline constexpr std::string_view kFilterRule =
 // A wildcard in the first level of a filter does not match a topic that starts with "$".
 inline bool is_hidden(std::string_view topic) { return topic.starts_with('$'); }
 bool matches(std::string_view pattern, std::string_view topic);
+inline constexpr std::string_view kSystemPrefix = "$SYS/", kFiguresPrefix = "$SYS/broker/";
+// Returns true for the topics of the broker's own figures. Bridges report their state beside them.
+inline bool is_reserved(std::string_view topic) {
+    return topic.starts_with(kFiguresPrefix) && !matches("$SYS/broker/connection/+/state", topic);
+}
 // Returns the prefix that all topics matching `pattern` share.
 std::string_view prefix_of(std::string_view pattern);
 
