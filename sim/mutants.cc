@@ -52,6 +52,7 @@ constexpr Planted kPlanted[] = {
     {"queue_orders_run_twice", "broker"},
     {"mqtt_pubrel_before_commit", "devices"},
     {"mqtt_resume_forgets_packet_ids", "devices"},
+    {"mqtt_live_overtakes_stored", "devices"},
     {"delivery_cursor_stored_apart", "deliveries"},
     {"across_error_leaves_message", "broker"},
     {"flow_lost_call_not_compensated", "flows"},

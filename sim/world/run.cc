@@ -245,6 +245,8 @@ private:
         if (!fleet_.breach.empty()) add_finding("broker", fleet_.breach);
         count("devices.received", fleet_.received);
         count("devices.repeated", fleet_.repeated);
+        count("devices.plain", fleet_.plain);
+        count("devices.wills", fleet_.wills);
         return missing.empty() || failed(missing);
     }
 

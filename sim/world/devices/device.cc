@@ -1,5 +1,7 @@
 #include "sim/world/devices/device.h"
 
+#include <sstream>
+
 namespace asterias::sim {
 namespace {
 
@@ -41,9 +43,11 @@ std::string Device::missing() const {
 
 void Device::begin() {
     is_open_ = false;
+    newest_.clear();
+    const std::string name = std::to_string(index_);
     say(mqtt_packet(mqtt::Type::Connect, 0,
-                    mqtt_text("MQTT") + two_bytes(0x0400) + two_bytes(10) +
-                        mqtt_text("d" + std::to_string(index_))));
+                    mqtt_text("MQTT") + two_bytes(0x0404) + two_bytes(10) + mqtt_text("d" + name) +
+                        mqtt_text(name) + mqtt_text("will " + std::to_string(connections_))));
 }
 
 void Device::on_accepted(bool has_session) {
@@ -61,6 +65,11 @@ void Device::step() {
     if (fleet_.seen.stopping || fleet_.subscribed < fleet_.published.size()) return;
     if (prng_.chance(0.02)) return hang_up();
     uint16_t& number = fleet_.published[index_];
+    while (prng_.chance(0.3))
+        say(mqtt_packet(mqtt::Type::Publish, prng_.chance(0.1),
+                        mqtt_text(std::to_string(index_)) + "plain " +
+                            std::to_string(connections_) + " " + std::to_string(++plain_sent_) +
+                            " " + std::to_string(number)));
     if (unanswered_.size() == kUnansweredMost || number == UINT16_MAX || !prng_.chance(0.3)) return;
     std::string& packet = unanswered_[++number];
     packet =
@@ -88,17 +97,40 @@ size_t Device::read(const Bytes& available) {
 
 void Device::on_message(const mqtt::Publish& publish) {
     const mqtt::Message& message = publish.message;
+    const size_t sender = std::stoul(message.topic.str());
+    if (message.qos == 0) return on_plain(sender, message.payload.str());
     const bool is_once = message.qos == 2;
     say(mqtt_packet(is_once ? mqtt::Type::PubRec : mqtt::Type::PubAck, 0, two_bytes(publish.id)));
     if (is_once && !unreleased_.insert(publish.id).second) return void(++fleet_.repeated);
     const uint64_t number = std::stoul(message.payload.str());
-    uint64_t& last = last_from_[std::stoul(message.topic.str())];
+    uint64_t& last = last_from_[sender];
     const std::string what =
         "receives message " + message.payload.str() + " of device " + message.topic.str();
     require(number <= last + 1, what + " behind " + std::to_string(last));
     require(number > last || !is_once, what + " twice, at QoS 2");
     ++(number > last ? fleet_.received : fleet_.repeated);
     last = std::max(last, number);
+    newest_[sender].numbered = std::max(newest_[sender].numbered, number);
+}
+
+void Device::on_plain(size_t sender, const std::string& payload) {
+    std::istringstream words(payload);
+    std::string kind;
+    uint64_t connection = 0, plain = 0, numbered = 0;
+    words >> kind >> connection >> plain >> numbered;
+    Newest& newest = newest_[sender];
+    if (kind == "will") {
+        ++fleet_.wills;
+        newest.wills.insert(connection);
+        return;
+    }
+    ++fleet_.plain;
+    const std::string what = "receives '" + payload + "' of device " + std::to_string(sender);
+    require(numbered <= last_from_[sender], what + " before an earlier numbered message");
+    require(numbered >= newest.numbered, what + " behind a later numbered message");
+    require(plain > newest.plain, what + " behind a later plain message");
+    require(!newest.wills.contains(connection), what + " behind its will");
+    newest.plain = plain;
 }
 
 void Device::on_ack(mqtt::Type type, uint16_t id) {

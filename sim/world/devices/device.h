@@ -3,6 +3,10 @@
 // 1. Its session is present at every node, once it has subscribed.
 // 2. The messages of each sender arrive in order and without a gap, and in the end all have come.
 // 3. None of QoS 2 arrives twice.
+// Between these, it sends plain messages of QoS 0, and each connection has a will. They may be lost.
+// 4. A plain message arrives behind all numbered messages that were sent before it.
+// 5. On one connection, a plain message never arrives behind a later message of its sender, or
+//    behind the will of the connection that has sent it.
 #pragma once
 
 #include <map>
@@ -18,7 +22,7 @@ struct Fleet {
     Observations& seen;
     std::vector<uint16_t> published{};  // by each device
     size_t subscribed = 0;
-    uint64_t received = 0, repeated = 0;
+    uint64_t received = 0, repeated = 0, plain = 0, wills = 0;
     std::string breach{};  // the first
 };
 
@@ -36,6 +40,7 @@ private:
     size_t read(const Bytes& available) override;
     void on_accepted(bool has_session);
     void on_message(const mqtt::Publish& publish);
+    void on_plain(size_t sender, const std::string& payload);
     void on_ack(mqtt::Type type, uint16_t id);
     void require(bool holds, const std::string& what);
 
@@ -45,6 +50,13 @@ private:
     std::map<uint16_t, std::string> unanswered_;  // packets by the number of their message
     std::set<uint16_t> unreleased_;
     std::map<size_t, uint64_t> last_from_;
+    uint64_t plain_sent_ = 0;
+    // What this connection has received from one sender.
+    struct Newest {
+        uint64_t numbered = 0, plain = 0;
+        std::set<uint64_t> wills;  // by the number of the sender's connection
+    };
+    std::map<size_t, Newest> newest_;
 };
 
 }  // namespace asterias::sim
