@@ -31,13 +31,14 @@ struct Pattern::Program {
     RE2 expression;
 };
 
-Result<Pattern> Pattern::compile(std::string_view source) {
+Result<Pattern> Pattern::compile(std::string_view source, Encoding encoding) {
     if (source.size() > kSourceBytesMax)
         return fail(Errc::InvalidArgument, "the pattern has more than 32 KiB (pattern-bytes-max)");
     if (has_many_unicode_classes(source)) return too_large();
     RE2::Options options;
     options.set_log_errors(false);
     options.set_never_capture(true);
+    if (encoding == Encoding::Bytes) options.set_encoding(RE2::Options::EncodingLatin1);
     options.set_max_mem(kMemoryBytesMax);
     auto program = std::make_shared<const Program>(source, options);
     const RE2& expression = program->expression;
@@ -46,14 +47,20 @@ Result<Pattern> Pattern::compile(std::string_view source) {
     return Pattern(std::move(program));
 }
 
-// In the worst case, each instruction of the program looks at each byte of the text.
+size_t Pattern::size() const { return static_cast<size_t>(program_->expression.ProgramSize()); }
+
 bool Pattern::is_quick_for(std::string_view text) const {
     constexpr size_t kStepsMost = size_t{16} * 1024 * 1024;
-    return static_cast<size_t>(program_->expression.ProgramSize()) * text.size() <= kStepsMost;
+    return size() * text.size() <= kStepsMost;
 }
 
 bool Pattern::matches(std::string_view text) const {
     return program_->expression.Match({text.data(), text.size()}, 0, text.size(), RE2::ANCHOR_BOTH,
+                                      nullptr, 0);
+}
+
+bool Pattern::occurs_in(std::string_view text) const {
+    return program_->expression.Match({text.data(), text.size()}, 0, text.size(), RE2::UNANCHORED,
                                       nullptr, 0);
 }
 
