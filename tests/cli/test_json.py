@@ -51,6 +51,8 @@ CALLS = [
     (DONE, "queue exchange publish events a one", "queue exchange list"),
     (DONE, "queue exchange bindings events", "queue exchange unbind events jobs #"),
     (DONE, "queue exchange delete events", "queue purge jobs", "queue delete jobs"),
+    (DONE, """queue policy set short ^jobs '{"max-length": 9}'""", "queue policy list"),
+    (DONE, "queue policy delete short"),
     (DONE, "queue vhost create shop", "queue vhost list", "queue vhost delete shop"),
     (DONE, "topic create orders", "topic alter orders --retention 1h", "topic append orders one"),
     (DONE, "topic read orders --group mailer", "topic list", "topic describe orders"),

@@ -74,7 +74,8 @@ void add_argument(cli::Command& op, const grammar::Argument& argument, PortValue
     if (kind == Json) help += "; @FILE reads it from a file";
     if (const auto usual = argument.traits.by_default)
         help += "; by default, " + std::to_string(*usual) + (kind == Time ? "ms" : "");
-    add_port_option(op, argument.flag(), kind, argument.repeats(), help, values)
+    const bool is_signed = argument.type.least < 0;  // the node checks such a number
+    add_port_option(op, argument.flag(), is_signed ? Text : kind, argument.repeats(), help, values)
         .required(!argument.is_option() && kind != Body);
 }
 

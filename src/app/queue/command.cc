@@ -1,4 +1,4 @@
-// asterias queue: the commands QUEUE.*, EXCHANGE.* and VHOST.*, over the Redis port of any node.
+// asterias queue: the commands QUEUE.*, EXCHANGE.*, VHOST.* and POLICY.*, over any Redis port.
 #include <algorithm>
 #include <cstdio>
 
@@ -28,12 +28,13 @@ std::string span_text(int64_t ms) {
     return std::to_string(ms) + " ms";
 }
 
-// `properties` and `arguments` are JSON text, and `history` is an array of maps.
+// Four fields are JSON text, and `history` is an array of maps.
 json::Object queue_object_in(const resp::Value& map) {
     return object_of_map(map, [](json::Object& object, auto name, const resp::Value& value) {
         if (name == "history")
             object.add(name, json::Array::of(value.items, queue_object_in));
-        else if (name == "properties" || name == "arguments")
+        else if (name == "properties" || name == "arguments" || name == "definition" ||
+                 name == "effective_policy")
             object.add(name, json::Raw{value.text.view()});
         else
             object.merge(bytes_field(name, value.text.view()));
@@ -87,6 +88,10 @@ const QueueListing* listing_of(CommandId command) {
          "holders",
          {"connection", "user", "client", "channel", "consumer", "unacked", "oldest_id", "held_ms"},
          nullptr},
+        {CommandId::PolicyList,
+         "policies",
+         {"name", "pattern", "apply_to", "priority", "definition"},
+         "name"},
         {CommandId::VhostList, "vhosts", {}, ""},
     };
     const auto* found = std::ranges::find(kListings, command, &QueueListing::command);

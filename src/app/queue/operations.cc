@@ -66,6 +66,13 @@ constexpr PortOperation kQueueOperations[] = {
      "Example: asterias queue exchange publish events order.paid 'order 7'",
      "Added the message to # queue(s).", "no binding of % matches, so the message was dropped",
      "queues"},
+    {CommandId::PolicySet, "Set a policy for the queues and exchanges whose names match a pattern",
+     "It applies to existing ones too. The keys are those of RabbitMQ's policies.\n"
+     "Example: asterias queue policy set short '^orders' '{\"max-length\": 1000}'",
+     "Created the policy %.", "Replaced the policy %.", "new"},
+    {CommandId::PolicyDelete, "Delete a policy", "Example: asterias queue policy delete short",
+     "Deleted the policy %.", "there is no policy %", "removed"},
+    {CommandId::PolicyList, "List the policies", "Example: asterias queue policy list --prefix @shop/"},
 };
 
 constexpr PortOperation kConnectionOperations[] = {
@@ -98,6 +105,8 @@ void declare_queue(cli::Command& command) {
         command.add("vhost", "Manage virtual hosts, which are separate sets of names"), queues);
     add_port_operations(command.add("exchange", "Manage exchanges, which route messages to queues"),
                         queues);
+    add_port_operations(
+        command.add("policy", "Manage policies, which configure queues by their names"), queues);
 }
 
 }  // namespace asterias::app

@@ -1,5 +1,6 @@
 // The routes of the command tables.
 #include <algorithm>
+#include <ranges>
 
 #include "core/store/reply/map.h"
 #include "edge/http/api.h"
@@ -14,7 +15,10 @@ std::string json_of_item(const grammar::Http& http, const kv::Reply& item) {
     for (size_t i = 0; i + 1 < item.items.size(); i += 2) {
         const std::string_view name = item.items[i].text.view();
         const kv::Reply& value = item.items[i + 1];
-        object.add(name, json::Raw{name == http.json_field ? value.text.str() : json_of(value)});
+        const bool is_json = std::ranges::any_of(
+            std::views::split(http.json_field, ' '),
+            [name](const auto& field) { return std::string_view(field) == name; });
+        object.add(name, json::Raw{is_json ? value.text.str() : json_of(value)});
     }
     return std::move(object).text();
 }

@@ -90,7 +90,7 @@ struct Http {
     std::string_view path{};        // empty if the command has no route
     std::string_view items{};       // the JSON member of the response that holds a list reply
     std::string_view cursor{};      // for a paged list, the item field to pass as AFTER
-    std::string_view json_field{};  // a reply field whose text is JSON
+    std::string_view json_field{};  // the reply fields whose text is JSON, separated by spaces
 };
 
 struct Command {

@@ -3,6 +3,7 @@
 #include "core/store/lease.h"
 #include "facet/queue/consumers.h"
 #include "facet/queue/leases.h"
+#include "facet/queue/policy/governing.h"
 #include "facet/queue/topology.h"
 
 namespace asterias::queue {
@@ -15,6 +16,7 @@ constexpr size_t kBudgetOfTimer = 1024;
 std::optional<std::string> work_on(Store& store, Chore chore, std::string_view subject,
                                    std::string_view from) {
     if (chore == Chore::Sweep) return sweep(store, subject, from);
+    if (chore == Chore::Govern) return govern_some(store, subject, from);
     const bool is_done = chore == Chore::Dismiss   ? dismiss(store, number_at(subject, 0))
                          : chore == Chore::Close   ? close_session(store, subject)
                          : chore == Chore::Release ? release_holder(store, subject)
@@ -28,7 +30,9 @@ void keep(Store& store, Chore chore, std::string_view subject, std::string_view 
     const std::string key = key_of(Kind::Chore, std::to_underlying(chore), subject);
     const bool is_new = !store.get(key);
     store.head.chores += is_new;
-    if (is_new || !from.empty()) store.put(key, Bytes::copy(std::string(" ").append(from)));
+    // After a further change of the policies, their chore begins anew.
+    if (is_new || !from.empty() || chore == Chore::Govern)
+        store.put(key, Bytes::copy(std::string(" ").append(from)));
 }
 
 void do_stored(Store& store) {
@@ -94,7 +98,7 @@ void do_wanted(Store& store) {
     while (!store.wanted.empty() && store.has_budget()) {
         const auto [chore, subject] = std::move(store.wanted.extract(store.wanted.begin()).value());
         if (const auto from = work_on(store, chore, subject, {})) {
-            chore == Chore::Sweep ? keep(store, chore, subject, *from) : store.want(chore, subject);
+            from->empty() ? store.want(chore, subject) : keep(store, chore, subject, *from);
             store.spend();
         }
     }

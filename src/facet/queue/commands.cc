@@ -2,6 +2,7 @@
 #include "facet/parse/use.h"
 #include "facet/queue/chores.h"
 #include "facet/queue/leases.h"
+#include "facet/queue/policy/governing.h"
 #include "facet/queue/replies.h"
 #include "facet/queue/topology.h"
 
@@ -112,6 +113,14 @@ Checked<Reply> retry_named(Store& store, const Request& request) {
     return reply_with(TRY(retry(store, queue, request.count.value_or(kCountMax))));
 }
 
+Checked<Reply> set_named_policy(Store& store, const Request& request) {
+    return reply_with(TRY(set_policy(store, request)));
+}
+
+Checked<Reply> delete_named_policy(Store& store, const Request& request) {
+    return reply_with(delete_policy(store, request));
+}
+
 void change_settings(Settings& settings, const Request& request) {
     settings.has_chosen_overflow |= request.overflow.has_value();
     settings.lease_ms = request.lease_ms.value_or(settings.lease_ms);
@@ -142,6 +151,7 @@ Checked<Reply> create(Store& store, const Request& request) {
     Definition& definition = *store.find<Definition>(key_of(Kind::Definition, queue.id));
     if (definition.origin == Origin::Implicit) definition.origin = Origin::Created;
     change_settings(definition.settings, request);
+    govern(store, queue);
     note_use(store, queue);
     store.want(Chore::Serve, queue.id);
     return reply_with(is_new);
@@ -192,6 +202,10 @@ Reply exchange_bind(Run& run) {
 Reply exchange_unbind(Run& run) {
     return with_change(run, [](auto& store, auto& step) { return queue::unbind(store, step, {}); });
 }
+
+Reply policy_list(Run& run) { return with_request(run, queue::list_policies); }
+Reply policy_set(Run& run) { return with_request(run, queue::set_named_policy); }
+Reply policy_delete(Run& run) { return with_request(run, queue::delete_named_policy); }
 
 Reply vhost_list(Run& run) {
     if (run.c.number2 == kAskForUse) return queue::reply_with(queue::Store(run).head.definitions);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "facet/queue/consumers.h"
+#include "facet/queue/exchanges/delaying.h"
 #include "facet/queue/limits.def"
 #include "facet/queue/routing.h"
 #include "facet/queue/topology.h"
@@ -43,7 +44,20 @@ void make_ready(Store& store, const Queue& queue, Message message) {
     if (queue.state.idle > 0 || exceeds(queue, 0, 0)) store.want(Chore::Serve, queue.id);
 }
 
-void arrive(Store& store, const Queue& queue, Message message, const Arrival& arrival) {
+// Returns the properties as a consumer would see them.
+Bytes properties_of(Store& store, Message message) {
+    load_content(store, message);
+    return delivered_properties(message);
+}
+
+amqp::Table headers_of(Store& store, const Message& message) {
+    const auto properties = amqp::Properties::read(properties_of(store, message));
+    return properties ? properties->headers() : amqp::Table();
+}
+
+void arrive(Store& store, const Queue& queue, Message message, Arrival arrival) {
+    if (queue.definition.holds_delays())
+        arrival.delay_ms += std::max<uint64_t>(1, delay_ms_in(headers_of(store, message)));
     const Settings& settings = queue.settings();
     message.queue = queue.id;
     message.position = store.next_number();
@@ -93,6 +107,16 @@ bool has_place(DeadLetters where, Reason reason) {
     return where != DeadLetters::Nowhere && (where != DeadLetters::Beside || has_failed);
 }
 
+// Routes a stored message by its routing key, and if `with_copies` also by its CC keys.
+std::vector<uint64_t> reroute(Store& store, const Bytes& exchange, const Message& message,
+                              bool with_copies) {
+    std::vector<Bytes> keys;
+    if (message.has_copies && with_copies) keys = keys_in(headers_of(store, message), "CC");
+    keys.push_back(message.routing_key);
+    return route(store, {exchange, keys, [&] { return properties_of(store, message); }})
+        .value_or(std::vector<uint64_t>());
+}
+
 // Returns the target queues of a dead letter, and sets its new exchange and routing key.
 std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Message& message,
                                          Reason reason, DeadLetters where) {
@@ -107,17 +131,8 @@ std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Messag
         message.routing_key = settings.dead_key;
     if (where == DeadLetters::Beside || where == DeadLetters::ToQueue)
         std::ignore = need_queue(store, name.beside(message.routing_key.view()));
-    const auto headers = [&store, &message] {
-        Message whole = message;
-        load_content(store, whole);
-        const auto properties = amqp::Properties::read(delivered_properties(whole));
-        return properties ? properties->headers() : amqp::Table();
-    };
-    std::vector<Bytes> keys;
-    if (message.has_copies && where == DeadLetters::ToExchange) keys = keys_in(headers(), "CC");
-    keys.push_back(message.routing_key);
-    auto queues = route(store, {name.beside(message.exchange.view()), keys, headers})
-                      .value_or(std::vector<uint64_t>());
+    auto queues = reroute(store, name.beside(message.exchange.view()), message,
+                          where == DeadLetters::ToExchange);
     std::erase_if(queues, [&](uint64_t id) { return is_cycle(message, *store.queue(id)); });
     if (queues.size() * (message.bytes_expected() - message.content.bytes()) > kCopiesBytesMax)
         queues.clear();
@@ -127,7 +142,7 @@ std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Messag
 // True if an unroutable dead letter stays for a retry. One that overflowed the queue never stays.
 bool awaits_route(const Queue& from, Reason reason) {
     return reason != Reason::Overflowed && has_place(from.settings().dead_letters, reason) &&
-           keeps_dead_letters(from.definition.arguments);
+           from.keeps_dead_letters();
 }
 
 // The pause doubles with each attempt. It also grows with the number of unrouted dead letters, so a
@@ -155,6 +170,27 @@ void bury(Store& store, const Queue& from, Message original, Reason reason,
         share_content(store, message, queues.size());
     for (const uint64_t id : queues)
         arrive(store, *store.queue(id), message, {});
+}
+
+// Routes a message of a delayed exchange that is due. Like a dead letter, it passes the limit of a
+// queue that rejects publishers, because its publisher has a confirm.
+void end_delay(Store& store, const Queue& from, Message message) {
+    load_content(store, message);
+    release_content(store, message);
+    message.apart = 0;
+    message.is_shared = false;
+    message.content.properties = with_negated_delay(message.content.properties);
+    const std::vector<uint64_t> queues =
+        reroute(store, Name::of(from.definition.name).beside(from.settings().dead_exchange.view()),
+                message, true);
+    store.spend(queues.size());
+    ++(queues.empty() ? from.state.dropped : from.state.delivered);
+    if (queues.empty()) return;
+    attach_content(store, message, std::exchange(message.content, {}), queues.size());
+    const uint64_t ttl_ms =
+        message.expires_ms ? static_cast<uint64_t>(message.expires_ms - message.since_ms) : kNone;
+    for (const uint64_t id : queues)
+        arrive(store, *store.queue(id), message, {.ttl_ms = ttl_ms});
 }
 
 Message message_of(Store& store, const Step& step, size_t copies) {
@@ -205,12 +241,11 @@ Checked<Published> publish(Store& store, const Step& step, IfFull if_full, LastR
     std::vector<Bytes> keys = step.keys;
     keys.push_back(step.key);
     bool is_general = step.keys.empty();
-    const auto headers = [&step, &is_general] {
+    const auto properties = [&step, &is_general] {
         is_general = false;
-        const auto properties = amqp::Properties::read(step.content.properties);
-        return properties ? properties->headers() : amqp::Table();
+        return step.content.properties;
     };
-    last.queues = TRY(route(store, {step.name, keys, headers}));
+    last.queues = TRY(route(store, {step.name, keys, properties}));
     last.step = is_general ? &step : nullptr;
     return put_into(store, last.queues, step, if_full);
 }
@@ -312,6 +347,7 @@ void on_shelf_timer(Store& store, std::string_view key) {
     const bool was_delayed = is_present && key == queue->shelf(kDelayedRank, message->position);
     unshelve(store, is_present ? &*queue : nullptr, key, *message);
     if (!is_present) return release_content(store, *message);
+    if (queue->definition.holds_delays()) return end_delay(store, *queue, std::move(*message));
     if (shelved->dead_for) {
         queue->state.unrouted -= queue->state.unrouted > 0;
         return bury(store, *queue, std::move(*message), *shelved->dead_for, DeadLetters::Nowhere,

@@ -23,7 +23,7 @@ bool is_large(const Store& store, const Orders& orders) {
 
 // Returns the queue's acknowledgement timeout as text, for the outcome of Get and Consume.
 Bytes ack_timeout_text(const Queue& queue) {
-    const auto ms = ack_timeout_ms_of(queue.definition.arguments).value_or(std::nullopt);
+    const auto ms = queue.ack_timeout_ms();
     return ms ? Bytes::copy(std::to_string(*ms)) : Bytes();
 }
 

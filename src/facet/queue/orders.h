@@ -120,7 +120,7 @@ struct Orders {
 inline constexpr Code kUnroutable = Code::NoRoute, kQueueFull = Code::ContentTooLarge;
 
 // The result of a step. It is omitted for a success with two zeros and no text. For a successful
-// Get or Consume, the text is the queue's x-consumer-timeout in decimal digits, if it has one.
+// Get or Consume, the text is the queue's consumer timeout in decimal digits, if it has one.
 struct Outcome {
     uint64_t step = 0;
     Code code = Code::Success;

@@ -16,8 +16,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
             bench.pass(int64_t{1} << 2 * (line[0] - '0'));
             continue;
         }
-        const kv::Reply reply =
-            bench.run(static_cast<Call>(kFirst + uint8_t(line[0] - 'a') % kCalls), line.substr(1));
+        const Call call = line[0] == 'P'   ? Call::SetPolicy
+                          : line[0] == 'D' ? Call::DeletePolicy
+                          : line[0] == 'L'
+                              ? Call::ListPolicies
+                              : static_cast<Call>(kFirst + uint8_t(line[0] - 'a') % kCalls);
+        const kv::Reply reply = bench.run(call, line.substr(1));
         CHECK(reply.kind != kv::Reply::Kind::Error || bench.store.last_writes == 0,
               "a command that is refused changes nothing");
     }

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "base/big_endian.h"
+#include "facet/queue/policy/policy.h"
 #include "facet/queue/settings.h"
 
 namespace asterias::queue {
@@ -15,6 +16,7 @@ namespace asterias::queue {
 // A key begins with its table's letter. Each comment gives the rest of the key, then the meaning.
 enum class Kind : char {
     HostMeta = 'V',      // by the name of a virtual host: an AMQP table, which has no effect
+    Policy = 'P',        // by is_operator and full name
     Listener = 'a',      // by queue, rank and order: each consumer of a queue
     Binding = 'b',       // by exchange, words of the pattern, destination and fingerprint
     Content = 'c',       // by number
@@ -91,6 +93,8 @@ enum class Origin : uint8_t {
     Declared,
 };
 
+inline constexpr std::string_view kOwnerOfDelays = "exchange";  // no session has this id
+
 // The part of a queue that seldom changes.
 struct Definition {
     Bytes name;
@@ -98,9 +102,12 @@ struct Definition {
     uint16_t flags = flag::kDurable;
     Bytes owner{};  // the session that owns an exclusive queue
     Bytes arguments{};
-    Settings settings{};
+    Settings settings{};  // without those of policies; see Queue::settings()
+    std::optional<Governed> governed{};
 
-    WIRE_FIELDS(name, origin, flags, owner, arguments, settings)
+    // Whether this is the queue in which the messages of a delayed exchange wait.
+    bool holds_delays() const { return owner.view() == kOwnerOfDelays; }
+    WIRE_FIELDS(name, origin, flags, owner, arguments, settings, governed)
 };
 
 // The ready messages of one rank_of(). Reads stay in [first, last] to skip deleted records.
@@ -149,7 +156,7 @@ struct Leased {
     WIRE_FIELDS(secret, message, stood_ms)
 };
 
-enum class Routing : uint8_t { Direct, Fanout, Topic, Headers };
+enum class Routing : uint8_t { Direct, Fanout, Topic, Headers, Hash };
 
 struct Exchange {
     Bytes name;
@@ -157,8 +164,10 @@ struct Exchange {
     uint16_t flags = flag::kDurable;
     Bytes arguments{};
     uint64_t bindings = 0;
+    uint64_t delays = 0;  // of a delayed exchange, the queue in which its messages wait
+    std::optional<Applied> applied{};
 
-    WIRE_FIELDS(name, routing, flags, arguments, bindings)
+    WIRE_FIELDS(name, routing, flags, arguments, bindings, delays, applied)
 };
 
 struct Binding {
@@ -201,6 +210,7 @@ enum class Chore : uint8_t {
     Serve,    // hands out the messages of a queue, and enforces its limits
     Unbind,   // removes the bindings of a deleted queue or exchange
     Sweep,    // deletes the messages of an old generation of a queue
+    Govern,   // applies the policies to the queues or exchanges whose names have a prefix
 };
 
 }  // namespace asterias::queue

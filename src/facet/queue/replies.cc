@@ -1,6 +1,7 @@
 #include "facet/queue/replies.h"
 
 #include "base/text.h"
+#include "facet/queue/policy/governing.h"
 #include "facet/queue/shelf.h"
 #include "facet/queue/topology.h"
 #include "wire/json/json.h"
@@ -85,6 +86,17 @@ void add_dead_letters(Fields& fields, const Queue& queue) {
                shown(has_exchange, name.beside(settings.dead_exchange.view())));
 }
 
+Reply name_or_nil(const Bytes& name) { return name.empty() ? Reply::nil() : Reply::bulk(name); }
+
+void add_policies(Fields& fields, const Queue& queue) {
+    const auto& governed = queue.definition.governed;
+    const Applied applied = governed ? governed->applied : Applied();
+    fields.add("consumer_timeout_ms", queue.ack_timeout_ms().value_or(kNone));
+    fields.add("policy", name_or_nil(applied.policy));
+    fields.add("operator_policy", name_or_nil(applied.operator_policy));
+    fields.add_table("effective_policy", applied.definition);
+}
+
 // Returns one page of the records of this kind, which are keyed by name.
 std::vector<kv::Pair> page_of(Store& store, Kind kind, const Request& request) {
     const std::string from = request.after.empty() ? "" : key_of(kind, request.after) + '\0';
@@ -151,7 +163,8 @@ Checked<Reply> describe(Store& store, const Request& request) {
     fields.add("durable", (definition.flags & flag::kDurable) != 0);
     fields.add("auto_delete", (definition.flags & flag::kAutoDelete) != 0);
     fields.add("exclusive", !definition.owner.empty());
-    return fields.add_table("arguments", definition.arguments).take();
+    add_policies(fields.add_table("arguments", definition.arguments), queue);
+    return fields.take();
 }
 
 Checked<Reply> list_queues(Store& store, const Request& request) {
@@ -167,12 +180,14 @@ Checked<Reply> list_exchanges(Store& store, const Request& request) {
     for (const kv::Pair& pair : page_of(store, Kind::ExchangeName, request)) {
         const Exchange exchange = TRY(find_exchange(store, pair.key.suffix(1))).exchange;
         Fields fields;
-        fields.add("name", exchange.name).add("type", name_of(exchange.routing));
+        fields.add("name", exchange.name).add("type", type_of(exchange));
         fields.add("bindings", exchange.bindings)
             .add("durable", (exchange.flags & flag::kDurable) != 0);
         fields.add("auto_delete", (exchange.flags & flag::kAutoDelete) != 0);
         fields.add("internal", (exchange.flags & flag::kInternal) != 0);
-        all.items.push_back(fields.add_table("arguments", exchange.arguments).take());
+        fields.add_table("arguments", exchange.arguments);
+        fields.add("policy", name_or_nil(exchange.applied.value_or(Applied()).policy));
+        all.items.push_back(fields.take());
     }
     return all;
 }
@@ -203,6 +218,22 @@ Checked<Reply> list_bindings(Store& store, const Request& request) {
             all.items.push_back(fields.take());
             --wanted;
         }
+    }
+    return all;
+}
+
+Checked<Reply> list_policies(Store& store, const Request& request) {
+    const bool is_operator = request.is_operator;
+    Reply all = Reply::list();
+    for (const auto& [key, value] : store.with_prefix(
+             key_of_policy(is_operator, request.prefix), request.count.value_or(kListed),
+             key_of_policy(is_operator, request.after) + '\0')) {
+        const auto policy = decoded<Policy>(value);
+        Fields fields;
+        fields.add("name", key.suffix(2)).add("pattern", policy.pattern);
+        fields.add("apply_to", name_of(policy.target));
+        fields.add("priority", Reply::number(policy.priority));
+        all.items.push_back(fields.add_table("definition", policy.definition).take());
     }
     return all;
 }

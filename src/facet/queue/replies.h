@@ -16,6 +16,7 @@ Checked<kv::Reply> describe(Store& store, const Request& request);
 Checked<kv::Reply> list_queues(Store& store, const Request& request);
 Checked<kv::Reply> list_exchanges(Store& store, const Request& request);
 Checked<kv::Reply> list_bindings(Store& store, const Request& request);
+Checked<kv::Reply> list_policies(Store& store, const Request& request);
 Checked<kv::Reply> list_hosts(Store& store, const Request& request);
 
 }  // namespace asterias::queue

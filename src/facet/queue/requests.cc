@@ -141,8 +141,8 @@ constexpr Argument
     kExchangeName{"key", "name", kText, kInto<set_name<&Step::name, true>>, "Name of the exchange, or @VHOST/NAME"},
     kHostName{"name", "name", {Takes::Text, 1, kNameBytesMax, "the name of a vhost has 1 to 255 bytes"},
               kInto<&Request::step, &Step::name>, "Name of the virtual host"},
-    kExchangeType{"type", "type", {Takes::Text, 1, kNameBytesMax, "a type has 1 to 255 bytes", "direct|fanout|topic|headers"},
-                  kInto<set_type>, "Type of the exchange: direct, fanout, topic or headers"},
+    kExchangeType{"type", "type", {Takes::Text, 1, kNameBytesMax, "a type has 1 to 255 bytes", "direct|fanout|topic|headers|x-consistent-hash|x-delayed-message"},
+                  kInto<set_type>, "Type of the exchange: direct, fanout, topic, headers, x-consistent-hash or x-delayed-message"},
     kDestination{"destination", "destination", kText, kInto<set_name<&Step::other>>, "Name of the queue, or @VHOST/NAME"},
     kPattern{"pattern", "pattern", kKeyText, kInto<&Request::step, &Step::key>,
              "Routing key or pattern; '' for fanout and headers"},
@@ -241,7 +241,7 @@ constexpr Argument kBindOptions[] = {
 };
 constexpr Argument
     kPolicyName{"name", "name", kText, kInto<set_name<&Step::name>>, "Name of the policy, or @VHOST/NAME"},
-    kPolicyPattern{"pattern", "pattern", {Takes::Text, 0, kPolicyPatternBytesMax, "the pattern of a policy has at most 4096 bytes (policy-pattern-bytes-max)"},
+    kPolicyPattern{"pattern", "pattern", {Takes::Text, 0, kPolicyPatternBytesMax, "the pattern of a policy has at most 4096 bytes (queue-pattern-bytes-max)"},
                    kInto<&Request::policy, &Policy::pattern>, "Regular expression that occurs in the names, such as ^orders"},
     kPolicyDefinition{"definition", "definition", kAmqpTable, kInto<set_definition>, "Keys and values, as a JSON object"},
     kOfOperator{"OPERATOR", "operator", kSwitch, kInto<&Request::is_operator>, "Use operator policies, which cap what clients and policies set"};
@@ -266,7 +266,7 @@ constexpr grammar::Command kCommands[] = {
     {CommandId::QueuePurge, {kQueueName}, {}, "queue purge", {"/v1/queue/purge"}},
     {CommandId::QueueRetry, {kQueueName}, kRetryOptions, "queue retry", {"/v1/queue/retry"}},
     {CommandId::QueuePeek, {kQueueName}, kPeekOptions, "queue peek", {"/v1/queue/peek", "messages", "", "properties"}},
-    {CommandId::QueueInfo, {kQueueName}, {}, "queue describe", {"/v1/queue/info", "", "", "arguments"}},
+    {CommandId::QueueInfo, {kQueueName}, {}, "queue describe", {"/v1/queue/info", "", "", "arguments effective_policy"}},
     {CommandId::QueueList, {}, kListOptions, "queue list", {"/v1/queue/list", "queues", "name"}},
     {CommandId::ExchangeCreate, {kExchangeName, kExchangeType}, kExchangeOptions, "queue exchange create", {"/v1/exchange/create"}},
     {CommandId::ExchangeDelete, {kExchangeName}, kExchangeDeleteOptions, "queue exchange delete", {"/v1/exchange/delete"}},

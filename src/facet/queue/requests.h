@@ -6,7 +6,7 @@
 
 #include "facet/parse/grammar.h"
 #include "facet/queue/limits.def"
-#include "facet/queue/policy.h"
+#include "facet/queue/policy/policy.h"
 #include "facet/queue/settings.h"
 
 namespace asterias::queue {

@@ -3,13 +3,15 @@
 #include <algorithm>
 #include <ranges>
 
+#include "facet/queue/exchanges/delaying.h"
+#include "facet/queue/policy/governing.h"
 #include "facet/queue/topology.h"
 
 namespace asterias::queue {
 namespace {
 
 constexpr std::string_view kPathEnd{"\0\0", 2};
-constexpr size_t kBindingsStepMax = 512;
+constexpr size_t kBindingsStepMax = 512, kWorkOfShare = 16;
 
 // Each word has its length plus one before it. An empty text has no words.
 std::vector<std::string> path_words(std::string_view text) {
@@ -60,7 +62,7 @@ public:
             pending_.pop_back();
             has_matched_ = false;
             visit(next);
-            if (!has_matched_) follow_alternate(next.exchange);
+            if (!has_matched_) follow_alternate(next);
         }
         return {queues_.begin(), queues_.end()};
     }
@@ -70,6 +72,9 @@ private:
         const std::string all = key_of(Kind::Binding, found.id);
         const Routing routing = found.exchange.routing;
         if (found.id == 0) return add_by_names(Name::of(found.exchange.name));
+        if (found.exchange.delays && delay_ms_in(headers()) > 0)
+            return void(add({.destination = found.exchange.delays}));
+        if (routing == Routing::Hash) return add_by_hash(found);
         if (routing == Routing::Fanout || routing == Routing::Headers)
             return add_bindings(all, routing == Routing::Headers);
         for (const Bytes& key : letter_.keys)
@@ -80,41 +85,86 @@ private:
     void add_by_names(const Name& exchange) {
         if (!exchange.local.empty()) return;
         for (const Bytes& key : letter_.keys)
-            if (const auto queue = store_.queue(exchange.beside(key.view())))
+            if (const auto queue = store_.queue(exchange.beside(key.view()));
+                queue && !queue->definition.holds_delays())
                 queues_.insert(queue->id);
     }
 
-    void follow_alternate(const Exchange& exchange) {
-        const auto alternate = alternate_of(exchange.arguments);
-        if (!alternate || !*alternate) return;
-        auto found = find_exchange(store_, Name::of(exchange.name).beside((*alternate)->view()));
+    void add_by_hash(const FoundExchange& found) {
+        const auto [at, is_new] = store_.shares.try_emplace(found.id);
+        std::vector<Share>& shares = at->second;
+        if (is_new)
+            for (const kv::Pair& pair :
+                 store_.with_prefix(key_of(Kind::Binding, found.id), found.exchange.bindings)) {
+                const auto binding = decoded<Binding>(pair.value);
+                shares.push_back(
+                    {binding, static_cast<double>(weight_of(binding.pattern).value_or(1))});
+            }
+        const uint64_t hash = hash_of_message(found.exchange.arguments, letter_.keys.back(),
+                                              std::bind_front(&Router::properties, this));
+        while (!shares.empty()) {
+            store_.expect(kWorkOfShare * shares.size());
+            const size_t chosen = share_for(hash, shares);
+            if (add(shares[chosen].binding)) return;
+            std::erase_if(shares, [this](const Share& share) { return is_gone(share.binding); });
+        }
+    }
+
+    // The argument wins over the policy. A built-in exchange without a record is matched here.
+    std::optional<Bytes> alternate_for(const FoundExchange& found) {
+        const Exchange& exchange = found.exchange;
+        if (const auto own = alternate_of(exchange.arguments); own && *own) return *own;
+        if (found.id != 0) return exchange.applied.and_then(alternate_in);
+        if (Name::of(exchange.name).local.empty() || !seen_built_in_.insert(exchange.name).second)
+            return std::nullopt;
+        return policies_for(store_, exchange.name, Subject::Exchange).and_then(alternate_in);
+    }
+
+    void follow_alternate(const FoundExchange& from) {
+        const auto alternate = alternate_for(from);
+        if (!alternate) return;
+        auto found = find_exchange(store_, Name::of(from.exchange.name).beside(alternate->view()));
         if (found && (found->id == 0 || seen_.insert(found->id).second))
             pending_.push_back(std::move(*found));
     }
 
+    const amqp::Properties& properties() {
+        if (!properties_)
+            properties_ = amqp::Properties::read(letter_.properties()).value_or(amqp::Properties());
+        return *properties_;
+    }
+    const amqp::Table& headers() {
+        if (!headers_) headers_ = properties().headers();
+        return *headers_;
+    }
+
     // A binding whose destination is gone stays until its chore has run.
-    void add(const Binding& binding) {
+    bool is_gone(const Binding& binding) {
         const uint64_t id = binding.destination;
-        if (!binding.is_to_exchange) {
-            if (!store_.queue(id)) return;
+        return binding.is_to_exchange ? !store_.find<Exchange>(key_of(Kind::Exchange, id))
+                                      : !store_.queue(id);
+    }
+
+    // Returns false if the destination is gone.
+    bool add(const Binding& binding) {
+        if (is_gone(binding)) return false;
+        const uint64_t id = binding.destination;
+        if (!binding.is_to_exchange)
             queues_.insert(id);
-        } else {
-            const auto* exchange = store_.find<Exchange>(key_of(Kind::Exchange, id));
-            if (!exchange) return;
-            if (seen_.insert(id).second) pending_.push_back({id, *exchange});
-        }
+        else if (seen_.insert(id).second)
+            pending_.push_back({id, *store_.find<Exchange>(key_of(Kind::Exchange, id))});
         has_matched_ = true;
+        return true;
     }
 
     void add_bindings(const std::string& prefix, bool by_headers) {
-        if (by_headers && !headers_) headers_ = letter_.headers();
         std::string from;
         for (size_t step = 16; queues_.size() <= kFanOutMax;
              step = std::min(2 * step, kBindingsStepMax)) {
             const std::vector<kv::Pair> found = store_.with_prefix(prefix, step, from);
             for (const kv::Pair& pair : found)
                 if (const auto binding = decoded<Binding>(pair.value);
-                    !by_headers || matches(amqp::read_table(binding.arguments), *headers_))
+                    !by_headers || matches(amqp::read_table(binding.arguments), headers()))
                     add(binding);
             if (found.size() < step) return;
             from = found.back().key.str() + '\0';
@@ -151,9 +201,11 @@ private:
 
     Store& store_;
     const Letter& letter_;
+    std::optional<amqp::Properties> properties_;
     std::optional<amqp::Table> headers_;
     std::vector<FoundExchange> pending_;
     std::set<uint64_t> seen_, queues_;
+    std::set<Bytes> seen_built_in_;
     bool has_matched_ = false;
 };
 

@@ -15,9 +15,9 @@ std::string path_of(std::string_view pattern);
 Checked<> check_binding(Routing routing, const Bytes& arguments);
 
 struct Letter {
-    const Bytes& exchange;  // the full name of the exchange
-    const std::vector<Bytes>& keys;
-    std::function<amqp::Table()> headers;  // called only for a headers exchange
+    const Bytes& exchange;              // the full name of the exchange
+    const std::vector<Bytes>& keys;     // the routing key is the last one
+    std::function<Bytes()> properties;  // called only if the route depends on them
 };
 // Returns the ids of the queues that receive the message, ascending. Each of these queues exists.
 Checked<std::vector<uint64_t>> route(Store& store, const Letter& letter);

@@ -7,10 +7,12 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <set>
 
 #include "base/check.h"
 #include "core/collection/facet_store.h"
+#include "facet/queue/exchanges/hashing.h"
 #include "facet/queue/limits.def"
 #include "facet/queue/names.h"
 #include "facet/queue/records.h"
@@ -35,11 +37,24 @@ struct Queue {
     const Definition& definition;
     State& state;
 
-    const Settings& settings() const { return definition.settings; }
+    // These three take the policies of the queue into account.
+    const Settings& settings() const {
+        return definition.governed ? definition.governed->settings : definition.settings;
+    }
+    bool keeps_dead_letters() const {
+        return definition.governed ? definition.governed->keeps_dead_letters
+                                   : queue::keeps_dead_letters(definition.arguments);
+    }
+    std::optional<uint64_t> ack_timeout_ms() const {
+        return definition.governed ? definition.governed->ack_timeout_ms
+                                   : ack_timeout_ms_of(definition.arguments).value_or(std::nullopt);
+    }
     std::string shelf(uint16_t rank, uint64_t position) const {
         return key_of(Kind::Shelf, id, state.generation, rank, position);
     }
 };
+
+class PolicyMatcher;
 
 class Store : public kv::FacetStore {
 public:
@@ -89,6 +104,9 @@ public:
     size_t budget;  // how many more messages, consumers or bindings the command may process
     std::set<std::pair<Chore, std::string>> wanted;
     std::set<Bytes> senders;  // the sessions that have sent this command
+    // These two keep what the command has read. A change of a policy or a binding resets them.
+    std::shared_ptr<PolicyMatcher> policies;
+    std::map<uint64_t, std::vector<Share>> shares;  // by consistent-hash exchange
 
 private:
     static constexpr size_t kBudgetBytes = 20 * 1024 * 1024;  // exceeds the largest message

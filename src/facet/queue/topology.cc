@@ -3,13 +3,16 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "facet/queue/exchanges/delaying.h"
+#include "facet/queue/policy/governing.h"
 #include "facet/queue/routing.h"
 #include "facet/queue/shelf.h"
 
 namespace asterias::queue {
 namespace {
 
-constexpr std::string_view kRoutingNames[] = {"direct", "fanout", "topic", "headers"};
+constexpr std::string_view kRoutingNames[] = {"direct", "fanout", "topic", "headers",
+                                              "x-consistent-hash"};
 constexpr std::pair<std::string_view, Routing> kBuiltIn[] = {{"", Routing::Direct},
                                                              {"amq.direct", Routing::Direct},
                                                              {"amq.fanout", Routing::Fanout},
@@ -55,6 +58,7 @@ Checked<Queue> create_queue(Store& store, Definition definition) {
         store.put(key_of(Kind::Owned, definition.owner, id), kv::kPresent);
     store.add(key_of(Kind::Definition, id), std::move(definition));
     store.add(key_of(Kind::State, id), State());
+    govern(store, *store.queue(id));
     return *store.queue(id);
 }
 
@@ -73,11 +77,14 @@ uint64_t store_exchange(Store& store, Exchange exchange) {
     const uint64_t id = store.next_number();
     ++store.head.definitions;
     store.put(key_of(Kind::ExchangeName, exchange.name), encode(Number{id}));
+    exchange.applied = policies_for(store, exchange.name, Subject::Exchange);
     store.add(key_of(Kind::Exchange, id), std::move(exchange));
     return id;
 }
 
 void drop_exchange(Store& store, uint64_t id, const Bytes& name) {
+    if (const uint64_t delays = store.find<Exchange>(key_of(Kind::Exchange, id))->delays)
+        delete_queue(store, store.queue(delays).value());
     --store.head.definitions;
     store.remove(key_of(Kind::ExchangeName, name));
     store.erase<Exchange>(key_of(Kind::Exchange, id));
@@ -89,9 +96,32 @@ void drop_binding(Store& store, std::string_view key, uint64_t destination) {
     store.remove(key);
     store.remove(key_of(Kind::Inbound, destination, key));
     const uint64_t source = number_at(key, 1);
+    store.shares.erase(source);
     auto* exchange = store.find<Exchange>(key_of(Kind::Exchange, source));
     if (exchange && --exchange->bindings == 0 && exchange->flags & flag::kAutoDelete)
         drop_exchange(store, source, exchange->name);
+}
+
+// Of a delayed exchange, it returns the routing of its argument x-delayed-type.
+Checked<Routing> routing_of(Store& store, const Step& step) {
+    const bool is_delayed = step.other.view() == kDelayedType;
+    const amqp::Table arguments = amqp::read_table(step.arguments);
+    const amqp::Field* inner = find_field(arguments, "x-delayed-type");
+    const Bytes type = !is_delayed ? step.other : inner ? inner->value : Bytes();
+    const auto* found = std::ranges::find(kRoutingNames, type.view());
+    if (found == std::end(kRoutingNames))
+        return fault(Code::PreconditionFailed,
+                     is_delayed ? "invalid arg 'x-delayed-type': it takes direct, fanout, topic, "
+                                  "headers or x-consistent-hash"
+                                : "unknown exchange type '" + type.str() +
+                                      "'; use direct, fanout, topic, headers, x-consistent-hash "
+                                      "or x-delayed-message");
+    const auto routing = static_cast<Routing>(found - kRoutingNames);
+    if ((is_delayed || routing == Routing::Hash) && store.run().context.level < kv::Level::Packs)
+        return fault(Code::PreconditionFailed, "an exchange of the type " + step.other.str() +
+                                                   " needs asterias upgrade finalize");
+    if (routing == Routing::Hash) TRY(check_hash_arguments(step.arguments));
+    return routing;
 }
 
 struct Ends {
@@ -152,6 +182,7 @@ Checked<bool> delete_host(Store& store, const Bytes& host) {
                      "this vhost has queues or exchanges; delete them first");
     for (const auto& [key, id] : exchanges)
         drop_exchange(store, decoded<Number>(id).value, key.suffix(1));
+    delete_policies_of(store, host.str());
     --store.head.definitions;
     store.remove(key_of(Kind::Host, host));
     if (const std::string meta = key_of(Kind::HostMeta, host); store.get(meta)) store.remove(meta);
@@ -169,7 +200,8 @@ Checked<Queue> find_queue(Store& store, const Bytes& name, const Bytes& connecti
 }
 
 Checked<Queue> need_queue(Store& store, const Bytes& name) {
-    if (const auto queue = store.queue(name)) return *queue;
+    if (const auto queue = store.queue(name))
+        return queue->definition.holds_delays() ? locked(name) : Checked<Queue>(*queue);
     if (const Name read = Name::of(name); read.is_reserved())
         return fault(Code::NotFound, "no " + read.shown("queue"));
     return create_queue(store, {name});
@@ -199,8 +231,10 @@ Checked<Queue> declare_queue(Store& store, const Step& step, const Bytes& connec
         TRY(compare_queue(asked, stored->definition));
         return *stored;
     }
-    if (origin == Origin::Created) asked.settings = combined(stored->settings(), asked.settings);
+    if (origin == Origin::Created)
+        asked.settings = combined(stored->definition.settings, asked.settings);
     *store.find<Definition>(key_of(Kind::Definition, stored->id)) = std::move(asked);
+    govern(store, *stored);
     return *stored;
 }
 
@@ -230,19 +264,21 @@ uint64_t delete_queue(Store& store, const Queue& queue) {
 }
 
 void note_use(Store& store, const Queue& queue) {
-    if (queue.settings().unused_ms == kNone) return;
-    const std::string key = key_of(Kind::State, queue.id);
+    const bool expires = queue.settings().unused_ms != kNone;
     int64_t& at_ms = queue.state.unused_at_ms;
+    if (!expires && !at_ms) return;
+    const std::string key = key_of(Kind::State, queue.id);
     if (at_ms) store.clear_timer(std::exchange(at_ms, 0), key);
-    if (queue.state.consumers > 0) return;
+    if (!expires || queue.state.consumers > 0) return;
     at_ms = store.now() + static_cast<int64_t>(queue.settings().unused_ms);
     store.set_timer(at_ms, key);
 }
 
 // --- exchanges -----------------------------------------------------------------------------------
 
-std::string_view name_of(Routing routing) {
-    return kRoutingNames[std::to_underlying(routing) % std::size(kRoutingNames)];
+std::string_view type_of(const Exchange& exchange) {
+    if (exchange.delays) return kDelayedType;
+    return kRoutingNames[std::to_underlying(exchange.routing) % std::size(kRoutingNames)];
 }
 
 Checked<FoundExchange> find_exchange(Store& store, const Bytes& name) {
@@ -264,25 +300,24 @@ Checked<bool> declare_exchange(Store& store, const Step& step) {
     const auto found = find_exchange(store, step.name);
     if (step.has(flag::kPassive))
         return found ? Checked<bool>(false) : std::unexpected(found.error());
-    const auto* type = std::ranges::find(kRoutingNames, step.other.view());
-    if (type == std::end(kRoutingNames))
-        return fault(Code::PreconditionFailed, "unknown exchange type '" + step.other.str() +
-                                                   "'; use direct, fanout, topic or headers");
-    const Exchange asked{step.name, static_cast<Routing>(type - kRoutingNames),
-                         static_cast<uint16_t>(step.flags & kKeptFlags), step.arguments};
+    const Routing routing = TRY(routing_of(store, step));
+    Exchange asked{step.name, routing, static_cast<uint16_t>(step.flags & kKeptFlags),
+                   step.arguments};
     const std::optional<Bytes> alternate = TRY(alternate_of(asked.arguments));
     if (!found) {
         if (name.is_reserved()) return reserved(name, "exchange");
         TRY(check_host(store, name.host));
         TRY(store.check_room_for_definition());
+        if (step.other.view() == kDelayedType)
+            asked.delays = TRY(create_queue(store, queue_of_delays(name, store.next_number()))).id;
         store_exchange(store, asked);
         return true;
     }
     const Exchange& stored = found->exchange;
     const std::string thing = name.shown("exchange");
-    if (stored.routing != asked.routing)
-        return inequivalent(thing, "'type': received " + std::string(*type) + " but current is " +
-                                       std::string(name_of(stored.routing)));
+    if (type_of(stored) != step.other.view())
+        return inequivalent(thing, "'type': received " + step.other.str() + " but current is " +
+                                       std::string(type_of(stored)));
     TRY(compare_flags(thing, asked.flags, stored.flags));
     if (alternate != TRY(alternate_of(stored.arguments)))
         return inequivalent(thing, "'alternate-exchange'");
@@ -305,6 +340,7 @@ Checked<bool> delete_exchange(Store& store, const Step& step) {
 Checked<bool> bind(Store& store, const Step& step, const Bytes& connection) {
     Ends ends = TRY(ends_of(store, step, connection));
     TRY(check_binding(ends.source.exchange.routing, step.arguments));
+    if (ends.source.exchange.routing == Routing::Hash) TRY(weight_of(step.key));
     if (store.get(binding_key(ends, step))) return false;
     TRY(store.check_room_for_definition());
     if (!ends.source.id) ends.source.id = store_exchange(store, ends.source.exchange);
@@ -314,6 +350,7 @@ Checked<bool> bind(Store& store, const Step& step, const Bytes& connection) {
                                   : store_exchange(store, ends.destination.exchange);
     const std::string key = binding_key(ends, step);
     ++store.head.definitions;
+    store.shares.erase(ends.source.id);
     ++store.find<Exchange>(key_of(Kind::Exchange, ends.source.id))->bindings;
     store.put(key, encode(Binding{ends.destination.id, step.has(flag::kToExchange), step.key,
                                   step.arguments}));

@@ -27,7 +27,8 @@ struct FoundExchange {
     uint64_t id = 0;  // 0 for a built-in one that never had a binding
     Exchange exchange;
 };
-std::string_view name_of(Routing routing);
+// Returns the type with which the exchange was declared.
+std::string_view type_of(const Exchange& exchange);
 Checked<FoundExchange> find_exchange(Store& store, const Bytes& name);
 // These four return whether they have changed something.
 Checked<bool> declare_exchange(Store& store, const Step& step);

@@ -9,6 +9,7 @@
 #include "facet/file_commands/requests.h"
 #include "facet/job/requests.h"
 #include "facet/names/requests.h"
+#include "facet/queue/names.h"
 #include "facet/queue/requests.h"
 #include "facet/rights/needs.h"
 #include "facet/topic_commands/requests.h"
@@ -184,7 +185,17 @@ Verdict check_queue(const Grant& grant, const CommandSpec& spec, const Request& 
     const auto read =
         queue::read_request(static_cast<queue::Call>(spec.call), request.arguments().subspan(1));
     if (!read) return {};
-    if (spec.id == CommandId::QueueList || spec.id == CommandId::ExchangeList)
+    // A policy can redirect the messages of every queue of its virtual host. An operator policy
+    // binds the owners of a virtual host, so the right to their own names does not suffice.
+    if (spec.id == CommandId::PolicySet || spec.id == CommandId::PolicyDelete) {
+        const Bytes names =
+            read->is_operator ? Bytes() : queue::Name::of(read->step.name).beside("");
+        return grant.covers(Space::Key, users::kReadWrite, names.view())
+                   ? Verdict()
+                   : Denial{Reason::AllKeys, spec.name};
+    }
+    if (spec.id == CommandId::QueueList || spec.id == CommandId::ExchangeList ||
+        spec.id == CommandId::PolicyList)
         return grant.covers(Space::Key, users::kRead, read->prefix.view())
                    ? Verdict()
                    : Denial{Reason::AllKeys, spec.name};

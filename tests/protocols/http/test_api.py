@@ -26,7 +26,7 @@ OWN_CONNECTION = set(
 VARYING = re.compile(
     r"rand|spop|time|ttl|grant|\.id$|genpass|^info|^latency|^slowlog|^memory\|[sd]|client\|list"
     r"|^file\.(put|info|copy|begin|create|stats)"
-    r"|^queue\.put|^vhost\.[cd]|^flow\.(call|list|signal|cancel)|^proxy\.set"
+    r"|^queue\.put|^vhost\.[cd]|^flow\.(call|list|signal|cancel)|^proxy\.set|^policy\.[sd]"
 )
 RUN = ["k", '{"step": [{"name": "a", "signal": "1"}, {"name": "b", "signal": "2"}]}', "ID", "1"]
 # For these commands, the arguments that COMMAND DOCS suggests would only cause an error.
@@ -43,6 +43,7 @@ ARGUMENTS = {
     "flow.call": ["k", "GET", "/", "PATIENCE", "1"],
     "flow.delete": ["k", "2"],
     "flow.wait": ["k", "1", "1"],
+    "policy.set": ["k", "^none$", '{"max-length": 1}'],
     "proxy.set": ["service", "k", "{}"],
     "proxy.delete": ["service", "other"],
     "proxy.list": ["service"],

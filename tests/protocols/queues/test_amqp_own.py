@@ -131,7 +131,7 @@ def test_arguments_without_a_meaning_here_are_refused_by_name(channel):
         ("x-max-lenght", lambda c: new_queue(c, {"x-max-lenght": 1})),
         ("stream", lambda c: new_queue(c, {"x-queue-type": "stream"})),
         ("x-stream-offset", lambda c: Inbox(c, queue, arguments={"x-stream-offset": 0})),
-        ("x-delayed-message", lambda c: new_exchange(c, "x-delayed-message")),
+        ("x-random", lambda c: new_exchange(c, "x-random")),
     ]:
         code, text = refusal(channel.connection, action)
         assert code == 406 and words in text, text

@@ -50,7 +50,7 @@ def test_a_broker_moves_in_and_all_that_stays_behind_is_listed(node, take_in):
         "permissions": [{"user": "ann", "configure": ".*", "write": ".*", "read": ".*"}],
         "parameters": [{"component": "shovel", "name": "s", "value": {"uri": "amqp://a:secret@b"}}],
         "policies": [{"name": "ttl", "pattern": "^o", "definition": {"message-ttl": 1}}],
-        "exchanges": [exchange("events", "topic"), exchange("hash", "x-consistent-hash")],
+        "exchanges": [exchange("events", "topic"), exchange("hash", "x-modulus-hash")],
         "queues": [
             queue("orders", arguments),
             queue("scratch", durable=False),
@@ -80,7 +80,7 @@ def test_a_broker_moves_in_and_all_that_stays_behind_is_listed(node, take_in):
         ("permission", "ann"): "key patterns",
         ("parameter", "shovel s"): "shovels",
         ("policy", "ttl"): """{"message-ttl":1} for '^o'""",
-        ("exchange", "hash"): "x-consistent-hash",
+        ("exchange", "hash"): "x-modulus-hash",
         ("queue", "log"): "streams",
         ("queue", "odd"): "x-new",
         ("binding", "events -> log"): "queue 'log' is not imported",

@@ -294,6 +294,7 @@ SAMPLES = {
         by_blog="QUEUE.CREATE blog:jobs; EXCHANGE.CREATE blog:events fanout",
         make=make_dead_letter,
         refused="""QUEUE.TAKE shop:jobs; QUEUE.PUT shop:jobs a; QUEUE.LIST; EXCHANGE.LIST
+            POLICY.LIST; POLICY.DELETE blog:a
             EXCHANGE.PUBLISH shop:events a a; EXCHANGE.PUBLISH '' shop:jobs a
             EXCHANGE.BIND shop:events blog:jobs a; EXCHANGE.BIND blog:events shop:jobs a
             QUEUE.CREATE blog:a DEADLETTER shop:jobs; QUEUE.CREATE blog:a ARGUMENTS LETTERS
@@ -400,6 +401,7 @@ PAGES: dict[str, Sequence[str]] = {
     "/v1/lock": ["+", "+prefix=shop", "+op=describe&name=shop:leader"],
     "/v1/mqtt": ["+", "+op=retained", "+op=describe&client=shop-device"],
     "/v1/queue/info": ["+name=shop:jobs"],
+    "/v1/policy/list": ["", "prefix=shop"],
     "/v1/queue/peek": ["name=shop:jobs"],
     "/v1/exchange/bindings": ["name=shop:events"],
     "/v1/topic/read": ["name=shop.orders"],

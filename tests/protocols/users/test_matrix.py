@@ -49,7 +49,7 @@ COMMANDS = [
         zmscore zrandmember zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex
         zrevrangebyscore zrevrank zscan zscore zunion election.leader group.members group.read
         lock.describe lock.list lock.token queue.peek queue.info queue.list exchange.list
-        exchange.bindings asterias.siblings asterias.with
+        exchange.bindings policy.list asterias.siblings asterias.with
         job.show job.logs job.list
         file.get file.info file.list file.parts file.uploads file.stats file.versions
         topic.read topic.list topic.info topic.groups flow.show flow.wait flow.result flow.list"""),
@@ -84,7 +84,7 @@ COMMANDS = [
         flushdb function|delete function|flush function|load function|restore latency|doctor
         latency|graph latency|histogram latency|history latency|latest latency|reset monitor
         job.run job.cron job.kill job.delete file.bypass
-        flow.retry flow.skip proxy.set proxy.delete proxy.list proxy.stats
+        policy.set policy.delete flow.retry flow.skip proxy.set proxy.delete proxy.list proxy.stats
         pfdebug script|flush slowlog|get slowlog|len slowlog|reset vhost.create vhost.delete"""),
 ]
 # fmt: on
@@ -97,6 +97,7 @@ ARGUMENTS = {
     **dict.fromkeys(["lock.list", "queue.list", "exchange.list", "topic.list"], "PREFIX K"),
     "flow.list": "NAME K",
     "job.list": "PREFIX K",
+    "policy.list": "PREFIX K",
     "asterias.request": "client 1 SET K v",
     "asterias.with": "age=1s GET K",
     "blmpop": "0.01 1 K LEFT",
@@ -123,6 +124,8 @@ GROUP_BODIES = {"commit": {"cursor": "0:0"}, "reset": {"position": "latest"}, "f
 QUEUE_BODIES = {
     **dict.fromkeys("queue/take queue/create queue/purge queue/delete queue/retry".split(), {}),
     **dict.fromkeys("exchange/delete vhost/create vhost/delete".split(), {}),
+    "policy/set": {"pattern": "^none$", "definition": {"max-length": 1}},
+    "policy/delete": {},
     "queue/ack": RECEIPT,
     "queue/nack": RECEIPT,
     "queue/extend": {**RECEIPT, "lease_ms": 1000},
@@ -138,7 +141,7 @@ QUEUE_BODIES = {
     **{f"flows/{verb}": {"id": "a"} for verb in ("cancel", "retry", "skip", "delete")},
 }
 QUERIES = {
-    **dict.fromkeys("/v1/queue/list /v1/exchange/list".split(), "?prefix=own:"),
+    **dict.fromkeys("/v1/queue/list /v1/exchange/list /v1/policy/list".split(), "?prefix=own:"),
     **dict.fromkeys("/v1/queue/info /v1/queue/peek /v1/exchange/bindings".split(), "?name=own:k"),
     "/v1/queue/put": "?name=own:k",
     "/v1/topic/list": "?prefix=own",
