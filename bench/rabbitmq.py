@@ -29,18 +29,21 @@ def greets(port: int) -> bool:
 
 class Rabbit(System):
     """All settings but addresses and paths are RabbitMQ's defaults. `directory` must not exist yet,
-    and lies under build/ by default."""
+    and lies under build/ by default. With the plugin rabbitmq_management, each node serves HTTP
+    at its entry of `http_ports`."""
 
     protocol = "amqp"
 
-    def __init__(self, nodes: int = 1, directory: str | None = None) -> None:
+    def __init__(self, nodes: int = 1, directory: str | None = None, plugins: tuple[str, ...] = ()) -> None:
+        self.plugins = plugins
         self.prefix = installed_prefix("rabbitmq", PACKAGE, "rabbitmq-server")
         super().__init__(os.path.abspath(directory or BUILD / f"rabbit-{secrets.token_hex(4)}"))
         self.name = f"rabbitmq {nodes}"
         self.names = [f"rabbit{i}@localhost" for i in range(nodes)]
-        base = free_port_base(2 * nodes + 2)
+        base = free_port_base(3 * nodes + 2)
         self.ports = [base + i for i in range(nodes)]
         self.peer_ports = [base + nodes + i for i in range(nodes)]
+        self.http_ports = [base + 2 * nodes + 2 + i for i in range(nodes)]
         self.control_port, self.epmd_port = base + 2 * nodes, base + 2 * nodes + 1
 
     def __enter__(self) -> "Rabbit":
@@ -90,6 +93,10 @@ class Rabbit(System):
         home = pathlib.Path(self.directory, f"n{index}")
         home.mkdir()
         settings = [f"listeners.tcp.1 = 127.0.0.1:{self.ports[index]}"]
+        if "rabbitmq_management" in self.plugins:
+            settings.append("management.tcp.ip = 127.0.0.1")
+            settings.append(f"management.tcp.port = {self.http_ports[index]}")
+        (home / "plugins").write_text(f"[{','.join(self.plugins)}].\n")
         if len(self.names) > 1:
             settings.append("cluster_formation.peer_discovery_backend = classic_config")
             settings.append(f"cluster_formation.discovery_retry_limit = {START_SECONDS_MAX}")
