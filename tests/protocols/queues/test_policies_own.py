@@ -32,6 +32,10 @@ def hang(worker, queue):
     poll(lambda: depth(worker, queue) < 0, PATIENCE, "the broker to close the channel")
 
 
+def await_setting(node, queue, name, value):
+    poll(lambda: fields(surely(node, "QUEUE.INFO", queue))[name] == value, PATIENCE, name)
+
+
 def delayed_exchange(channel, kind="direct"):
     return new_exchange(channel, "x-delayed-message", arguments={"x-delayed-type": kind})
 
@@ -41,7 +45,6 @@ def delay(ms):
 
 
 def test_the_command_line_sets_lists_and_deletes_policies(node):
-    told(node, "queue", "create", "@shop/jobs", "--max-length", "5")
     words = "queue", "policy", "set", "@shop/short", "^jobs"
     assert told(node, *words, '{"max-length": 3}', "--priority=-2")["new"]
     assert told(node, *words, '{"max-length": 2}', "--operator")["new"]
@@ -49,12 +52,13 @@ def test_the_command_line_sets_lists_and_deletes_policies(node):
     assert "federation-upstream" in refused["error"]
     (listed,) = told(node, "queue", "policy", "list", "--prefix", "@shop/")["policies"]
     assert (listed["priority"], listed["definition"]) == (-2, {"max-length": 3})
+    told(node, "queue", "create", "@shop/jobs", "--max-length", "5")
     info = told(node, "queue", "describe", "@shop/jobs")
     assert (info["policy"], info["operator_policy"], info["max_length"]) == ("short", "short", 2)
     assert info["effective_policy"] == {"max-length": 2}
     told(node, "queue", "policy", "delete", "@shop/short", "--operator")
     told(node, "queue", "policy", "delete", "@shop/short", "--operator", code=CHECK_FAILED)
-    assert told(node, "queue", "describe", "@shop/jobs")["max_length"] == 3
+    await_setting(node, "@shop/jobs", "max_length", 3)
 
 
 def test_a_policy_needs_the_names_of_its_virtual_host_and_an_operator_policy_all(node):
@@ -74,6 +78,7 @@ def test_a_policy_needs_the_names_of_its_virtual_host_and_an_operator_policy_all
 def test_a_policy_sets_the_consumer_timeout(node, channel):
     queue = new_queue(channel, {"x-consumer-timeout": 3_600_000})
     surely(node, "POLICY.SET", queue, queue, json.dumps({"consumer-timeout": 1}))
+    await_setting(node, queue, "consumer_timeout_ms", 1)
     put(channel, queue, "job")
     assert refusal(channel.connection, lambda worker: hang(worker, queue))[0] == 406
     await_depth(channel, queue, 1)
