@@ -149,10 +149,10 @@ def message_frames(queue: str, body: bytes, **flags: bool) -> bytes:
     return publish + header_frame(len(body)) + frame(3, 1, body)
 
 
-def opening(heartbeat: int = 0, frame_max: int = 4096) -> bytes:
+def opening(heartbeat: int = 0, frame_max: int = 4096, properties: Any = None) -> bytes:
     """All that a client sends until its channel 1 is open."""
     methods = [
-        spec.Connection.StartOk({}, "PLAIN", "\0guest\0guest"),
+        spec.Connection.StartOk(properties or {}, "PLAIN", "\0guest\0guest"),
         spec.Connection.TuneOk(16, frame_max, heartbeat),
         spec.Connection.Open(),
     ]

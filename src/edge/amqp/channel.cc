@@ -6,6 +6,9 @@
 namespace asterias::edge_amqp {
 namespace {
 
+// These two come from AMQP 0-8. Some clients still ask for a ticket, which has no meaning.
+constexpr Method kAccessRequest{30 << 16 | 10}, kAccessRequestOk{30 << 16 | 11};
+
 // Returns the AMQP method that caused the step, for the error in channel.close.
 Method method_of(const Step& step) {
     const bool is_to_exchange = step.has(queue::flag::kToExchange);
@@ -135,6 +138,8 @@ Checked<> Channel::take_method(Method method, amqp::Reader& in) {
         case ChannelOpen:
             return fault(Code::ChannelError, "second 'channel.open' seen");
         default:
+            if (method == kAccessRequest)
+                return reply(std::move(amqp::method(kAccessRequestOk).u16(1))), Checked<>();
             return fault(Code::NotImplemented,
                          "a channel does not take the method " + std::to_string(class_of(method)) +
                              "." + std::to_string(std::to_underlying(method) & UINT16_MAX));

@@ -86,7 +86,7 @@ port::Consumed Connection::on_data(const Bytes& available) {
 void Connection::take_header(std::string_view bytes) {
     if (bytes == amqp::kProtocolHeader) {
         state_ = State::Starting;
-        send(0, start_method(peer_, parts_.gateway.about.version));
+        send(0, start_method(peer_, parts_.gateway.about));
     } else if (!amqp::kProtocolHeader.starts_with(bytes)) {
         socket_->out().append(amqp::kProtocolHeader);
         parts_.metrics.errors.add();
@@ -96,8 +96,9 @@ void Connection::take_header(std::string_view bytes) {
 
 Checked<> Connection::take(const amqp::Frame& frame) {
     if (frame.type == amqp::FrameType::Heartbeat)
-        return frame.channel == 0 ? Checked<>()
-                                  : fault(Code::FrameError, "a heartbeat belongs on channel 0");
+        return frame.channel == 0
+                   ? Checked<>()
+                   : fault(Code::UnexpectedFrame, "a heartbeat belongs on channel 0");
     if (frame.channel != 0) return state_ >= State::Closing ? Checked<>() : take_of_channel(frame);
     if (frame.type != amqp::FrameType::Method)
         return fault(Code::UnexpectedFrame, "a message needs a channel other than 0");
@@ -128,8 +129,7 @@ Checked<> Connection::take_method(Method method, amqp::Reader& in) {
     if (method == Method::ConnectionClose && state_ == State::Open) {
         wind_up();
     } else if (method == Method::ConnectionClose && state_ != State::Closing) {
-        send(0, amqp::method(Method::ConnectionCloseOk));
-        end();
+        confirm_close();
     } else if (state_ >= State::Closing) {
         if (method == Method::ConnectionCloseOk) end();
     } else if (method == Method::ConnectionStartOk && state_ == State::Starting) {
@@ -155,6 +155,9 @@ void Connection::on_login(Checked<edge::User> user) {
     if (state_ != State::LoggingIn) return;
     if (user && !parts_.logins.take_seat(seat_, *user, peer_))
         user = fault(Code::NotAllowed, "this user has no connection left (connections-max)");
+    // AMQP 0-9-1 refuses a login by closing the socket, unless the client has asked for a reason.
+    if (!user && user.error().code == Code::AccessRefused && !terms_.hears_refused_login)
+        return parts_.metrics.errors.add(), end();
     if (!user) return fail(user.error(), Method{});
     seat_is_taken_ = true;
     terms_.user = std::move(*user);
@@ -203,14 +206,14 @@ Checked<> Connection::permit(resp::CommandId command, const Step& step) {
 void Connection::review_user() {
     if (!seat_is_taken_ || state_ > State::Open) return;
     auto user = parts_.logins.renewed(terms_.user);
-    if (!user) return shut_down("the login of this user has ended");
+    if (!user) return fail({Code::ConnectionForced, "the login of this user has ended"}, Method{});
     terms_.user = std::move(*user);
     for (const auto& [number, channel] : channels_)
         channel->review_rights();
 }
 
 void Connection::send(uint16_t channel, const amqp::Writer& method) {
-    if (state_ == State::Ended || (state_ == State::Failed && channel != 0)) return;
+    if (state_ >= State::Closed || (state_ == State::Failed && channel != 0)) return;
     amqp::write_method(socket_->out(), channel, method);
     last_sent_ = parts_.gateway.now();
 }
@@ -309,8 +312,8 @@ void Connection::tick() {
     const Duration heartbeat = seconds(terms_.heartbeat_seconds);
     const bool is_stuck = parts_.unread_bytes > kBuffersBytesMax && unread_bytes_ > kSmallBytes &&
                           now - last_read_ > kReadTime;
-    if (state_ == State::Failed ? now - waited_from_ > kCloseTime
-        : state_ < State::Open
+    if (state_ >= State::Failed) return now - waited_from_ > kCloseTime ? end() : void();
+    if (state_ < State::Open
             ? now - waited_from_ > kHandshakeTime
             : is_stuck || (heartbeat.count() > 0 && now - last_heard_ > 2 * heartbeat))
         return end();
@@ -344,9 +347,17 @@ void Connection::wind_up() {
 
 void Connection::on_ended(const amqp::Fault* fault) {
     session_ = nullptr;
-    if (fault) return fail(*fault, Method{});
+    fault ? fail(*fault, Method{}) : confirm_close();
+}
+
+void Connection::confirm_close() {
+    if (state_ >= State::Closed) return;
     send(0, amqp::method(Method::ConnectionCloseOk));
-    end();
+    state_ = State::Closed;
+    waited_from_ = parts_.gateway.now();
+    seat_.leave();
+    seat_is_taken_ = false;
+    has_eof_ ? end() : mind_pause();
 }
 
 // A client that has sent connection.close may still read the answer.
@@ -372,9 +383,7 @@ void Connection::fail(const amqp::Fault& fault, Method cause) {
     waited_from_ = parts_.gateway.now();
     leave_store();
     mind_pause();
-    if (!is_closing) return;
-    send(0, amqp::method(Method::ConnectionCloseOk));
-    end();
+    if (is_closing) confirm_close();
 }
 
 void Connection::leave_store() {

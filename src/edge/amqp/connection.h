@@ -1,7 +1,8 @@
 // edge/amqp/connection.h: one connection of the AMQP door. It has a session of its own, which owns
 // its exclusive queues.
 // 1. The steps that it has read whole still run when the socket closes.
-// 2. connection.close-ok is sent when they have run, so an orderly close loses nothing.
+// 2. connection.close-ok is sent when they have run, so an orderly close loses nothing. The client
+//    then closes the socket, because some clients report an error if the server closes it first.
 // 3. It reads nothing while many steps wait for the store, or the client has much to read.
 // Threading: one shard.
 #pragma once
@@ -38,6 +39,7 @@ private:
         Open,
         Closing,  // the client has closed it
         Failed,   // the server has closed it, and waits for close-ok
+        Closed,   // the server has sent close-ok, and waits for the end of the socket
         Ended,
     };
 
@@ -53,6 +55,7 @@ private:
     void on_login(Checked<edge::User> user);
     void open();
     void wind_up();
+    void confirm_close();
     void leave_store();
     void end();
     void count_unread();
@@ -88,7 +91,7 @@ private:
     edge::Seat seat_;
     edge::Guard::GiveUp login_;
     Session* session_ = nullptr;
-    // `waited_from_` is the start of the handshake, or the server's close.
+    // `waited_from_` is the start of the handshake, or the server's close or close-ok.
     Instant waited_from_, last_heard_, last_sent_, last_read_;
     size_t unfinished_bytes_ = 0, queued_bytes_ = 0, unread_bytes_ = 0;
     size_t blocked_channels_ = 0;

@@ -26,10 +26,11 @@ Checked<> Consuming::qos(amqp::Reader& in) {
     if (!in.ok()) return malformed();
     if (bytes != 0)
         return fault(Code::NotImplemented, "prefetch_size is not supported; use prefetch_count");
-    if (is_global || line_.terms().has_channel_prefetch)
-        outbox_.order({{.verb = Verb::Limit, .count = count}});
-    else
-        prefetch_ = count;
+    // As in RabbitMQ, a prefetch for consumers ends the prefetch of the whole channel.
+    if (!is_global) prefetch_ = count;
+    if (const uint16_t limit = is_global ? count : 0;
+        std::exchange(channel_prefetch_, limit) != limit)
+        outbox_.order({{.verb = Verb::Limit, .count = limit}});
     outbox_.reply(amqp::method(Method::BasicQosOk));
     return {};
 }
@@ -91,11 +92,18 @@ Checked<> Consuming::consume(amqp::Reader& in, const Bytes& last_queue) {
     return {};
 }
 
+// A new consumer may take the tag and the replies of one that has not yet received its cancel-ok.
+void Consuming::release_names(const std::pair<const uint64_t, Consumer>& consumer) {
+    const auto named = tags_.find(consumer.second.tag);
+    if (named == tags_.end() || named->second != consumer.first) return;
+    tags_.erase(named);
+    if (consumer.second.is_for_replies) reply_queue_ = {};
+}
+
 void Consuming::forget(uint64_t consumer) {
     const auto found = consumers_.find(consumer);
     if (found == consumers_.end()) return;
-    if (found->second.is_for_replies) reply_queue_ = {};
-    tags_.erase(found->second.tag);
+    release_names(*found);
     consumers_.erase(found);
     line_.parts().metrics.consumers.add(-1);
 }
@@ -106,9 +114,10 @@ Checked<> Consuming::cancel(amqp::Reader& in) {
     const bool is_no_wait = in.u8() & 1;
     if (!in.ok()) return malformed();
     if (const auto found = tags_.find(tag.view()); found != tags_.end()) {
-        outbox_.order({{.verb = Verb::Cancel, .number = found->second},
+        const uint64_t number = found->second;
+        outbox_.order({{.verb = Verb::Cancel, .number = number},
                        [this](const Step& done, const Outcome&) { forget(done.number); }});
-        if (is_no_wait) forget(found->second);
+        is_no_wait ? forget(number) : release_names(*consumers_.find(number));
     }
     if (!is_no_wait)
         outbox_.reply(std::move(amqp::method(Method::BasicCancelOk).short_text(tag.view())));

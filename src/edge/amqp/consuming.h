@@ -67,6 +67,7 @@ private:
     using Deliveries = std::map<uint64_t, Delivery>;  // by delivery tag
 
     Checked<Step> reply_queue_step(const Step& consume);
+    void release_names(const std::pair<const uint64_t, Consumer>& consumer);
     void forget(uint64_t consumer);
     void order_one(Verb verb, uint64_t claim) {
         outbox_.order({{.verb = verb, .number = claim, .count = 1}});
@@ -81,6 +82,7 @@ private:
     Outbox& outbox_;
     const uint16_t channel_;
     uint16_t prefetch_ = 0;  // of the next consumer
+    uint16_t channel_prefetch_ = 0;
     uint64_t last_consumer_ = 0, last_tag_ = 0;
     std::map<uint64_t, Consumer> consumers_;
     std::map<std::string, uint64_t, std::less<>> tags_;

@@ -8,6 +8,7 @@ namespace {
 
 using amqp::Field;
 
+constexpr std::string_view kRabbitVersion = "4.2.0";
 constexpr std::string_view kCapabilities[] = {
     "publisher_confirms",           "exchange_exchange_bindings", "basic.nack",
     "consumer_cancel_notify",       "connection.blocked",         "consumer_priorities",
@@ -18,7 +19,7 @@ std::unexpected<amqp::Fault> login_refused() {
 }
 
 Checked<Credentials> credentials_in(std::string_view mechanism, const Bytes& response) {
-    if (mechanism == "EXTERNAL") return Credentials{true, {}, {}};
+    if (mechanism == "EXTERNAL" || mechanism == "ANONYMOUS") return Credentials{true, {}, {}};
     if (mechanism == "AMQPLAIN") {
         const amqp::Table table = amqp::read_table(response);
         const Field *name = find_field(table, "LOGIN"), *password = find_field(table, "PASSWORD");
@@ -30,7 +31,8 @@ Checked<Credentials> credentials_in(std::string_view mechanism, const Bytes& res
             return Credentials{false, text.substr(first + 1, second - first - 1),
                                text.substr(second + 1)};
     }
-    return fault(Code::AccessRefused, "the login cannot be read; use PLAIN, AMQPLAIN or EXTERNAL");
+    return fault(Code::AccessRefused,
+                 "the login cannot be read; use PLAIN, AMQPLAIN, EXTERNAL or ANONYMOUS");
 }
 
 Checked<edge::User> admitted(std::optional<edge::User> user) {
@@ -40,18 +42,21 @@ Checked<edge::User> admitted(std::optional<edge::User> user) {
 
 }  // namespace
 
-amqp::Writer start_method(const port::PeerIdentity& peer, std::string_view version) {
+amqp::Writer start_method(const port::PeerIdentity& peer, const edge::About& about) {
     amqp::Table capabilities;
     for (const std::string_view name : kCapabilities)
         capabilities.push_back(Field::of_boolean(name, true));
     const amqp::Table properties{
         {Bytes::literal("capabilities"), 'F', amqp::write_table(capabilities)},
-        Field::of_text("product", "Asterias"),
-        Field::of_text("version", version),
-        Field::of_text("platform", "C++")};
+        Field::of_text("product", "RabbitMQ"),
+        Field::of_text("version", kRabbitVersion),
+        Field::of_text("platform", "Asterias " + about.version),
+        Field::of_text("asterias_version", about.version),
+        Field::of_text("cluster_name", about.cluster)};
     amqp::Writer out = amqp::method(Method::ConnectionStart);
     out.u8(0).u8(9).long_text(amqp::write_table(properties).view());
-    out.long_text(peer.authenticated ? "PLAIN AMQPLAIN EXTERNAL" : "PLAIN AMQPLAIN")
+    out.long_text(peer.authenticated ? "PLAIN AMQPLAIN EXTERNAL ANONYMOUS"
+                                     : "PLAIN AMQPLAIN ANONYMOUS")
         .long_text("en_US");
     return out;
 }
@@ -72,9 +77,9 @@ Checked<Credentials> read_start_ok(amqp::Reader& in, Terms& terms) {
         for (const Field& field : amqp::read_table(table->value)) {
             terms.hears_cancels |= field.name.view() == "consumer_cancel_notify" && field.is_true();
             terms.hears_blocked |= field.name.view() == "connection.blocked" && field.is_true();
+            terms.hears_refused_login |=
+                field.name.view() == "authentication_failure_close" && field.is_true();
         }
-    const Field* product = find_field(properties, "product");
-    terms.has_channel_prefetch = product && product->value.view() == "py-amqp";
     return credentials_in(mechanism.view(), response);
 }
 

@@ -3,14 +3,17 @@
 #pragma once
 
 #include "edge/amqp/line.h"
+#include "edge/shared/options.h"
 
 namespace asterias::edge_amqp {
 
-amqp::Writer start_method(const port::PeerIdentity& peer, std::string_view version);
+// The greeting names RabbitMQ as its product, because clients choose their behaviour by that name.
+// For example, Celery asks for a prefetch of the whole channel only if it sees RabbitMQ.
+amqp::Writer start_method(const port::PeerIdentity& peer, const edge::About& about);
 amqp::Writer tune_method();
 
 struct Credentials {
-    bool is_external = false;  // the certificate names the user
+    bool is_external = false;  // the user is that of the certificate, or else `default`
     std::string name, password;
 };
 Checked<Credentials> read_start_ok(amqp::Reader& in, Terms& terms);

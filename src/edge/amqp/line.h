@@ -18,9 +18,7 @@ struct Terms {
     queue::Name host;         // its local name is empty
     uint32_t frame_bytes_max = amqp::kFrameBytesMin;
     uint16_t channels_max = kChannelsMax, heartbeat_seconds = 0;
-    bool hears_cancels = false, hears_blocked = false;
-    // py-amqp expects a broker other than RabbitMQ to apply each prefetch to the whole channel.
-    bool has_channel_prefetch = false;
+    bool hears_cancels = false, hears_blocked = false, hears_refused_login = false;
 };
 
 class Line {

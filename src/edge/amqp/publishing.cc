@@ -81,7 +81,9 @@ Checked<> Publishing::take_header(const Bytes& payload, const Bytes& reply_queue
     // Copies the bytes, because a slice would pin the whole read buffer while the message waits.
     step_->content.properties = Bytes::copy(in.rest().view());
     auto properties = amqp::Properties::read(step_->content.properties);
-    if (!in.ok() || of_class != amqp::kBasicClass || !properties)
+    if (in.ok() && of_class != amqp::kBasicClass)
+        return fault(Code::UnexpectedFrame, "the header frame of a message has the class basic");
+    if (!in.ok() || !properties)
         return fault(
             Code::SyntaxError,
             "the properties of this message cannot be read, or their tables have more than "

@@ -18,7 +18,8 @@ std::string index_key(Kind kind, const Consumer& consumer) {
 }
 
 std::string parked_key(std::string_view key, const Consumer& consumer) {
-    return key_of(Kind::Parked, session_in(key), uint8_t{consumer.is_counted}, consumer.parked);
+    return key_of(Kind::Parked, session_in(key), uint8_t{consumer.obeys_session()},
+                  consumer.parked);
 }
 
 Consumer& consumer_at(Store& store, const std::string& key) {
@@ -33,10 +34,10 @@ Session& session_at(Store& store, std::string_view id) {
     return *session;
 }
 
-bool has_room(const Session& session, bool is_counted) {
+bool has_room(const Session& session, bool obeys_prefetch) {
     return !session.is_closing && !session.is_paused &&
            session.next_claim < session.received + kWindow &&
-           (!is_counted || session.prefetch == 0 || session.unacked < session.prefetch);
+           (!obeys_prefetch || session.prefetch == 0 || session.unacked < session.prefetch);
 }
 
 void set_idle(Store& store, const Queue& queue, const std::string& key, Consumer& consumer,
@@ -70,7 +71,7 @@ std::optional<std::string> next_consumer(Store& store, const Queue& queue) {
         std::string key = found[0].value.str();
         Consumer& consumer = consumer_at(store, key);
         Session& session = session_at(store, session_in(key));
-        if (has_room(session, consumer.is_counted)) return key;
+        if (has_room(session, consumer.obeys_session())) return key;
         consumer.parked = store.next_number();
         ++session.parked;
         store.put(parked_key(key, consumer), found[0].value);
@@ -150,6 +151,8 @@ Checked<> consume(Store& store, const Bytes& session, const Queue& queue, const 
                                 .order = store.next_number(),
                                 .prefetch = is_counted ? step.count : 0,
                                 .is_counted = is_counted});
+    consumer.waits_uncounted = !is_counted && store.run().context.level >= kv::Level::Packs &&
+                               !Name::of(queue.definition.name).is_for_replies();
     store.put(index_key(Kind::Listener, consumer), Bytes::copy(key));
     state.is_consumed_alone = step.has(flag::kExclusive);
     if (state.consumers++ == 0 && queue.settings().has_one_active) state.active = Bytes::copy(key);
@@ -254,7 +257,7 @@ bool wake(Store& store, std::string_view id) {
         const kv::Pair first = store.with_prefix(key_of(Kind::Parked, id), 1).at(0);
         const std::string key = first.value.str();
         Consumer& consumer = consumer_at(store, key);
-        if (!has_room(*session, consumer.is_counted)) break;
+        if (!has_room(*session, consumer.obeys_session())) break;
         store.remove(first.key.view());
         --session->parked;
         consumer.parked = 0;

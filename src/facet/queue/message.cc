@@ -11,11 +11,14 @@ void add_death(amqp::Table& headers, const std::string& prefix, const Death& dea
     set_field(headers, Field::of_text(prefix + "exchange", death.exchange.view()));
 }
 
-Field death_field(const Death& death, const std::optional<Bytes>& expiration) {
-    amqp::Table table{
-        Field::of_integer("count", static_cast<int64_t>(death.count)),
-        Field::of_integer("time", death.wall_ms / 1000, 'T'),
-        {Bytes::literal("routing-keys"), 'A', amqp::write_array({{{}, 'S', death.routing_key}})}};
+Field death_field(const Death& death, const std::optional<Bytes>& expiration,
+                  std::span<const Bytes> copies) {
+    amqp::Table keys{{{}, 'S', death.routing_key}};
+    for (const Bytes& key : copies)
+        keys.push_back({{}, 'S', key});
+    amqp::Table table{Field::of_integer("count", static_cast<int64_t>(death.count)),
+                      Field::of_integer("time", death.wall_ms / 1000, 'T'),
+                      {Bytes::literal("routing-keys"), 'A', amqp::write_array(keys)}};
     add_death(table, "", death);
     if (death.is_first && expiration)
         table.push_back(Field::of_text("original-expiration", expiration->view()));
@@ -56,7 +59,10 @@ Bytes delivered_properties(const Message& message) {
         set_field(headers, Field::of_integer("x-delivery-count",
                                              static_cast<int64_t>(message.deliveries - 1)));
     for (const Death& death : message.deaths) {
-        deaths.push_back(death_field(death, (*properties)[Property::Expiration]));
+        // The CC keys are listed once, so that the headers of a message cannot multiply.
+        deaths.push_back(
+            death_field(death, (*properties)[Property::Expiration],
+                        death.is_first ? keys_in(headers, "CC") : std::vector<Bytes>()));
         if (death.is_first) add_death(headers, "x-first-death-", death);
     }
     if (!deaths.empty()) {

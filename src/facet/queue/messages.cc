@@ -55,12 +55,25 @@ amqp::Table headers_of(Store& store, const Message& message) {
     return properties ? properties->headers() : amqp::Table();
 }
 
+// An earlier queue may have lowered the priority of a dead letter to its own maximum.
+void restore_priority(Store& store, Message& message) {
+    constexpr size_t kBytesPerUnit = 64 * 1024;
+    store.spend(message.body_bytes / kBytesPerUnit);
+    const auto properties = amqp::Properties::read(properties_of(store, message));
+    if (!properties) return;
+    if (const auto& priority = (*properties)[amqp::Property::Priority])
+        message.priority = std::max<uint8_t>(message.priority, (*priority)[0]);
+}
+
 void arrive(Store& store, const Queue& queue, Message message, Arrival arrival) {
     if (queue.definition.holds_delays())
         arrival.delay_ms += std::max<uint64_t>(1, delay_ms_in(headers_of(store, message)));
     const Settings& settings = queue.settings();
     message.queue = queue.id;
     message.position = store.next_number();
+    if (!message.deaths.empty() && queue.definition.origin == Origin::Declared &&
+        message.priority < settings.max_priority)
+        restore_priority(store, message);
     if (!arrival.has_any_priority)
         message.priority = std::min(message.priority, settings.max_priority);
     message.deliveries = 0;
@@ -131,6 +144,7 @@ std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Messag
         message.routing_key = settings.dead_key;
     if (where == DeadLetters::Beside || where == DeadLetters::ToQueue)
         std::ignore = need_queue(store, name.beside(message.routing_key.view()));
+    message.has_copies &= where == DeadLetters::ToExchange;
     auto queues = reroute(store, name.beside(message.exchange.view()), message,
                           where == DeadLetters::ToExchange);
     std::erase_if(queues, [&](uint64_t id) { return is_cycle(message, *store.queue(id)); });
@@ -361,12 +375,14 @@ void on_shelf_timer(Store& store, std::string_view key) {
     make_ready(store, *queue, std::move(*message));
 }
 
+// RabbitMQ drops the message that it would deliver next, whatever its priority.
 bool trim(Store& store, const Queue& queue) {
+    const Front::End end = queue.definition.origin == Origin::Declared ? Front::End::HighestPriority
+                                                                       : Front::End::LowestPriority;
     while (queue.settings().overflow == Overflow::DropHead && queue.state.ready > 0 &&
            exceeds(queue, 0, 0)) {
         if (!store.has_budget()) return false;
-        bury(store, queue, Front(store, queue, Front::End::LowestPriority).pop(),
-             Reason::Overflowed);
+        bury(store, queue, Front(store, queue, end).pop(), Reason::Overflowed);
     }
     return true;
 }

@@ -30,7 +30,7 @@ enum class Kind : char {
     Leased = 'l',        // by number
     QueueName = 'n',     // by full name
     Owned = 'o',         // by session and queue
-    Parked = 'p',        // by session, is_counted and turn: consumers that wait for their session
+    Parked = 'p',        // by session, obeys_session() and turn: consumers that wait for room
     State = 'q',         // by queue
     Shelf = 'r',         // by queue, generation, rank and position: ready and delayed messages
     Session = 's',       // by session id
@@ -197,8 +197,11 @@ struct Consumer {
     bool is_counted = true;
     bool is_idle = false;
     uint64_t parked = 0;  // the consumer's turn in Kind::Parked, or 0 if it is not parked
+    // The consumer does not acknowledge, but still waits while its session is at its prefetch.
+    bool waits_uncounted = false;
 
-    WIRE_FIELDS(queue, rank, order, prefetch, unacked, is_counted, is_idle, parked)
+    bool obeys_session() const { return is_counted || waits_uncounted; }
+    WIRE_FIELDS(queue, rank, order, prefetch, unacked, is_counted, is_idle, parked, waits_uncounted)
 };
 
 // A background task, for work that may be too much for one command. Urgent kinds come first.

@@ -21,16 +21,10 @@ constexpr std::string_view kQueueArguments[] = {"x-message-ttl",
                                                 "x-dead-letter-routing-key",
                                                 "x-delivery-limit",
                                                 "x-single-active-consumer"};
-// These say how RabbitMQ stores or places a queue. Here every queue is replicated, and on disk.
-constexpr std::string_view kHints[] = {"x-queue-mode",
-                                       "x-queue-version",
-                                       "x-ha-policy",
-                                       "x-queue-leader-locator",
-                                       "x-queue-master-locator",
-                                       "x-quorum-initial-group-size",
-                                       "x-quorum-target-group-size",
-                                       "x-max-in-memory-length",
-                                       "x-max-in-memory-bytes"};
+// Like RabbitMQ, we ignore unknown arguments. But these prefixes ask for streams or for the plugin
+// that removes duplicates, and a client would rely on them.
+constexpr std::string_view kUnkeptPromises[] = {"x-stream-", "x-max-age",
+                                                "x-message-deduplication"};
 // A further declaration of the queue may leave these out.
 constexpr std::string_view kStrategy = "x-dead-letter-strategy", kAckTimeout = "x-consumer-timeout";
 constexpr std::string_view kAtLeastOnce = "at-least-once";
@@ -42,9 +36,8 @@ std::unexpected<amqp::Fault> invalid(const Field& field, std::string_view expect
 
 Checked<> pass_over(const Field& field) {
     const std::string_view name = field.name.view();
-    if (!name.starts_with("x-") || std::ranges::count(kHints, name) > 0) return {};
-    // Where these two have a meaning, they are read before this point.
-    if (name == kStrategy || name == kAckTimeout) return {};
+    const auto is_asked = [name](std::string_view prefix) { return name.starts_with(prefix); };
+    if (std::ranges::none_of(kUnkeptPromises, is_asked)) return {};
     return fault(Code::PreconditionFailed,
                  "the argument '" + field.name.str() + "' is not supported; leave it out");
 }
@@ -206,7 +199,7 @@ Checked<int64_t> consumer_priority_of(const Bytes& arguments) {
         if (field.name.view() == "x-priority") {
             priority = field.integer().value_or(INT64_MAX);
             if (!std::in_range<int32_t>(priority)) return invalid(field, "an integer of 32 bits");
-        } else if (field.name.view() != "x-cancel-on-ha-failover") {  // no consumer sees a failover
+        } else {
             TRY(pass_over(field));
         }
     }

@@ -41,7 +41,7 @@ struct Settings {
                 unused_ms, has_one_active, dead_letters, dead_exchange, dead_key)
 };
 
-// An unknown argument that begins with "x-" is refused, with an error that names it.
+// Unknown arguments are ignored, except those of streams and deduplication, which are refused.
 Checked<Settings> settings_of(const Bytes& arguments);
 // Returns the settings of a queue from QUEUE.CREATE after its first AMQP declaration. The
 // declaration changes only the settings that QUEUE.CREATE left at their defaults.

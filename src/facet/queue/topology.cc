@@ -67,7 +67,9 @@ Checked<> compare_queue(const Definition& asked, const Definition& stored) {
     const std::string thing = Name::of(stored.name).shown("queue");
     if (asked.owner != stored.owner) return locked(stored.name);
     const uint16_t granted = stored.origin == Origin::Declared ? uint16_t{0} : flag::kDurable;
-    TRY(compare_flags(thing, asked.flags | granted, stored.flags));
+    // An exclusive queue ends with its connection, so its flag `durable` has no meaning.
+    const uint16_t ignored = stored.owner.empty() ? uint16_t{0} : flag::kDurable;
+    TRY(compare_flags(thing, asked.flags | granted | ignored, stored.flags | ignored));
     if (const auto what = differing_argument(asked.arguments, stored.arguments))
         return inequivalent(thing, *what);
     return {};

@@ -4,22 +4,28 @@ import contextlib
 import datetime
 import decimal
 import os
+import socket
+import struct
 
 import pika
 import pytest
 from _amqp import (
     PATIENCE,
     Inbox,
+    Wire,
     await_depth,
     bound_queue,
     confirming,
     connect,
     depth,
     drain,
+    frame,
+    method_frame,
     new_exchange,
     new_name,
     new_queue,
     next_message,
+    opening,
     put,
     refusal,
     serving_queues,
@@ -27,6 +33,7 @@ from _amqp import (
 )
 from _cluster import run
 from _tap import poll
+from pika import spec
 from pika.exceptions import ChannelClosedByBroker, NackError, UnroutableError
 
 REPLY_TO = "amq.rabbitmq.reply-to"
@@ -75,6 +82,39 @@ def with_dead_letters(channel, arguments):
     dead = new_queue(channel)
     route = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead}
     return new_queue(channel, route | arguments), dead
+
+
+# --- connections ----------------------------------------------------------------------------------
+
+
+def wire_to(address):
+    """RabbitMQ takes no frame_max below 8192."""
+    return Wire(address, opening(frame_max=8192))
+
+
+def test_the_greeting_lets_clients_choose_the_behaviour_of_rabbitmq(addresses):
+    with wire_to(addresses[0]) as wire:
+        start = wire.await_method(spec.Connection.Start)
+    properties = start.server_properties
+    assert (properties["product"], properties["version"][:4]) == ("RabbitMQ", "4.2.")
+    assert b"ANONYMOUS" in start.mechanisms.split() and "cluster_name" in properties
+
+
+def test_the_client_closes_the_socket_after_an_orderly_close(addresses):
+    with wire_to(addresses[0]) as wire:
+        wire.await_method(spec.Channel.OpenOk)
+        wire.send(method_frame(spec.Connection.Close(200, "", 0, 0), 0))
+        wire.await_method(spec.Connection.CloseOk)
+        connect(addresses[0]).close()  # by now, a broker that hangs up has done so
+        wire.socket.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            wire.socket.recv(1, socket.MSG_PEEK)
+
+
+def test_an_old_client_gets_a_ticket(addresses):
+    with wire_to(addresses[0]) as wire:
+        wire.send(frame(1, 1, struct.pack(">HH", 30, 10) + b"\5/data\0"))
+        assert wire.await_method(spec.Access.RequestOk).ticket == 1
 
 
 # --- routing --------------------------------------------------------------------------------------
@@ -236,6 +276,27 @@ def test_a_wrong_method_closes_only_its_channel(channel):
     assert drain(channel, queue) == ["kept"]
 
 
+def test_line_breaks_in_declared_names_are_ignored(channel):
+    queue, exchange = new_name(), new_name()
+    assert channel.queue_declare(f"\r{queue}\n", durable=True).method.queue == queue
+    channel.exchange_declare(f"{exchange}\n", "fanout")
+    channel.queue_bind(f"{queue}\r\n", f"\n{exchange}")
+    channel.basic_publish(exchange, "", "m")
+    assert channel.queue_delete(f"{queue}\n").method.message_count == 1
+
+
+def test_unknown_arguments_are_ignored(channel):
+    unknown = {"x-team": "billing"}
+    queue = new_queue(channel, unknown)
+    channel.queue_declare(queue, durable=True)
+    new_exchange(channel, "direct", arguments=unknown)
+    Inbox(channel, queue, arguments=unknown)
+
+
+def test_an_exclusive_queue_may_be_declared_again_as_durable_or_not(channel):
+    channel.queue_declare(new_queue(channel, exclusive=True), exclusive=True)
+
+
 def test_purge_and_delete_count_the_waiting_messages(channel):
     exchange = new_exchange(channel, "fanout", auto_delete=True)
     queue = bound_queue(channel, exchange)
@@ -309,6 +370,49 @@ def test_a_global_prefetch_limits_the_channel(channel, other):
     assert (second.wait_for(1), depth(other, queues[1])) == (["c"], 3)
     other.basic_ack(first.methods[0].delivery_tag)
     assert (second.wait_for(2), depth(other, queues[1])) == (["c", "d"], 2)
+
+
+def test_a_prefetch_of_py_amqp_limits_each_consumer_too(addresses, channel):
+    queues = [new_queue(channel), new_queue(channel)]
+    for queue in queues:
+        put(channel, queue, "m")
+    with Wire(addresses[1], opening(frame_max=8192, properties={"product": "py-amqp"})) as wire:
+        wire.send(method_frame(spec.Basic.Qos(prefetch_count=1)))
+        for queue in queues:
+            wire.send(method_frame(spec.Basic.Consume(queue=queue)))
+            wire.await_method(spec.Basic.Deliver)
+
+
+def test_a_prefetch_for_consumers_ends_the_global_prefetch(channel):
+    queue = new_queue(channel)
+    put(channel, queue, *"abc")
+    channel.basic_qos(prefetch_count=1, global_qos=True)
+    inbox = Inbox(channel, queue)
+    inbox.wait_for(1)
+    channel.basic_qos(prefetch_count=1)
+    assert inbox.wait_for(3) == list("abc")
+
+
+def test_a_global_prefetch_holds_back_consumers_without_acknowledgements_but_no_reply(channel):
+    held, waiting = new_queue(channel), new_queue(channel)
+    channel.basic_qos(prefetch_count=1, global_qos=True)
+    first, second = Inbox(channel, held), Inbox(channel, waiting, auto_ack=True)
+    replies = Inbox(channel, REPLY_TO, auto_ack=True)
+    put(channel, held, "question", reply_to=REPLY_TO)
+    first.wait_for(1)
+    put(channel, waiting, "m")
+    put(channel, first.properties[0].reply_to, "answer")
+    assert (replies.wait_for(1), depth(channel, waiting)) == (["answer"], 1)
+    channel.basic_ack(first.methods[0].delivery_tag)
+    assert second.wait_for(1) == ["m"]
+
+
+def test_a_consumer_tag_is_free_right_after_its_cancel(addresses, channel):
+    consume = method_frame(spec.Basic.Consume(queue=new_queue(channel), consumer_tag="tag"))
+    with wire_to(addresses[0]) as wire:
+        wire.send(consume + method_frame(spec.Basic.Cancel("tag")) + consume)
+        for kind in spec.Basic.ConsumeOk, spec.Basic.CancelOk, spec.Basic.ConsumeOk:
+            wire.await_method(kind)
 
 
 def test_a_consumer_of_higher_priority_is_served_until_it_is_busy(channel, other):
@@ -427,6 +531,34 @@ def test_a_full_queue_drops_or_refuses(channel, limit, overflow, refused, kept, 
             unconfirmed.remove(body)
     await_depth(channel, dead, len(buried))
     assert (unconfirmed, drain(channel, queue), drain(channel, dead)) == (refused, kept, buried)
+
+
+def test_a_full_queue_drops_the_message_that_it_would_deliver_next(channel):
+    queue = new_queue(channel, {"x-max-priority": 5, "x-max-length": 2})
+    for body, priority in zip("abc", [1, 3, 2]):
+        put(channel, queue, body, priority=priority)
+    assert drain(channel, queue) == list("ca")
+
+
+def test_a_dead_letter_keeps_its_priority_in_a_queue_without_priorities(channel):
+    target = new_queue(channel, {"x-max-priority": 5})
+    route = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": target}
+    put(channel, target, "usual", priority=1)
+    put(channel, new_queue(channel, route | {"x-message-ttl": 0}), 2000 * "urgent", priority=4)
+    await_depth(channel, target, 2)
+    assert drain(channel, target) == [2000 * "urgent", "usual"]
+
+
+def test_a_new_routing_key_replaces_the_cc_keys_of_a_dead_letter(channel):
+    exchange = new_exchange(channel, "direct")
+    second = new_queue(channel, {"x-dead-letter-exchange": exchange, "x-message-ttl": 0})
+    route = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": second}
+    first = new_queue(channel, route | {"x-message-ttl": 0})
+    last, copies = bound_queue(channel, exchange, second), bound_queue(channel, exchange, "copy")
+    put(channel, first, "m", headers={"CC": ["copy"]})
+    deaths = next_message(channel, last)[1].headers["x-death"]
+    assert [death["routing-keys"] for death in deaths] == [[second], [first, "copy"]]
+    assert depth(channel, copies) == 0
 
 
 def test_a_full_queue_takes_no_message_from_the_other_queues(channel):

@@ -106,7 +106,7 @@ BAD_FRAMES = {
     "unknown type": (frame(9, 1, b""), 501, "type 9"),
     "no end": (PUBLISH[:-1] + b"\0", 501, "206"),
     "endless": (struct.pack(">BHI", 1, 1, 0xFFFFFFFF), 501, "frame-max of 4096"),
-    "heartbeat on a channel": (frame(8, 1, b""), 501, "channel 0"),
+    "heartbeat on a channel": (frame(8, 1, b""), 505, "channel 0"),
     "long body": (PUBLISH + header_frame(1) + frame(3, 1, b"12"), 501, "longer"),
     "cut method": (frame(1, 1, DECLARE[:-2]), 502, ""),
     "long table": (frame(1, 1, DECLARE + b"\xff\xff\xff\xff"), 502, ""),
@@ -117,6 +117,7 @@ BAD_FRAMES = {
     "second open": (method_frame(spec.Channel.Open()), 504, "second"),
     "body alone": (frame(3, 1, b"x"), 505, "basic.publish"),
     "method in a message": (PUBLISH + header_frame(5) + PUBLISH, 505, "inside a message"),
+    "other class": (PUBLISH + frame(2, 1, struct.pack(">HHQH", 50, 0, 0, 0)), 505, "class"),
     "high channel": (method_frame(spec.Channel.Open(), 17), 530, "amqp-channels-max"),
     "unknown method": (frame(1, 1, struct.pack(">HH", 77, 1)), 540, "77.1"),
     "immediate": (message_frames("nowhere", b"x", immediate=True), 540, "immediate"),
@@ -129,6 +130,8 @@ def test_a_bad_frame_closes_its_connection_and_nothing_behind_it_runs(address, c
         with Wire(address, opening()) as wire:
             wire.await_method(spec.Channel.OpenOk)
             wire.send(bad + message_frames(queue, name.encode()) + CLOSE)
+            with contextlib.suppress(OSError):  # after a framing error, the node closes at once
+                wire.socket.shutdown(socket.SHUT_WR)
             close, *rest = wire.methods()
         assert (close.NAME, close.reply_code) == ("Connection.Close", code), name
         assert words in close.reply_text, name

@@ -128,7 +128,7 @@ def test_a_message_expires_behind_one_that_stays(channel):
 def test_arguments_without_a_meaning_here_are_refused_by_name(channel):
     queue = new_queue(channel, {"x-queue-mode": "lazy", "owner": "billing"})
     for words, action in [
-        ("x-max-lenght", lambda c: new_queue(c, {"x-max-lenght": 1})),
+        ("deduplication", lambda c: new_queue(c, {"x-message-deduplication": True})),
         ("stream", lambda c: new_queue(c, {"x-queue-type": "stream"})),
         ("x-stream-offset", lambda c: Inbox(c, queue, arguments={"x-stream-offset": 0})),
         ("x-random", lambda c: new_exchange(c, "x-random")),

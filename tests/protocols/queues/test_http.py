@@ -79,7 +79,7 @@ def test_refusals_have_their_statuses(node):
     put(node, "c&dealy_ms=1", "one").refused(400, "'dealy_ms' is unknown")
     post(node, "queue/ack", name="c", receipt=[]).refused(400, "receipt takes")
     post(node, "queue/take").refused(400, "name is missing")
-    post(node, "queue/create", name="d", arguments={"x-new": [1]}).refused(400, "'x-new'")
+    post(node, "queue/create", name="d", arguments={"x-max-age": [1]}).refused(400, "'x-max-age'")
     with pika.BlockingConnection(pika.ConnectionParameters(*node.amqp)) as connection:
         connection.channel().queue_declare("mine", exclusive=True)
         post(node, "queue/take", name="mine").refused(423, "LOCKED")

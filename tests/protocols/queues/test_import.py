@@ -55,7 +55,7 @@ def test_a_broker_moves_in_and_all_that_stays_behind_is_listed(node, take_in):
             queue("orders", arguments),
             queue("scratch", durable=False),
             queue("log", {"x-queue-type": "stream"}),
-            queue("odd", {"x-new": 1}),
+            queue("odd", {"x-max-age": "1D"}),
         ],
         "bindings": [
             binding("events", "orders", "order.*"),
@@ -82,7 +82,7 @@ def test_a_broker_moves_in_and_all_that_stays_behind_is_listed(node, take_in):
         ("policy", "ttl"): """{"message-ttl":1} for '^o'""",
         ("exchange", "hash"): "x-modulus-hash",
         ("queue", "log"): "streams",
-        ("queue", "odd"): "x-new",
+        ("queue", "odd"): "x-max-age",
         ("binding", "events -> log"): "queue 'log' is not imported",
         ("binding", "hash -> orders (1)"): "exchange 'hash' is not imported",
         ("binding", "amq.rabbitmq.trace -> orders"): "is not imported",
