@@ -156,6 +156,8 @@ const Row kRows[] = {
     {"AMQP port", "amqp-consumer-timeout", Kind::Time, 0, 87600 * kHour, "", kStart, "Time within which an AMQP client must acknowledge a delivery if no argument and no policy sets one, or 0 for no limit; RabbitMQ has 30min", AT(amqp.consumer_timeout)},
     {"AMQP port", "amqp-lease", Kind::Time, 2000, 10 * kMinute, "", kStart, "Time for which the AMQP connections of this node survive without the leader of the queues, and after which the unacknowledged messages of a dead node return", AT(amqp.lease)},
 
+    {"MQTT port", "mqtt-origins", Kind::Text, 0, 0, "", kStart, "Origins of web pages that may use MQTT over WebSocket without a password, such as https://app.example.com, separated by commas, or * for all", AT(mqtt.origins)},
+
     {"Kafka port", "kafka-advertise", Kind::Text, 0, 0, "", kStart, "HOST or HOST:PORT at which Kafka clients reach this node; by default, advertise or host with kafka-port", AT(kafka.advertise), checked_broker_address},
     {"Kafka port", "kafka-create-topics", Kind::Choice, 0, 0, "yes|no", kStart, "Whether a topic is created when a Kafka client first asks for it", AT(kafka.create_topics)},
     {"Kafka port", "kafka-partitions", Kind::Number, 1, 1000, "", kStart, "Number of partitions of a new topic if the Kafka client does not choose one", AT(kafka.default_partitions)},

@@ -10,6 +10,9 @@ constexpr size_t kQueuedBytesMost = 128 * 1024;
 constexpr size_t kUnitsOfEach = 32;  // work per connection after the turn's budget is spent
 constexpr Duration kReadTime = seconds(5);
 constexpr Fault kWrongLogin{Reason::NotAuthorized, "the user or the password is wrong or missing"};
+constexpr Fault kForeignPage{Reason::NotAuthorized,
+                             "a web page must log in with a password, unless the setting "
+                             "mqtt-origins lists its origin"};
 
 void recount(size_t& sum, size_t& own, size_t bytes) {
     sum -= own;
@@ -30,7 +33,8 @@ std::string example_of(std::string_view pattern) {
 Connection::Connection(Parts& shared, std::unique_ptr<port::Connection> socket,
                        std::function<void()> destroy)
     : parts(shared),
-      socket_(std::move(socket)),
+      socket_(std::make_unique<Transport>(shared, std::move(socket),
+                                          [this](const Fault& fault) { fail(fault); })),
       peer_(socket_->peer()),
       destroy_(std::move(destroy)),
       last_heard_(shared.gateway.now()),
@@ -139,6 +143,8 @@ Checked<> Connection::take_connect(const mqtt::Frame& frame) {
     if (!connect.password) connect.password.emplace();
     if (!parts.logins.has_users() ||
         (connect.password->empty() && (!has_name || peer_.authenticated))) {
+        // A browser also presents its certificate for any page.
+        if (socket_->is_foreign_page()) return std::unexpected(kForeignPage);
         admit(std::move(connect), parts.logins.without_password(peer_));
         return {};
     }
@@ -154,8 +160,13 @@ void Connection::on_verdict(const mqtt::Connect& connect, edge::Guard::Verdict v
     if (is_closed_) return;
     if (verdict == edge::Guard::Verdict::Busy) return fail({Reason::Busy, edge::kBusyPasswords});
     if (auto found = parts.logins.conclude(verdict, peer_, *connect.user, *connect.password,
-                                           parts.wrong_passwords))
+                                           parts.wrong_passwords)) {
+        const bool takes_any_password =
+            found->is_guest ||
+            (found->token.empty() && found->account && found->account->user.no_password);
+        if (takes_any_password && socket_->is_foreign_page()) return fail(kForeignPage);
         return admit(connect, std::move(found));
+    }
     delay_.start(edge::wait_after_wrong_password(1), [this] { fail(kWrongLogin); });
 }
 

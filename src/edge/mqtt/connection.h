@@ -6,6 +6,7 @@
 #pragma once
 
 #include "edge/mqtt/session.h"
+#include "edge/mqtt/transport.h"
 
 namespace asterias::edge_mqtt {
 
@@ -19,6 +20,8 @@ public:
     bool give_way() const { return !session_.has_value(); }
     // Tells the client why, and closes.
     void fail(const Fault& fault);
+    // Begins the session of a client that has logged in, or that is a part of this node.
+    void admit(mqtt::Connect connect, std::optional<edge::User> found);
     void review_user();
     // Twice a second.
     void tick();
@@ -55,11 +58,10 @@ private:
     Checked<port::Consumed> take_frames(const Bytes& available);
     Checked<> take_connect(const mqtt::Frame& frame);
     void on_verdict(const mqtt::Connect& connect, edge::Guard::Verdict verdict);
-    void admit(mqtt::Connect connect, std::optional<edge::User> found);
     bool must_pause() const;
     void close();
 
-    const std::unique_ptr<port::Connection> socket_;
+    const std::unique_ptr<Transport> socket_;
     const port::PeerIdentity peer_;
     std::function<void()> destroy_;
     edge::Seat seat_;

@@ -32,13 +32,19 @@ constexpr std::string_view kNeedsTls{"\x20\x02\x00\x05", 4};  // CONNACK: not au
 
 class MqttDoor final : public edge::Door {
 public:
-    MqttDoor(edge::Gateway& gateway, edge::DoorOptions options)
-        : options_(std::move(options)), parts_(gateway) {}
+    MqttDoor(edge::Gateway& gateway, Options options)
+        : options_(std::move(options)), parts_(gateway) {
+        parts_.origins = options_.origins;
+    }
 
     Result<void> listen() override {
-        listener_ = TRY(options_.listener(
-            parts_.gateway.shard,
-            {.accept = std::bind_front(&MqttDoor::accept, this), .needs_tls = kNeedsTls}));
+        listener_ = TRY(listen_at(options_.address.port));
+        if (options_.websocket_port == 0) return {};
+        auto second = listen_at(options_.websocket_port);
+        if (!second)
+            return fail(second.error().code,
+                        second.error().context + ". That port is mqtt-websocket-port");
+        second_listener_ = std::move(*second);
         return {};
     }
     port::Address address() const override { return listener_->address(); }
@@ -59,6 +65,7 @@ public:
 
     port::Task<> close() override {
         listener_.reset();
+        second_listener_.reset();
         for (Connection& connection : connections_.all())
             connection.fail(
                 {Reason::ShuttingDown, "this node is stopping; connect to another one"});
@@ -67,6 +74,14 @@ public:
     }
 
 private:
+    Result<std::unique_ptr<port::Listener>> listen_at(uint16_t number) {
+        edge::DoorOptions own = options_;
+        own.address.port = number;
+        return own.listener(
+            parts_.gateway.shard,
+            {.accept = std::bind_front(&MqttDoor::accept, this), .needs_tls = kNeedsTls});
+    }
+
     void accept(std::unique_ptr<port::Connection> socket) {
         if (!connections_.make_room()) {
             parts_.gateway.recorder.count_limit("mqtt-connections-max");
@@ -75,16 +90,16 @@ private:
         connections_.add(parts_, std::move(socket));
     }
 
-    const edge::DoorOptions options_;
+    const Options options_;
     Parts parts_;
     edge::Connections<Connection> connections_{
         parts_.gateway.shard, options_, {kConnectionsMax, milliseconds(500)}};
-    std::unique_ptr<port::Listener> listener_;
+    std::unique_ptr<port::Listener> listener_, second_listener_;
 };
 
 }  // namespace
 
-std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, edge::DoorOptions options) {
+std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options) {
     CHECK(gateway.about.messages, "a node with an MQTT port carries messages");
     return std::make_unique<MqttDoor>(gateway, std::move(options));
 }

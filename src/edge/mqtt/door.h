@@ -1,7 +1,7 @@
 // edge/mqtt/door.h: the MQTT server of one shard. The gateway must outlive the server.
 #pragma once
 
-#include "edge/shared/door.h"
+#include "edge/mqtt/options.h"
 
 namespace asterias::edge {
 class Gateway;
@@ -9,6 +9,6 @@ class Gateway;
 
 namespace asterias::edge_mqtt {
 
-std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, edge::DoorOptions options);
+std::unique_ptr<edge::Door> make_door(edge::Gateway& gateway, Options options);
 
 }  // namespace asterias::edge_mqtt

@@ -34,6 +34,7 @@ struct Parts {
     // These totals include only connections that buffer more than kSmallBytes.
     size_t unfinished_bytes = 0, unread_bytes = 0;
     std::optional<Instant> last_logged;
+    std::string origins;  // the setting mqtt-origins
 };
 
 }  // namespace asterias::edge_mqtt

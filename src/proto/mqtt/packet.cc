@@ -127,8 +127,7 @@ bool has_flags(const Frame& frame, const Terms& terms, uint8_t flags) {
 Checked<Frame> read_frame(const Bytes& input, size_t at, bool is_first) {
     const auto rest = input.span().subspan(at);
     if (is_first && !rest.empty() && rest[0] != 0x10)
-        return fault(Reason::ProtocolError,
-                     "the first packet is no CONNECT; this port speaks MQTT without WebSocket");
+        return fault(Reason::ProtocolError, "the first packet is no CONNECT");
     size_t length = 0, header = 1;
     for (bool has_more = true; has_more; ++header) {
         if (header > 4) return fault(Reason::Malformed, "a length has more than four bytes");

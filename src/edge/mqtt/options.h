@@ -1,0 +1,13 @@
+// edge/mqtt/options.h: the settings of the MQTT port.
+#pragma once
+
+#include "edge/shared/door.h"
+
+namespace asterias::edge_mqtt {
+
+struct Options : edge::DoorOptions {
+    uint16_t websocket_port = 0;  // mqtt-websocket-port
+    std::string origins{};        // mqtt-origins
+};
+
+}  // namespace asterias::edge_mqtt

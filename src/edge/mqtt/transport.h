@@ -1,0 +1,51 @@
+// edge/mqtt/transport.h: carries the packets of one client, directly or in WebSocket frames.
+// 1. The first byte decides: an HTTP request begins with the G of GET, which no CONNECT does.
+// 2. The methods keep the promises of port::Connection. A pause reaches the socket, so a WebSocket
+//    has the back-pressure of a plain connection.
+// Threading: one shard. Reference: MQTT 5, section 6.
+#pragma once
+
+#include "edge/mqtt/parts.h"
+#include "port/net.h"
+
+namespace asterias::edge_mqtt {
+
+class Transport final : private port::ConnectionHandler {
+public:
+    // `fail` is called in place of on_end_of_stream() after a bad request or frame.
+    Transport(Parts& parts, std::unique_ptr<port::Connection> socket,
+              std::function<void(const Fault&)> fail);
+    ~Transport() override;
+
+    void start(port::ConnectionHandler& handler);
+    Chain& out();
+    size_t unsent() const;
+    void pause_reading(bool paused);
+    void drain_to(size_t bytes);
+    void close_after_flush();
+    const port::PeerIdentity& peer() const { return socket_->peer(); }
+
+    // Whether the client is a web page that this node has no reason to trust.
+    bool is_foreign_page() const;
+
+private:
+    struct Web;
+
+    port::Consumed on_data(const Bytes& available) override;
+    void on_end_of_stream() override;
+    void on_closed(const Error& why) override;
+    void on_drained() override { handler_->on_drained(); }
+
+    size_t take_request(std::string_view input);
+    void take_frames(std::string_view input, size_t& at);
+    void send_frames();
+
+    Parts& parts_;
+    const std::unique_ptr<port::Connection> socket_;
+    const std::function<void(const Fault&)> fail_;
+    port::ConnectionHandler* handler_ = nullptr;
+    bool has_begun_ = false;
+    std::unique_ptr<Web> web_;  // null for a plain connection
+};
+
+}  // namespace asterias::edge_mqtt
