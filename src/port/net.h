@@ -8,6 +8,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/chain.h"
@@ -118,6 +119,7 @@ struct ServerTrust {
     std::string name;         // empty for the address that is dialed
     std::string authorities;  // PEM; empty for those of the system
     bool asks_http2 = false;
+    std::string own_certificates{}, own_key{};  // PEM, for a server that asks who the client is
 };
 
 class Net {
@@ -131,6 +133,9 @@ public:
     // (other identity than expected).
     virtual Task<Result<std::unique_ptr<Connection>>> connect(Address address, std::string expected,
                                                               Duration timeout) = 0;
+    // Returns the addresses of a name in the form that the next two take. Errors: Unavailable,
+    // Timeout.
+    virtual Task<Result<std::vector<Address>>> look_up(Address address, Duration timeout) = 0;
     // To a program that is no node: never with TLS, and only to a numeric address. Errors: as
     // connect(); Limit (this process has no descriptor left).
     virtual Task<Result<std::unique_ptr<Connection>>> connect_plain(Address address,

@@ -49,7 +49,7 @@ struct Parameter {
     int most = 0;            // if not 0, the maximum of a Number, whose minimum is then 1
     bool local = false;      // only the command line uses the value
     std::string fallback{};  // the default value
-    bool secret = false;     // sent in a JSON body, never in a URL; needs Rights::Users
+    bool secret = false;     // sent in a JSON body, never in a URL; not for Rights::HttpOpen
     bool http_only = false;  // the command line computes the value
 
     std::string option() const;
@@ -77,8 +77,14 @@ Result<json::Object> json_or_error(const Result<T>& reply) {
     return to_json(*reply);
 }
 
+// The operation GROUP-WORD of a group is `asterias NAME GROUP WORD` on the command line.
+struct OperationGroup {
+    std::string name{}, help{}, footer{};
+};
+
 struct Operation {
     std::string name{};  // empty for `asterias NAME` itself
+    OperationGroup group{};
     std::string help{};
     std::string footer{};
     bool changes = false;

@@ -2,6 +2,8 @@
 #include <cstdio>
 
 #include "app/admin/invocation.h"
+#include "app/mqtt/bridge.h"
+#include "app/mqtt/rights.h"
 #include "base/text.h"
 #include "client/console/text.h"
 #include "edge/shared/users/sight.h"
@@ -71,6 +73,13 @@ Result<mqtt::Change> mqtt_change_in(const Arguments& arguments) {
 
 AdminReply answer_mqtt_change(const AdminTarget& target, const Arguments& arguments) {
     const auto change = CO_TRY(mqtt_change_in(arguments));
+    // A feed copies messages without a check, so its maker must be allowed to receive them all.
+    const std::string& filter = change.feed.filter;
+    if (change.kind == mqtt::Change::Kind::AddFeed && !may_receive_all(*target.viewer, filter))
+        co_return fail(Errc::Conflict,
+                       "this user may not receive every topic of the filter; it needs +subscribe, "
+                       "and a channel rule that matches all names that begin with '" +
+                           without_controls(mqtt::prefix_of(filter)) + "'");
     const auto changed = CO_TRY(co_await node::change_mqtt(target.access, change));
     co_return json::Object().add("changed", changed);
 }
@@ -140,55 +149,59 @@ AdminCommand mqtt_command() {
     const std::vector<Parameter> paging{
         {.name = "prefix", .help = "List only the names with this prefix"},
         {.name = "after", .help = "Start the list after this name"}};
-    return {.name = "mqtt",
-            .help = "Show the sessions of MQTT clients; feed queues and topics from them",
-            .is_about_data = true,
-            .operations = {
-                {.name = "list",
-                 .help = "List the sessions and the feeds",
-                 .footer = "Example: asterias mqtt list --prefix sensor-",
-                 .parameters = paging,
-                 .handler = answer_mqtt<Sessions>,
-                 .print = print_mqtt},
-                {.name = "describe",
-                 .help = "Show a session with its subscriptions",
-                 .footer = "Example: asterias mqtt describe sensor-7",
-                 .parameters = {client},
-                 .handler = answer_mqtt<OneSession>,
-                 .print = print_mqtt},
-                {.name = "retained",
-                 .help = "List the topics that have a retained message",
-                 .footer = "Example: asterias mqtt retained --prefix home/",
-                 .parameters = paging,
-                 .handler = answer_mqtt<RetainedTopics>,
-                 .print = print_mqtt},
-                {.name = "delete",
-                 .help = "End a session, with its connection and its waiting messages",
-                 .footer = "Example: asterias mqtt delete sensor-7",
-                 .changes = true,
-                 .parameters = {client},
-                 .handler = answer_mqtt_change,
-                 .run = run_mqtt_change},
-                {.name = "feed",
-                 .help = "Put each message that matches a filter into a queue or a topic",
-                 .footer = "Example: asterias mqtt feed heat 'home/+/heat' --queue readings",
-                 .changes = true,
-                 .parameters = {name,
-                                {.name = "filter",
-                                 .help = "Filter of MQTT",
-                                 .position = "filter",
-                                 .required = true},
-                                {.name = "queue", .help = "Queue that receives the messages"},
-                                {.name = "topic", .help = "Topic that receives the messages"}},
-                 .handler = answer_mqtt_change,
-                 .run = run_mqtt_change},
-                {.name = "unfeed",
-                 .help = "Remove a feed, with the messages that it has not moved yet",
-                 .footer = "Example: asterias mqtt unfeed heat",
-                 .changes = true,
-                 .parameters = {name},
-                 .handler = answer_mqtt_change,
-                 .run = run_mqtt_change}}};
+    AdminCommand command{
+        .name = "mqtt",
+        .help =
+            "Show the sessions of MQTT clients; feed queues and topics; bridge to other brokers",
+        .is_about_data = true,
+        .operations = {
+            {.name = "list",
+             .help = "List the sessions and the feeds",
+             .footer = "Example: asterias mqtt list --prefix sensor-",
+             .parameters = paging,
+             .handler = answer_mqtt<Sessions>,
+             .print = print_mqtt},
+            {.name = "describe",
+             .help = "Show a session with its subscriptions",
+             .footer = "Example: asterias mqtt describe sensor-7",
+             .parameters = {client},
+             .handler = answer_mqtt<OneSession>,
+             .print = print_mqtt},
+            {.name = "retained",
+             .help = "List the topics that have a retained message",
+             .footer = "Example: asterias mqtt retained --prefix home/",
+             .parameters = paging,
+             .handler = answer_mqtt<RetainedTopics>,
+             .print = print_mqtt},
+            {.name = "delete",
+             .help = "End a session, with its connection and its waiting messages",
+             .footer = "Example: asterias mqtt delete sensor-7",
+             .changes = true,
+             .parameters = {client},
+             .handler = answer_mqtt_change,
+             .run = run_mqtt_change},
+            {.name = "feed",
+             .help = "Put each message that matches a filter into a queue or a topic",
+             .footer = "Example: asterias mqtt feed heat 'home/+/heat' --queue readings",
+             .changes = true,
+             .parameters = {name,
+                            {.name = "filter",
+                             .help = "Filter of MQTT",
+                             .position = "filter",
+                             .required = true},
+                            {.name = "queue", .help = "Queue that receives the messages"},
+                            {.name = "topic", .help = "Topic that receives the messages"}},
+             .handler = answer_mqtt_change,
+             .run = run_mqtt_change},
+            {.name = "unfeed",
+             .help = "Remove a feed, with the messages that it has not moved yet",
+             .footer = "Example: asterias mqtt unfeed heat",
+             .changes = true,
+             .parameters = {name},
+             .handler = answer_mqtt_change,
+             .run = run_mqtt_change}}};
+    std::ranges::move(mqtt_bridge_operations(), std::back_inserter(command.operations));
+    return command;
 }
 
 }  // namespace asterias::app

@@ -1,1 +1,2 @@
-module(COLD DEPS base client/console app/admin edge/shared facet/topic proto/mqtt service/mqtt)
+module(COLD DEPS base client/console app/admin edge/shared core/users facet/topic
+            proto/mqtt proto/resp service/mqtt)

@@ -62,6 +62,16 @@ void declare_operation(cli::Command& command, const AdminCommand& row, const Ope
     command.run = [&] { return run_admin(options); };
 }
 
+cli::Command& command_for(const Operation& operation, cli::Command& parent) {
+    if (operation.name.empty()) return parent;
+    const auto& [name, help, footer] = operation.group;
+    if (name.empty()) return parent.add(operation.name, operation.help, operation.footer);
+    cli::Command* group = parent.find(name);
+    if (!group) group = &parent.add(name, help, footer);
+    return group->add(std::string_view(operation.name).substr(name.size() + 1), operation.help,
+                      operation.footer);
+}
+
 }  // namespace
 
 void declare_admin_commands(cli::Command& program) {
@@ -70,9 +80,7 @@ void declare_admin_commands(cli::Command& program) {
         cli::Command* parent = program.find(row.name);
         if (!parent) parent = &program.add(row.name, row.help, row.footer);
         for (const Operation& op : row.operations)
-            if (!op.http_only)
-                declare_operation(
-                    op.name.empty() ? *parent : parent->add(op.name, op.help, op.footer), row, op);
+            if (!op.http_only) declare_operation(command_for(op, *parent), row, op);
     }
 }
 

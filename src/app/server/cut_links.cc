@@ -110,6 +110,11 @@ private:
         co_return std::make_unique<Cable>(std::move(*made), to, cables_, next_cable_++);
     }
 
+    port::Task<Result<std::vector<port::Address>>> look_up(port::Address address,
+                                                           Duration timeout) override {
+        return inner_.net().look_up(std::move(address), timeout);
+    }
+
     port::Task<Result<std::unique_ptr<port::Connection>>> connect_plain(port::Address address,
                                                                         Duration timeout) override {
         return inner_.net().connect_plain(std::move(address), timeout);

@@ -161,10 +161,7 @@ void Connection::on_verdict(const mqtt::Connect& connect, edge::Guard::Verdict v
     if (verdict == edge::Guard::Verdict::Busy) return fail({Reason::Busy, edge::kBusyPasswords});
     if (auto found = parts.logins.conclude(verdict, peer_, *connect.user, *connect.password,
                                            parts.wrong_passwords)) {
-        const bool takes_any_password =
-            found->is_guest ||
-            (found->token.empty() && found->account && found->account->user.no_password);
-        if (takes_any_password && socket_->is_foreign_page()) return fail(kForeignPage);
+        if (found->is_guest && socket_->is_foreign_page()) return fail(kForeignPage);
         return admit(connect, std::move(found));
     }
     delay_.start(edge::wait_after_wrong_password(1), [this] { fail(kWrongLogin); });

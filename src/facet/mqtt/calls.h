@@ -241,9 +241,9 @@ struct Change {
 };
 inline constexpr std::string_view kFedAlready = "TRYAGAIN another node has moved these messages";
 
-// The reply is admin::MqttSurvey as JSON.
+// The reply is admin::MqttSurvey as JSON, or admin::MqttBridges for the kind Bridges.
 struct Survey {
-    enum class Kind : uint8_t { Totals, Sessions, OneSession, RetainedTopics };
+    enum class Kind : uint8_t { Totals, Sessions, OneSession, RetainedTopics, Bridges };
     Kind kind{};
     std::string prefix{}, after{};  // for OneSession, `prefix` is the client id
 

@@ -3,6 +3,7 @@
 
 #include "core/collection/evaluate_call.h"
 #include "core/store/lease.h"
+#include "facet/mqtt/bridges.h"
 #include "facet/mqtt/figures.h"
 #include "facet/mqtt/messages.h"
 #include "facet/mqtt/operate.h"
@@ -49,6 +50,9 @@ Outcome release_packet_id(Store& store, const Step& step) {
 }
 
 Outcome run_step(Store& store, const Hold& by, const Step& step) {
+    if (step.verb == Verb::Connect && intrudes_on_bridge(store, step))
+        return {Reason::NotAuthorized,
+                "only the present bridge of this name may use this client id"};
     if (step.verb == Verb::Connect) return connect(store, by, step);
     // QoS 0 is accepted even from a replaced connection, since the client never resends it.
     // A connection with a will asks for a refusal instead, because nothing may follow its will.

@@ -1,5 +1,6 @@
 #include "facet/mqtt/operate.h"
 
+#include "facet/mqtt/bridges.h"
 #include "facet/mqtt/messages.h"
 #include "facet/mqtt/sessions.h"
 #include "facet/mqtt/subscriptions.h"
@@ -101,6 +102,7 @@ kv::Reply apply_change(Store& store, const Change& change) {
 }
 
 kv::Reply take_survey(Store& store, const Survey& survey) {
+    if (survey.kind == Survey::Kind::Bridges) return list_bridges(store);
     const Head& head = store.head;
     admin::MqttSurvey out;
     out.totals = {head.sessions, head.connected, head.subscriptions,

@@ -25,6 +25,8 @@ enum class Table : char {
     Uses = 'u',          // by body number: the reference count, as a Number
     Feeds = 'd',
     Meters = 't',
+    Bridge = 'B',         // by name: a BridgeRecord of bridges.cc
+    BridgeSecrets = 'S',  // by name
 };
 using kv::key_of;
 

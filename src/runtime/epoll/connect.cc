@@ -105,6 +105,16 @@ port::Task<Addresses> EpollNet::resolve(port::Address address, Duration timeout)
     co_return found;
 }
 
+port::Task<Result<std::vector<port::Address>>> EpollNet::look_up(port::Address address,
+                                                                 Duration timeout) {
+    const auto found = co_await resolve(std::move(address), timeout);
+    if (!found) co_return std::unexpected(found.error());
+    std::vector<port::Address> all;
+    for (const SocketAddress& one : *found)
+        all.push_back(one.to_address());
+    co_return all;
+}
+
 port::Task<Result<Fd>> EpollNet::dial(SocketAddress to, Duration timeout) {
     const std::string what = "connect to " + to.to_address().describe();
     Fd fd(::socket(to.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
@@ -141,13 +151,15 @@ port::Task<Result<std::unique_ptr<port::Connection>>> EpollNet::connect_tls(port
                                                                             Duration timeout) {
     const auto to = numeric_address(address);
     if (!to) co_return fail(Errc::InvalidArgument, address.describe() + " is no numeric address");
-    if (!trusts_.contains(trust.authorities)) {
-        auto made = TlsContext::to_servers(trust.authorities);
+    const std::string pem = trust.authorities + '\0' + trust.own_certificates + trust.own_key;
+    if (!trusts_.contains(pem)) {
+        auto made =
+            TlsContext::to_servers(trust.authorities, {trust.own_certificates, trust.own_key});
         if (!made) co_return std::unexpected(made.error());
         if (trusts_.size() == kTrustsKept) trusts_.clear();
-        trusts_[trust.authorities] = std::move(*made);
+        trusts_[pem] = std::move(*made);
     }
-    auto session = TlsSession::dial(trusts_[trust.authorities], "");
+    auto session = TlsSession::dial(trusts_[pem], "");
     session->expect_server(trust.name.empty() ? address.host : trust.name, trust.asks_http2);
     auto connected = co_await dial(*to, timeout);
     if (!connected) co_return std::unexpected(connected.error());

@@ -41,6 +41,8 @@ public:
     port::Task<Result<std::unique_ptr<port::Connection>>> connect(port::Address address,
                                                                   std::string expected,
                                                                   Duration timeout) override;
+    port::Task<Result<std::vector<port::Address>>> look_up(port::Address address,
+                                                           Duration timeout) override;
     port::Task<Result<std::unique_ptr<port::Connection>>> connect_plain(port::Address address,
                                                                         Duration timeout) override;
     port::Task<Result<std::unique_ptr<port::Connection>>> connect_tls(port::Address address,
@@ -104,7 +106,7 @@ private:
     std::unordered_map<Socket*, bool> plain_clients_;  // and whether the gauge counts them
     // The names that are being resolved, and the attempts that wait for each.
     std::map<port::Address, std::vector<std::shared_ptr<Lookup>>> lookups_;
-    std::map<std::string, std::shared_ptr<TlsContext>> trusts_;  // by their authorities
+    std::map<std::string, std::shared_ptr<TlsContext>> trusts_;  // by the PEM texts of each
     int handshake_steps_ = 0;                                    // of this turn
 };
 

@@ -38,6 +38,10 @@ public:
         Dialing dialing(network_, shard_, std::move(address), std::move(expected), timeout);
         co_return co_await dialing;
     }
+    port::Task<Result<std::vector<port::Address>>> look_up(port::Address address,
+                                                           Duration) override {
+        co_return std::vector{std::move(address)};
+    }
     port::Task<Result<std::unique_ptr<port::Connection>>> connect_plain(port::Address address,
                                                                         Duration timeout) override {
         return connect(std::move(address), "", timeout);

@@ -29,6 +29,22 @@ port::Task<Result<>> create_mqtt_keyspace(ClusterAccess& access) {
     co_return fail(Errc::Unavailable, *reply ? (*reply)->text.str() : "this node is stopping");
 }
 
+void add_findings_of(const admin::MqttBridges::Bridge& bridge, std::vector<Finding>& all) {
+    const std::string subject = "the MQTT bridge " + without_controls(bridge.name);
+    if (!bridge.connected && !bridge.trouble.empty())
+        all.emplace_back(FindingCode::MqttBridgeDown,
+                         subject + " is not connected to " +
+                             without_controls(join_text(bridge.addresses, " or ")) + ": " +
+                             without_controls(bridge.trouble),
+                         "The bridge keeps trying, and its messages of QoS 1 and 2 wait. To change "
+                         "its address or login, run asterias mqtt bridge add again.");
+    if (bridge.recent_drop)
+        all.emplace_back(FindingCode::MqttBridgeDrops,
+                         subject + " has dropped " + without_controls(*bridge.recent_drop),
+                         "Check the rights and the limits of the broker that should receive the "
+                         "message. This finding ends 10 minutes after the last drop.");
+}
+
 port::Task<Result<Findings>> find_mqtt_problems(ClusterAccess& access) {
     const admin::MqttSurvey survey = CO_TRY(co_await survey_mqtt(access, {}));
     Findings found{.uses = {{"mqtt-feeds-max", survey.feeds.size()}}};
@@ -46,6 +62,10 @@ port::Task<Result<Findings>> find_mqtt_problems(ClusterAccess& access) {
                                  " cannot move its messages: " + feed.trouble),
                 "The messages wait until the cause is removed. To give the feed another queue or "
                 "topic, run asterias mqtt feed again.");
+    const admin::MqttBridges bridges = CO_TRY(co_await list_mqtt_bridges(access));
+    found.uses["mqtt-bridges-max"] = bridges.bridges.size();
+    for (const admin::MqttBridges::Bridge& bridge : bridges.bridges)
+        add_findings_of(bridge, found.all);
     co_return found;
 }
 
@@ -60,6 +80,23 @@ port::Task<Result<bool>> change_mqtt(ClusterAccess& access, mqtt::Change change)
     if (change.kind == mqtt::Change::Kind::AddFeed && !access.group_of(kv::Facet::Mqtt))
         CO_TRY(co_await create_mqtt_keyspace(access));
     const auto reply = CO_TRY(co_await ask_mqtt(access, command_of(mqtt::Call::Change, change)));
+    co_return reply.integer != 0;
+}
+
+// A leader of version 0.2 takes the survey for another one, whose reply has no bridges.
+port::Task<Result<admin::MqttBridges>> list_mqtt_bridges(ClusterAccess& access) {
+    const mqtt::Survey survey{mqtt::Survey::Kind::Bridges};
+    const auto reply = CO_TRY(co_await ask_mqtt(access, command_of(mqtt::Call::Survey, survey)));
+    co_return admin::from_text<admin::MqttBridges>(reply.text.view());
+}
+
+port::Task<Result<bool>> change_mqtt_bridge(ClusterAccess& access, mqtt::BridgeChange change) {
+    if (access.catalogue()->level < kv::Level::Packs)
+        co_return fail(Errc::Conflict, "bridges need asterias upgrade finalize");
+    if (change.kind == mqtt::BridgeChange::Kind::Add && !access.group_of(kv::Facet::Mqtt))
+        CO_TRY(co_await create_mqtt_keyspace(access));
+    const auto reply =
+        CO_TRY(co_await ask_mqtt(access, command_of(mqtt::Call::ChangeBridge, change)));
     co_return reply.integer != 0;
 }
 

@@ -1,8 +1,8 @@
-// service/mqtt/operations.h: reads and changes the sessions and feeds of MQTT for an operator.
+// service/mqtt/operations.h: reads and changes the sessions, feeds and bridges of MQTT.
 // Threading: shard 0; `access` outlives the tasks.
 #pragma once
 
-#include "facet/mqtt/calls.h"
+#include "facet/mqtt/bridge_calls.h"
 #include "facet/mqtt/survey.h"
 #include "service/cluster/feature.h"
 
@@ -11,5 +11,8 @@ namespace asterias::node {
 port::Task<Result<admin::MqttSurvey>> survey_mqtt(ClusterAccess& access, mqtt::Survey survey);
 // Returns whether anything has changed. Only adding a feed creates the MQTT keyspace.
 port::Task<Result<bool>> change_mqtt(ClusterAccess& access, mqtt::Change change);
+port::Task<Result<admin::MqttBridges>> list_mqtt_bridges(ClusterAccess& access);
+// The same as change_mqtt(), for a bridge.
+port::Task<Result<bool>> change_mqtt_bridge(ClusterAccess& access, mqtt::BridgeChange change);
 
 }  // namespace asterias::node

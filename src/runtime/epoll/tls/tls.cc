@@ -137,7 +137,8 @@ Result<std::shared_ptr<TlsContext>> TlsContext::between_nodes(const Credentials&
     return std::shared_ptr<TlsContext>(new TlsContext(std::move(impl)));
 }
 
-Result<std::shared_ptr<TlsContext>> TlsContext::to_servers(const std::string& authorities) {
+Result<std::shared_ptr<TlsContext>> TlsContext::to_servers(const std::string& authorities,
+                                                           const Credentials& own) {
     auto impl = std::make_unique<Impl>();
     SSL_CTX* c = impl->context = new_context(TLS_client_method());
     SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
@@ -151,6 +152,7 @@ Result<std::shared_ptr<TlsContext>> TlsContext::to_servers(const std::string& au
                     "the certificates of the certificate authority cannot be read");
     for (const OwnedCertificate& one : trusted)
         X509_STORE_add_cert(SSL_CTX_get_cert_store(c), one.get());
+    if (!own.key.empty()) TRY(use_credentials(c, own));
     return std::shared_ptr<TlsContext>(new TlsContext(std::move(impl)));
 }
 

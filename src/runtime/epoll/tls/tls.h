@@ -27,8 +27,9 @@ public:
     static Result<std::shared_ptr<TlsContext>> for_clients(const Credentials& own,
                                                            const std::string& client_ca);
     static Result<std::shared_ptr<TlsContext>> between_nodes(const Credentials& own);
-    // For port::Net::connect_tls(). Errors: InvalidArgument.
-    static Result<std::shared_ptr<TlsContext>> to_servers(const std::string& authorities);
+    // For port::Net::connect_tls(). `own` may be empty. Errors: InvalidArgument.
+    static Result<std::shared_ptr<TlsContext>> to_servers(const std::string& authorities,
+                                                          const Credentials& own);
     ~TlsContext();
 
     // The end of the certificate itself, not of those between it and its root.
