@@ -1,12 +1,13 @@
 """Checks of the MQTT port: after churn, with many idle devices, under a flood, and with MQTT.js."""
 import argparse
 import concurrent.futures
+import json
 import pathlib
 import resource
 import subprocess
 
 import pytest
-from _cluster import Node
+from _cluster import Node, free_ports
 from _mqtt import PUBACK, Client, eventually
 from _tap import equal, expect
 from soak.claims import Claims
@@ -132,3 +133,16 @@ def test_mqtt_js(claims: Claims, chosen: argparse.Namespace) -> None:
             words = [version, nodes[0].process.pid, *(node.mqtt[1] for node in nodes)]
             command = ["node", str(folder / "roam.js"), *map(str, words)]
             equal(subprocess.run(command, timeout=120, check=False).returncode, 0, "its exit code")
+
+
+@pytest.mark.soak("mqtt-browser", npm="bench/soak/mqttjs tests/browser")
+def test_mqtt_browser(claims: Claims, chosen: argparse.Namespace) -> None:
+    """MQTT.js in headless Chromium subscribes over WebSocket, and gets a retained message."""
+    script = pathlib.Path(__file__).resolve().parent / "mqttjs" / "browser.js"
+    (site,) = free_ports(1)
+    origins = "--mqtt-origins", f"http://shop.test:{site}"
+    with new_cluster(chosen, *origins, mqtt=True) as cluster, claims.claim("MQTT.js in Chromium"):
+        eventually(cluster.nodes[0].mqtt).publish("home/heat", "21.5", retain=True)
+        places = {"sitePort": site, "url": "ws://%s:%d/mqtt" % cluster.nodes[1].mqtt}
+        command = ["node", str(script), json.dumps(places)]
+        equal(subprocess.run(command, timeout=300, check=False).returncode, 0, "its exit code")

@@ -55,7 +55,7 @@ SESSIONS_AT_ONCE = 6
 PORTS = (*range(2379, 2382), *range(6379, 6384), *range(8079, 8085), *range(7400, 7405))
 PORTS += (7500, 7501, 7502)
 PORTS += (5672, 5673, 5674, 8000, 8001, 8002, 8600, 8601, 8602, 9092, 9093, 9094)
-PORTS += (1883, 1884, 1885, 9000, 9001, 9002)
+PORTS += (1883, 1884, 1885, 1886, 9000, 9001, 9002)
 PORTS += (5432, 5433, 5434, 5442, 5443, 5444)
 SESSIONS = (
     ("README.md", "docs/guide/quickstart.md"),
@@ -87,7 +87,8 @@ case "$1" in
     why | status | node | verify) names --node "$@" || flags=(--node 127.0.0.1:%(http)s) ;;
     replica | keyspace)
         names --node-address "$@" || flags=(--node-address 127.0.0.1:%(http)s) ;;
-    lock | elect | service | mqtt)
+    mqtt) flags=(--node 127.0.0.1:%(resp)s) ;;
+    lock | elect | service)
         set -- "$1" "$2" --node 127.0.0.1:%(resp)s "${@:3}" ;;  # before --
     queue | topic | file | mapreduce | route | call | flow) flags=(--node 127.0.0.1:%(resp)s) ;;
     run | ps | logs | kill) set -- "$1" --node 127.0.0.1:%(resp)s "${@:2}" ;;
