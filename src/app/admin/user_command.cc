@@ -94,7 +94,8 @@ Result<users::Change> quota_change_of(const Arguments& arguments) {
 Result<users::Change> change_of(const Arguments& arguments) {
     const std::string op = arguments.op(), text = arguments.text("rules");
     if (text.size() > users::kAclFileBytesMax)
-        return fail(Errc::InvalidArgument, "the rules are longer than 8 MiB (users-bytes-max)");
+        return fail(Errc::InvalidArgument,
+                    "the rules are longer than 256 MiB (users-file-bytes-max)");
     if (op == "quota") return quota_change_of(arguments);
     if (op == "import") return users::parse_acl_file(TRY(arguments.required("rules")));
     users::Edit edit{EditKind::EditUser, TRY(arguments.required("name")),
@@ -228,10 +229,12 @@ Result<std::string> rules_of_options(Arguments& arguments, std::string& new_pass
 }
 
 Result<std::string> rules_of_file(const std::string& path) {
-    std::string text(users::kAclFileBytesMax + 1, '\0');
-    std::ifstream file(path);
-    file.read(text.data(), std::ssize(text));
-    text.resize(static_cast<size_t>(file.gcount()));
+    std::string text, piece(size_t{64} * 1024, '\0');
+    for (std::ifstream file(path); file && text.size() <= users::kAclFileBytesMax;)
+        text.append(piece, 0,
+                    static_cast<size_t>(file.read(piece.data(), std::ssize(piece)).gcount()));
+    if (text.size() > users::kAclFileBytesMax)
+        return fail(Errc::InvalidArgument, path + " is longer than 256 MiB (users-file-bytes-max)");
     if (!text.empty()) return text;
     return fail(Errc::InvalidArgument, path + " cannot be read, or is empty");
 }

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "core/users/given_keys.h"
 #include "core/users/limits.def"
+#include "core/users/rabbitmq.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
 
@@ -16,6 +17,9 @@ namespace {
 using Kind = Edit::Kind;
 
 constexpr size_t kBytesOfRule = 16;  // the overhead of a rule, in addition to its text
+constexpr size_t kUncountedRightsBytes = size_t{8} * 1024;  // of each user
+
+using NamedUsers = std::vector<std::pair<std::string_view, const User*>>;
 
 std::string in_quotes(std::string_view name) {
     return "'" + without_controls(name.substr(0, kUserNameBytesMax)) + "'";
@@ -29,7 +33,7 @@ bool is_about_role(const Edit& edit) {
 std::optional<User> existing_user(const Table& table, const std::string& name,
                                   const UserMap& configured) {
     if (const auto found = table.users.find(name); found != table.users.end()) return found->second;
-    const UserMap others = all_users({.guests = table.guests}, configured);
+    const StoredUsers others = all_users({.guests = table.guests}, configured);
     const auto found = others.find(name);
     return found == others.end() ? std::nullopt : std::optional(found->second);
 }
@@ -106,7 +110,7 @@ Result<void> remove_user(Table& table, const std::string& name, const UserMap& c
         return fail(Errc::Conflict, "user " + in_quotes(name) +
                                         " is in [users] of the settings file. Remove it there "
                                         "first, or disable it on all nodes with the rule off");
-    if (table.users.erase(name) == 0 || name == kEvery || name == kAnonymous) return {};
+    if (!table.users.erase(name) || name == kEvery || name == kAnonymous) return {};
     std::erase_if(table.acls, [&name](const Acl& acl) { return acl.user == name; });
     std::erase_if(table.quotas, [&name](const auto& one) { return one.first.user == name; });
     return {};
@@ -118,7 +122,8 @@ Result<void> edit_credential(Table& table, Edit edit, bool is_allowed_by_acl,
     const std::optional<User> before = existing_user(table, edit.name, around.configured);
     const bool is_built_in = edit.name == kDefault || around.configured.contains(edit.name);
     if (is_allowed_by_acl && before &&
-        (is_built_in || !before->roles.empty() || before->selectors != Selectors(1)))
+        (is_built_in || !before->roles.empty() || before->selectors != Selectors(1) ||
+         !before->tags.empty() || !before->permissions.empty()))
         return fail(Errc::Conflict, "user " + in_quotes(edit.name) +
                                         " has roles or rules, so only an administrator of "
                                         "Asterias may change its credentials");
@@ -153,6 +158,15 @@ Result<void> edit_role(Table& table, const Edit& edit, const Vocabulary& vocabul
     return {};
 }
 
+void remove_host(Table& table, const std::string& host) {
+    const auto is_there = [&host](const auto& one) { return one.host == host; };
+    const StoredUsers before = table.users;
+    for (const auto& [name, user] : before)
+        if (std::ranges::any_of(user.permissions, is_there) ||
+            std::ranges::any_of(user.topic_permissions, is_there))
+            remove_permissions(table.users[name], host);
+}
+
 Result<void> apply_edit(Table& table, const Edit& edit, const Change& change,
                         const Surroundings& around) {
     switch (edit.kind) {
@@ -171,6 +185,9 @@ Result<void> apply_edit(Table& table, const Edit& edit, const Change& change,
             return {};
         case Kind::SetQuota:
             return edit_quota(table, edit.quota);
+        case Kind::RemoveHost:
+            remove_host(table, edit.name);
+            return {};
         default:
             return edit_user(table, edit, around);
     }
@@ -194,32 +211,51 @@ void remove_others(Table& table, const Change& change, const UserMap& configured
     named.emplace(false, kDefault);
     for (const auto& [name, user] : configured)
         named.emplace(false, name);
-    std::erase_if(table.users,
-                  [&](const auto& one) { return !named.contains({false, one.first}); });
+    const StoredUsers before = table.users;
+    for (const auto& [name, user] : before)
+        if (!named.contains({false, name})) table.users.erase(name);
     std::erase_if(table.roles, [&](const auto& one) { return !named.contains({true, one.first}); });
     table.acls.clear();
     table.quotas.clear();
 }
 
-Result<void> check_references(const Table& table) {
-    std::map<std::string_view, std::string_view> owners, holders;
-    for (const auto& [name, user] : table.users) {
-        for (const Binding& binding : user.roles)
+Result<void> check_roles_exist(const Table& table, const NamedUsers& users) {
+    for (const auto& [name, user] : users)
+        for (const Binding& binding : user->roles)
             if (!std::ranges::count(kBuiltInRoles, binding.role) &&
                 !table.roles.contains(binding.role))
                 return fail(Errc::Conflict, "user " + in_quotes(name) + " would have the role " +
                                                 in_quotes(binding.role) +
                                                 ", which would not exist. The built-in roles are "
                                                 "admin, writer, reader and observer");
+    return {};
+}
+
+// No other user may have a token or a subject of these users.
+Result<void> check_logins_differ(const Table& table, const NamedUsers& users) {
+    std::map<std::string_view, std::string_view> owners, holders;
+    for (const auto& [name, user] : users) {
+        for (const Token& token : user->tokens)
+            holders.emplace(shown_id(token), name);
+        for (const std::string& subject : user->subjects)
+            owners.emplace(subject, name);
+    }
+    if (owners.empty() && holders.empty()) return {};
+    const auto clash = [](std::string_view one, std::string_view other, const char* what) {
+        return fail(Errc::Conflict, "the users " + in_quotes(std::min(one, other)) + " and " +
+                                        in_quotes(std::max(one, other)) + " would have " + what);
+    };
+    for (const auto& [name, user] : table.users) {
         for (const Token& token : user.tokens)
-            if (const auto [holder, is_new] = holders.emplace(shown_id(token), name); !is_new)
-                return fail(Errc::Conflict, "the users " + in_quotes(holder->second) + " and " +
-                                                in_quotes(name) +
-                                                " would have keys with the same ID");
+            if (const auto holder = holders.find(shown_id(token));
+                holder != holders.end() &&
+                (holder->second != name ||
+                 std::ranges::count(user.tokens, holder->first, shown_id) > 1))
+                return clash(holder->second, name, "keys with the same ID");
         for (const std::string& subject : user.subjects)
-            if (const auto [owner, is_new] = owners.emplace(subject, name); !is_new)
-                return fail(Errc::Conflict, "the users " + in_quotes(owner->second) + " and " +
-                                                in_quotes(name) + " would have the same subject");
+            if (const auto owner = owners.find(subject);
+                owner != owners.end() && owner->second != name)
+                return clash(owner->second, name, "the same subject");
     }
     return {};
 }
@@ -238,15 +274,16 @@ RoleSize size_of(const Selectors& selectors) {
             size.bytes += kBytesOfRule + pattern.glob.size();
             size.stars += pattern.glob == "*";
         }
+        for (const MqttRule& rule : selector.topics)
+            size.bytes += kBytesOfRule + rule.filter.size();
     }
     return size;
 }
 
 // Limits the expanded rights: nodes expand each role per user and scope, and scripts carry them.
-Result<void> check_size_of_rights(const Table& table) {
+Result<void> check_size_of_rights(const Table& table, const NamedUsers& users) {
     std::map<std::string_view, RoleSize> roles;
-    size_t all = 0;
-    for (const auto& [name, user] : table.users) {
+    const auto bytes_of = [&](const User& user) {
         size_t bytes = size_of(user.selectors).bytes;
         for (const Binding& binding : user.roles) {
             const auto [role, is_new] = roles.try_emplace(binding.role);
@@ -256,21 +293,29 @@ Result<void> check_size_of_rights(const Table& table) {
             for (const std::string& scope : binding.scopes)
                 bytes += role->second.stars * (kBytesOfRule + scope.size());
         }
-        all += bytes;
+        return bytes;
+    };
+    if (std::ranges::all_of(
+            users, [&](const auto& one) { return bytes_of(*one.second) <= kUncountedRightsBytes; }))
+        return {};
+    size_t all = 0;
+    for (const auto& [name, user] : table.users) {
+        const size_t bytes = bytes_of(user);
+        all += bytes - std::min(bytes, kUncountedRightsBytes);
         if (bytes > kRightsBytesMax || all > kAllRightsBytesMax)
             return fail(Errc::Limit,
                         "with each role spelled out for each scope, the rules of a user may take "
-                        "1 MiB, and those of all users 8 MiB (user-rights-bytes-max, "
-                        "users-rights-bytes-max)");
+                        "1 MiB, and those of all users 8 MiB beyond 8 KiB each "
+                        "(user-rights-bytes-max, users-rights-bytes-max)");
     }
     return {};
 }
 
 // Limits matching cost: each byte of a name may be compared with all bytes after the first star.
-Result<void> check_cost_of_patterns(const Table& table) {
-    for (const auto& [name, user] : table.users) {
+Result<void> check_cost_of_patterns(const Table& table, const NamedUsers& users) {
+    for (const auto& [name, user] : users) {
         std::map<Space, size_t> bytes;
-        for (const Selector& selector : selectors_of(table, user))
+        for (const Selector& selector : selectors_of(table, *user))
             for (const auto& [space, access, glob] : selector.patterns) {
                 const size_t star = glob.find('*');
                 if (star != glob.npos &&
@@ -316,16 +361,27 @@ Result<Table> changed(const Table& table, const Change& change, const Surroundin
     for (const Edit& edit : change.edits)
         TRY(apply_edit(next, edit, change, around));
     if (change.demotes_guests) next.guests = std::max(next.guests, Guests::Data);
-    TRY(check_references(next));
-    if (next.users.size() > kUsersMax || next.roles.size() > kUsersMax)
-        return fail(Errc::Limit, "a cluster stores at most 1000 users and 1000 roles (users-max)");
-    if (encode(next).size() > kUsersBytesMax)
-        return fail(Errc::Limit,
-                    "all users, ACLs and quotas together may take 2 MiB (users-bytes-max); put "
-                    "rules that several users have into a role, and use prefixed ACLs");
-    TRY(check_size_of_rights(next));
-    TRY(check_cost_of_patterns(next));
-    TRY(check_administrator_stays(table, next, around));
+    if (next.users.size() > kUsersMax)
+        return fail(Errc::Limit, "a cluster stores at most 250000 users (users-max)");
+    if (next.roles.size() > kRolesMax)
+        return fail(Errc::Limit, "a cluster stores at most 1000 roles (user-roles-max)");
+    const bool affects_all = next.roles != table.roles;
+    bool affects_administrator = affects_all || next.guests != table.guests;
+    NamedUsers edited;
+    const StoredUsers none;
+    next.users.for_each_difference(
+        affects_all ? none : table.users,
+        [&](const std::string& name, const User* before, const User* after) {
+            if (after) edited.emplace_back(name, after);
+            affects_administrator = affects_administrator || name == kDefault ||
+                                    around.configured.contains(name) ||
+                                    (before && is_administrator(table, *before, around.vocabulary));
+        });
+    TRY(check_roles_exist(next, edited));
+    TRY(check_logins_differ(next, edited));
+    TRY(check_size_of_rights(next, edited));
+    TRY(check_cost_of_patterns(next, edited));
+    if (affects_administrator) TRY(check_administrator_stays(table, next, around));
     return next;
 }
 
@@ -345,7 +401,8 @@ Result<Change> parse_acl_file(std::string_view text) {
             return wrong("a line begins with user NAME, role NAME, acl or quota");
         if (is_named && !seen.emplace(words[0], words[1]).second)
             return wrong("Duplicate " + words[0] + " " + in_quotes(words[1]) + " found");
-        if (seen.size() > 2 * kUsersMax) return wrong("there are too many users (users-max)");
+        if (seen.size() > kUsersMax + kRolesMax)
+            return wrong("there are too many users (users-max)");
         auto edit = edit_of_line(words);
         if (!edit) return wrong(edit.error().context);
         change.edits.push_back(std::move(*edit));
@@ -367,12 +424,17 @@ std::string acl_file_of(const Table& table) {
 }
 
 std::string describe(const Change& change) {
-    constexpr std::string_view kVerbs[] = {
-        "add user", "set user",    "set user",     "replace user",    "remove user",
-        "set role", "remove role", "add token of", "revoke token of", "set credential of",
-        "add acl",  "remove acl",  "set quota"};
+    constexpr std::string_view kVerbs[] = {"add user",        "set user",
+                                           "set user",        "replace user",
+                                           "remove user",     "set role",
+                                           "remove role",     "add token of",
+                                           "revoke token of", "set credential of",
+                                           "add acl",         "remove acl",
+                                           "set quota",       "remove permissions in vhost"};
+    constexpr size_t kShownEdits = 1000;
     std::string text = change.removes_others ? "remove all others" : "";
-    for (const Edit& edit : change.edits) {
+    const size_t shown = std::min(change.edits.size(), kShownEdits);
+    for (const Edit& edit : std::span(change.edits).first(shown)) {
         text.append(text.empty() ? "" : "; ").append(kVerbs[std::to_underlying(edit.kind)]);
         text += " " + (edit.kind == Kind::SetQuota ? without_controls(describe(edit.quota))
                        : edit.kind == Kind::AddAcl || edit.kind == Kind::RemoveAcl
@@ -382,6 +444,8 @@ std::string describe(const Change& change) {
             text += " " + without_secret(rule);
         if (!edit.token.id.empty()) text.append(" ").append(shown_id(edit.token));
     }
+    if (shown < change.edits.size())
+        text += "; and " + std::to_string(change.edits.size() - shown) + " more";
     return text;
 }
 

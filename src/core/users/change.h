@@ -3,6 +3,7 @@
 // 2. No change takes away the last administrator who can log in.
 // 3. A user of a node's settings file becomes a stored user when a change edits it.
 // 4. RemoveUser also removes the ACLs and quotas of that user.
+// 5. A change that edits no role compiles only the users that it edits.
 // Threading: pure functions.
 #pragma once
 
@@ -27,6 +28,7 @@ struct Edit {
         AddAcl,  // these three have no name
         RemoveAcl,
         SetQuota,
+        RemoveHost,  // takes from all users their permissions in the virtual host `name`
     };
     Kind kind;
     std::string name{};
@@ -61,15 +63,12 @@ Result<void> check_administrator_stays(const Table& before, const Table& after,
 // Whether the user may edit users.
 bool is_administrator(const Table& table, const User& user, const Vocabulary& vocabulary);
 
-// An ACL takes more bytes as a line than in the table.
-inline constexpr size_t kAclFileBytesMax = 4 * kUsersBytesMax;
-
 // Reads an ACL file of Redis: lines "user NAME RULES", and here also those that begin with
 // "role", "acl" or "quota". Errors: InvalidArgument, with the number of the line.
 Result<Change> parse_acl_file(std::string_view text);
 std::string acl_file_of(const Table& table);
 
-// The change as it may stand in a log.
+// The change as it may stand in a log. Of many edits, only the first ones are shown.
 std::string describe(const Change& change);
 
 }  // namespace asterias::users

@@ -1,5 +1,7 @@
+#include <algorithm>
 #include <utility>
 
+#include "base/checksum/crc32c.h"
 #include "core/users/users.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
@@ -8,19 +10,37 @@ namespace asterias::users {
 namespace {
 
 // A table without ACLs and quotas keeps the first format, which earlier versions can read.
-constexpr uint8_t kUsersFormat = 1, kFormatWithAcls = 2;
+constexpr uint8_t kUsersFormat = 1, kFormatWithAcls = 2, kThirdFormat = 3;
+constexpr uint8_t kPageFormat = 1;
+constexpr size_t kPageChecksumBytes = 4;
 
 void put(wire::Writer& out, const std::string& text) { out.bytes(text); }
 void put(wire::Writer& out, const Pattern& pattern);
 void put(wire::Writer& out, const Selector& selector);
 void put(wire::Writer& out, const Binding& binding);
 void put(wire::Writer& out, const Token& token);
+void put(wire::Writer& out, uint64_t id) { out.u64(id); }
+void put(wire::Writer& out, const MqttRule& rule) { out.u8(rule.access).bytes(rule.filter); }
+void put(wire::Writer& out, const Permission& one) {
+    out.bytes(one.host).bytes(one.configure).bytes(one.write).bytes(one.read);
+}
+void put(wire::Writer& out, const TopicPermission& one) {
+    out.bytes(one.host).bytes(one.exchange).bytes(one.write).bytes(one.read);
+}
 
 void get(wire::Reader& in, std::string& text) { text = in.bytes().str(); }
 void get(wire::Reader& in, Pattern& pattern);
 void get(wire::Reader& in, Selector& selector);
 void get(wire::Reader& in, Binding& binding);
 void get(wire::Reader& in, Token& token);
+void get(wire::Reader& in, MqttRule& rule);
+void get(wire::Reader& in, uint64_t& id) { id = in.u64(); }
+void get(wire::Reader& in, Permission& one) {
+    one = {in.bytes().str(), in.bytes().str(), in.bytes().str(), in.bytes().str()};
+}
+void get(wire::Reader& in, TopicPermission& one) {
+    one = {in.bytes().str(), in.bytes().str(), in.bytes().str(), in.bytes().str()};
+}
 
 template <typename T>
 void put(wire::Writer& out, const std::vector<T>& items) {
@@ -52,6 +72,11 @@ void get(wire::Reader& in, Pattern& pattern) {
     pattern.access = get_up_to(in, kReadWrite);
     get(in, pattern.glob);
     if (pattern.access == kAny) in.set_failed();
+}
+
+void get(wire::Reader& in, MqttRule& rule) {
+    rule.access = get_up_to(in, kReadWrite);
+    get(in, rule.filter);
 }
 
 void put(wire::Writer& out, const Selector& selector) {
@@ -158,33 +183,112 @@ void get_acls_and_quotas(wire::Reader& in, Table& table) {
     }
 }
 
-template <typename Map>
-void put_named(wire::Writer& out, const Map& map) {
-    out.varint(map.size());
-    for (const auto& [name, value] : map)
-        put(out.bytes(name), value);
+// These four handle what the third format adds behind a role or a user.
+void put_additions(wire::Writer& out, const Selectors& selectors) {
+    for (const Selector& selector : selectors)
+        put(out, selector.topics);
+}
+void get_additions(wire::Reader& in, Selectors& selectors) {
+    for (Selector& selector : selectors)
+        get(in, selector.topics);
+}
+void put_additions(wire::Writer& out, const User& user) {
+    put_additions(out, user.selectors);
+    put(out, user.tags);
+    put(out, user.permissions);
+    put(out, user.topic_permissions);
+}
+void get_additions(wire::Reader& in, User& user) {
+    get_additions(in, user.selectors);
+    get(in, user.tags);
+    get(in, user.permissions);
+    get(in, user.topic_permissions);
 }
 
 template <typename Map>
-void get_named(wire::Reader& in, Map& map) {
-    for (uint64_t left = in.varint(); left > 0 && in.ok(); --left) {
-        const auto [entry, is_new] = map.try_emplace(in.bytes().str());
-        if (!is_new) in.set_failed();
-        get(in, entry->second);
+void put_named(wire::Writer& out, const Map& map, uint8_t format) {
+    out.varint(map.size());
+    for (const auto& [name, value] : map) {
+        put(out.bytes(name), value);
+        if (format == kThirdFormat) put_additions(out, value);
     }
+}
+
+template <typename Map>
+void get_named(wire::Reader& in, Map& map, uint8_t format) {
+    for (uint64_t left = in.varint(); left > 0 && in.ok(); --left) {
+        const std::string name = in.bytes().str();
+        if (map.contains(name)) in.set_failed();
+        auto& value = map[name];
+        get(in, value);
+        if (format == kThirdFormat) get_additions(in, value);
+    }
+}
+
+bool has_mqtt_rules(const Selectors& selectors) {
+    return std::ranges::any_of(selectors, [](const Selector& one) { return !one.topics.empty(); });
 }
 
 }  // namespace
 
+bool needs_third_format(const Table& table) {
+    const auto has_additions = [](const auto& one) {
+        const User& user = one.second;
+        return has_mqtt_rules(user.selectors) || !user.tags.empty() || !user.permissions.empty() ||
+               !user.topic_permissions.empty();
+    };
+    return table.paging != Paging() || std::ranges::any_of(table.users, has_additions) ||
+           std::ranges::any_of(table.roles, [](auto& one) { return has_mqtt_rules(one.second); });
+}
+
+Bytes encode(const Page& page) {
+    wire::Writer out(4096);
+    out.u64(page.id).u8(kPageFormat).varint(page.number);
+    put_named(out, page.users, kThirdFormat);
+    const Bytes body = out.take();
+    return wire::Writer(body.size() + kPageChecksumBytes)
+        .u32(crc32c(body.view()))
+        .raw(body.view())
+        .take();
+}
+
+bool is_whole_page(const Bytes& bytes, size_t number) {
+    wire::Reader in(bytes);
+    const uint32_t checksum = in.u32();
+    return in.u64() != 0 && in.u8() == kPageFormat && in.varint() == number && in.ok() &&
+           checksum == crc32c(bytes.view().substr(kPageChecksumBytes));
+}
+
+uint64_t id_of_page(const Bytes& bytes) {
+    wire::Reader in(bytes);
+    in.u32();
+    return in.u64();
+}
+
+Result<Page> decode_page(const Bytes& bytes) {
+    wire::Reader in(bytes);
+    in.u32();
+    Page page{.id = in.u64()};
+    if (in.u8() != kPageFormat) in.set_failed();
+    page.number = in.varint();
+    get_named(in, page.users, kThirdFormat);
+    if (!in.ok() || !in.at_end())
+        return fail(Errc::Corrupt, "a page of the stored users is damaged");
+    return page;
+}
+
 Bytes encode(const Table& table) {
     if (table == Table()) return {};
     wire::Writer out(256);
-    const bool has_more = !table.acls.empty() || !table.quotas.empty();
-    out.u8(has_more ? kFormatWithAcls : kUsersFormat);
-    out.u8(std::to_underlying(table.guests)).varint(table.last_serial);
-    put_named(out, table.users);
-    put_named(out, table.roles);
-    if (has_more) put_acls_and_quotas(out, table);
+    const bool has_acls = !table.acls.empty() || !table.quotas.empty();
+    const uint8_t format = needs_third_format(table) ? kThirdFormat
+                           : has_acls                ? kFormatWithAcls
+                                                     : kUsersFormat;
+    out.u8(format).u8(std::to_underlying(table.guests)).varint(table.last_serial);
+    put_named(out, table.users, format);
+    put_named(out, table.roles, format);
+    if (format >= kFormatWithAcls) put_acls_and_quotas(out, table);
+    if (format == kThirdFormat) put(out.varint(table.paging.users), table.paging.ids);
     return out.take();
 }
 
@@ -193,14 +297,19 @@ Result<Table> decode_table(const Bytes& bytes) {
     if (bytes.empty()) return table;
     wire::Reader in(bytes);
     const uint8_t format = in.u8();
-    if (format != kUsersFormat && format != kFormatWithAcls)
+    if (format < kUsersFormat || format > kThirdFormat)
         return fail(Errc::Unsupported, "the stored users have format " + std::to_string(format) +
                                            ", which only a later version can read");
     table.guests = get_up_to(in, Guests::Nothing);
     table.last_serial = in.varint();
-    get_named(in, table.users);
-    get_named(in, table.roles);
-    if (format == kFormatWithAcls) get_acls_and_quotas(in, table);
+    get_named(in, table.users, format);
+    get_named(in, table.roles, format);
+    if (format >= kFormatWithAcls) get_acls_and_quotas(in, table);
+    if (format == kThirdFormat) {
+        table.paging.users = in.varint();
+        get(in, table.paging.ids);
+    }
+    if (!table.paging.ids.empty() && table.paging.ids.size() != kPages) in.set_failed();
     for (const auto& [name, selectors] : table.roles)
         if (selectors.empty()) in.set_failed();
     if (!in.ok() || !in.at_end()) return fail(Errc::Corrupt, "the stored users are damaged");

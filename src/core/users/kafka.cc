@@ -7,6 +7,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "core/users/rules.h"
 
 namespace asterias::users {
 namespace {
@@ -32,25 +33,6 @@ std::optional<Enum> value_named(std::span<const std::string_view> words, std::st
     const auto found = std::ranges::find(words, word);
     if (found == words.end()) return std::nullopt;
     return static_cast<Enum>(kFirstValue + (found - words.begin()));
-}
-
-// Writes white space, control characters and % as %XX, so that any name is one word.
-std::string escaped(std::string_view name) {
-    std::string word;
-    for (const char c : name)
-        word += static_cast<uint8_t>(c) <= ' ' || c == '%' ? '%' + to_hex({&c, 1}) : std::string{c};
-    return word;
-}
-
-std::string unescaped(std::string_view word) {
-    std::string name;
-    for (size_t at = 0; at < word.size(); ++at) {
-        const std::string byte =
-            word[at] == '%' ? from_hex(word.substr(at + 1, 2)).value_or("") : "";
-        name += byte.empty() ? word[at] : byte[0];
-        at += 2 * byte.size();
-    }
-    return name;
 }
 
 std::string entity_word(const std::string& name) {

@@ -87,10 +87,18 @@ bool Grant::has_pattern(Space space, std::string_view glob) const {
 }
 
 Rights::Rights(const Selectors& selectors, const Vocabulary& vocabulary) {
-    grants_.reserve(selectors.size());
-    for (const Selector& selector : selectors)
-        if (selector != Selector()) grants_.emplace_back(selector, vocabulary);
+    for (const Selector& selector : selectors) {
+        if (!selector.commands.empty() || !selector.patterns.empty())
+            grants_.emplace_back(selector, vocabulary);
+        if (!selector.topics.empty()) mqtt_rules_.push_back(selector.topics);
+    }
     is_unrestricted_ = std::ranges::any_of(grants_, is_unrestricted_grant);
+}
+
+bool Rights::allows_mqtt(Access access, std::string_view name, const MqttClient& client) const {
+    for (const std::vector<MqttRule>& rules : mqtt_rules_)
+        if (const auto decision = decide(rules, access, name, client)) return *decision;
+    return false;
 }
 
 bool Rights::runs(size_t command) const {

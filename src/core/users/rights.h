@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "base/glob.h"
+#include "core/users/mqtt.h"
 #include "core/users/users.h"
 
 namespace asterias::users {
@@ -70,9 +71,13 @@ public:
     bool runs(size_t command) const;
     // Whether any selector allows the name, whatever its commands are.
     bool allows(Space space, Access access, std::string_view name) const;
+    bool has_mqtt_rules() const { return !mqtt_rules_.empty(); }
+    // Whether the rules of mqtt.h allow the topic, or all topics of the filter that none denies.
+    bool allows_mqtt(Access access, std::string_view name, const MqttClient& client) const;
 
 private:
     std::vector<Grant> grants_;
+    std::vector<std::vector<MqttRule>> mqtt_rules_;  // of each selector that has some
     bool is_unrestricted_ = false;
 };
 

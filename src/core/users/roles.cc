@@ -34,7 +34,7 @@ std::optional<Selector> built_in(std::string_view name) {
 
 Selector within(const Selector& selector, const std::vector<std::string>& scopes) {
     if (scopes.empty()) return selector;
-    Selector narrow{selector.commands};
+    Selector narrow{.commands = selector.commands, .topics = selector.topics};
     for (const Pattern& pattern : selector.patterns)
         for (const std::string& glob : pattern.glob == "*" ? scopes : std::vector{pattern.glob})
             narrow.patterns.push_back({pattern.space, pattern.access, glob});
@@ -72,12 +72,13 @@ Selectors selectors_of(const Table& table, const User& user) {
     return all;
 }
 
-UserMap all_users(const Table& table, const UserMap& configured) {
-    UserMap all = table.users;
-    all.insert(configured.begin(), configured.end());
-    const User guest = guest_user(configured.empty() ? table.guests : Guests::Nothing);
-    User& standard = all.try_emplace(std::string(kDefault), guest).first->second;
-    if (!configured.empty()) standard.no_password = false;
+StoredUsers all_users(const Table& table, const UserMap& configured) {
+    StoredUsers all = table.users;
+    for (const auto& [name, user] : configured)
+        if (!all.contains(name)) all[name] = user;
+    if (!all.contains(kDefault))
+        all[kDefault] = guest_user(configured.empty() ? table.guests : Guests::Nothing);
+    if (!configured.empty()) all[kDefault].no_password = false;
     return all;
 }
 

@@ -19,6 +19,6 @@ Selectors selectors_of(const Table& table, const User& user);
 
 // The stored users, those of a node's settings file that are not stored, and `default`. On a node
 // with `configured` users, `default` always needs a password.
-UserMap all_users(const Table& table, const UserMap& configured);
+StoredUsers all_users(const Table& table, const UserMap& configured);
 
 }  // namespace asterias::users

@@ -8,6 +8,8 @@
 #include "base/ascii.h"
 #include "base/text.h"
 #include "core/users/kafka.h"
+#include "core/users/mqtt.h"
+#include "core/users/rabbitmq.h"
 
 namespace asterias::users {
 namespace {
@@ -99,6 +101,7 @@ Wrong add_command_rule(Selector& selector, const std::string& rule, const Vocabu
 }
 
 Wrong apply_to_selector(Selector& selector, std::string_view rule, const Vocabulary& vocabulary) {
+    if (const auto wrong = apply_mqtt_rule(selector, rule)) return *wrong;
     const std::string word = lower_case(rule);
     const auto reset = [&selector](Space first, Space last) {
         std::erase_if(selector.patterns,
@@ -142,7 +145,8 @@ Wrong change_password(User& user, char sign, std::string_view hash) {
     const std::string_view first = first_part_of(hash);
     const bool is_sha256 =
         first.size() == 64 && first.find_first_not_of("0123456789abcdef") == first.npos;
-    const bool is_salted = first.starts_with("scrypt$") || first.starts_with(kScramStart);
+    const bool is_salted =
+        first.starts_with("scrypt$") || first.starts_with(kScramStart) || is_imported_hash(first);
     if ((!is_sha256 && !is_salted) || hash.find_first_of(kBlanks) != hash.npos)
         return "The password hash must be exactly 64 characters and contain only lowercase "
                "hexadecimal characters";
@@ -216,6 +220,7 @@ bool apply_flag(User& user, const std::string& word) {
 Wrong apply_rule(User& user, std::string_view rule, const Vocabulary& vocabulary) {
     if (apply_flag(user, lower_case(rule))) return {};
     if (rule[0] == '#' || rule[0] == '!') return change_password(user, rule[0], rule.substr(1));
+    if (const auto wrong = apply_rabbitmq_rule(user, rule)) return *wrong;
     if (take_prefix(rule, "role=")) return add_role(user, rule);
     if (take_prefix(rule, "-role="))
         return std::erase_if(user.roles, [rule](const Binding& b) { return b.role == rule; }) > 0
@@ -236,12 +241,13 @@ Wrong apply_rule(User& user, std::string_view rule, const Vocabulary& vocabulary
 size_t count_rules(const Selectors& selectors) {
     size_t count = selectors.size() - 1;
     for (const Selector& selector : selectors)
-        count += selector.commands.size() + selector.patterns.size();
+        count += selector.commands.size() + selector.patterns.size() + selector.topics.size();
     return count;
 }
 
 size_t count_rules(const User& user) {
-    size_t count = count_rules(user.selectors) + user.subjects.size();
+    size_t count = count_rules(user.selectors) + user.subjects.size() + user.tags.size() +
+                   user.permissions.size() + user.topic_permissions.size();
     for (const Binding& binding : user.roles)
         count += std::max<size_t>(binding.scopes.size(), 1);
     return count;
@@ -255,7 +261,11 @@ Result<Target> apply_all(Target target, std::span<const std::string> rules,
     };
     if (rules.size() > kUserRulesMax) return too_many();
     for (const std::string& rule : rules) {
-        if (!rule.starts_with('(') && rule.size() > kUserRuleBytesMax)
+        const bool is_permission = rule.starts_with("vhost");
+        if (is_permission && rule.size() > kPermissionBytesMax)
+            return fail(Errc::Limit,
+                        "a permission may have at most 32 KiB (user-permission-bytes-max)");
+        if (!is_permission && !rule.starts_with('(') && rule.size() > kUserRuleBytesMax)
             return fail(Errc::Limit, "a rule may have at most 1024 bytes (user-rule-bytes-max)");
         if (const Wrong wrong = apply_rule(target, rule, vocabulary); !wrong.empty())
             return fail(Errc::InvalidArgument, "Error in ACL SETUSER modifier '" +
@@ -271,6 +281,8 @@ std::string describe_selector(const Selector& selector) {
     const std::string channels = describe_channels(selector);
     if (channels != "&*") append_word(text, "resetchannels");
     append_word(text, channels);
+    for (const MqttRule& rule : selector.topics)
+        append_word(text, describe(rule));
     append_word(text, describe_commands(selector));
     return text;
 }
@@ -334,6 +346,30 @@ std::string without_secret(std::string_view rule) {
     return without_controls(rule.substr(0, kShownBytes));
 }
 
+std::string escaped(std::string_view text, std::string_view also) {
+    std::string word;
+    for (const char c : text)
+        word += static_cast<uint8_t>(c) <= ' ' || c == '%' || also.contains(c)
+                    ? '%' + to_hex({&c, 1})
+                    : std::string{c};
+    return word;
+}
+
+std::string unescaped(std::string_view word) {
+    std::string text;
+    for (size_t at = 0; at < word.size(); ++at) {
+        const std::string byte =
+            word[at] == '%' ? from_hex(word.substr(at + 1, 2)).value_or("") : "";
+        text += byte.empty() ? word[at] : byte[0];
+        at += 2 * byte.size();
+    }
+    return text;
+}
+
+bool is_imported_hash(std::string_view hash) {
+    return hash.starts_with("rabbitmq-") || hash.starts_with("$6$") || hash.starts_with("$7$");
+}
+
 std::string subject_word(std::string_view subject) {
     constexpr std::string_view kDigits = "0123456789ABCDEF";
     std::string word;
@@ -392,6 +428,8 @@ std::string describe(const User& user) {
         append_word(text, describe(binding));
     for (const std::string& subject : user.subjects)
         append_word(text, "subject=" + subject);
+    for (const std::string& rule : rabbitmq_rules_of(user))
+        append_word(text, rule);
     if (user.connections_max)
         append_word(text, "connections-max=" + std::to_string(user.connections_max));
     if (user.commands_per_second)

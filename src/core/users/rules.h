@@ -5,6 +5,7 @@
 //   connections-max=N, commands-per-second=N
 //   resetscram, -scram-sha-256, -scram-sha-512
 //   queue:~PATTERN, topic:%R~PATTERN and so on for each Space, resetnames
+//   those of mqtt.h and rabbitmq.h
 // Threading: pure functions.
 #pragma once
 
@@ -31,6 +32,13 @@ Result<Selectors> with_rules(Selectors role, std::span<const std::string> rules,
                              const Vocabulary& vocabulary);
 // The rule as it may stand in a log or an error.
 std::string without_secret(std::string_view rule);
+
+// Writes white space, control characters, % and the characters in `also` as %XX, so that any text
+// is one word.
+std::string escaped(std::string_view text, std::string_view also = "");
+std::string unescaped(std::string_view word);
+// Whether this is a password hash in the form of RabbitMQ or Mosquitto.
+bool is_imported_hash(std::string_view hash);
 
 // The subject of a certificate as one word: a space is %20.
 std::string subject_word(std::string_view subject);

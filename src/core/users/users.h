@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "core/users/limits.def"
+#include "core/users/shared_map.h"
 
 namespace asterias::users {
 
@@ -33,12 +34,20 @@ struct Pattern {
     bool operator==(const Pattern&) const = default;
 };
 
+// A rule for the topics of MQTT (mqtt.h).
+struct MqttRule {
+    Access access = kReadWrite;  // kAny denies both
+    std::string filter;
+    bool operator==(const MqttRule&) const = default;
+};
+
 // A command is allowed if one selector allows both the command and all names in it.
 struct Selector {
     // Rules such as "+@read", "-keys" and "+select|0", applied in order to an empty set. They are
     // kept as text, so that a category also covers the commands of a later version.
     std::vector<std::string> commands{};
     std::vector<Pattern> patterns{};
+    std::vector<MqttRule> topics{};
     bool operator==(const Selector&) const = default;
 };
 using Selectors = std::vector<Selector>;
@@ -63,6 +72,17 @@ struct Token {
     bool operator==(const Token&) const = default;
 };
 
+// RabbitMQ's permissions in one virtual host, as regular expressions (rabbitmq.h).
+struct Permission {
+    std::string host, configure, write, read;
+    bool operator==(const Permission&) const = default;
+};
+// Its expressions limit the routing keys of one exchange.
+struct TopicPermission {
+    std::string host, exchange, write, read;
+    bool operator==(const TopicPermission&) const = default;
+};
+
 struct User {
     uint64_t serial = 0;  // distinguishes users that reuse a name; 0 if the user is not stored
     bool enabled = false;
@@ -73,10 +93,14 @@ struct User {
     std::vector<Binding> roles{};
     Selectors selectors{Selector()};  // never empty; rules outside of parentheses edit the first
     uint64_t connections_max = 0, commands_per_second = 0;  // on each node, or 0 for no limit
+    std::vector<std::string> tags{};                        // RabbitMQ's, such as "monitoring"
+    std::vector<Permission> permissions{};                  // ascending by host
+    std::vector<TopicPermission> topic_permissions{};       // ascending by host and exchange
     bool is_open() const { return enabled && no_password; }
     bool operator==(const User&) const = default;
 };
 using UserMap = std::map<std::string, User, std::less<>>;
+using StoredUsers = SharedMap<User>;
 
 // What clients without a password may do, as long as no user `default` is stored or configured.
 enum class Guests : uint8_t { Everything, Data, Nothing };
@@ -122,13 +146,29 @@ struct Quota {
 };
 using Quotas = std::map<QuotaEntity, Quota>;
 
-struct Table {
+inline constexpr size_t kPages = 256;
+
+// The users that a section of the catalogue does not contain itself (pages.h).
+struct Paging {
+    std::vector<uint64_t> ids{};  // none, or one for each page; 0 if the page was never written
+    uint64_t users = 0;
+    bool operator==(const Paging&) const = default;
+};
+
+struct Page {
+    uint64_t id = 0;
+    size_t number = 0;
     UserMap users{};
+};
+
+struct Table {
+    StoredUsers users{};
     std::map<std::string, Selectors, std::less<>> roles{};  // excludes the built-in roles
     Guests guests = Guests::Everything;
     uint64_t last_serial = 0;
     std::set<Acl> acls{};
     Quotas quotas{};
+    Paging paging{};  // empty if `users` has all users
     bool operator==(const Table&) const = default;
 };
 
@@ -137,7 +177,18 @@ Bytes encode(const Table& table);
 // Errors: Corrupt, Unsupported.
 Result<Table> decode_table(const Bytes& bytes);
 
-// Encodes the rights of a user, which are sent along with a script.
+// Whether the table has pages, tags, permissions or rules for MQTT, which need the third format.
+bool needs_third_format(const Table& table);
+
+Bytes encode(const Page& page);
+// Errors: Corrupt.
+Result<Page> decode_page(const Bytes& bytes);
+// Checks the checksum, and decodes no user.
+bool is_whole_page(const Bytes& bytes, size_t number);
+// Requires: the page is whole.
+uint64_t id_of_page(const Bytes& bytes);
+
+// Encodes the rights of a user, which are sent along with a script, without the rules for MQTT.
 Bytes encode(const Selectors& selectors);
 Result<Selectors> decode_selectors(const Bytes& bytes);
 

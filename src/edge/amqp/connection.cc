@@ -144,6 +144,7 @@ Checked<> Connection::take_method(Method method, amqp::Reader& in) {
         state_ = State::Tuned;
     } else if (method == Method::ConnectionOpen && state_ == State::Tuned) {
         TRY(read_open(in, terms_));
+        TRY(check_host_access(terms_));
         open();
     } else {
         return fault(Code::CommandInvalid, "channel 0 does not take this method now");
@@ -194,9 +195,14 @@ Checked<> Connection::permit(resp::CommandId command, const Step& step) {
     else if (user.restrictions())
         lacking = rights::check_step(*user.restrictions(), command, step);
     if (!lacking) return {};
+    const rights::Permissions* permissions = user.permissions();
+    const auto refusal = permissions ? permissions->check(step) : std::nullopt;
+    if (permissions && !refusal) return {};
+    if (refusal) lacking = step.name.str();
     const bool is_command = *lacking == name;
     parts_.logins.record_refusal(peer_, {is_command ? "command" : "key", "toplevel", *lacking,
                                          user.name, "addr=" + peer_.address});
+    if (refusal) return fault(Code::AccessRefused, *refusal);
     return fault(Code::AccessRefused,
                  "user '" + std::string(user.shown_name()) + "' has no permission to " +
                      (is_command ? "run " + *lacking

@@ -1,7 +1,9 @@
 #include "edge/amqp/handshake.h"
 
+#include "base/text.h"
 #include "edge/amqp/declarations.h"
 #include "edge/shared/gateway.h"
+#include "facet/rights/check.h"
 
 namespace asterias::edge_amqp {
 namespace {
@@ -102,6 +104,17 @@ Checked<> read_open(amqp::Reader& in, Terms& terms) {
     if (!in.ok()) return malformed();
     terms.host.host = host.empty() ? queue::kRootHost : host.view();
     return {};
+}
+
+Checked<> check_host_access(const Terms& terms) {
+    const users::Rights* rules = terms.user.restrictions();
+    const rights::Permissions* permissions = terms.user.permissions();
+    if (!rules || (permissions && permissions->has_host(terms.host.host)) ||
+        rights::has_rules_for_queues(*rules, permissions != nullptr))
+        return {};
+    return fault(Code::NotAllowed, "access to vhost '" + without_controls(terms.host.host) +
+                                       "' refused for user '" +
+                                       std::string(terms.user.shown_name()) + "'");
 }
 
 edge::Guard::GiveUp log_in(Parts& parts, const port::PeerIdentity& peer, Credentials credentials,

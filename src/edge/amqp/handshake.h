@@ -19,6 +19,8 @@ struct Credentials {
 Checked<Credentials> read_start_ok(amqp::Reader& in, Terms& terms);
 Checked<> read_tune_ok(amqp::Reader& in, Terms& terms);
 Checked<> read_open(amqp::Reader& in, Terms& terms);
+// Refuses a virtual host in which neither a permission nor a rule can give the user anything.
+Checked<> check_host_access(const Terms& terms);
 
 // Calls `done` once, perhaps before it returns, unless `is_wanted` has become false. Until then
 // `parts` lives.

@@ -174,9 +174,11 @@ void Connection::admit(mqtt::Connect connect, std::optional<edge::User> found) {
         return fail({Reason::QuotaExceeded, "this user has no connection left (connections-max)"});
     // A session uses storage, so only users who may publish or subscribe get one.
     if (const users::Rights* rights = user.restrictions();
-        rights && !rights->runs(std::to_underlying(resp::CommandId::Publish)) &&
+        rights && !rights->has_mqtt_rules() &&
+        !rights->runs(std::to_underlying(resp::CommandId::Publish)) &&
         !rights->runs(std::to_underlying(resp::CommandId::Subscribe)))
         return fail({Reason::NotAuthorized, "this user may neither publish nor subscribe"});
+    client_id_ = connect.client;
     if (connect.will)
         if (const auto allowed = permit(Use::Publish, connect.will->topic.view()); !allowed)
             return fail(allowed.error());
@@ -190,6 +192,12 @@ bool Connection::allows(Use use, std::string_view name) const {
     if (publishes && user.reads_only) return false;
     const auto command = publishes ? resp::CommandId::Publish : resp::CommandId::Subscribe;
     const users::Rights* rights = user.restrictions();
+    if (rights && rights->has_mqtt_rules()) {
+        const users::MqttClient client{user.is_guest ? "" : user.shown_name(), client_id_};
+        if (use == Use::Listen ||
+            rights->allows_mqtt(publishes ? users::kWrite : users::kRead, name, client))
+            return true;
+    }
     return !rights || std::ranges::any_of(rights->grants(), [&](const users::Grant& grant) {
         return grant.runs(std::to_underlying(command)) &&
                grant.allows(users::Space::Channel, users::kAny, name) &&
@@ -207,6 +215,8 @@ Checked<> Connection::permit(Use use, std::string_view name) {
     if (allows(use, name)) return {};
     parts.logins.record_refusal(
         peer_, {"channel", "toplevel", std::string(name), user.name, "addr=" + peer_.address});
+    if (user.restrictions() && user.restrictions()->has_mqtt_rules())
+        return fault(Reason::NotAuthorized, "the MQTT rules of this user do not allow the topic");
     return fault(Reason::NotAuthorized,
                  use == Use::Publish
                      ? "this user needs +publish, and a channel rule that matches the topic"
@@ -258,7 +268,7 @@ void Connection::tick() {
     if (is_closed_) return;
     const Instant now = parts.gateway.now();
     on_drained();
-    if (session_ && must_pause()) last_heard_ = now;
+    if (must_pause()) last_heard_ = now;
     if (silence_max_.count() > 0 && now - last_heard_ > silence_max_)
         return fail(
             session_ ? Fault{Reason::KeepAliveTimeout, "the keep-alive time has passed"}

@@ -31,8 +31,10 @@ public:
     bool is_open() const { return !is_closed_; }
     // Requires: is_open().
     mqtt::Replies replies() { return {socket_->out(), terms, &parts.statistics.traffic}; }
-    // The rights are those of PUBLISH and SUBSCRIBE on a channel of this name.
-    enum class Use : bool { Publish, Subscribe };
+    // The rights are those of PUBLISH and SUBSCRIBE on a channel of this name, or the user's rules
+    // for MQTT. As in Mosquitto, those rules let a client hold any filter that is not shared
+    // (Listen), and decide for each message whether the client receives it (Subscribe).
+    enum class Use : uint8_t { Publish, Subscribe, Listen };
     bool allows(Use use, std::string_view name) const;
     // As allows(), and it records a refusal and counts against the rate of the user.
     Checked<> permit(Use use, std::string_view name);
@@ -66,6 +68,7 @@ private:
     std::function<void()> destroy_;
     edge::Seat seat_;
     edge::Guard::GiveUp login_;
+    std::string client_id_;  // as the client gave it, so an assigned ID matches no rule with %c
     // Before the login, `last_heard_` is the start. At `last_short_`, little was unread.
     Instant last_heard_, last_short_;
     Duration silence_max_ = kConnectTime;  // 0 for none

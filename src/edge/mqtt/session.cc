@@ -21,6 +21,11 @@ std::string_view pattern_in(std::string_view filter) {
     return mqtt::read_filter(filter).value().pattern;
 }
 
+// A member of a shared subscription would take messages from the others that it may not receive.
+Connection::Use use_of(std::string_view filter) {
+    return filter.starts_with("$share/") ? Connection::Use::Subscribe : Connection::Use::Listen;
+}
+
 // A slice would keep the whole read buffer.
 mqtt::Message compacted(mqtt::Message message) {
     message.topic = message.topic.compact();
@@ -123,7 +128,7 @@ void Session::on_connected(const mqtt::Outcome& outcome) {
     outbox_.next = outcome.first;
     if (has_ended_) return say_farewell();
     for (const mqtt::Subscribed& one : outcome.subscriptions) {
-        if (!connection_.allows(Use::Subscribe, pattern_in(one.filter)))
+        if (!connection_.allows(use_of(one.filter), pattern_in(one.filter)))
             add({.verb = Verb::Unsubscribe, .name = one.filter});
         else if (!listen(one))
             return connection_.fail(kHubFull);
@@ -163,7 +168,7 @@ bool Session::review_rights(bool is_logged_in) {
         return false;
     }
     return std::ranges::all_of(filters_, [this](const std::string& filter) {
-        return connection_.allows(Use::Subscribe, pattern_in(filter));
+        return connection_.allows(use_of(filter), pattern_in(filter));
     });
 }
 
@@ -287,7 +292,7 @@ void Session::take_filters(Type type, mqtt::Subscribe packet) {
         const auto read = mqtt::read_filter(filter);
         Checked<> allowed;
         if (!read) allowed = fault(Reason::BadFilter, mqtt::kFilterRule);
-        if (read && adds) allowed = connection_.permit(Use::Subscribe, read->pattern);
+        if (read && adds) allowed = connection_.permit(use_of(filter), read->pattern);
         answer.reasons.push_back(allowed ? Reason{options.qos} : allowed.error().reason);
         if (!allowed) {
             answer.why = allowed.error().why;

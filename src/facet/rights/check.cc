@@ -443,6 +443,13 @@ std::optional<std::string> check_step(const users::Rights& rights, CommandId com
     return refused;
 }
 
+bool has_rules_for_queues(const users::Rights& rights, bool has_permissions) {
+    if (!has_permissions) return !rights.grants().empty();
+    return std::ranges::any_of(resp::command_table(), [&rights](const CommandSpec& spec) {
+        return spec.group == resp::CommandGroup::Queue && rights.runs(static_cast<size_t>(spec.id));
+    });
+}
+
 bool may_receive(const users::Rights& rights, std::string_view channel, std::string_view payload) {
     if (channel.starts_with("__keyevent@")) return rights.allows(Space::Key, users::kRead, payload);
     if (!channel.starts_with("__keyspace@")) return true;

@@ -58,6 +58,9 @@ bool may_find(const users::Rights& rights, resp::CommandId command, std::string_
 // lack. A passive declaration needs no command.
 std::optional<std::string> check_step(const users::Rights& rights, resp::CommandId command,
                                       const queue::Step& step);
+// Whether rules can give anything at the AMQP port. For a user with RabbitMQ's permissions, they
+// must name a command on queues or exchanges.
+bool has_rules_for_queues(const users::Rights& rights, bool has_permissions);
 // False for a keyspace notification about a key that the user may not read.
 bool may_receive(const users::Rights& rights, std::string_view channel, std::string_view payload);
 // An operator can drop or copy any keyspace, and so needs all keys.

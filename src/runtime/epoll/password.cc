@@ -15,6 +15,7 @@
 
 #include "base/ascii.h"
 #include "base/check.h"
+#include "runtime/epoll/imported_hash.h"
 #include "runtime/epoll/workers.h"
 
 namespace asterias::runtime {
@@ -151,6 +152,13 @@ bool parse_scram(std::string_view text, ScramKeys& keys) {
            keys.stored_key.size() == keys.bits / 8 && keys.server_key.size() == keys.bits / 8;
 }
 
+Result<void> check_password_size(std::string_view password) {
+    if (password.empty()) return fail(Errc::InvalidArgument, "a password is not empty");
+    if (password.size() <= kPasswordBytesMax) return {};
+    return fail(Errc::InvalidArgument,
+                "a password has at most " + std::to_string(kPasswordBytesMax) + " bytes");
+}
+
 std::unexpected<Error> no_hash() {
     return fail(Errc::InvalidArgument, "is no hash of a password; asterias user hash makes one");
 }
@@ -172,7 +180,8 @@ Result<PasswordHash> parse_password_hash(std::string_view text) {
 Result<PasswordHash> parse_stored_hash(std::string_view text) {
     const std::vector<std::string_view> parts = fields_of(text, ',');
     PasswordHash hash{.log_n = 0, .has_only_scram = text.starts_with("scram-")};
-    if (hash.has_only_scram)
+    if (iterations_of_imported(parts[0])) hash.imported = parts[0];
+    if (hash.has_only_scram || !hash.imported.empty())
         hash.key = derive(hash, parts[0]);
     else if (!parse_hex(parts[0], hash.key) && !parse_scrypt(parts[0], hash))
         return no_hash();
@@ -195,7 +204,8 @@ std::string describe(const ScramKeys& keys) {
 }
 
 std::string describe(const PasswordHash& hash) {
-    std::string text = hash.has_only_scram ? "" : hex(hash.key);
+    std::string text =
+        hash.has_only_scram || !hash.imported.empty() ? hash.imported : hex(hash.key);
     if (hash.log_n > 0)
         text = "scrypt$" + std::to_string(hash.log_n) + "$" + std::to_string(hash.r) + "$" +
                std::to_string(hash.p) + "$" + hex(hash.salt) + "$" + text;
@@ -206,14 +216,18 @@ std::string describe(const PasswordHash& hash) {
 
 Result<PasswordHash> hash_password(std::string_view password,
                                    std::span<const PasswordHash> others) {
-    if (password.empty()) return fail(Errc::InvalidArgument, "a password is not empty");
-    if (password.size() > kPasswordBytesMax)
-        return fail(Errc::InvalidArgument,
-                    "a password has at most " + std::to_string(kPasswordBytesMax) + " bytes");
+    TRY(check_password_size(password));
     PasswordHash hash;
     draw(hash.salt);
     hash.key = derive(hash, password);
     return with_scram(std::move(hash), password, others);
+}
+
+Result<PasswordHash> hash_password_quickly(std::string_view password) {
+    TRY(check_password_size(password));
+    ScramKeys fresh{.salt = std::string(kScramSaltBytes, '\0')};
+    draw({octets_in(fresh.salt), fresh.salt.size()});
+    return parse_stored_hash(describe(with_password(fresh, password)));
 }
 
 PasswordHash with_scram(PasswordHash hash, std::string_view password,
@@ -229,6 +243,7 @@ PasswordHash with_scram(PasswordHash hash, std::string_view password,
 }
 
 bool matches(const PasswordHash& hash, std::string_view password) {
+    if (!hash.imported.empty()) return matches_imported(hash.imported, password);
     if (!hash.has_only_scram) return equal(derive(hash, password), hash.key);
     const ScramKeys& keys = hash.scram.front();
     return equal(octets_of(with_password(keys, password).stored_key), octets_of(keys.stored_key));

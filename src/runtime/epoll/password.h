@@ -1,6 +1,7 @@
 // runtime/epoll/password.h: passwords as they are kept (salted scrypt, RFC 7914) and compared.
 // "scrypt$14$8$1$SALT$KEY": log2 of N, r, p, then hexadecimal digits. The password's credentials
 // for SCRAM (RFC 5802) follow, each as ",scram-sha-256$ITERATIONS$SALT$STORED_KEY$SERVER_KEY".
+// A hash of RabbitMQ or Mosquitto (imported_hash.h) may stand in place of the scrypt hash.
 // Contract: a comparison takes the same time whatever is wrong, also for a user that there is not.
 // No password and no hash ever stands in an error or a log line.
 #pragma once
@@ -43,6 +44,7 @@ struct PasswordHash {
     std::array<uint8_t, 32> key{};
     std::vector<ScramKeys> scram{};
     bool has_only_scram = false;  // log_n is then 0, and `key` only identifies the password
+    std::string imported{};       // if it is not empty, the same holds
 
     bool operator==(const PasswordHash&) const = default;
 };
@@ -50,16 +52,18 @@ struct PasswordHash {
 // Errors: InvalidArgument, also for what would take more than 64 MiB or a second.
 Result<PasswordHash> parse_password_hash(std::string_view text);
 // Also accepts the 64 digits of an unsalted SHA-256, as an ACL file of Redis has them, in place of
-// the scrypt hash, and a SCRAM credential alone.
+// the scrypt hash, an imported hash, and a SCRAM credential alone.
 Result<PasswordHash> parse_stored_hash(std::string_view text);
 std::string describe(const PasswordHash& hash);
 
-// These three are slow: not for a shard's loop. Errors: InvalidArgument (empty, or too long).
+// These four are slow: not for a shard's loop. Errors: InvalidArgument (empty, or too long).
 // `others` are the user's passwords. They lend their SCRAM salts, because a login offers only one.
 Result<PasswordHash> hash_password(std::string_view password,
                                    std::span<const PasswordHash> others = {});
 PasswordHash with_scram(PasswordHash hash, std::string_view password,
                         std::span<const PasswordHash> others);
+// Only a credential for SCRAM-SHA-256, which takes a few milliseconds: for files of many devices.
+Result<PasswordHash> hash_password_quickly(std::string_view password);
 bool matches(const PasswordHash& hash, std::string_view password);
 
 // Both in hexadecimal digits, for tokens.

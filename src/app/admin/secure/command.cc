@@ -21,7 +21,7 @@ Result<catalogue::Catalogue> with_administrator(const catalogue::Catalogue& now,
     const Bytes first = TRY(users::first_administrator(name, hash, users::Guests::Data));
     users::Table table = TRY(users::decode_table(now.section(catalogue::Section::Users)));
     table.users = TRY(users::decode_table(first)).users;
-    table.users.begin()->second.serial = ++table.last_serial;
+    table.users[name].serial = ++table.last_serial;
     table.guests = std::max(table.guests, users::Guests::Data);
     return users::with_users(now, std::move(table));
 }

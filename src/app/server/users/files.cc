@@ -22,7 +22,9 @@ std::unexpected<Error> file_error(const std::string& path, int number) {
 Result<std::string> read_small_file(const std::string& path) {
     const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (file < 0) return file_error(path, errno);
-    std::string text(users::kAclFileBytesMax, '\0');
+    struct stat about{};
+    const size_t bytes = ::fstat(file, &about) == 0 ? static_cast<size_t>(about.st_size) : 0;
+    std::string text(std::min(bytes, users::kAclFileBytesMax) + 1, '\0');
     const ssize_t size = ::read(file, text.data(), text.size());
     const int number = size < 0 ? errno : EFBIG;
     ::close(file);
@@ -78,7 +80,8 @@ std::vector<runtime::PasswordHash> hashes_of(const edge::AccountPtr& account) {
 // A plain SHA-256 is left to the rules, which refuse a wrong one in the words of Redis.
 bool is_wrong_hash(std::string_view rule) {
     const bool has_parts =
-        rule.starts_with("#scr") || (rule.starts_with('#') && rule.contains(','));
+        rule.starts_with('#') &&
+        (rule.starts_with("#scr") || rule.contains(',') || users::is_imported_hash(rule.substr(1)));
     return has_parts && !runtime::parse_stored_hash(rule.substr(1));
 }
 
@@ -90,6 +93,10 @@ Result<users::Change> with_hashes(users::Change change, const edge::Directory& k
         std::vector<runtime::PasswordHash> hashes = hashes_of(known.find(edit.name));
         size_t computed = 0;
         for (std::string& rule : std::exchange(edit.rules, {})) {
+            if (is_wrong_hash(rule) && users::is_imported_hash(rule.substr(1)))
+                return fail(Errc::InvalidArgument,
+                            "the password hash of user '" + users::without_secret(edit.name) +
+                                "' does not have the form of RabbitMQ or Mosquitto");
             if (is_wrong_hash(rule))
                 return fail(Errc::InvalidArgument,
                             "Error in ACL SETUSER modifier '#(redacted)': this is no hash of "

@@ -23,9 +23,16 @@ AccountPtr compile(const std::string& name, users::User user, const users::Table
         before && before->user.serial == user.serial ? before->usage : std::make_shared<Usage>();
     if (before && before->user.commands_per_second != user.commands_per_second)
         usage->busy_until.store(0, std::memory_order_relaxed);
+    auto lazy = user.permissions.empty() ? nullptr : std::make_shared<LazyPermissions>();
     return std::make_shared<Account>(Account{name, std::move(user), std::move(rights),
                                              std::move(script_rights), std::move(usage),
-                                             std::move(acls)});
+                                             std::move(acls), std::move(lazy)});
+}
+
+std::string expiry_key(int64_t second, std::string_view id) {
+    constexpr size_t kDigits = 20;
+    const std::string digits = std::to_string(static_cast<uint64_t>(second));
+    return std::string(kDigits - digits.size(), '0').append(digits).append(id);
 }
 
 const users::Token* token_of(const Account& account, std::string_view id, int64_t second) {
@@ -42,6 +49,13 @@ bool is_same_digest(std::string_view a, std::string_view b) {
 }
 
 }  // namespace
+
+const rights::Permissions* Account::permissions() const {
+    if (!lazy_permissions) return nullptr;
+    auto& compiled = lazy_permissions->compiled;
+    std::call_once(lazy_permissions->once, [&] { compiled.emplace(name, user); });
+    return &*compiled;
+}
 
 Duration Account::backlog(Instant now) const {
     const Duration busy_until(usage->busy_until.load(std::memory_order_relaxed));
@@ -65,15 +79,32 @@ std::string User::request_prefix() const {
 
 Directory::Directory(users::Table stored, const users::UserMap& configured,
                      const Directory* earlier)
-    : table_(std::move(stored)), meters_(earlier ? earlier->meters_ : std::make_shared<Meters>()) {
-    const rights::Acls::Indexes indexes = rights::Acls::indexes_of(table_.acls);
-    for (auto& [name, user] : users::all_users(table_, configured)) {
-        const AccountPtr account = accounts_[name] = compile(
-            name, std::move(user), table_, indexes, earlier ? earlier->find(name) : nullptr);
-        for (const std::string& subject : account->user.subjects)
-            subjects_[subject] = account;
-        for (const users::Token& token : account->user.tokens)
-            tokens_[token.id] = account;
+    : table_(std::move(stored)),
+      meters_(earlier ? earlier->meters_ : std::make_shared<Meters>()),
+      all_(users::all_users(table_, configured)),
+      indexes_(earlier && earlier->table_.acls == table_.acls
+                   ? earlier->indexes_
+                   : rights::Acls::indexes_of(table_.acls)) {
+    std::vector<std::string> names;
+    if (earlier) {
+        accounts_ = earlier->accounts_;
+        subjects_ = earlier->subjects_;
+        tokens_ = earlier->tokens_;
+        expiries_ = earlier->expiries_;
+        names = names_to_compile(*earlier);
+    } else {
+        for (const auto& [name, user] : all_)
+            names.push_back(name);
+    }
+    // A subject or a key may have passed from one of these users to another.
+    for (const std::string& name : names)
+        if (const AccountPtr before = find(name)) forget_logins(*before);
+    for (const std::string& name : names) {
+        if (const auto found = all_.find(name); found != all_.end())
+            note_logins(accounts_[name] = compile(name, found->second, table_, indexes_,
+                                                  earlier ? earlier->find(name) : nullptr));
+        else
+            accounts_.erase(name);
     }
     // A stored `default` that lets everybody administer protects nothing.
     const bool has_default = table_.users.contains(users::kDefault);
@@ -83,15 +114,54 @@ Directory::Directory(users::Table stored, const users::UserMap& configured,
                  (has_default ? !is_open : table_.guests != users::Guests::Everything);
 }
 
+// A name may occur twice.
+std::vector<std::string> Directory::names_to_compile(const Directory& earlier) const {
+    std::vector<std::string> names;
+    all_.for_each_difference(
+        earlier.all_, [&names](const std::string& name, auto*, auto*) { names.push_back(name); });
+    std::set<std::string_view> roles;
+    for (const auto& [one, other] :
+         {std::pair(&table_, &earlier.table_), std::pair(&earlier.table_, &table_)})
+        for (const auto& [role, selectors] : one->roles)
+            if (const auto same = other->roles.find(role);
+                same == other->roles.end() || same->second != selectors)
+                roles.insert(role);
+    const bool has_other_acls = table_.acls != earlier.table_.acls;
+    if (roles.empty() && !has_other_acls) return names;
+    const auto has_changed = [&roles](const users::Binding& b) { return roles.contains(b.role); };
+    for (const auto& [name, account] : earlier.accounts_)
+        if (std::ranges::any_of(account->user.roles, has_changed) ||
+            (has_other_acls && (account->acls || rights::Acls::of(indexes_, name, account->user))))
+            names.push_back(name);
+    return names;
+}
+
+void Directory::forget_logins(const Account& account) {
+    for (const std::string& subject : account.user.subjects)
+        subjects_.erase(subject);
+    for (const users::Token& token : account.user.tokens) {
+        tokens_.erase(token.id);
+        expiries_.erase(expiry_key(token.expires, token.id));
+    }
+}
+
+void Directory::note_logins(const AccountPtr& account) {
+    for (const std::string& subject : account->user.subjects)
+        subjects_[subject] = account;
+    for (const users::Token& token : account->user.tokens) {
+        tokens_[token.id] = account;
+        if (token.expires > 0) expiries_[expiry_key(token.expires, token.id)] = token.expires;
+    }
+}
+
 AccountPtr Directory::find(std::string_view name) const {
     const auto found = accounts_.find(name);
     return found == accounts_.end() ? nullptr : found->second;
 }
 
 bool Directory::has_expiry_within(int64_t from, int64_t to) const {
-    return std::ranges::any_of(tokens_, [=](const auto& one) {
-        return token_of(*one.second, one.first, from) && !token_of(*one.second, one.first, to);
-    });
+    const auto next = expiries_.lower_bound(expiry_key(from + 1, ""));
+    return next != expiries_.end() && next->second <= to;
 }
 
 std::optional<User> Directory::user_of(const AccountPtr& account) const {

@@ -1,16 +1,18 @@
 // edge/shared/users/account.h: the users of a node in the form that its doors check.
-// 1. A Directory is made anew for each change, and is immutable. A client keeps a pointer to its
-//    Account, so the check of a command takes no lock.
+// 1. A Directory is made for each change, and is immutable. It shares the accounts that have not
+//    changed with the one before. A client keeps a pointer to its Account, so the check of a command takes no lock.
 // 2. The Usage of a user outlives the changes of its rights.
 // Threading: any shard.
 #pragma once
 
 #include <atomic>
 #include <memory>
+#include <mutex>
 
 #include "base/time.h"
 #include "core/users/rights.h"
 #include "facet/rights/acls.h"
+#include "facet/rights/permissions.h"
 
 namespace asterias::edge {
 
@@ -22,6 +24,12 @@ struct Usage {
     std::atomic<int64_t> busy_until{0};  // nanoseconds of Instant: its commands, at its rate
 };
 
+// Regular expressions take much memory, so only those of users that connect are compiled.
+struct LazyPermissions {
+    std::once_flag once;
+    std::optional<rights::Permissions> compiled;
+};
+
 struct Account {
     std::string name;
     users::User user;
@@ -29,7 +37,10 @@ struct Account {
     Bytes script_rights;  // empty if a script may do everything
     std::shared_ptr<Usage> usage;
     std::shared_ptr<const rights::Acls> acls{};  // null if none applies
+    std::shared_ptr<LazyPermissions> lazy_permissions{};
 
+    // RabbitMQ's permissions, or null if the user has none.
+    const rights::Permissions* permissions() const;
     bool is_stored() const { return user.serial != 0; }
     // These two require a limit of commands per second. The user may send those of one second at
     // once. Returns how long the next command has to wait.
@@ -55,6 +66,10 @@ struct User {
     const users::Rights* restrictions() const {
         return account && !account->rights.is_unrestricted() ? &account->rights : nullptr;
     }
+    // They allow what the restrictions do not. Null if it has none.
+    const rights::Permissions* permissions() const {
+        return account ? account->permissions() : nullptr;
+    }
     // For checks of topics, groups and transactions. This user and `address` outlive the result.
     rights::Subject subject(std::string_view address) const {
         return {reads_only ? &rights::of_reader() : restrictions(), acls.get(), address};
@@ -71,7 +86,7 @@ public:
     Directory(users::Table stored, const users::UserMap& configured, const Directory* earlier);
 
     const users::Table& table() const { return table_; }
-    const std::map<std::string, AccountPtr, std::less<>>& accounts() const { return accounts_; }
+    const users::SharedMap<AccountPtr>& accounts() const { return accounts_; }
     // The meters of quotas, which pass from one directory to the next.
     Meters& meters() const { return *meters_; }
     // Null if there is none.
@@ -96,10 +111,16 @@ public:
 
 private:
     std::optional<User> user_of(const AccountPtr& account) const;
+    std::vector<std::string> names_to_compile(const Directory& earlier) const;
+    void forget_logins(const Account& account);
+    void note_logins(const AccountPtr& account);
 
     users::Table table_;
     std::shared_ptr<Meters> meters_;
-    std::map<std::string, AccountPtr, std::less<>> accounts_, subjects_, tokens_;
+    users::StoredUsers all_;  // with the configured users and `default`
+    rights::Acls::Indexes indexes_;
+    users::SharedMap<AccountPtr> accounts_, subjects_, tokens_;
+    users::SharedMap<int64_t> expiries_;  // of tokens, in ascending order
     bool is_closed_ = false;
 };
 using DirectoryPtr = std::shared_ptr<const Directory>;

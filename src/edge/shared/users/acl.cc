@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/users/rabbitmq.h"
 #include "core/users/rules.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/gateway.h"
@@ -92,6 +93,11 @@ void add_selector(kv::Reply& map, const users::Selector& selector) {
     add_member(map, "commands", bulk_of(users::describe_commands(selector)));
     add_member(map, "keys", bulk_of(users::describe_names(selector)));
     add_member(map, "channels", bulk_of(users::describe_channels(selector)));
+    if (selector.topics.empty()) return;
+    kv::Reply topics = kv::Reply::list();
+    for (const users::MqttRule& rule : selector.topics)
+        topics.items.push_back(bulk_of(users::describe(rule)));
+    add_member(map, "mqtt", std::move(topics));
 }
 
 // Members that Redis does not have are there only if they are set, because clients count them.
@@ -117,6 +123,8 @@ kv::Reply get_user(const AccountPtr& account) {
     if (!roles.empty()) add_member(map, "roles", texts_of(roles));
     if (!tokens.empty()) add_member(map, "tokens", texts_of(tokens));
     if (!user.subjects.empty()) add_member(map, "subjects", texts_of(user.subjects));
+    if (const auto rules = users::rabbitmq_rules_of(user); !rules.empty())
+        add_member(map, "rabbitmq", texts_of(rules));
     if (user.connections_max) add_member(map, "connections-max", count_of(user.connections_max));
     if (user.commands_per_second)
         add_member(map, "commands-per-second", count_of(user.commands_per_second));
@@ -162,8 +170,10 @@ kv::Reply dry_run(const Directory& known, const resp::Request& request) {
         return error_of("ERR Command '" + std::string(name.substr(0, 128)) + "' not found");
     }
     const rights::Subject subject{&account->rights, account->acls.get()};
-    const auto denial =
-        rights::check(subject, *std::get<const resp::CommandSpec*>(resolved), inner);
+    const resp::CommandSpec& spec = *std::get<const resp::CommandSpec*>(resolved);
+    if (account->permissions() && account->permissions()->allows(spec, inner))
+        return kv::Reply::ok();
+    const auto denial = rights::check(subject, spec, inner);
     return denial ? bulk_of(denial->explanation()) : kv::Reply::ok();
 }
 

@@ -37,7 +37,12 @@ std::optional<rights::Denial> denial_of(const Client& client, const resp::Comman
     if (user.acls && spec.wraps_command())
         return rights::check(user.subject(client.peer().address), spec, request);
     const users::Rights* rules = user.restrictions();
-    return rules ? rights::check(*rules, spec, request) : std::nullopt;
+    if (!rules) return std::nullopt;
+    if (const auto* permissions =
+            spec.group == resp::CommandGroup::Queue ? user.permissions() : nullptr;
+        permissions && permissions->allows(spec, request))
+        return std::nullopt;
+    return rights::check(*rules, spec, request);
 }
 
 }  // namespace

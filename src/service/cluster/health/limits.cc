@@ -34,7 +34,8 @@ limits::Uses uses_of(const catalogue::Catalogue& known) {
                       {"node-numbers-max", std::max<uint64_t>(known.next_node.value, 1) - 1},
                       {"groups-max", known.keyspaces.size()},
                       {"join-tokens-max", trust::trust_of(known).tokens.size()},
-                      {"users-max", std::max(table.users.size(), table.roles.size())},
+                      {"users-max", table.users.size() + table.paging.users},
+                      {"user-roles-max", table.roles.size()},
                       {"users-bytes-max", stored_users.size()}};
     for (const catalogue::Keyspace& keyspace : known.keyspaces) {
         if (keyspace.owner || keyspace.is_of_facet()) continue;

@@ -1,0 +1,32 @@
+// core/users/mqtt.h: rules for the topics of MQTT, which mean what the lines of Mosquitto's ACL
+// file mean: mqtt=FILTER, mqtt-read=FILTER, mqtt-write=FILTER, mqtt-deny=FILTER and resetmqtt.
+// 1. In a filter, %u stands for the user's name and %c for the client ID. %00 to %2f are bytes.
+// 2. A name that is empty, or has a +, a # or a /, matches no rule that allows. If the name has one
+//    of these characters, a rule that denies matches every topic.
+// 3. Only a filter that begins with $ matches a topic that begins with $.
+// 4. The first selector with a matching rule decides. Within a selector, a denial wins.
+// Threading: pure functions.
+#pragma once
+
+#include <span>
+
+#include "core/users/users.h"
+
+namespace asterias::users {
+
+struct MqttClient {
+    std::string_view user, id;  // the user is empty for a client that has not logged in
+};
+
+// Returns nothing if no rule matches. `name` is a topic, or a filter that a rule must cover.
+std::optional<bool> decide(std::span<const MqttRule> rules, Access access, std::string_view name,
+                           const MqttClient& client);
+
+// Returns nothing if the rule is none of these. Otherwise, returns why the rule is invalid, or an
+// empty text if it was applied.
+std::optional<std::string_view> apply_mqtt_rule(Selector& selector, std::string_view rule);
+std::string describe(const MqttRule& rule);
+// Whether + and # stand only for whole levels, and # only for the last one.
+bool is_mqtt_filter(std::string_view filter);
+
+}  // namespace asterias::users
