@@ -46,10 +46,10 @@ std::unexpected<Error> not_finalized() {
                 "asterias upgrade finalize first");
 }
 
-// A group runs on the shard `group % shards`. A bulk group skips IDs until that shard follows from
+// A group runs on the shard `group % shards`. A numbered one skips IDs until that shard follows from
 // its number, so that the groups of a kind take the shards in turn, whenever they are created.
 KeyspaceId next_id(const Catalogue& catalogue, kv::Facet facet) {
-    if (!kv::is_bulk(facet)) return catalogue.next;
+    if (!kv::is_numbered(facet)) return catalogue.next;
     uint64_t shards = 1, id = catalogue.next.value;
     for (const Member& member : catalogue.nodes)
         shards = std::max<uint64_t>(shards, member.shards);
@@ -177,8 +177,9 @@ Result<Catalogue> with(const Catalogue& catalogue, const Wish& wish) {
     const bool is_of_facet = facet != kv::Facet::None;
     if (!is_of_facet) TRY(check_name(wish.name));
     if (is_of_facet && catalogue.level < kv::Level::Sections) return not_finalized();
-    if (kv::bulk_number_of(facet) >= kv::kBulkGroupsLeast && catalogue.level < kv::Level::Packs)
-        return not_finalized();
+    const bool is_new = kv::bulk_number_of(facet) >= kv::kBulkGroupsLeast ||
+                        kv::kind_of(facet) == kv::Facet::QueueGroup;
+    if (is_new && catalogue.level < kv::Level::Packs) return not_finalized();
     if (wish.copies < 1 || wish.copies > kCopiesMax)
         return fail(Errc::InvalidArgument,
                     "a keyspace has 1 to " + std::to_string(kCopiesMax) + " replicas");
@@ -375,7 +376,8 @@ std::vector<Birth> choose(const Catalogue& catalogue, std::vector<Birth> nodes, 
     const KeyspaceId id = next_id(catalogue, facet);
     std::map<NodeId, Founded> replicas;
     for (const auto& k : catalogue.keyspaces) {
-        const bool is_alike = kv::is_bulk(facet) && kv::kind_of(k.facet()) == kv::kind_of(facet);
+        const bool is_alike =
+            kv::is_numbered(facet) && kv::kind_of(k.facet()) == kv::kind_of(facet);
         for (const auto& m : k.members) {
             Founded& founded = replicas[m.node];
             founded.all += k.tenure <= Tenure::Taking;

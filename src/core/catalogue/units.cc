@@ -29,8 +29,26 @@ bool is_going(const Keyspace* keyspace) {
 
 // Returns the slots of an even share of the limit that `unit` has.
 kv::Slots even_part(const Catalogue& catalogue, const Keyspace& unit) {
+    if (unit.facet() == Facet::Queues)
+        return {0, static_cast<uint32_t>(kv::kSlots / (1 + queue_group_count(catalogue)))};
     const Facet kind = unit.facet() == Facet::Topics ? Facet::Log : Facet::Chunks;
     return {0, static_cast<uint32_t>(kv::kSlots / bulk_group_count(catalogue, kind))};
+}
+
+size_t active_shards(const Catalogue& catalogue) {
+    size_t count = 0;
+    for (const Member& member : catalogue.nodes)
+        if (member.active()) count += member.shards;
+    return count;
+}
+
+// Returns the number in the name of the last group of this kind, or 0 if there is none.
+size_t last_group(const Catalogue& catalogue, Facet kind) {
+    size_t last = 0;
+    for (const Keyspace& keyspace : catalogue.keyspaces)
+        if (const Facet facet = keyspace.facet(); kv::kind_of(facet) == kind)
+            last = std::max(last, kv::bulk_number_of(facet) + 1);
+    return last;
 }
 
 }  // namespace
@@ -54,7 +72,8 @@ std::vector<const Keyspace*> members_of_unit(const Catalogue& catalogue, std::st
 Result<Catalogue> without_unit(const Catalogue& catalogue, std::string_view name, bool force) {
     const std::string unit(unit_of(name)), content(content_of_unit(name));
     const auto members = members_of_unit(catalogue, unit);
-    if (content.empty() || members.empty()) return without(catalogue, name, force);
+    const bool is_alone = members.size() == 1 && members[0]->facet() == Facet::Queues;
+    if (content.empty() || members.empty() || is_alone) return without(catalogue, name, force);
     // These keyspaces must go together, but without --force only the empty ones would be dropped.
     if (name != unit || !force)
         return fail(Errc::Conflict, "keyspace " + std::string(name) +
@@ -86,13 +105,15 @@ Result<void> check_unit_stays(const Catalogue& catalogue, std::string_view name)
 
 size_t bulk_group_count(const Catalogue& catalogue, Facet kind) {
     if (catalogue.level < kv::Level::Packs) return kv::kBulkGroupsLeast;
-    size_t count = 0;
-    for (const Member& member : catalogue.nodes)
-        if (member.active()) count += member.shards;
-    for (const Keyspace& keyspace : catalogue.keyspaces)
-        if (const Facet facet = keyspace.facet(); kv::kind_of(facet) == kind)
-            count = std::max(count, kv::bulk_number_of(facet) + 1);
-    return std::clamp(count, kv::kBulkGroupsLeast, kv::kBulkGroupsMax);
+    return std::clamp(std::max(active_shards(catalogue), last_group(catalogue, kind)),
+                      kv::kBulkGroupsLeast, kv::kBulkGroupsMax);
+}
+
+// Each replica of a group keeps a core busy. A single further group would add no capacity.
+size_t queue_group_count(const Catalogue& catalogue) {
+    if (catalogue.level < kv::Level::Packs) return 0;
+    const size_t wanted = std::min(active_shards(catalogue) / kUsualCopies, kv::kQueueGroupsMax);
+    return std::max(wanted < 2 ? 0 : wanted, last_group(catalogue, Facet::QueueGroup));
 }
 
 std::vector<Facet> missing_bulk_groups(const Catalogue& catalogue, Facet kind) {
@@ -112,7 +133,8 @@ std::vector<Facet> missing_bulk_groups(const Catalogue& catalogue, Facet kind) {
 }
 
 Wish wish_for_bulk_group(const Catalogue& catalogue, Facet group) {
-    const Keyspace* first = catalogue.find(kv::keyspace_name(kv::kind_of(group)));
+    const Facet model = kv::is_bulk(group) ? kv::kind_of(group) : first_of_unit(group);
+    const Keyspace* first = catalogue.find(kv::keyspace_name(model));
     // A lower count is not inherited, because a restore would apply it to groups that had more.
     const bool is_chosen =
         first && first->copies_chosen && !first->pinned && first->copies >= kUsualCopies;
@@ -165,7 +187,7 @@ Result<Catalogue> with_one_limit(Catalogue catalogue, std::string_view name) {
         return fail(Errc::Conflict, "the --bytes-max of " + unit->name + " applies to " +
                                         changed->name + ", too. Change it there");
     for (const Keyspace* member : members_of_unit(catalogue, name))
-        if (kv::is_bulk(member->facet())) in(catalogue, member->id).settings.bytes_max = 0;
+        if (kv::is_numbered(member->facet())) in(catalogue, member->id).settings.bytes_max = 0;
     return catalogue;
 }
 

@@ -1,6 +1,6 @@
 // core/catalogue/units.h: the keyspaces that only make sense together. Files lie in @files and
-// the bulk groups @files.N, and topics in @topics, the bulk groups @topics.N and @consumers. Such a
-// unit has the name of its first keyspace. Every other keyspace is a unit of its own.
+// the bulk groups @files.N, and topics in @topics, the bulk groups @topics.N and @consumers. Queues
+// lie in @queues and the groups @queues.N. Such a unit has the name of its first keyspace. Every other keyspace is a unit of its own.
 // 1. A unit is dropped and restored as a whole.
 // 2. No keyspace of a unit is created while another one is being dropped.
 // 3. A size limit on the name of a unit is shared by the groups that hold its content.
@@ -23,6 +23,10 @@ std::vector<const Keyspace*> members_of_unit(const Catalogue& catalogue, std::st
 Result<Catalogue> without_unit(const Catalogue& catalogue, std::string_view name, bool force);
 // Errors: Conflict, while the unit of the keyspace is being dropped.
 Result<void> check_unit_stays(const Catalogue& catalogue, std::string_view name);
+
+// Returns the number of groups @queues.N over which new queues are spread: one for three shards of
+// active nodes if that makes at least two, and at least up to the last group that exists.
+size_t queue_group_count(const Catalogue& catalogue);
 
 // In these functions, `kind` is kv::Facet::Log or kv::Facet::Chunks.
 // Returns the number of groups over which new data is spread: one for each shard of an active node,

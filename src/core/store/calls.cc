@@ -86,7 +86,7 @@ int64_t timer_call_of(Facet facet) { return kTimerCalls[row_index_of(facet)]; }
 
 std::string keyspace_name(Facet facet) {
     std::string name(row_of(facet).keyspace);
-    return is_bulk(facet) ? name + std::to_string(bulk_number_of(facet) + 1) : name;
+    return is_numbered(facet) ? name + std::to_string(bulk_number_of(facet) + 1) : name;
 }
 
 Facet facet_of(std::string_view keyspace) {
@@ -95,13 +95,14 @@ Facet facet_of(std::string_view keyspace) {
     const std::string_view stem = dot == keyspace.npos ? keyspace : keyspace.substr(0, dot + 1);
     const auto* row = std::ranges::find(kFacetRows, stem, &FacetRow::keyspace);
     if (row == kFacetRows.end()) return Facet::None;
-    if (!is_bulk(row->facet)) return row->facet;
+    if (!is_numbered(row->facet)) return row->facet;
     const std::string_view digits = keyspace.substr(stem.size());
     size_t number = 0;
     const bool is_number =
         !digits.starts_with('0') &&
         std::from_chars(digits.begin(), digits.end(), number).ptr == digits.end();
-    if (!is_number || number < 1 || number > kBulkGroupsMax) return Facet::None;
+    const size_t most = is_bulk(row->facet) ? kBulkGroupsMax : kQueueGroupsMax;
+    if (!is_number || number < 1 || number > most) return Facet::None;
     return bulk_group(row->facet, number - 1);
 }
 

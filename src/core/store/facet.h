@@ -5,7 +5,7 @@
 // 2. The keyspace has one group and evicts nothing. Users' operations on all keys skip it.
 // 3. The facet keeps its data in one collection of Type::Internal, at kFacetKey. Only @limits
 //    has ordinary keys instead, which CL.THROTTLE writes for the rate limits of the proxy.
-// 4. A row with the flag kBulk stands for many numbered keyspaces, such as @topics.1 and @topics.2.
+// 4. A row with kBulk or kNumbered stands for many keyspaces, such as @topics.1 and @topics.2.
 //    Each has its own value of Facet (docs/internals/adr/0059-a-group-for-each-core.md).
 #pragma once
 
@@ -45,9 +45,10 @@ struct FacetRow {
         kBulk = 2,            // numbered groups with large values, which yield to other groups
         kHoldsContent = 4,    // the bytes count against the feature's --bytes-max
         kWatchedByNodes = 8,  // the subscribers are nodes, so the client metric omits them
+        kNumbered = 16,       // numbered groups that are stored like any other
     };
     Facet facet;
-    // No other keyspace has a name with '@'. With kBulk, a number from 1 completes the name.
+    // No other keyspace has a name with '@'. If it is numbered, a number from 1 completes it.
     std::string_view keyspace;
     // The name of the call that the leader runs with the ID of an expired lease, or empty.
     std::string_view timer_call;
@@ -71,14 +72,17 @@ constexpr size_t row_index_of(Facet facet) { return std::to_underlying(facet) / 
 constexpr const FacetRow& row_of(Facet facet) { return kFacetRows[row_index_of(facet)]; }
 constexpr bool has_flag(Facet facet, FacetRow::Flag flag) { return row_of(facet).flags & flag; }
 constexpr bool is_bulk(Facet facet) { return has_flag(facet, FacetRow::kBulk); }
-// Returns Facet::Log or Facet::Chunks for any group of these rows, and otherwise `facet` itself.
+constexpr bool is_numbered(Facet facet) {
+    return is_bulk(facet) || has_flag(facet, FacetRow::kNumbered);
+}
+// Returns the first group of a numbered row for any of its groups, and otherwise `facet` itself.
 constexpr Facet kind_of(Facet facet) { return row_of(facet).facet; }
 // True for the groups that hold the partitions of topics.
 constexpr bool is_log(Facet facet) { return kind_of(facet) == Facet::Log; }
 // True for the groups that hold the chunks of files.
 constexpr bool is_chunks(Facet facet) { return kind_of(facet) == Facet::Chunks; }
 
-// The numbers of groups begin at 0. Requires: `kind` is Facet::Log or Facet::Chunks, and `number`
+// The numbers of groups begin at 0. Requires: `kind` is the first group of its row, and `number`
 // is below kBulkGroupsMax.
 constexpr Facet bulk_group(Facet kind, size_t number) {
     return static_cast<Facet>(std::to_underlying(kind) + number);

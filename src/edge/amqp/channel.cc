@@ -32,7 +32,7 @@ Method method_of(const Step& step) {
 }  // namespace
 
 Channel::Channel(Line& line, uint16_t number, const Bytes& connection)
-    : line_(line), number_(number), session_(&line.parts().holder.open(*this, connection)) {
+    : line_(line), number_(number), session_(&line.parts().dispatchers.open(*this, connection)) {
     line_.parts().metrics.channels.add(1);
 }
 

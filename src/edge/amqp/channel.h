@@ -1,4 +1,4 @@
-// edge/amqp/channel.h: one channel of a connection. It has one session, which ends with it.
+// edge/amqp/channel.h: one channel of a connection. Its sessions in the store end with it.
 // Threading: one shard.
 #pragma once
 
@@ -57,7 +57,7 @@ private:
     Line& line_;
     const uint16_t number_;
     State state_ = State::Open;
-    Session* session_;  // null once it has ended or is abandoned
+    Dispatcher* session_;  // null once it has ended or is abandoned
     Consuming consuming_{line_, *this, number_};
     Publishing publishing_{line_, *this, number_};
     Bytes last_queue_;

@@ -9,8 +9,18 @@ constexpr size_t kParcelsMax = 64;  // of one command
 
 }  // namespace
 
-Courier::Courier(edge::Gateway& gateway)
-    : gateway_(gateway),
+void Joint::cancel(port::Shard& shard) {
+    is_cancelled = true;
+    commands.clear();
+    for (auto& one : std::exchange(done, {}))
+        shard.post([then = std::move(one)]() mutable {
+            then(kv::Reply::error("AMQP 406 the channel was closed"));
+        });
+}
+
+Courier::Courier(edge::Gateway& gateway, kv::Facet group)
+    : facet(group),
+      gateway_(gateway),
       stream_(gateway.new_client_id()),
       urgent_stream_(gateway.new_client_id()) {}
 
@@ -33,9 +43,27 @@ void Courier::send(const Parcel& parcel, Done done) {
         depart(parcel.call, std::exchange(load, {}));
 }
 
+void Courier::send_jointly(Joint& joint, const Parcel& parcel, Done done) {
+    joint.commands.push_back(command_of(parcel.call, {parcel.orders}));
+    joint.done.push_back(std::move(done));
+    if (joint.is_cancelled) return joint.cancel(gateway_.shard);
+    if (joint.done.size() < joint.size) return;
+    // A stream of its own keeps the orders of other channels from waiting behind the transaction.
+    execute({.op = kv::Op::Batch, .batch = std::exchange(joint.commands, {})},
+            execute::StreamId(gateway_.new_client_id()),
+            [all = std::exchange(joint.done, {})](const kv::Reply& reply) mutable {
+                for (size_t i = 0; i < all.size(); ++i)
+                    all[i](i < reply.items.size() ? reply.items[i].items.at(0) : reply);
+            });
+}
+
+kv::Command Courier::command_of(queue::Call call, std::vector<Bytes> words) const {
+    return kv::facet_call(facet, std::to_underlying(call), std::move(words));
+}
+
 void Courier::depart(queue::Call call, Load load) {
     if (load.orders.empty()) return;
-    execute(queue::command_of(call, std::move(load.orders)), stream_,
+    execute(command_of(call, std::move(load.orders)), stream_,
             [all = std::move(load.done)](const kv::Reply& reply) mutable {
                 for (size_t i = 0; i < all.size(); ++i)
                     all[i](i < reply.items.size() ? reply.items[i] : reply);

@@ -21,21 +21,38 @@ struct Parcel {
     bool is_small = false;
 };
 
+// Gathers the parts that one transaction has in several groups, again for each attempt.
+struct Joint {
+    explicit Joint(size_t count) : size(count) {}
+    // Refuses the parts that wait for the others, and all later ones.
+    void cancel(port::Shard& shard);
+
+    const size_t size;
+    std::vector<kv::Command> commands;
+    std::vector<std::move_only_function<void(const kv::Reply&)>> done;
+    bool is_cancelled = false;
+};
+
 class Courier {
 public:
     // It is not called if the courier is destroyed first.
     using Done = std::move_only_function<void(const kv::Reply&)>;
 
-    explicit Courier(edge::Gateway& gateway);
+    Courier(edge::Gateway& gateway, kv::Facet group);
 
     // Whether new orders have to wait for room in the budgets.
     bool is_busy() const;
     // `done` receives the report, or an error.
     void send(const Parcel& parcel, Done done);
+    // Like send(), but the orders leave with the other parts of `joint`, in one transaction.
+    void send_jointly(Joint& joint, const Parcel& parcel, Done done);
+    kv::Command command_of(queue::Call call, std::vector<Bytes> words) const;
     // For the lease, which must not wait behind orders.
     void send_urgent(kv::Command command, Done done) {
         execute(std::move(command), urgent_stream_, std::move(done));
     }
+
+    const kv::Facet facet;  // of the group that it serves
 
 private:
     struct Load {

@@ -83,8 +83,9 @@ public:
         listener_.reset();
         for (Connection& connection : connections_.all())
             connection.shut_down("this node is stopping; connect to another one");
-        co_await edge::drain_while(parts_.gateway, [this] { return parts_.holder.has_sessions(); });
-        parts_.holder.release();
+        co_await edge::drain_while(parts_.gateway,
+                                   [this] { return parts_.dispatchers.holders.has_sessions(); });
+        parts_.dispatchers.holders.release();
     }
 
 private:

@@ -26,7 +26,7 @@ void Holder::begin() {
         bells_.emplace(*channel,
                        feed::Selection{.filter = {feed::Filter::Kind::Prefix,
                                                   Bytes::copy(queue::bell_of_session(id_.view()))},
-                                       .facet = kv::Facet::Queues},
+                                       .facet = courier.facet},
                        static_cast<feed::Listener&>(*this));
     // A leader of an earlier version would ignore the time that is asked for.
     const bool may_choose =
@@ -43,8 +43,8 @@ void Holder::begin() {
 
 void Holder::send_renewal(bool is_held, edge::HeldLease::Replied replied) {
     const Bytes time_ms = Bytes::copy(std::to_string(time_ / milliseconds(1)));
-    courier.send_urgent(is_held ? kv::lease_command(kv::Facet::Queues, kv::LeaseStep::Renew, id_)
-                                : queue::command_of(queue::Call::Hold, {id_, time_ms}),
+    courier.send_urgent(is_held ? kv::lease_command(courier.facet, kv::LeaseStep::Renew, id_)
+                                : courier.command_of(queue::Call::Hold, {id_, time_ms}),
                         std::move(replied));
 }
 
@@ -55,7 +55,7 @@ void Holder::on_held(const kv::Reply&) {
 
 void Holder::release() {
     if (!id_.empty())
-        courier.send_urgent(queue::command_of(queue::Call::Timer, {id_}), [](const kv::Reply&) {});
+        courier.send_urgent(courier.command_of(queue::Call::Timer, {id_}), [](const kv::Reply&) {});
     id_ = {};
     lease_.reset();
     bells_.reset();

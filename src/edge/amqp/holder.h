@@ -1,4 +1,4 @@
-// edge/amqp/holder.h: the lease of one door, and its sessions (facet/queue/orders.h).
+// edge/amqp/holder.h: the lease of one door in one group, and its sessions (facet/queue/orders.h).
 // 1. The lease begins with the first session, and is renewed while there is one.
 // 2. If it is not renewed in time, all sessions are lost. The store may have given their messages
 //    to other consumers by then. The next session begins a lease with another id.
@@ -15,7 +15,8 @@ namespace asterias::edge_amqp {
 
 class Holder final : private feed::Listener, private edge::HeldLease::Owner {
 public:
-    Holder(edge::Gateway& owner, Duration lease_time) : gateway(owner), wanted_time_(lease_time) {}
+    Holder(edge::Gateway& owner, Duration lease_time, kv::Facet group = kv::Facet::Queues)
+        : gateway(owner), courier(owner, group), wanted_time_(lease_time) {}
 
     // It lives until it has told its listener that it has ended, or until it has ended after
     // Session::abandon().
@@ -29,7 +30,7 @@ public:
     void remove(const Bytes& id);
 
     edge::Gateway& gateway;
-    Courier courier{gateway};
+    Courier courier;
     size_t queued_bytes = 0;  // of the steps of all sessions
 
 private:

@@ -1,7 +1,7 @@
 // edge/amqp/parts.h: the state and limits that the connections of one AMQP door share.
 #pragma once
 
-#include "edge/amqp/holder.h"
+#include "edge/amqp/groups/dispatcher.h"
 #include "edge/amqp/limits.def"
 #include "edge/amqp/options.h"
 #include "edge/shared/users/logins.h"
@@ -28,6 +28,7 @@ struct Parts {
     const edge::Logins logins;
     edge::WrongPasswordLog wrong_passwords;
     Holder holder{gateway, options.lease};
+    Dispatchers dispatchers{holder, options.lease};
     // These two and Holder::queued_bytes add up to the AMQP server's buffer memory.
     size_t unfinished_bytes = 0, unread_bytes = 0;
 };

@@ -15,7 +15,6 @@ constexpr size_t kStepsMax = 256, kCommandBytes = 512 * 1024;
 constexpr size_t kSmallMessages = 8, kSmallCommandBytes = 8 * 1024;  // limits for sharing a command
 constexpr Duration kLongestPauseOfRetry = milliseconds(160), kRoomPause = milliseconds(2);
 
-bool settles(Verb verb) { return verb >= Verb::Ack && verb <= Verb::Return; }
 bool publishes(const Session::Item& item) { return item.step.verb == Verb::Publish; }
 
 // Parses an error of the kind Amqp, whose text begins with the AMQP reply code.
@@ -35,6 +34,15 @@ amqp::Fault refusal_for(std::string_view error, bool is_in_doubt) {
 
 }  // namespace
 
+bool extend(Session::Item& last, const Session::Item& next) {
+    const bool fits = settles(next.step.verb) && !next.joined && !next.then && !last.then &&
+                      last.step.verb == next.step.verb &&
+                      last.step.number + last.step.count == next.step.number &&
+                      last.step.count + next.step.count <= queue::kSettledMax;
+    if (fits) last.step.count += next.step.count;
+    return fits;
+}
+
 Session::Session(Holder& holder, Bytes id, Bytes connection, Listener& listener)
     : holder_(holder),
       id_(std::move(id)),
@@ -44,15 +52,7 @@ Session::Session(Holder& holder, Bytes id, Bytes connection, Listener& listener)
 
 void Session::add(Item item) {
     if (will_close_) return;
-    if (settles(item.step.verb) && items_.size() > sent_steps_ && !item.joined && !item.then) {
-        Item& last = items_.back();
-        if (last.step.verb == item.step.verb && !last.then &&
-            last.step.number + last.step.count == item.step.number &&
-            last.step.count + item.step.count <= queue::kSettledMax) {
-            last.step.count += item.step.count;
-            return;
-        }
-    }
+    if (items_.size() > sent_steps_ && extend(items_.back(), item)) return;
     has_consumed_ |= item.step.verb == Verb::Consume;
     queued_bytes_ += item.step.bytes();
     holder_.queued_bytes += item.step.bytes();
@@ -135,6 +135,7 @@ void Session::form_command(size_t steps) {
                          .received = received_,
                          .wants_claims = !will_close_ && listener_ && listener_->wants_claims()};
     if (listener_) orders.oldest = std::min(received_, listener_->oldest_claim());
+    orders.groups = holder_.gateway.queue_group_count();
     orders.steps.reserve(steps);
     size_t bytes = 128, messages = 0;
     bool grows = false;
@@ -144,6 +145,10 @@ void Session::form_command(size_t steps) {
         if (settles(step.verb)) orders.oldest = std::min(orders.oldest, step.number);
         if (i >= steps) continue;
         orders.steps.push_back(step);
+        if (!step.targets.empty()) {
+            orders.targets.resize(i);
+            orders.targets.push_back(std::move(orders.steps.back().targets));
+        }
         bytes += step.bytes() - sizeof step + 48;
         messages += settles(step.verb) ? step.count : 1;
         grows |= step.verb == Verb::Publish;
@@ -166,9 +171,12 @@ void Session::form_command(size_t steps) {
 // Clears the notification flag, because the reply will report all messages assigned so far.
 void Session::send() {
     was_rung_ = false;
-    holder_.courier.send(*command_, [self = anchor_.weak()](const kv::Reply& reply) {
+    auto done = [self = anchor_.weak()](const kv::Reply& reply) {
         if (self.get() && !self.get()->has_ended_) self.get()->on_reply(reply);
-    });
+    };
+    if (sent_steps_ > 0 && items_.front().joint)
+        return holder_.courier.send_jointly(*items_.front().joint, *command_, std::move(done));
+    holder_.courier.send(*command_, std::move(done));
 }
 
 void Session::on_reply(const kv::Reply& reply) {
@@ -197,7 +205,7 @@ void Session::take_results(const queue::Report& report) {
             next != report.outcomes.end() && next->step == step ? *next++ : plain;
         if (outcome.is_fatal()) return fail({outcome.code, outcome.text.str()});
         // A callback may append items, which does not invalidate the reference `item`.
-        if (Item& item = items_.front(); item.then && listener_) item.then(item.step, outcome);
+        if (Item& item = items_.front(); item.then && has_listener()) item.then(item.step, outcome);
         pop_item();
         --sent_steps_;
     }
@@ -225,7 +233,15 @@ void Session::on_bell(const std::optional<Bytes>& news) {
     flush_later();
 }
 
+void Session::hand_back() {
+    holder_.queued_bytes -= std::exchange(queued_bytes_, 0);
+    sent_steps_ = 0;
+    std::deque<Item> rest = std::exchange(items_, {});
+    if (listener_) listener_->on_bounced(std::move(rest));
+}
+
 void Session::fail(const amqp::Fault& fault) {
+    if (fault.code == queue::kElsewhere) return hand_back();
     const Step failed =
         items_.empty() ? Step() : items_[std::max<size_t>(items_[0].joined, 1) - 1].step;
     while (!items_.empty())
@@ -280,7 +296,7 @@ void Session::on_error(std::string_view error) {
     if (is_full) set_blocked(error);
     const Duration pause = is_full ? backoff_.next() : backoff_.next_within(kLongestPauseOfRetry);
     // Gives up if the client has left: it got no confirms, and its messages must be requeued.
-    if (is_full && !listener_ &&
+    if (is_full && !has_listener() &&
         (is_in_doubt_ || publishes(items_.front()) || items_.front().joined))
         fail({});
     else if (is_in_doubt_)

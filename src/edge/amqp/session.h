@@ -18,10 +18,22 @@ namespace asterias::edge_amqp {
 class Holder;
 using queue::Claim, queue::Outcome, queue::Step, queue::Verb;
 
+inline bool settles(Verb verb) { return verb >= Verb::Ack && verb <= Verb::Return; }
+
 class Session {
 public:
+    using Then = std::move_only_function<void(const Step&, const Outcome&)>;
+    struct Item {
+        Step step;
+        Then then{};        // called unless the step fails, or the session is abandoned first
+        size_t joined = 0;  // the number of items, starting with this one, that run atomically
+        std::shared_ptr<Joint> joint{};  // set if items of other sessions run atomically with them
+    };
+
     class Listener {
     public:
+        // If this returns false, the session treats its steps as it does after abandon().
+        virtual bool wants_results() const { return true; }
         // A listener that returns false must call flush_later() when it accepts deliveries again.
         virtual bool wants_claims() { return false; }
         virtual bool on_claim(const Claim& /*claim*/) { return false; }
@@ -31,6 +43,8 @@ public:
         virtual void on_progress() {}
         // Called when the store is full, and again with an empty `why` when it has room.
         virtual void on_blocked(std::string_view /*why*/) {}
+        // Returns the items that have not run, because the first one belongs to another group.
+        virtual void on_bounced(std::deque<Item> /*items*/) {}
         // Called when `step` has failed. The listener must then abandon() the session.
         virtual void on_fault(const amqp::Fault& fault, const Step& step) = 0;
         // Called when the session has ended. `fault` is null if close() ended it.
@@ -38,12 +52,6 @@ public:
 
     protected:
         ~Listener() = default;
-    };
-    using Then = std::move_only_function<void(const Step&, const Outcome&)>;
-    struct Item {
-        Step step;
-        Then then{};        // called unless the step fails, or the session is abandoned first
-        size_t joined = 0;  // the number of items, starting with this one, that run atomically
     };
 
     Session(Holder& holder, Bytes id, Bytes connection, Listener& listener);
@@ -75,7 +83,9 @@ private:
     void take_results(const queue::Report& report);
     void take_claims(const queue::Report& report);
     void fail(const amqp::Fault& fault);
+    void hand_back();
     void pop_item();
+    bool has_listener() const { return listener_ && listener_->wants_results(); }
     bool is_growing() const { return command_->call == queue::Call::GrowingOrders; }
     void set_blocked(std::string_view why);
 
@@ -100,5 +110,8 @@ private:
     edge::Timer retry_;
     edge::Anchor<Session> anchor_{*this};
 };
+
+// Returns true if `last` could take over `next`, because both settle adjacent deliveries alike.
+bool extend(Session::Item& last, const Session::Item& next);
 
 }  // namespace asterias::edge_amqp

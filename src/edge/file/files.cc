@@ -168,12 +168,17 @@ void Files::attempt(std::unique_ptr<Sending> sending) {
                              {},
                              gateway.options.command_timeout,
                              execute::StreamId(kFirstFileStream + ++streams_)};
-    gateway.strategy.execute(std::move(request), [self = anchor_.weak(), own = std::move(sending),
-                                                  bytes](execute::Outcome outcome) mutable {
+    auto done = [self = anchor_.weak(), own = std::move(sending),
+                 bytes](execute::Outcome outcome) mutable {
         if (!self.get()) return;
         self.get()->gateway_.self.command_budget.release(bytes);
         self.get()->on_reply(std::move(own), std::move(outcome.reply));
-    });
+    };
+    // Events go to the group of their queue.
+    Feature* queues = gateway.feature_of(resp::command_spec(resp::CommandId::QueuePut));
+    if (queues && queues->intercepts(request))
+        return queues->intercept(std::move(request), std::move(done));
+    gateway.strategy.execute(std::move(request), std::move(done));
 }
 
 void Files::on_reply(std::unique_ptr<Sending> sending, kv::Reply reply) {

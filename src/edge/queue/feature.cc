@@ -1,13 +1,21 @@
-// QUEUE.TAKE with WAIT blocks until the store sends a notification about the queue.
-#include "edge/shared/feature.h"
-
+// The gateway's part of the commands on queues. They go to the group of their queue, and QUEUE.TAKE
+// with WAIT blocks until that group sends a notification about the queue.
+#include "edge/queue/groups/streams.h"
 #include "edge/queue/host_deletion.h"
+#include "edge/shared/gateway.h"
 #include "facet/queue/requests.h"
 
 namespace asterias::edge {
 namespace {
 
 class QueueFeature final : public Feature {
+public:
+    explicit QueueFeature(Gateway& gateway)
+        : directory(gateway), streams_(gateway, *this, directory) {}
+
+    edge_queue::Directory directory;
+
+private:
     void start(Client& client, const resp::CommandSpec& spec, kv::Command&& command,
                Show show) override {
         if (spec.id == resp::CommandId::VhostDelete)
@@ -18,12 +26,33 @@ class QueueFeature final : public Feature {
     std::optional<Bell> bell_of(const kv::Command& command) const override {
         const auto wait_ms = queue::read_request(command)->wait_ms;
         if (!wait_ms) return std::nullopt;
-        return Bell{queue::bell_of_queue(command.values[0].view()), *wait_ms};
+        const Bytes& name = command.values[0];
+        return Bell{queue::bell_of_queue(name.view()), *wait_ms,
+                    queue::facet_of(directory.cached(name).value_or(queue::Place()).group)};
     }
+    bool intercepts(const execute::Request& request) const override {
+        return streams_.wants(request);
+    }
+    void intercept(execute::Request request, execute::Completion done) override {
+        streams_.execute(std::move(request), std::move(done));
+    }
+
+    edge_queue::Streams streams_;
 };
 
 }  // namespace
 
-std::unique_ptr<Feature> make_queue_feature(Gateway&) { return std::make_unique<QueueFeature>(); }
+std::unique_ptr<Feature> make_queue_feature(Gateway& gateway) {
+    return std::make_unique<QueueFeature>(gateway);
+}
 
 }  // namespace asterias::edge
+
+namespace asterias::edge_queue {
+
+Directory& directory_of(edge::Gateway& gateway) {
+    edge::Feature& feature = gateway.feature(resp::CommandGroup::Queue, edge::make_queue_feature);
+    return static_cast<edge::QueueFeature&>(feature).directory;
+}
+
+}  // namespace asterias::edge_queue

@@ -53,6 +53,8 @@ struct Context {
     }
     // Returns over how many groups new topics (kv::Facet::Log) or new files (Chunks) are spread.
     size_t bulk_group_count(kv::Facet kind) const;
+    // Returns over how many groups new queues are spread. With 0, they all lie in @queues.
+    size_t queue_group_count() const;
     size_t argument_bytes_max() const {
         return std::max(options.key_bytes_max, options.value_bytes_max);
     }

@@ -12,6 +12,8 @@ namespace asterias::edge {
 struct Bell {
     std::string key;
     uint64_t wait_ms = 0;  // 0 means no time limit
+    // The keyspace that sends the event, unless it is that of the command. It may change meanwhile.
+    kv::Facet facet = kv::Facet::None;
 };
 
 class Feature {

@@ -29,6 +29,10 @@ size_t Context::bulk_group_count(kv::Facet kind) const {
     return about.feed ? about.feed->layout().bulk_group_count(kind) : kv::kBulkGroupsLeast;
 }
 
+size_t Context::queue_group_count() const {
+    return about.feed ? about.feed->layout().queue_group_count() : 0;
+}
+
 Metrics::Metrics(Registry& registry)
     : commands(registry.counter("asterias_resp_commands_total", "Commands received from clients.")),
       accepted(registry.counter("asterias_resp_connections_total", "Client connections accepted.")),
@@ -144,9 +148,11 @@ Feature& Gateway::feature(resp::CommandGroup group, MakeFeature make) {
     return *slot;
 }
 
-Feature* Gateway::interceptor_of(const execute::Request& request) const {
-    for (const auto& one : features_)
-        if (one && one->intercepts(request)) return one.get();
+Feature* Gateway::interceptor_of(const execute::Request& request, const Feature* after) const {
+    for (const auto& one : features_) {
+        if (!after && one && one->intercepts(request)) return one.get();
+        if (one.get() == after) after = nullptr;
+    }
     return nullptr;
 }
 

@@ -52,7 +52,8 @@ public:
         return features_[std::to_underlying(spec.group)].get();
     }
     // Returns the feature that intercepts the request, or null if it goes straight to the store.
-    Feature* interceptor_of(const execute::Request& request) const;
+    // A feature that hands a request on gives itself as `after`.
+    Feature* interceptor_of(const execute::Request& request, const Feature* after = nullptr) const;
 
     std::function<void()> on_tuned;  // called after tune() and review_users()
     Recorder recorder{*this};

@@ -2,6 +2,7 @@
 
 #include "core/store/lease.h"
 #include "facet/queue/consumers.h"
+#include "facet/queue/groups/mail.h"
 #include "facet/queue/leases.h"
 #include "facet/queue/policy/governing.h"
 #include "facet/queue/topology.h"
@@ -20,6 +21,7 @@ std::optional<std::string> work_on(Store& store, Chore chore, std::string_view s
     const bool is_done = chore == Chore::Dismiss   ? dismiss(store, number_at(subject, 0))
                          : chore == Chore::Close   ? close_session(store, subject)
                          : chore == Chore::Release ? release_holder(store, subject)
+                         : chore == Chore::Forget  ? forget_parcels(store, number_at(subject, 0))
                          : chore == Chore::Wake    ? wake(store, subject)
                          : chore == Chore::Serve   ? serve(store, number_at(subject, 0))
                                                    : unbind_all(store, number_at(subject, 0));

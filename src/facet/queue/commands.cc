@@ -1,6 +1,7 @@
 // The queue commands of the Redis port.
 #include "facet/parse/use.h"
 #include "facet/queue/chores.h"
+#include "facet/queue/groups/mail.h"
 #include "facet/queue/leases.h"
 #include "facet/queue/policy/governing.h"
 #include "facet/queue/replies.h"
@@ -18,10 +19,20 @@ constexpr std::string_view kLeaseOver =
 // A command that is refused changes nothing.
 template <typename Evaluate>
 Reply with_request(kv::Run& run, Evaluate evaluate) {
-    const auto request = read_request(run.c);
+    const auto call = static_cast<Call>(run.c.number);
+    const int64_t place = run.c.number2;  // see groups/places.h
+    const bool is_routed = call == Call::Publish && place == kRouted;
+    const std::span<const Bytes> words(run.c.values);
+    auto request = read_request(call, words.first(words.size() - is_routed));
     if (!request) return kv::error_of(request.error().context);
+    if (is_routed) request->step.targets = decoded<Targets>(words.back()).queues;
     Store store(run);
+    if (call == Call::Create && place < kRouted)
+        store.groups = static_cast<size_t>(kRouted - place);
+    if (is_for_home(call) && !check_place(store, request->step.name, static_cast<uint64_t>(place)))
+        return Reply::error(kElsewhereError);
     Checked<Reply> reply = evaluate(store, *request);
+    store.groups = 0;
     if (!reply) return error_reply(reply.error());
     if (reply->kind != Reply::Kind::Error && run.c.is_write()) conclude(store);
     return std::move(*reply);

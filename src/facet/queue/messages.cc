@@ -4,6 +4,7 @@
 
 #include "facet/queue/consumers.h"
 #include "facet/queue/exchanges/delaying.h"
+#include "facet/queue/groups/mail.h"
 #include "facet/queue/limits.def"
 #include "facet/queue/routing.h"
 #include "facet/queue/topology.h"
@@ -13,11 +14,6 @@ namespace {
 
 // The limits of the pause between attempts to route a dead letter that has no route.
 constexpr uint64_t kRoutePauseMsMin = 1000, kRoutePauseMsMax = 60'000;
-
-struct Arrival {
-    uint64_t ttl_ms = kNone, delay_ms = 0;
-    bool has_any_priority = false;
-};
 
 // A drop-head queue drops only ready messages, so delayed ones do not count towards its limits.
 bool exceeds(const Queue& queue, uint64_t more_messages, uint64_t more_bytes) {
@@ -66,9 +62,17 @@ void restore_priority(Store& store, Message& message) {
 }
 
 void arrive(Store& store, const Queue& queue, Message message, Arrival arrival) {
+    if (queue.is_remote())
+        return post(store, queue.definition.home,
+                    {Parcel::Kind::Arrive, queue.id, std::move(message), arrival});
     if (queue.definition.holds_delays())
         arrival.delay_ms += std::max<uint64_t>(1, delay_ms_in(headers_of(store, message)));
     const Settings& settings = queue.settings();
+    if (!arrival.dedup.empty()) {
+        const std::string key = key_of(Kind::Seen, queue.id, arrival.dedup);
+        store.put(key, encode(Number{message.id}));
+        store.set_timer(store.now() + static_cast<int64_t>(settings.dedup_ms), key);
+    }
     message.queue = queue.id;
     message.position = store.next_number();
     if (!message.deaths.empty() && queue.definition.origin == Origin::Declared &&
@@ -85,6 +89,12 @@ void arrive(Store& store, const Queue& queue, Message message, Arrival arrival) 
     if (arrival.delay_ms == 0) return make_ready(store, queue, std::move(message));
     const int64_t at_ms = message.since_ms;
     shelve_until(store, queue, std::move(message), at_ms);
+}
+
+void send_back(Store& store, const Queue& origin, Message message) {
+    message.exchange = message.deaths.front().exchange;
+    message.routing_key = message.deaths.front().routing_key;
+    arrive(store, origin, std::move(message), {});
 }
 
 void note_death(Store& store, Message& message, const Name& queue, Reason reason) {
@@ -166,26 +176,6 @@ uint64_t next_route_pause_ms(const Queue& from, uint64_t last_pause_ms) {
                     from.state.unrouted);
 }
 
-// A queue that rejects publishers still takes dead letters, because they would be lost otherwise.
-void bury(Store& store, const Queue& from, Message original, Reason reason,
-          DeadLetters otherwise = DeadLetters::Nowhere, uint64_t last_pause_ms = 0) {
-    const DeadLetters set = from.settings().dead_letters;
-    Message message = original;
-    const std::vector<uint64_t> queues = dead_letter_queues(
-        store, from, message, reason, set == DeadLetters::Nowhere ? otherwise : set);
-    store.spend(1 + queues.size());
-    if (queues.empty() && awaits_route(from, reason))
-        return shelve_dead(store, from,
-                           {std::move(original), reason, next_route_pause_ms(from, last_pause_ms)});
-    ++(queues.empty() ? from.state.dropped : from.state.dead);
-    if (queues.size() > 1 && !message.apart)
-        attach_content(store, message, std::exchange(message.content, {}), queues.size());
-    else
-        share_content(store, message, queues.size());
-    for (const uint64_t id : queues)
-        arrive(store, *store.queue(id), message, {});
-}
-
 // Routes a message of a delayed exchange that is due. Like a dead letter, it passes the limit of a
 // queue that rejects publishers, because its publisher has a confirm.
 void end_delay(Store& store, const Queue& from, Message message) {
@@ -246,6 +236,13 @@ std::optional<Queue> end_delivery(Store& store, const Message& message) {
 }  // namespace
 
 Checked<Published> publish(Store& store, const Step& step, IfFull if_full, LastRoute& last) {
+    if (!step.targets.empty()) {
+        if (!last.step || last.step->targets != step.targets || last.step->key != step.key)
+            TRY(check_targets(store, step));
+        last.step = &step;
+        return put_into(store, step.targets, step, if_full);
+    }
+    if (last.step && !last.step->targets.empty()) last.step = nullptr;
     if (last.step && last.step->name == step.name && last.step->key == step.key &&
         step.keys.empty())
         return put_into(store, last.queues, step, if_full);
@@ -260,6 +257,9 @@ Checked<Published> publish(Store& store, const Step& step, IfFull if_full, LastR
         return step.content.properties;
     };
     last.queues = TRY(route(store, {step.name, keys, properties}));
+    const auto is_remote = [&store](uint64_t id) { return store.queue(id)->is_remote(); };
+    if (last.must_be_local && store.head.has_placed && std::ranges::any_of(last.queues, is_remote))
+        return elsewhere();
     last.step = is_general ? &step : nullptr;
     return put_into(store, last.queues, step, if_full);
 }
@@ -286,15 +286,72 @@ Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step
     if (takers.empty() && buriers.empty()) return published;
     const Message message = message_of(store, step, takers.size() + buriers.size());
     published.id = message.id;
-    for (const Queue& queue : takers) {
-        arrive(store, queue, message, {step.ttl_ms, step.delay_ms, step.has(flag::kAnyPriority)});
-        if (step.dedup.empty()) continue;
-        const std::string key = key_of(Kind::Seen, queue.id, step.dedup);
-        store.put(key, encode(Number{message.id}));
-        store.set_timer(store.now() + static_cast<int64_t>(queue.settings().dedup_ms), key);
-    }
+    const Arrival arrival{step.ttl_ms, step.delay_ms, step.has(flag::kAnyPriority), step.dedup};
+    for (const Queue& queue : takers)
+        arrive(store, queue, message, arrival);
     bury_refused(store, buriers, message);
     return published;
+}
+
+void bury(Store& store, const Queue& from, Message original, Reason reason, DeadLetters otherwise,
+          uint64_t last_pause_ms) {
+    const DeadLetters set = from.settings().dead_letters;
+    // Only the owner has the bindings. It answers if it finds no route.
+    if (store.head.group != kOwner &&
+        has_place(set == DeadLetters::Nowhere ? otherwise : set, reason)) {
+        ++from.state.dead;
+        store.spend();
+        return post(store, kOwner,
+                    {Parcel::Kind::Bury,
+                     from.id,
+                     std::move(original),
+                     {},
+                     reason,
+                     otherwise,
+                     last_pause_ms});
+    }
+    Message message = original;
+    const std::vector<uint64_t> queues = dead_letter_queues(
+        store, from, message, reason, set == DeadLetters::Nowhere ? otherwise : set);
+    store.spend(1 + queues.size());
+    if (queues.empty() && awaits_route(from, reason))
+        return await_route(store, from, std::move(original), reason, last_pause_ms);
+    if (!from.is_remote())
+        ++(queues.empty() ? from.state.dropped : from.state.dead);
+    else if (queues.empty())
+        post(store, from.definition.home, {Parcel::Kind::Dropped, from.id});
+    if (queues.size() > 1 && !message.apart)
+        attach_content(store, message, std::exchange(message.content, {}), queues.size());
+    else
+        share_content(store, message, queues.size());
+    for (const uint64_t id : queues)
+        arrive(store, *store.queue(id), message, {});
+}
+
+void await_route(Store& store, const Queue& from, Message message, Reason reason,
+                 uint64_t last_pause_ms) {
+    if (from.is_remote())
+        return post(store, from.definition.home,
+                    {.kind = Parcel::Kind::Unrouted,
+                     .queue = from.id,
+                     .message = std::move(message),
+                     .reason = reason,
+                     .pause_ms = last_pause_ms});
+    shelve_dead(store, from,
+                {std::move(message), reason, next_route_pause_ms(from, last_pause_ms)});
+}
+
+void admit(Store& store, const Queue& queue, Message message, const Arrival& arrival) {
+    if (!arrival.dedup.empty() && store.get(key_of(Kind::Seen, queue.id, arrival.dedup)))
+        return release_content(store, message);
+    arrive(store, queue, std::move(message), arrival);
+}
+
+void revive(Store& store, const Queue& from, Message message) {
+    const Bytes name = Name::of(from.definition.name).beside(message.deaths.at(0).queue.view());
+    const Checked<Queue> origin = need_queue(store, name);
+    origin ? send_back(store, *origin, std::move(message))
+           : arrive(store, from, std::move(message), {});
 }
 
 void count_delivery(const Queue& queue, Message& message) {
@@ -389,12 +446,14 @@ bool trim(Store& store, const Queue& queue) {
 
 Checked<uint64_t> retry(Store& store, const Queue& queue, uint64_t count) {
     const Name name = Name::of(queue.definition.name);
-    const auto origin_of = [&](const Message& message) -> Checked<Queue> {
+    // Returns nothing if the owner has to find the origin.
+    const auto origin_of = [&](const Message& message) -> Checked<std::optional<Queue>> {
         if (message.deaths.empty() || message.deaths.front().queue.view() == name.local)
             return fault(Code::PreconditionFailed, "the next message of " + name.shown("queue") +
                                                        " is no dead letter of another queue");
-        const Queue origin =
-            TRY(need_queue(store, name.beside(message.deaths.front().queue.view())));
+        const Bytes wanted = name.beside(message.deaths.front().queue.view());
+        if (store.head.group != kOwner && !store.queue(wanted)) return std::nullopt;
+        const Queue origin = TRY(need_queue(store, wanted));
         // A full drop-head queue would send its oldest messages back to this dead-letter queue.
         if (exceeds(origin, 1, message.body_bytes)) return fault(kQueueFull, refusal_of(origin));
         return origin;
@@ -402,13 +461,11 @@ Checked<uint64_t> retry(Store& store, const Queue& queue, uint64_t count) {
     Front front(store, queue);
     uint64_t sent = 0;
     for (; sent < count && queue.state.ready > 0; ++sent) {
-        const Checked<Queue> origin = origin_of(front.peek());
+        const auto origin = origin_of(front.peek());
         if (!origin && sent == 0) return std::unexpected(origin.error());
         if (!origin) break;
-        Message message = front.pop();
-        message.exchange = message.deaths.front().exchange;
-        message.routing_key = message.deaths.front().routing_key;
-        arrive(store, *origin, std::move(message), {});
+        *origin ? send_back(store, **origin, front.pop())
+                : post(store, kOwner, {Parcel::Kind::Revive, queue.id, front.pop()});
     }
     return sent;
 }

@@ -2,6 +2,7 @@
 // letters. A function that returns a fault has changed nothing.
 #pragma once
 
+#include "facet/queue/groups/parcels.h"
 #include "facet/queue/shelf.h"
 
 namespace asterias::queue {
@@ -18,10 +19,25 @@ enum class IfFull : bool { RefuseAll, ServeOthers };
 struct LastRoute {
     const Step* step = nullptr;  // null if the route depends on more than that
     std::vector<uint64_t> queues;
+    // If set, a message for a queue with another home is refused, and not put into the outbox.
+    bool must_be_local = false;
 };
 Checked<Published> publish(Store& store, const Step& step, IfFull if_full, LastRoute& last);
 Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step& step,
                    IfFull if_full);
+
+// Adds a message from another group, whatever the limits of the queue, unless it is a duplicate.
+void admit(Store& store, const Queue& queue, Message message, const Arrival& arrival);
+// Makes the message a dead letter. A queue that rejects publishers still takes dead letters, because
+// they would be lost otherwise.
+void bury(Store& store, const Queue& from, Message original, Reason reason,
+          DeadLetters otherwise = DeadLetters::Nowhere, uint64_t last_pause_ms = 0);
+// Keeps a dead letter that has no route in its queue, until the next attempt.
+void await_route(Store& store, const Queue& from, Message message, Reason reason,
+                 uint64_t last_pause_ms);
+// Sends a dead letter back, whatever the limits of its origin. If there can be no such queue, the
+// message returns to `from`. Requires: the message has a history.
+void revive(Store& store, const Queue& from, Message message);
 
 // Counts the next message of the queue as handed out. Nothing if only expired ones were in the way.
 std::optional<Message> hand_out(Store& store, const Queue& queue, Front& front,

@@ -5,6 +5,7 @@
 #include "core/store/lease.h"
 #include "facet/queue/chores.h"
 #include "facet/queue/consumers.h"
+#include "facet/queue/groups/mail.h"
 #include "facet/queue/limits.def"
 #include "facet/queue/topology.h"
 
@@ -38,12 +39,18 @@ Outcome get_one(Store& store, const Orders& orders, Session& session, const Queu
 
 Checked<Outcome> run_on_queue(Store& store, const Orders& orders, Session& session,
                               const Step& step) {
+    const bool defines = step.verb == Verb::DeclareQueue && !step.has(flag::kPassive);
+    if (!defines) TRY(check_place(store, step.name, step.targets.empty() ? 0 : step.targets[0]));
+    store.groups = orders.groups;
     const auto found = step.verb == Verb::DeclareQueue
                            ? declare_queue(store, step, orders.connection)
                            : find_queue(store, step.name, orders.connection);
+    store.groups = 0;
     if (!found && found.error().code == Code::NotFound && step.verb == Verb::DeleteQueue)
         return Outcome();
     const Queue queue = TRY(found);
+    // The declaration holds, but only the home of the queue can count its messages.
+    if (queue.is_remote()) return elsewhere();
     switch (step.verb) {
         case Verb::DeclareQueue:
             note_use(store, queue);
@@ -127,7 +134,7 @@ Checked<> run_steps(Store& store, const Orders& orders, Session& session) {
     session.sequence = orders.sequence;
     session.received = std::clamp(orders.received, session.received, session.next_claim);
     session.outcomes.clear();
-    LastRoute route;
+    LastRoute route{.must_be_local = true};
     for (session.steps_run = 0; session.steps_run < orders.steps.size();) {
         const uint64_t at = session.steps_run++;
         Checked<Outcome> result = run_step(store, orders, session, orders.steps[at], route);
@@ -180,6 +187,9 @@ public:
                                     std::to_string(std::to_underlying(done.error().code)) + " " +
                                     done.error().text);
             }
+            // Only an error takes back the parts that the transaction has in other groups.
+            if (entry.orders.is_atomic && !entry.refusal.empty())
+                return kv::Reply::error(entry.refusal);
         }
         conclude(store_);
         return reply();
@@ -203,7 +213,11 @@ private:
 
     // A batch that cannot be decoded becomes an empty one, which names no session.
     Entry& add(const Bytes& encoded) {
-        return entries_.emplace_back(decode<Orders>(encoded).value_or(Orders()));
+        Entry& entry = entries_.emplace_back(decode<Orders>(encoded).value_or(Orders()));
+        Orders& orders = entry.orders;
+        for (size_t i = 0; i < std::min(orders.steps.size(), orders.targets.size()); ++i)
+            orders.steps[i].targets = std::move(orders.targets[i]);
+        return entry;
     }
 
     Checked<> run(Entry& entry) {

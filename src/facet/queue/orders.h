@@ -87,6 +87,8 @@ struct Step {
     Bytes dedup{};
     std::vector<Bytes> keys{};  // further routing keys
     Content content{};
+    // The ids of its queues, if the gateway has looked them up. They travel in Orders::targets.
+    std::vector<uint64_t> targets{};
 
     bool has(uint16_t flag) const { return flags & flag; }
     size_t bytes() const;
@@ -111,13 +113,17 @@ struct Orders {
     uint64_t oldest = 1;     // all deliveries before this one are settled
     bool wants_claims = false;
     std::vector<Step> steps{};
+    uint64_t groups = 0;  // how many groups may become the home of a new queue (groups/places.h)
+    std::vector<std::vector<uint64_t>> targets{};  // for each step, up to the last one that has any
 
     WIRE_FIELDS(session, connection, sequence, may_open, is_atomic, received, oldest, wants_claims,
-                steps)
+                steps, groups, targets)
 };
 
 // These two results of a Publish do not close the channel.
 inline constexpr Code kUnroutable = Code::NoRoute, kQueueFull = Code::ContentTooLarge;
+// The step has to go to another group, and the later steps have not run. No client sees this code.
+inline constexpr auto kElsewhere = static_cast<Code>(307);
 
 // The result of a step. It is omitted for a success with two zeros and no text. For a successful
 // Get or Consume, the text is the queue's consumer timeout in decimal digits, if it has one.

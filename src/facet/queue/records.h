@@ -17,6 +17,9 @@ namespace asterias::queue {
 enum class Kind : char {
     HostMeta = 'V',      // by the name of a virtual host: an AMQP table, which has no effect
     Policy = 'P',        // by is_operator and full name
+    Link = 'L',          // by peer: how far the parcels to and from another group have come
+    Parcel = 'M',        // by peer and number: the outbox (groups/parcels.h)
+    Tombstone = 'T',     // by queue: it is deleted, and the owner has not confirmed that
     Listener = 'a',      // by queue, rank and order: each consumer of a queue
     Binding = 'b',       // by exchange, words of the pattern, destination and fingerprint
     Content = 'c',       // by number
@@ -82,9 +85,20 @@ struct Head {
     int64_t look_ms = 0;        // when to search for due timers next
     int64_t armed_ms = 0;       // when the leader runs Call::Timer, or 0 for never
     int64_t stood_ms = 0;  // the part of now_ms during which the store was stalled (base/awake.h)
+    uint64_t group = 0;    // this group's number, from its first parcel on (groups/places.h)
+    bool has_placed = false;  // a queue has been given another home
 
     WIRE_FIELDS(definitions, last_number, label, epoch, now_ms, wall_ms, timers, chores,
-                timed_from_ms, look_ms, armed_ms, stood_ms)
+                timed_from_ms, look_ms, armed_ms, stood_ms, group, has_placed)
+};
+
+// All four are numbers of parcels.
+struct Link {
+    uint64_t applied = 0;    // the last one from the peer
+    uint64_t posted = 0;     // the last one for the peer
+    uint64_t forgotten = 0;  // those for the peer up to this one may be deleted
+    uint64_t swept = 0;      // those up to this one are deleted
+    WIRE_FIELDS(applied, posted, forgotten, swept)
 };
 
 enum class Origin : uint8_t {
@@ -104,10 +118,11 @@ struct Definition {
     Bytes arguments{};
     Settings settings{};  // without those of policies; see Queue::settings()
     std::optional<Governed> governed{};
+    uint64_t home = 0;  // the group that has the messages, or 0 for the group of this record
 
     // Whether this is the queue in which the messages of a delayed exchange wait.
     bool holds_delays() const { return owner.view() == kOwnerOfDelays; }
-    WIRE_FIELDS(name, origin, flags, owner, arguments, settings, governed)
+    WIRE_FIELDS(name, origin, flags, owner, arguments, settings, governed, home)
 };
 
 // The ready messages of one rank_of(). Reads stay in [first, last] to skip deleted records.
@@ -214,6 +229,7 @@ enum class Chore : uint8_t {
     Unbind,   // removes the bindings of a deleted queue or exchange
     Sweep,    // deletes the messages of an old generation of a queue
     Govern,   // applies the policies to the queues or exchanges whose names have a prefix
+    Forget,   // deletes the parcels that another group has received
 };
 
 }  // namespace asterias::queue

@@ -1,6 +1,7 @@
 #include "facet/queue/replies.h"
 
 #include "base/text.h"
+#include "facet/queue/groups/places.h"
 #include "facet/queue/policy/governing.h"
 #include "facet/queue/shelf.h"
 #include "facet/queue/topology.h"
@@ -111,6 +112,7 @@ Checked<Queue> any_queue(Store& store, const Bytes& name) {
 }  // namespace
 
 Reply error_reply(const amqp::Fault& fault) {
+    if (fault.code == kElsewhere) return Reply::error(kElsewhereError);
     const std::string word = fault.code == Code::NotFound || fault.code == Code::NotAllowed
                                  ? "NOTFOUND "
                              : fault.code == Code::ResourceLocked ? "LOCKED "
@@ -163,6 +165,8 @@ Checked<Reply> describe(Store& store, const Request& request) {
     fields.add("durable", (definition.flags & flag::kDurable) != 0);
     fields.add("auto_delete", (definition.flags & flag::kAutoDelete) != 0);
     fields.add("exclusive", !definition.owner.empty());
+    if (store.head.group != kOwner)
+        fields.add("keyspace", kv::keyspace_name(facet_of(store.head.group)));
     add_policies(fields.add_table("arguments", definition.arguments), queue);
     return fields.take();
 }

@@ -3,6 +3,7 @@
 #include "base/awake.h"
 #include "core/recovery/jumps.h"
 #include "core/store/lease.h"
+#include "facet/queue/groups/mail.h"
 
 namespace asterias::queue {
 namespace {
@@ -10,6 +11,8 @@ namespace {
 constexpr size_t kBudget = 512;
 // Notifications carry deliveries up to these limits. Beyond them, gateways fetch the deliveries.
 constexpr size_t kNewsBytesMax = 3900, kSessionsWithNewsMax = 256;
+// Each group counts in a range of its own, so a dead letter keeps an ID that is unique in any queue.
+constexpr uint64_t kNumbersOfGroup = uint64_t{1} << 44;
 
 }  // namespace
 
@@ -22,7 +25,8 @@ Store::Store(kv::Run& run) : FacetStore(run), budget(kBudget) {
         head.epoch += is_restored;
         // Skip ahead: consumers may have seen IDs of lost messages, and treat reuse as duplicates.
         if (is_restored || recovery::jumps_between(run.stored(0)->version, run.context.revision))
-            head.last_number = std::max(head.last_number, static_cast<uint64_t>(wall_ms) * 1000);
+            head.last_number = std::max(head.last_number, static_cast<uint64_t>(wall_ms) * 1000 +
+                                                              head.group * kNumbersOfGroup);
         const int64_t before_ms = head.now_ms;
         head.now_ms += std::max<int64_t>(0, wall_ms - std::exchange(head.wall_ms, wall_ms));
         if (!is_restored) head.stood_ms += standstill_ms(before_ms, head.armed_ms, head.now_ms);
@@ -31,7 +35,15 @@ Store::Store(kv::Run& run) : FacetStore(run), budget(kBudget) {
     head_before_ = encode(head);
 }
 
+void Store::become(uint64_t group) {
+    head.group = group;
+    head.last_number = std::max(head.last_number, group * kNumbersOfGroup);
+}
+
 void Store::finish() {
+    for (const auto& [key, entry] : cache<Definition>().entries)
+        if (entry.value && entry.value->home != kOwner && encode(*entry.value) != entry.stored)
+            post_definition(*this, number_at(key, 1), *entry.value);
     std::apply([this](auto&... all) { (all.write_back(*this), ...); }, caches_);
     ring_bells();
     arm_timer();

@@ -49,6 +49,8 @@ struct Queue {
         return definition.governed ? definition.governed->ack_timeout_ms
                                    : ack_timeout_ms_of(definition.arguments).value_or(std::nullopt);
     }
+    // True if another group has the messages and the consumers. The state is then empty.
+    bool is_remote() const { return definition.home != 0; }
     std::string shelf(uint16_t rank, uint64_t position) const {
         return key_of(Kind::Shelf, id, state.generation, rank, position);
     }
@@ -64,6 +66,8 @@ public:
 
     int64_t now() const { return head.now_ms; }
     uint64_t next_number() { return ++head.last_number; }
+    // Records which group this is, and moves the counter into the range of that group.
+    void become(uint64_t group);
     Checked<> check_room_for_definition() const;
 
     // Finds a Definition, State, Exchange, Session or Consumer. Returns null if there is none.
@@ -104,6 +108,8 @@ public:
     size_t budget;  // how many more messages, consumers or bindings the command may process
     std::set<std::pair<Chore, std::string>> wanted;
     std::set<Bytes> senders;  // the sessions that have sent this command
+    size_t groups = 0;        // how many groups may become the home of a queue that is created now
+    bool has_posted = false;  // the command has stored a parcel
     // These two keep what the command has read. A change of a policy or a binding resets them.
     std::shared_ptr<PolicyMatcher> policies;
     std::map<uint64_t, std::vector<Share>> shares;  // by consistent-hash exchange

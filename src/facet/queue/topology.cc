@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "facet/queue/exchanges/delaying.h"
+#include "facet/queue/groups/mail.h"
 #include "facet/queue/policy/governing.h"
 #include "facet/queue/routing.h"
 #include "facet/queue/shelf.h"
@@ -51,15 +52,15 @@ std::unexpected<amqp::Fault> locked(const Bytes& name) {
 Checked<Queue> create_queue(Store& store, Definition definition) {
     TRY(check_host(store, Name::of(definition.name).host));
     TRY(store.check_room_for_definition());
-    ++store.head.definitions;
-    const uint64_t id = store.next_number();
-    store.put(key_of(Kind::QueueName, definition.name), encode(Number{id}));
-    if (!definition.owner.empty())
-        store.put(key_of(Kind::Owned, definition.owner, id), kv::kPresent);
-    store.add(key_of(Kind::Definition, id), std::move(definition));
-    store.add(key_of(Kind::State, id), State());
-    govern(store, *store.queue(id));
-    return *store.queue(id);
+    definition.home = choose_home(store, definition);
+    const Queue queue = store_queue(store, store.next_number(), std::move(definition));
+    govern(store, queue);
+    if (!queue.is_remote()) return queue;
+    store.head.has_placed = true;
+    post_definition(store, queue.id, queue.definition);
+    // Clients that wait for a message of the queue have to wait at its home from now on.
+    kv::ring(store.run(), bell_of_queue(queue.definition.name.view()));
+    return queue;
 }
 
 // A queue that was never declared is durable, and so is good enough for a transient declaration.
@@ -201,6 +202,16 @@ Checked<Queue> find_queue(Store& store, const Bytes& name, const Bytes& connecti
     return *queue;
 }
 
+Queue store_queue(Store& store, uint64_t id, Definition definition) {
+    ++store.head.definitions;
+    store.put(key_of(Kind::QueueName, definition.name), encode(Number{id}));
+    if (!definition.owner.empty())
+        store.put(key_of(Kind::Owned, definition.owner, id), kv::kPresent);
+    store.add(key_of(Kind::Definition, id), std::move(definition));
+    store.add(key_of(Kind::State, id), State());
+    return *store.queue(id);
+}
+
 Checked<Queue> need_queue(Store& store, const Bytes& name) {
     if (const auto queue = store.queue(name))
         return queue->definition.holds_delays() ? locked(name) : Checked<Queue>(*queue);
@@ -235,6 +246,7 @@ Checked<Queue> declare_queue(Store& store, const Step& step, const Bytes& connec
     }
     if (origin == Origin::Created)
         asked.settings = combined(stored->definition.settings, asked.settings);
+    asked.home = stored->definition.home;
     *store.find<Definition>(key_of(Kind::Definition, stored->id)) = std::move(asked);
     govern(store, *stored);
     return *stored;
@@ -257,6 +269,7 @@ uint64_t delete_queue(Store& store, const Queue& queue) {
     if (queue.state.consumers > 0) store.want(Chore::Dismiss, id);
     if (const Bytes& owner = queue.definition.owner; !owner.empty())
         store.remove(key_of(Kind::Owned, owner, id));
+    post_deletion(store, queue);
     store.want(Chore::Unbind, id);
     --store.head.definitions;
     store.remove(key_of(Kind::QueueName, queue.definition.name));
@@ -268,7 +281,7 @@ uint64_t delete_queue(Store& store, const Queue& queue) {
 void note_use(Store& store, const Queue& queue) {
     const bool expires = queue.settings().unused_ms != kNone;
     int64_t& at_ms = queue.state.unused_at_ms;
-    if (!expires && !at_ms) return;
+    if (queue.is_remote() || (!expires && !at_ms)) return;
     const std::string key = key_of(Kind::State, queue.id);
     if (at_ms) store.clear_timer(std::exchange(at_ms, 0), key);
     if (!expires || queue.state.consumers > 0) return;

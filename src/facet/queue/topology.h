@@ -15,6 +15,8 @@ Checked<bool> delete_host(Store& store, const Bytes& host);
 Checked<Queue> find_queue(Store& store, const Bytes& name, const Bytes& connection);
 // Makes the queue if there is none.
 Checked<Queue> need_queue(Store& store, const Bytes& name);
+// Stores a new queue without any check. Requires: no queue has this id or this name.
+Queue store_queue(Store& store, uint64_t id, Definition definition);
 Checked<Queue> declare_queue(Store& store, const Step& step, const Bytes& connection);
 // Returns the number of its waiting messages.
 uint64_t delete_queue(Store& store, const Queue& queue);

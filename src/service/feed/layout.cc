@@ -11,6 +11,7 @@ Layout::Layout(router::Catalogue routes, const catalogue::Catalogue& known)
       next_(known.next),
       log_groups_(catalogue::bulk_group_count(known, kv::Facet::Log)),
       chunk_groups_(catalogue::bulk_group_count(known, kv::Facet::Chunks)),
+      queue_groups_(catalogue::queue_group_count(known)),
       level_(known.level) {
     using enum catalogue::Tenure;
     for (const router::Keyspace& owner : routes_.keyspaces)

@@ -51,6 +51,7 @@ public:
     size_t bulk_group_count(kv::Facet kind) const {
         return kind == kv::Facet::Log ? log_groups_ : chunk_groups_;
     }
+    size_t queue_group_count() const { return queue_groups_; }
     kv::Level level() const { return level_; }
     // Only a newer catalogue can have it.
     bool is_future(KeyspaceId part) const { return part >= next_; }
@@ -67,6 +68,7 @@ private:
     std::map<KeyspaceId, KeyspaceId> owners_;        // by part
     KeyspaceId next_;
     size_t log_groups_ = kv::kBulkGroupsLeast, chunk_groups_ = kv::kBulkGroupsLeast;
+    size_t queue_groups_ = 0;
     kv::Level level_ = kv::Level::Strings;
 };
 

@@ -1,1 +1,1 @@
-module(COLD DEPS base wire/admin facet/parse facet/queue service/cluster)
+module(COLD DEPS base wire/admin core/catalogue facet/parse facet/queue service/cluster)

@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "base/text.h"
+#include "core/catalogue/units.h"
 #include "facet/parse/use.h"
+#include "facet/queue/groups/places.h"
 #include "facet/queue/requests.h"
 #include "service/cluster/access.h"
 #include "service/queue/limits.def"
@@ -79,7 +81,13 @@ port::Task<Result<std::vector<QueueFigures>>> survey_queues(ClusterAccess& acces
             {Bytes::literal("PREFIX"), Bytes::copy(prefix), Bytes::literal("AFTER"),
              queues.empty() ? Bytes() : Bytes::copy(queues.back().name), Bytes::literal("COUNT"),
              Bytes::copy(std::to_string(count))});
-        const kv::Reply page = CO_TRY(co_await access.ask_facet(std::move(command)));
+        kv::Reply page = CO_TRY(co_await access.ask_facet(command));
+        const size_t groups = catalogue::queue_group_count(*access.catalogue());
+        for (queue::Group group = 1; group <= groups; ++group) {
+            command.facet = queue::facet_of(group);
+            kv::Reply figures = CO_TRY(co_await access.ask_facet(command));
+            queue::fill_page(page, std::move(figures));
+        }
         std::ranges::transform(page.items, std::back_inserter(queues), figures_in);
         if (page.items.size() < count) break;
     }

@@ -49,6 +49,7 @@ std::optional<Duration> timeout_of(const Bell& bell) {
 }
 
 std::vector<Awaited> awaited_by(const Bell& bell, kv::Facet facet) {
+    if (bell.facet != kv::Facet::None) facet = bell.facet;
     return {{.database = kv::kBellDatabase, .key = Bytes::copy(bell.key), .facet = facet}};
 }
 
@@ -111,6 +112,7 @@ private:
     void run();
     bool found_nothing(kv::Reply& reply);
     void begin_to_wait();
+    void follow_bell();
     // Leaves the queue of waiters, and wakes up to `called` of the next ones.
     void leave(size_t called);
 
@@ -119,7 +121,7 @@ private:
     const resp::CommandSpec& spec_;
     kv::Command command_;
     const std::optional<Bell> bell_;
-    const std::vector<Awaited> keys_;
+    std::vector<Awaited> keys_;
     State state_ = State::New;
     uint64_t ticket_ = 0;     // the ticket from Waiters, or 0 if not queued
     bool waits_ = false;      // the first attempt found nothing
@@ -155,10 +157,24 @@ bool Wait::take(kv::Reply& reply, const execute::Listing*) {
         leave(state_ == State::Called);
         return true;
     }
+    if (bell_ && bell_->facet != kv::Facet::None && ticket_) follow_bell();
     const bool called = std::exchange(state_, State::Resting) == State::Called;
     if (!waits_) begin_to_wait();
     if (called && is_resting()) run();
     return false;
+}
+
+// If another keyspace sends the notification now, the command waits there. It runs once more,
+// because it may have missed an event, and the next waiters are woken so that they follow.
+void Wait::follow_bell() {
+    const Bell now = gateway_.feature_of(spec_)->bell_of(command_).value();
+    if (now.facet == keys_.front().facet) return;
+    gateway_.waiters.remove(keys_, ticket_);
+    const auto before = std::exchange(keys_, awaited_by(now, command_.facet));
+    ticket_ = gateway_.waiters.add(keys_, *this);
+    if (waits_) gateway_.waiters.watch(keys_);
+    gateway_.waiters.call(before, kCalledBehind);
+    state_ = State::Called;
 }
 
 void Wait::begin_to_wait() {

@@ -208,9 +208,9 @@ port::Task<ClusterView> Surveyor::survey() {
         out.view.groups.push_back({led[group].report, group, keyspace ? keyspace->name : "system",
                                    wanted_copies(*out.catalogue, group),
                                    is_pinned(*out.catalogue, group), !serves});
-        // An idle group is no load, so the groups of topics, and those of files, each form a pool.
+        // An idle group is no load, so the groups of topics, files and queues each form a pool.
         if (const kv::Facet facet = keyspace ? keyspace->facet() : kv::Facet::None;
-            kv::is_bulk(facet))
+            kv::is_numbered(facet))
             out.view.groups.back().pool = std::to_underlying(kv::kind_of(facet));
     }
     co_return out;

@@ -258,7 +258,7 @@ void KeyspaceChanger::create_for(kv::Facet facet) {
 port::Task<> KeyspaceChanger::create_in_background(kv::Facet facet, kv::Facet task) {
     KeyspaceChange change;
     change.name = kv::keyspace_name(facet);
-    if (kv::is_bulk(facet))
+    if (kv::is_numbered(facet))
         if (const auto wish = wish_for_bulk_group(*access_.catalogue(), facet); wish.copies_chosen)
             change.copies = wish.copies;
     const auto made = co_await apply(std::move(change));

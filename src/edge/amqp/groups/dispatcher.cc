@@ -1,0 +1,347 @@
+#include "edge/amqp/groups/dispatcher.h"
+
+#include "edge/shared/gateway.h"
+
+namespace asterias::edge_amqp {
+namespace {
+
+using queue::Route;
+
+constexpr size_t kStepsOfWave = 1024;
+constexpr Duration kPauseOfLookup = milliseconds(100);
+
+bool is_for_all_groups(Verb verb) { return verb == Verb::Limit || verb == Verb::Flow; }
+
+bool shares_wave(const Session::Item& item) {
+    const Verb verb = item.step.verb;
+    return !item.joined && (verb == Verb::Publish || verb == Verb::Nothing || settles(verb) ||
+                            is_for_all_groups(verb));
+}
+
+bool defines_queue(const Step& step) {
+    return step.verb == Verb::DeclareQueue && !step.has(queue::flag::kPassive);
+}
+
+}  // namespace
+
+Dispatcher& Dispatchers::open(Session::Listener& listener, Bytes connection) {
+    auto made = std::make_unique<Dispatcher>(*this, std::move(connection), listener);
+    const Dispatcher* key = made.get();
+    return *open_.emplace(key, std::move(made)).first->second;
+}
+
+void Dispatchers::remove(const Dispatcher& dispatcher) {
+    if (auto node = open_.extract(&dispatcher))
+        gateway().shard.post([last = std::move(node.mapped())] {});
+}
+
+Dispatcher::Dispatcher(Dispatchers& all, Bytes connection, Session::Listener& listener)
+    : all_(all),
+      listener_(&listener),
+      legs_(all.holders, std::move(connection), *this, listener),
+      pause_(all.gateway().shard) {}
+
+// --- the channel's side --------------------------------------------------------------------------
+
+void Dispatcher::add(Session::Item item) {
+    if (will_close_ || has_stopped_) return;
+    legs_.note_ordered(item.step);
+    if (!legs_.is_spread()) return legs_.in(kOwner).add(std::move(item));
+    const bool may_extend = !entries_.empty() && !entries_.back().is_sent;
+    if (!may_extend || !extend(entries_.back().item, item)) push(std::move(item));
+    advance_later();
+}
+
+void Dispatcher::after_steps(std::move_only_function<void()> action) {
+    if (queued_bytes() == 0) return action();
+    add({{}, [then = std::move(action)](const Step&, const Outcome&) mutable { then(); }});
+}
+
+void Dispatcher::close() {
+    will_close_ = true;
+    legs_.stop_deliveries();
+    advance_later();
+}
+
+// The steps of a client that has left still run, unless they would have to wait for room.
+void Dispatcher::abandon() {
+    listener_ = nullptr;
+    close();
+    if (has_stopped_ || (legs_.is_spread() && legs_.is_blocked())) stop();
+}
+
+void Dispatcher::stop() {
+    has_stopped_ = true;
+    if (joint_) joint_->cancel(all_.gateway().shard);
+    legs_.abandon();
+    under_way_.clear();
+    while (!entries_.empty())
+        pop();
+    pause_.cancel();
+    if (!listener_) all_.remove(*this);
+}
+
+void Dispatcher::push(Session::Item item) {
+    bytes_ += item.step.bytes();
+    all_.holders.of_owner.queued_bytes += item.step.bytes();
+    entries_.push_back({std::move(item)});
+}
+
+void Dispatcher::pop() {
+    bytes_ -= entries_.front().item.step.bytes();
+    all_.holders.of_owner.queued_bytes -= entries_.front().item.step.bytes();
+    entries_.pop_front();
+}
+
+// The entry leaves before its callback runs, because the callback may stop the dispatcher.
+void Dispatcher::report_results() {
+    while (!entries_.empty() && entries_.front().is_sent && entries_.front().parts == 0) {
+        Session::Then then = std::move(entries_.front().item.then);
+        const Step step = entries_.front().item.step;
+        const Outcome outcome = std::move(entries_.front().outcome);
+        pop();
+        misses_ = 0;
+        if (then && listener_) then(step, outcome);
+    }
+}
+
+// --- waves ---------------------------------------------------------------------------------------
+
+void Dispatcher::advance_later() {
+    if (std::exchange(will_advance_, true)) return;
+    all_.gateway().shard.post([self = anchor_.weak()] {
+        if (self.get()) self.get()->advance();
+    });
+}
+
+void Dispatcher::advance() {
+    will_advance_ = false;
+    if (has_stopped_ || is_waiting_ || pause_.running() || !under_way_.empty()) return;
+    if (!entries_.empty() && entries_.front().is_sent) {
+        report_results();
+        if (listener_) listener_->on_progress();
+        if (has_stopped_) return;
+    }
+    if (queued_bytes() == 0 && will_close_) return legs_.close();
+    if (entries_.empty()) return;
+    if (stale_.empty()) return look_up(wave_size());
+    edge_queue::directory_of(all_.gateway())
+        .reconcile(std::exchange(stale_, {}), ++misses_ > 1, wait());
+}
+
+edge_queue::Finished Dispatcher::wait() {
+    is_waiting_ = true;
+    return [weak = anchor_.weak()](const std::string& error) {
+        Dispatcher* self = weak.get();
+        if (!self || self->has_stopped_) return;
+        self->is_waiting_ = false;
+        if (error.empty() && self->misses_ <= 2) return self->advance_later();
+        if (!self->listener_) return self->stop();
+        self->pause_.start(kPauseOfLookup, [self] { self->advance(); });
+    };
+}
+
+size_t Dispatcher::wave_size() const {
+    size_t size = 0;
+    while (size < std::min(entries_.size(), kStepsOfWave) && shares_wave(entries_[size].item))
+        ++size;
+    return std::max({size, entries_.front().item.joined, size_t{1}});
+}
+
+bool Dispatcher::needs_route(const Entry& entry) {
+    const Step& step = entry.item.step;
+    if (entry.is_sent) return false;
+    if (defines_queue(step)) return entry.is_declared;
+    return step.verb == Verb::Publish || step.verb == Verb::DeclareQueue ||
+           step.verb == Verb::DeleteQueue || step.verb == Verb::Purge || step.verb == Verb::Get ||
+           step.verb == Verb::Consume;
+}
+
+void Dispatcher::look_up(size_t wave) {
+    edge_queue::Directory& directory = edge_queue::directory_of(all_.gateway());
+    edge_queue::Inquiry inquiry;
+    std::vector<Route> cached;
+    bool is_cached = true;
+    const Entry* last = nullptr;
+    for (size_t i = 0; i < wave; ++i) {
+        Entry& entry = entries_[i];
+        if (!needs_route(entry)) continue;
+        const Step& step = entry.item.step;
+        is_cached &= !entry.was_bounced;
+        if (last && !sends_properties_ && step.keys.empty() && last->item.step.keys.empty() &&
+            step.key == last->item.step.key && step.name == last->item.step.name) {
+            entry.answer = last->answer;
+            continue;
+        }
+        last = &entry;
+        const queue::Question question = queue::question_of(step, sends_properties_);
+        entry.answer = inquiry.add(question);
+        if (!is_cached || entry.answer < cached.size()) continue;
+        const auto place = question.keys.empty() ? directory.cached(question.name) : std::nullopt;
+        is_cached = place.has_value();
+        if (place) cached.push_back({.places = {*place}});
+    }
+    if (is_cached) return send_wave(wave, cached);
+    directory.look_up(std::move(inquiry),
+                      [self = anchor_.weak(), wave, end_wait = wait()](
+                          const std::vector<Route>& routes, const std::string& error) {
+                          if (!error.empty()) return end_wait(error);
+                          if (!self.get() || self.get()->has_stopped_) return;
+                          self.get()->is_waiting_ = false;
+                          self.get()->send_wave(wave, routes);
+                      });
+}
+
+// A step that will fail is a wave of its own, so that all earlier steps run, and no later one.
+void Dispatcher::send_wave(size_t wave, const std::vector<Route>& routes) {
+    const auto needs_properties = [](const Route& one) {
+        return one.kind == Route::Kind::NeedsProperties;
+    };
+    if (std::ranges::any_of(routes, needs_properties) && !std::exchange(sends_properties_, true))
+        return look_up(wave);
+    const bool is_atomic = entries_.front().item.joined > 0;
+    Parts parts;
+    size_t copies = 0, taken = 0;
+    for (; taken < wave && copies <= queue::kAtomicRecordsMax; ++taken) {
+        Entry& entry = entries_[taken];
+        if (entry.is_sent) continue;
+        if (needs_route(entry) && entry.answer >= routes.size()) break;
+        const Route* route = needs_route(entry) ? &routes[entry.answer] : nullptr;
+        const bool is_alone = !is_atomic && route && route->kind == Route::Kind::Refused;
+        if (is_alone && taken > 0) break;
+        divide(entry, route, parts);
+        if (route) copies += route->places.size();
+        if (is_alone) break;
+    }
+    if (is_atomic && taken < wave)
+        return on_fault({amqp::Code::PreconditionFailed,
+                         "the messages of this transaction have more than 65536 copies "
+                         "(amqp-transaction-records-max); commit more often"},
+                        {});
+    send_parts(std::move(parts), is_atomic);
+    if (under_way_.empty()) advance_later();
+}
+
+void Dispatcher::divide(Entry& entry, const Route* route, Parts& parts) {
+    const Step& step = entry.item.step;
+    const auto add_part = [&](Group group) -> Step& {
+        ++entry.parts;
+        return parts[group].emplace_back(&entry, step).step;
+    };
+    entry.is_sent = true;
+    if (step.verb == Verb::Nothing) return;
+    if (settles(step.verb))
+        return void(add_part(group_of_claim(step.number)).number = own_number_of(step.number));
+    if (is_for_all_groups(step.verb)) {
+        for (const Group group : legs_.groups())
+            add_part(group);
+        return;
+    }
+    if (step.verb == Verb::Cancel) {
+        const auto consumer = consumers_.extract(step.number);
+        return void(add_part(consumer ? consumer.mapped() : kOwner));
+    }
+    if (step.verb == Verb::Publish && route->kind == Route::Kind::Found) {
+        if (route->places.empty() && entry.done_in.none()) entry.outcome.code = queue::kUnroutable;
+        for (const auto& [group, id] : route->places) {
+            if (entry.done_in[group]) continue;
+            if (parts[group].empty() || parts[group].back().entry != &entry) add_part(group);
+            parts[group].back().step.targets.push_back(id);
+        }
+        return;
+    }
+    // The owner runs the steps on the topology, and reports a missing queue or exchange.
+    if (!route || route->places.empty() || route->places.front().group == kOwner) {
+        entry.is_declared = false;
+        return entry.done_in.none() ? void(add_part(kOwner)) : void();
+    }
+    Step& part = add_part(route->places.front().group);
+    part.targets = {route->places.front().queue};
+    if (part.verb == Verb::DeclareQueue) part.flags |= queue::flag::kPassive;
+}
+
+void Dispatcher::send_parts(Parts parts, bool is_atomic) {
+    joint_ = is_atomic && parts.size() > 1 ? std::make_shared<Joint>(parts.size()) : nullptr;
+    for (auto& [group, of_group] : parts) {
+        Session& session = legs_.in(group);
+        std::deque<Entry*>& sent = under_way_[group];
+        size_t left = of_group.size();
+        for (Part& part : of_group) {
+            sent.push_back(part.entry);
+            session.add({std::move(part.step),
+                         [this, group](const Step& step, const Outcome& outcome) {
+                             on_result(group, step, outcome);
+                         },
+                         is_atomic ? left-- : 0, joint_});
+        }
+    }
+}
+
+// --- the side of the sessions --------------------------------------------------------------------
+
+// The result is reported at once, because the first deliveries of a consumer follow it directly.
+void Dispatcher::on_result(Group group, const Step& step, const Outcome& outcome) {
+    const auto sent = under_way_.find(group);
+    Entry& entry = *sent->second.front();
+    sent->second.pop_front();
+    if (sent->second.empty()) under_way_.erase(sent);
+    --entry.parts;
+    entry.done_in.set(group);
+    if (entry.outcome.code == amqp::Code::Success) entry.outcome = outcome;
+    if (step.verb == Verb::Get && outcome.first)
+        entry.outcome.first = claim_in(group, outcome.first);
+    if (step.verb == Verb::Consume && group != kOwner) consumers_[step.number] = group;
+    legs_.note_result(group, step, outcome);
+    // The next method of any client has to find the same queues at the owner and at this group.
+    if (group != kOwner && (step.verb == Verb::DeleteQueue || entry.is_declared))
+        return edge_queue::directory_of(all_.gateway()).ferry.exchange(group, wait());
+    report_results();
+}
+
+void Dispatcher::on_progress() {
+    if (listener_) listener_->on_progress();
+    if (will_close_ || legs_.is_spread()) advance_later();
+}
+
+void Dispatcher::on_bounced(Group group, std::deque<Session::Item> items) {
+    if (!legs_.is_spread()) {
+        legs_.spread();
+        for (Session::Item& item : items)
+            push(std::move(item));
+        entries_.front().is_declared = defines_queue(entries_.front().item.step);
+        entries_.front().was_bounced = true;
+        return advance_later();
+    }
+    for (const Session::Item& item : items)
+        for (const uint64_t id : item.step.targets)
+            stale_.push_back({group, id});
+    if (const auto sent = under_way_.extract(group))
+        for (Entry* entry : sent.mapped()) {
+            --entry->parts;
+            entry->is_sent = false;
+            entry->was_bounced = true;
+            entry->is_declared = group == kOwner && defines_queue(entry->item.step);
+        }
+    advance_later();
+}
+
+void Dispatcher::on_blocked() {
+    const bool is_blocked = legs_.is_blocked();
+    if (listener_) return listener_->on_blocked(is_blocked ? legs_.why_blocked : std::string());
+    if (is_blocked && legs_.is_spread()) stop();
+}
+
+void Dispatcher::on_fault(const amqp::Fault& fault, const Step& step) {
+    const bool is_atomic = !entries_.empty() && entries_.front().item.joined > 0;
+    const Step failed = is_atomic ? Step() : step;
+    stop();
+    if (listener_) listener_->on_fault(fault, failed);
+}
+
+void Dispatcher::on_ended(const amqp::Fault* fault) {
+    Session::Listener* listener = std::exchange(listener_, nullptr);
+    stop();
+    if (listener) listener->on_ended(fault);
+}
+
+}  // namespace asterias::edge_amqp

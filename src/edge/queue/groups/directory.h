@@ -1,0 +1,75 @@
+// edge/queue/groups/directory.h: asks the owner for the places of queues and the routes of messages
+// (facet/queue/groups/places.h).
+// 1. An answer is read after its question was asked, so it reflects every acknowledged binding.
+// 2. The questions of one turn share a command.
+// 3. A place is returned only after its home has received the definition of the queue. So if the
+//    home answers kElsewhere, the queue is gone, and all later commands for that id fail too.
+// Threading: one shard. Callbacks are called as those of Ferry.
+#pragma once
+
+#include <deque>
+#include <span>
+
+#include "edge/queue/groups/ferry.h"
+
+namespace asterias::edge_queue {
+
+// The distinct questions of a sequence of steps or commands.
+class Inquiry {
+public:
+    // Returns the index of the answer. The indexes of new questions rise from 0.
+    size_t add(const queue::Question& question);
+
+private:
+    friend class Directory;
+    std::map<Bytes, size_t> indexes_;
+    std::vector<Bytes> encoded_;
+    std::vector<Bytes> queue_names_;  // for each question; empty if it is about an exchange
+};
+
+class Directory {
+public:
+    // Without an error, `routes` answers all questions, or the first ones if these have very many
+    // places.
+    using Answered =
+        std::function<void(std::vector<queue::Route> routes, const std::string& error)>;
+
+    explicit Directory(edge::Context& gateway) : ferry(gateway), gateway_(gateway) {}
+
+    // Returns where the queue was when it was last looked up.
+    std::optional<queue::Place> cached(const Bytes& name) const;
+    // Requires: the inquiry has a question.
+    void look_up(Inquiry inquiry, Answered done);
+    // Creates the queue, as QUEUE.PUT would, unless it exists.
+    void create(const Bytes& name, Finished done);
+    // Brings the owner and these groups to agree, after they have answered kElsewhere. If that has
+    // happened repeatedly, the owner sends the definitions again.
+    void reconcile(std::span<const queue::Place> places, bool is_repeated, Finished done);
+
+    Ferry ferry;
+
+private:
+    struct Asker {
+        Inquiry inquiry;
+        Answered done;
+        std::vector<queue::Route> routes{};
+        size_t places = 0, asked = 0;  // `asked` counts its questions in the present command
+    };
+
+    void enqueue(Asker asker);
+    void send_waiting();
+    void on_reply(std::vector<Asker> askers, const kv::Reply& reply);
+    void await_definitions(Asker asker);
+    void answer(Asker& asker);
+
+    edge::Context& gateway_;
+    std::deque<Asker> waiting_;
+    std::map<Bytes, queue::Place> cache_;
+    std::map<Group, uint64_t> defined_;  // each group has received the queues up to this id
+    edge::Anchor<Directory> anchor_{*this};
+};
+
+// Returns the directory of this gateway, which lives as long as the gateway.
+Directory& directory_of(edge::Gateway& gateway);
+
+}  // namespace asterias::edge_queue

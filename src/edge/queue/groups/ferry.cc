@@ -1,0 +1,118 @@
+#include "edge/queue/groups/ferry.h"
+
+#include "edge/shared/gateway.h"
+#include "service/feed/channel.h"
+
+namespace asterias::edge_queue {
+namespace {
+
+using queue::Call, queue::command_in, queue::encode, queue::Mail;
+
+std::string error_in(const kv::Reply& reply) {
+    return reply.kind == kv::Reply::Kind::Error ? reply.text.str() : std::string();
+}
+
+}  // namespace
+
+Finished after_all(size_t count, Finished done) {
+    struct Tally {
+        size_t left;
+        Finished done;
+        std::string error{};
+    };
+    return [tally = std::make_shared<Tally>(count, std::move(done))](const std::string& error) {
+        if (tally->error.empty()) tally->error = error;
+        if (--tally->left == 0) tally->done(tally->error);
+    };
+}
+
+bool Ferry::has_keyspace(Group group) const {
+    return gateway_.about.feed && gateway_.about.feed->leader_of(queue::facet_of(group));
+}
+
+void Ferry::ask(kv::Command command, Replied then) {
+    gateway_.strategy.execute(
+        {std::move(command),
+         {},
+         gateway_.options.command_timeout,
+         execute::StreamId(gateway_.self.new_client_id())},
+        [self = anchor_.weak(), next = std::move(then)](execute::Outcome outcome) mutable {
+            if (self.get()) next(std::move(outcome.reply));
+        });
+}
+
+void Ferry::collect(Group from, queue::Position position, Collected then) {
+    ask(command_in(from, Call::Collect, {encode(position)}),
+        [next = std::move(then)](const kv::Reply& reply) mutable {
+            next(kv::answer_in<Mail>(reply).value_or(Mail()), error_in(reply));
+        });
+}
+
+// A trip that is under way may have read the outbox already, so the caller waits for the next one.
+void Ferry::carry(Group from, Group to, Finished done) {
+    Trips& trips = trips_[{from, to}];
+    trips.next.push_back(std::move(done));
+    if (trips.present.empty()) depart({from, to});
+}
+
+void Ferry::depart(Way way) {
+    Trips& trips = trips_.at(way);
+    trips.present = std::exchange(trips.next, {});
+    collect(way.second, {way.first}, [this, way](const Mail& mail, const std::string& error) {
+        error.empty() ? load(way, mail.applied, queue::kNone) : arrive(way, error);
+    });
+}
+
+void Ferry::load(Way way, uint64_t after, uint64_t goal) {
+    collect(way.first, {way.second, after}, [=, this](Mail mail, const std::string& error) {
+        if (mail.parcels.empty()) return arrive(way, error);
+        const queue::Delivery delivery{way.first, way.second, after, std::move(mail.parcels)};
+        ask(command_in(way.second, Call::Deliver, {encode(delivery)}),
+            [this, way, last = std::min(goal, mail.posted)](const kv::Reply& reply) {
+                const auto applied = static_cast<uint64_t>(reply.integer);
+                if (reply.kind == kv::Reply::Kind::Error || applied >= last)
+                    return arrive(way, error_in(reply));
+                load(way, applied, last);
+            });
+    });
+}
+
+void Ferry::arrive(Way way, const std::string& error) {
+    Trips& trips = trips_.at(way);
+    const std::vector<Finished> callers = std::exchange(trips.present, {});
+    trips.next.empty() ? void(trips_.erase(way)) : depart(way);
+    for (const Finished& done : callers)
+        done(error);
+}
+
+void Ferry::exchange(Group group, Finished done) {
+    carry(group, kOwner, [this, group, then = std::move(done)](const std::string& error) {
+        error.empty() ? carry(kOwner, group, then) : then(error);
+    });
+}
+
+void Ferry::spread(Group group, Finished done) {
+    if (group != kOwner)
+        return carry(group, kOwner, [this, then = std::move(done)](const std::string& error) {
+            error.empty() ? spread(kOwner, then) : then(error);
+        });
+    collect(kOwner, {}, [this, then = std::move(done)](const Mail& mail, const std::string& error) {
+        if (mail.waiting.empty()) return then(error);
+        const Finished one = after_all(mail.waiting.size(), then);
+        for (const Group peer : mail.waiting)
+            carry(kOwner, peer, one);
+    });
+}
+
+void Ferry::forget(Group from, Group to, Finished done) {
+    collect(to, {from}, [=, this](const Mail& mail, const std::string& error) {
+        if (!error.empty()) return done(error);
+        kv::Command both{.op = kv::Op::Batch};
+        both.batch = {
+            command_in(to, Call::Deliver, {encode(queue::Delivery{from, to, mail.applied})}),
+            command_in(from, Call::Forget, {encode(queue::Position{to, mail.applied})})};
+        ask(std::move(both), [done](const kv::Reply& reply) { done(error_in(reply)); });
+    });
+}
+
+}  // namespace asterias::edge_queue
