@@ -46,7 +46,7 @@ void publish_state(Store& store, const Bridge& bridge, std::string_view state) {
                           .qos = 1,
                           .retain = true};
     store.begin_step();
-    std::ignore = publish(store, message, session_of(store, bridge), Source::Will);
+    std::ignore = publish(store, message, session_of(store, bridge), Source::Broker);
 }
 
 // The worker asks for the retained messages later, when it can pass them on.

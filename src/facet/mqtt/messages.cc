@@ -129,9 +129,10 @@ Checked<bool> publish(Store& store, const Message& message, uint64_t sender, Sou
         if (message.retain && message.payload.empty()) forget_retained(store, message.topic.view());
         return false;
     }
-    const bool is_will = source == Source::Will;
+    const bool may_refuse = source == Source::Client || source == Source::ReplacedClient;
+    const bool is_ordered = source == Source::Client || source == Source::Will;
     const auto [members, is_whole] = matches_of(store, message.topic.view());
-    if (!is_whole && !is_will)
+    if (!is_whole && may_refuse)
         return fault(Reason::QuotaExceeded,
                      "this topic meets over 100000 filters and levels (mqtt-fan-out-max)");
     Targets targets;
@@ -139,7 +140,7 @@ Checked<bool> publish(Store& store, const Message& message, uint64_t sender, Sou
         const auto chosen = member.group.empty() ? member : choose_in(store, member.group);
         if (!chosen || (chosen->options.no_local && chosen->id == sender)) continue;
         const Inbox& inbox = store.inbox(chosen->id).value();
-        if (inbox.holder == kFeeder && is_full(inbox) && !is_will)
+        if (inbox.holder == kFeeder && is_full(inbox) && may_refuse)
             return fault(Reason::QuotaExceeded,
                          "a feed of this topic is full (mqtt-waiting-max); run asterias why");
         if (!inbox.has_ended) targets[{chosen->id, member.group}].add(chosen->options, message);
@@ -152,7 +153,7 @@ Checked<bool> publish(Store& store, const Message& message, uint64_t sender, Sou
         replay_early(store, members, message.topic.view());
     if (is_kept) keep(store, message, content);
     int64_t uses = is_kept;
-    const uint64_t origin = source != Source::ReplacedClient && store.is_upgraded() ? sender : 0;
+    const uint64_t origin = is_ordered && store.is_upgraded() ? sender : 0;
     for (auto& [to, manner] : targets)
         uses += append(store, to.first, {content, std::move(manner), to.second, false, origin});
     count_uses(store, content, uses);

@@ -11,9 +11,11 @@
 
 namespace asterias::mqtt {
 
-enum class Source : uint8_t { Client, ReplacedClient, Will };
-// Returns whether a subscription has matched. A will is never refused. A message for a reserved
-// topic can only delete a retained message, which version 0.2 may have stored there.
+// Only Client and Will take a place in the order of the sender. Live messages that the sender's
+// connection publishes without knowing the stamp of that place are dropped.
+enum class Source : uint8_t { Client, ReplacedClient, Will, Broker };
+// Returns whether a subscription has matched. Will and Broker are never refused. A message for a
+// reserved topic can only delete a retained message, which version 0.2 may have stored there.
 Checked<bool> publish(Store& store, const Message& message, uint64_t sender, Source source);
 void forget_retained(Store& store, std::string_view topic);
 // Puts the next retained messages of a subscription into its inbox. True if more may follow.
