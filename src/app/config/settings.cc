@@ -156,6 +156,7 @@ const Row kRows[] = {
     {"AMQP port", "amqp-consumer-timeout", Kind::Time, 0, 87600 * kHour, "", kStart, "Time within which an AMQP client must acknowledge a delivery if no argument and no policy sets one, or 0 for no limit; RabbitMQ has 30min", AT(amqp.consumer_timeout)},
     {"AMQP port", "amqp-lease", Kind::Time, 2000, 10 * kMinute, "", kStart, "Time for which the AMQP connections of this node survive without the leader of the queues, and after which the unacknowledged messages of a dead node return", AT(amqp.lease)},
 
+    {"MQTT port", "mqtt-keep-alive-max", Kind::Time, 0, 65'535'000, "", kStart, "Longest keep-alive time of an MQTT client, or 0 for no limit; a client of MQTT 5 is given this time, and an older one is refused", AT(mqtt.keep_alive_max)},
     {"MQTT port", "mqtt-origins", Kind::Text, 0, 0, "", kStart, "Origins of web pages that may use MQTT over WebSocket without a password, such as https://app.example.com, separated by commas, or * for all", AT(mqtt.origins)},
 
     {"Kafka port", "kafka-advertise", Kind::Text, 0, 0, "", kStart, "HOST or HOST:PORT at which Kafka clients reach this node; by default, advertise or host with kafka-port", AT(kafka.advertise), checked_broker_address},

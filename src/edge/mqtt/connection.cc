@@ -138,6 +138,7 @@ Checked<> Connection::take_connect(const mqtt::Frame& frame) {
     if (connect.client.size() > mqtt::kClientIdBytesMax)
         return fault(Reason::BadClientId,
                      "a client id has at most 1024 bytes (mqtt-client-id-bytes-max)");
+    TRY(mqtt::limit_keep_alive(connect, terms, parts.keep_alive_max_s));
     is_logging_in_ = true;
     const bool has_name = !connect.user.value_or("").empty();
     if (!connect.password) connect.password.emplace();

@@ -35,6 +35,8 @@ public:
     MqttDoor(edge::Gateway& gateway, Options options)
         : options_(std::move(options)), parts_(gateway) {
         parts_.origins = options_.origins;
+        parts_.keep_alive_max_s = static_cast<uint16_t>(
+            std::chrono::ceil<std::chrono::seconds>(options_.keep_alive_max).count());
     }
 
     Result<void> listen() override {

@@ -8,6 +8,7 @@ namespace asterias::edge_mqtt {
 struct Options : edge::DoorOptions {
     uint16_t websocket_port = 0;  // mqtt-websocket-port
     std::string origins{};        // mqtt-origins
+    Duration keep_alive_max{};    // mqtt-keep-alive-max
 };
 
 }  // namespace asterias::edge_mqtt

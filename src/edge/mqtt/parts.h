@@ -34,7 +34,8 @@ struct Parts {
     // These totals include only connections that buffer more than kSmallBytes.
     size_t unfinished_bytes = 0, unread_bytes = 0;
     std::optional<Instant> last_logged;
-    std::string origins;  // the setting mqtt-origins
+    std::string origins;            // the setting mqtt-origins
+    uint16_t keep_alive_max_s = 0;  // mqtt-keep-alive-max
 };
 
 }  // namespace asterias::edge_mqtt
