@@ -48,15 +48,28 @@ def packed(version, kind, given):
 
 
 def hello(name="", version=5, clean=True, will=None, login=(), keep_alive=0, **properties):
-    """`will` is (topic, payload, properties); it is retained, and has QoS 1."""
+    """`will` is (topic, payload, properties); it is retained, and has QoS 1. With `bridge=True`,
+    the version has the mark of Mosquitto's bridges."""
+    level = version | 0x80 * properties.pop("bridge", False)
     if not clean:
         properties.setdefault("SessionExpiryInterval", 3600)
     flags = 2 * clean | 0x2C * bool(will) | 0xC0 * bool(login)
-    body = text("MQIsdp" if version == 3 else "MQTT") + bytes([version, flags]) + u16(keep_alive)
+    body = text("MQIsdp" if version == 3 else "MQTT") + bytes([level, flags]) + u16(keep_alive)
     body += packed(version, CONNECT, properties) + text(name)
     if will:
         body += packed(version, 99, will[2]) + text(will[0]) + text(will[1])
     return packet(CONNECT, body + b"".join(map(text, login)))
+
+
+def message_in(version, flags, body):
+    qos, end = flags >> 1 & 3, 2 + int.from_bytes(body[:2], "big")
+    at, properties = end + 2 * bool(qos), {}
+    number = int.from_bytes(body[end:at], "big")
+    if version == 5:
+        found, length = Properties(PUBLISH).unpack(body[at:])
+        at, properties = at + length, found.json()
+    topic, payload = body[2:end].decode(), body[at:].decode("latin-1")
+    return Message(topic, payload, qos, bool(flags & 1), bool(flags & 8), number, properties)
 
 
 class Wire:
@@ -132,19 +145,12 @@ class Client(Wire):
         return code
 
     def receive(self, acknowledge=True):
-        _, flags, body = self.next_of(PUBLISH)
-        qos, end = flags >> 1 & 3, 2 + int.from_bytes(body[:2], "big")
-        at, properties = end + 2 * bool(qos), {}
-        number = int.from_bytes(body[end:at], "big")
-        if self.version == 5:
-            found, length = Properties(PUBLISH).unpack(body[at:])
-            at, properties = at + length, found.json()
-        if acknowledge and qos == 2:
-            self.ask(PUBREC, number)
-        if acknowledge and qos:
-            self.send(packet(PUBACK if qos == 1 else PUBCOMP, u16(number)))
-        topic, payload = body[2:end].decode(), body[at:].decode("latin-1")
-        return Message(topic, payload, qos, bool(flags & 1), bool(flags & 8), number, properties)
+        message = message_in(self.version, *self.next_of(PUBLISH)[1:])
+        if acknowledge and message.qos == 2:
+            self.ask(PUBREC, message.id)
+        if acknowledge and message.qos:
+            self.send(packet(PUBACK if message.qos == 1 else PUBCOMP, u16(message.id)))
+        return message
 
     def payloads(self, count):
         return [self.receive().payload for _ in range(count)]

@@ -121,6 +121,18 @@ def test_mqtt_flood(claims: Claims, chosen: argparse.Namespace) -> None:
         bystander.claim_no_election()
 
 
+@pytest.mark.soak("mqtt-answers")
+def test_figures_that_change_are_sent_again(chosen: argparse.Namespace) -> None:
+    """A subscriber of $SYS receives changed figures without asking."""
+    with new_cluster(chosen, mqtt=True) as cluster:
+        reader = eventually(cluster.nodes[0].mqtt)
+        reader.subscribe("$SYS/broker/clients/connected")
+        equal(reader.receive()[1:4], ("1", 0, True), "the first figure")
+        other = eventually(cluster.nodes[1].mqtt)
+        equal(reader.receive()[1:4], ("2", 0, False), "the next figure")
+        other.leave()
+
+
 @pytest.mark.soak("mqtt-js", npm="bench/soak/mqttjs")
 def test_mqtt_js(claims: Claims, chosen: argparse.Namespace) -> None:
     """MQTT.js works unmodified while its node is killed (1 min)."""

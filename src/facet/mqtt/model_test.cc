@@ -196,6 +196,93 @@ TEST(Mqtt, AFullInboxDropsMessagesAndIsNamed) {
     EXPECT_TRUE(survey.contains(R"("overflowing":"asleep")")) << survey;
 }
 
+std::vector<std::string> payloads_of(Bench& bench, uint64_t session, std::string_view topic) {
+    const Fetch asked{bench.holder, 0, {{0, session, 0, 500}}};
+    const Pages read =
+        kv::answer_in<Pages>(bench.store.run(command_of(Call::Fetch, asked))).value();
+    std::vector<std::string> payloads;
+    for (const Delivery& delivery : read.pages.at(0).deliveries)
+        if (delivery.message.topic.view() == topic)
+            payloads.push_back(delivery.message.payload.str());
+    return payloads;
+}
+
+TEST(Mqtt, ALongReplayGivesARetainedMessageOnceAndBeforeANewerOne) {
+    Bench bench;
+    for (int i = 100; i < 300; ++i)
+        bench.run(
+            {.verb = Verb::Publish, .message = message_of(std::to_string(i), "old", 0, true)});
+    const uint64_t session = bench.connect("c");
+    ASSERT_TRUE(bench.run({.verb = Verb::Subscribe, .session = session, .name = "+"}).is_replaying);
+    for (const char* topic : {"100", "299", "299"})
+        bench.run({.verb = Verb::Publish, .message = message_of(topic, "new", 0)});
+    ASSERT_FALSE(bench.run({.verb = Verb::Replay, .session = session, .name = "+"}).is_replaying);
+    using Payloads = std::vector<std::string>;
+    EXPECT_EQ(payloads_of(bench, session, "100"), (Payloads{"old", "new"}));
+    EXPECT_EQ(payloads_of(bench, session, "298"), (Payloads{"old"}));
+    EXPECT_EQ(payloads_of(bench, session, "299"), (Payloads{"old", "new", "new"}));
+}
+
+TEST(Mqtt, APageSaysUpToWhichStampTheInboxIsComplete) {
+    Bench bench;
+    const uint64_t session = bench.connect("c");
+    bench.run({.verb = Verb::Subscribe, .session = session, .name = "t"});
+    const auto publish = [&] {
+        bench.run({.verb = Verb::Publish, .session = session, .message = message_of("t", "x")});
+    };
+    const auto stamps = [&](uint64_t count) {
+        const Fetch asked{bench.holder, 0, {{0, session, 0, count}}};
+        const kv::Reply reply = bench.store.run(command_of(Call::Fetch, asked));
+        return kv::answer_in<Pages>(reply).value().pages.at(0).stamps;
+    };
+    bench.store.level = kv::Level::Sections;
+    publish();
+    bench.store.level = kv::Level::Packs;
+    publish();
+    const PageStamps all = stamps(2);
+    EXPECT_EQ(all.origins.at(0).session, 0) << "the earlier level stores no sender";
+    EXPECT_EQ(all.origins.at(1).session, session);
+    EXPECT_EQ(all.through, all.origins.at(1).stamp);
+    EXPECT_EQ(stamps(1).through, all.through - 1);
+}
+
+TEST(Mqtt, ARetainedMessageThatAnEarlierVersionStoredUnderAReservedTopicCanBeDeleted) {
+    Bench bench;
+    const std::string before = "$SYS/brokeR/uptime", reserved = "$SYS/broker/uptime";
+    bench.run({.verb = Verb::Publish, .message = message_of(before, "1", 0, true)});
+    // No command stores such a record any more, so the test renames one.
+    const auto stored = std::ranges::find_if(bench.store.state, [&](const auto& record) {
+        return record.first.view().ends_with(before);
+    });
+    ASSERT_NE(stored, bench.store.state.end());
+    auto record = bench.store.state.extract(stored);
+    std::string key = record.key().str();
+    record.key() = Bytes::copy(key.replace(key.size() - before.size(), before.size(), reserved));
+    bench.store.state.insert(std::move(record));
+    const auto publish = [&](const std::string& payload) {
+        return bench.run(
+            {.verb = Verb::Publish, .message = message_of(reserved, payload, 0, true)});
+    };
+    EXPECT_EQ(publish("2").reason, Reason::NotAuthorized);
+    EXPECT_FALSE(is_failure(publish("").reason));
+    bench.end_leases();
+    EXPECT_EQ(bench.store.state.size(), records_of_empty_store());
+}
+
+TEST(Mqtt, TalliesAddUpAndTheirLoadsDecay) {
+    Bench bench;
+    for (int door = 0; door < 2; ++door)
+        bench.store.run(command_of(Call::Tally, Tally{{30}}));
+    const auto meter = [&] {
+        const kv::Reply reply = bench.store.run(command_of(Call::Figures, Tally()));
+        return kv::answer_in<Figures>(reply).value().meters.at(0);
+    };
+    EXPECT_EQ(meter().loads, (std::vector{60 * kLoadScale, 12 * kLoadScale, 4 * kLoadScale}));
+    bench.store.now_ms += 60'000;
+    EXPECT_EQ(meter().total, 60);
+    EXPECT_EQ(meter().loads.at(0) / kLoadScale, 22) << "60 divided by e";
+}
+
 TEST(Mqtt, AnExpiredMessageIsVoidUnlessTheClientMayHoldItsPacketId) {
     Bench bench;
     const uint64_t session = bench.connect("c");

@@ -106,6 +106,60 @@ def test_a_pipeline_keeps_its_order_also_between_retained_messages(here, there, 
     assert reader.payloads(500) == list(map(str, range(500)))
 
 
+def test_messages_of_each_qos_and_the_will_keep_their_order(here, there, topic):
+    reader, writer = Client(here), Client(there, will=(f"{topic}/will", "will", {}))
+    reader.subscribe(f"{topic}/+")
+    kinds = 3 * [1, 0, 0, 1, 1, *100 * [0], 1, 0] + 300 * [0]
+    sent = [writer.encoded(f"{topic}/{n % 3}", n, qos, number=n + 1) for n, qos in enumerate(kinds)]
+    writer.send(b"".join(sent))
+    writer.socket.shutdown(socket.SHUT_WR)
+    assert reader.payloads(len(sent) + 1) == [*map(str, range(len(sent))), "will"]
+
+
+def test_the_will_of_a_replaced_connection_comes_before_the_next_message(here, there, topic):
+    reader, clients = Client(here), [Client(there, topic, will=(topic, "off", {}))]
+    reader.subscribe(topic)
+    for address in 3 * [here, there]:
+        clients.append(Client(address, topic, will=(topic, "off", {})))
+        clients[-1].publish(topic, "on", 0)
+        assert reader.payloads(2) == ["off", "on"]
+
+
+@both_ways
+def test_a_retained_message_comes_before_a_newer_one(here, there, topic, qos):
+    reader, writer = Client(here, ReceiveMaximum=100), Client(there, version=4)
+    names = [f"{topic}/{n:03}" for n in range(400)]
+    writer.send(b"".join(writer.encoded(name, "old", 1, True) for name in names))
+    for _ in names:
+        writer.expect(PUBACK)
+    reader.subscribe(f"{topic}/+", qos)
+    writer.publish(names[-1], "new", qos)
+    found = [reader.receive() for _ in range(len(names) + 1)]
+    assert [one.payload for one in found if one.topic == names[-1]] == ["old", "new"]
+
+
+@pytest.mark.parametrize("version", [3, 4])
+def test_a_bridge_gets_the_retain_flag_and_none_of_its_own_messages(here, there, topic, version):
+    bridge, other = Client(here, topic, version, bridge=True), Client(there)
+    bridge.subscribe(topic)
+    for qos in (0, 1):
+        bridge.publish(topic, "own", qos)
+    other.publish(topic, "kept", retain=True)
+    assert [(one.payload, one.retain) for one in bridge.drain(1, other)] == [("kept", True)]
+
+
+def test_only_bridges_publish_beside_the_figures_of_the_broker(here, topic):
+    client, old = Client(here), Client(here, topic, 4)
+    state, figure = f"$SYS/broker/connection/{topic}/state", f"$SYS/broker/{topic}"
+    for name in state, figure:
+        client.subscribe(name)
+    assert client.publish(figure, "forged") == 0x87
+    for qos in range(3):
+        old.publish(figure, "forged", qos)
+    old.publish(state, "1")
+    assert [one.topic for one in client.drain(1, old)] == [state]
+
+
 @versions
 def test_a_new_subscriber_gets_the_last_retained_message_of_each_topic(here, there, topic, version):
     writer = Client(there, version=version)

@@ -205,3 +205,26 @@ def test_a_certificate_logs_in_and_a_session_outlasts_a_restart(cluster, node, t
     lamp = eventually(node.mqtt, "l", clean=False, tls=client_context(tmp_path, "lamp"))
     assert lamp.payloads(1) == ["off"] and lamp.publish("office") == 0x87
     Client(node.mqtt, tls=client_context(tmp_path, "stranger"), login=("lamp", ""), code=0x87)
+
+
+@pytest.mark.cluster(mqtt=True, options=["--mqtt-keep-alive-max", "60s"])
+def test_the_figures_cover_all_nodes_and_a_long_keep_alive_is_shortened(cluster):
+    clients = [eventually(node.mqtt) for node in cluster.nodes]
+    assert b"\x13" + u16(60) in clients[0].connack
+    Client(cluster.nodes[0].mqtt, version=4, keep_alive=61, code=2)
+    for n, client in enumerate(clients):
+        client.publish(f"t/{n}", "12345", retain=True)
+
+    def figures():
+        clients[0].subscribe("$SYS/#")
+        found = {}
+        while "load/sockets/15min" not in found:
+            if (message := clients[0].receive()).retain:
+                found[message.topic.removeprefix("$SYS/broker/")] = message.payload
+        return found["publish/bytes/received"] == "15" and found
+
+    found = poll(figures, PATIENCE, "the traffic of all nodes")
+    for name in "clients/connected", "publish/messages/received", "retained messages/count":
+        assert found[name] == "3", name
+    assert found["version"].startswith("asterias version ")
+    assert 0 < float(found["load/publish/received/1min"]) <= 3

@@ -150,6 +150,16 @@ def test_filters_that_overlap_give_one_message_with_all_identifiers(node, qos):
     assert (message.qos, sorted(message.properties["SubscriptionIdentifier"])) == (qos, [1, 2])
 
 
+def test_the_first_topics_get_the_aliases_that_a_client_allows(node):
+    client, topic = Client(node.mqtt, TopicAliasMaximum=2, MaximumPacketSize=100), new_name()
+    client.subscribe(f"{topic}/+")
+    client.publish(f"{topic}/fits only without an alias", 56 * "x", 0)
+    for n, name in enumerate("abcabc"):
+        client.publish(f"{topic}/{name}", "", n % 2)
+    found = [(one.topic[-1:], one.properties.get("TopicAlias")) for one in client.drain()]
+    assert found == [("s", None), ("a", 1), ("b", 2), ("c", None), ("", 1), ("", 2), ("c", None)]
+
+
 def test_a_topic_that_meets_very_many_filters_takes_the_log_or_is_refused(node):
     client = Client(node.mqtt)
     filters = ["/".join(one) + 118 * "/" for one in itertools.product("a+", repeat=10)]
