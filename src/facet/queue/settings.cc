@@ -184,7 +184,6 @@ Checked<std::optional<uint64_t>> ack_timeout_ms_of(const Bytes& arguments) {
 Checked<std::optional<Bytes>> alternate_of(const Bytes& arguments) {
     std::optional<Bytes> alternate;
     for (const Field& field : TRY(arguments_in(arguments))) {
-        if (field.name.view() == "x-delayed-type") continue;
         if (field.name.view() != "alternate-exchange")
             TRY(pass_over(field));
         else if (field.type != 'V')

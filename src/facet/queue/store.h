@@ -115,7 +115,7 @@ public:
     std::map<uint64_t, std::vector<Share>> shares;  // by consistent-hash exchange
 
 private:
-    static constexpr size_t kBudgetBytes = 20 * 1024 * 1024;  // exceeds the largest message
+    static constexpr size_t kBudgetBytes = 20 * 1024 * 1024;  // exceeds a message of 16 MiB
 
     template <typename T>
     using Cache = kv::RecordCache<T>;

@@ -22,7 +22,6 @@ from _amqp import (
     next_message,
     put,
     refusal,
-    serving_queues,
 )
 from _locks import fields, surely
 from _tap import poll
@@ -75,12 +74,13 @@ class RabbitMQ:
 
 
 @pytest.fixture(scope="module")
-def broker():
+def broker(start_node):
+    """With six shards, the queues lie in other groups than the policies and the exchanges."""
     if peer := os.environ.get("AMQP_PEER"):
-        yield RabbitMQ(peer, os.environ["AMQP_PEER_HTTP"])
-        return
-    with serving_queues(1) as cluster:
-        yield Asterias(cluster.nodes[0])
+        return RabbitMQ(peer, os.environ["AMQP_PEER_HTTP"])
+    node = start_node(amqp=True, shards=6)
+    surely(node, "QUEUE.CREATE", "first")  # creates the keyspaces
+    return Asterias(node)
 
 
 @pytest.fixture

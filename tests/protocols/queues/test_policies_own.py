@@ -84,9 +84,17 @@ def test_a_policy_sets_the_consumer_timeout(node, channel):
     await_depth(channel, queue, 1)
 
 
-def test_the_settings_of_the_port(start_node):
+@pytest.fixture(scope="module")
+def tuned(start_node):
+    """A node with other settings of the port, whose queues lie in several groups."""
     settings = "--amqp-message-bytes-max 20MiB --amqp-consumer-timeout 1ms --amqp-lease 1min"
-    with connect(start_node(amqp=True, options=settings.split()).amqp) as connection:
+    node = start_node(amqp=True, shards=6, options=settings.split())
+    surely(node, "QUEUE.CREATE", "first")  # creates the keyspaces
+    return node
+
+
+def test_the_settings_of_the_port(tuned):
+    with connect(tuned.amqp) as connection:
         channel = confirming(connection)
         patient, queue = new_queue(channel, {"x-consumer-timeout": 3_600_000}), new_queue(channel)
         put(channel, patient, 17 * MIB * "x")
@@ -108,6 +116,15 @@ def test_a_delayed_exchange_routes_a_message_when_it_is_due(node, channel):
     assert fields(surely(node, "QUEUE.INFO", f"amq.delayed.{exchange}"))["delayed"] == 1
     channel.exchange_delete(exchange)
     assert code_of(surely(node, "QUEUE.INFO", f"amq.delayed.{exchange}")) == "NOTFOUND"
+
+
+def test_a_delayed_message_reaches_queues_in_other_groups(tuned):
+    with connect(tuned.amqp) as connection:
+        channel = confirming(connection)
+        exchange = delayed_exchange(channel, "fanout")
+        inboxes = [Inbox(channel, bound_queue(channel, exchange), auto_ack=True) for _ in range(4)]
+        channel.basic_publish(exchange, "", 5000 * "x", delay(20))
+        assert [inbox.wait_for(1) for inbox in inboxes] == 4 * [[5000 * "x"]]
 
 
 def test_a_dead_letter_is_delayed_once(channel):
