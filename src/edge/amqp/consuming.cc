@@ -241,8 +241,8 @@ void Consuming::check_timeouts() {
                 return outbox_.close_with(
                     {Code::PreconditionFailed,
                      "the acknowledgement of delivery " + std::to_string(tag) +
-                         " timed out; acknowledge sooner, or raise x-consumer-timeout, the policy's "
-                         "consumer-timeout or the setting amqp-consumer-timeout"});
+                         " timed out; acknowledge sooner, or raise x-consumer-timeout, the "
+                         "policy's consumer-timeout or the setting amqp-consumer-timeout"});
             first_due_ms_ = std::min(first_due_ms_, delivery.due_ms);
         }
         // A rollback would make these unacknowledged again.

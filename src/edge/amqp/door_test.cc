@@ -36,7 +36,7 @@ struct AmqpDoorTest : edge::DoorBench {
     // Opens a connection, and its channel 1 with confirms.
     void begin(uint16_t heartbeat_seconds = 0) {
         store.script = std::bind_front(&AmqpDoorTest::play, this);
-        open(make_door);
+        open(make_door, port_options);
         client = &connect();
         const Bytes wishes =
             amqp::write_table({amqp::Field::of_boolean("connection.blocked", true)});
@@ -79,6 +79,7 @@ struct AmqpDoorTest : edge::DoorBench {
         return methods;
     }
 
+    Options port_options;
     sim::Collector* client = nullptr;
     Code close_code = Code::Success;
     bool is_cut_off = false;
@@ -142,6 +143,16 @@ TEST_F(AmqpDoorTest, ConnectionsAreClosedWhenTheLeaseCannotBeRenewed) {
     world.run_for(seconds(1));
     EXPECT_EQ(received(), Methods{Method::ConnectionClose});
     EXPECT_EQ(close_code, Code::ConnectionForced);
+}
+
+TEST_F(AmqpDoorTest, ALongerLeaseKeepsConnectionsThroughALongerOutage) {
+    port_options.lease = seconds(30);
+    begin();
+    is_cut_off = true;
+    world.run_for(seconds(29));
+    EXPECT_EQ(received(), Methods{});
+    world.run_for(seconds(1));
+    EXPECT_EQ(received(), Methods{Method::ConnectionClose});
 }
 
 TEST_F(AmqpDoorTest, AClientIsClosedAfterTwoMissingHeartbeats) {

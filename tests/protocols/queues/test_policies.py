@@ -134,7 +134,7 @@ def test_only_the_policy_with_the_highest_priority_applies(broker, channel):
     assert broker.set(f"{queue}-high", queue, {"max-length": 7}, "classic_queues")
     for kind in "exchanges", "quorum_queues", "streams":
         assert broker.set(f"{queue}-{kind}", queue, {"max-length": 1}, kind, 9)
-    assert broker.set(f"{queue}-quorum-key", queue, {"max-length": 2, "delivery-limit": 1}, "all", 9)
+    assert broker.set(f"{queue}-key", queue, {"max-length": 2, "delivery-limit": 1}, "all", 9)
     assert broker.set(f"{queue}-excluded", f"^(?!test-).*{queue[5:]}", {"max-length": 3}, "all", 9)
     await_effective(broker, queue, {"max-length": 7})
     broker.delete(f"{queue}-high")
@@ -163,7 +163,8 @@ def test_an_argument_chooses_the_dead_letter_exchange_and_the_policy_adds_the_ke
 
 
 def test_the_argument_wins_the_overflow_of_a_classic_queue_only(broker, channel):
-    definition, dropping = {"max-length": 1, "overflow": "reject-publish"}, {"x-overflow": "drop-head"}
+    definition = {"max-length": 1, "overflow": "reject-publish"}
+    dropping = {"x-overflow": "drop-head"}
     for arguments, refuses in ({}, True), (dropping, False), (dropping | QUORUM, True):
         queue = governed_queue(broker, channel, definition, arguments)
         assert any(is_refused(channel, queue) for _ in range(4)) == refuses, arguments
@@ -257,7 +258,8 @@ def test_a_hash_exchange_refuses_wrong_weights_and_arguments(channel):
     with pytest.raises(UnroutableError):
         channel.basic_publish(exchange, "key", "", mandatory=True)
     for weight in "0", "-1", "heavy", "1.5":
-        assert refusal(channel.connection, lambda c: c.queue_bind(queue, exchange, weight))[0] == 406
+        code, _ = refusal(channel.connection, lambda c: c.queue_bind(queue, exchange, weight))
+        assert code == 406
     for wrong in {"hash-property": "type"}, {"hash-property": "timestamp", "hash-header": "a"}:
         code, _ = refusal(
             channel.connection, lambda c: new_exchange(c, "x-consistent-hash", arguments=wrong)

@@ -1,8 +1,8 @@
 // facet/queue/exchanges/delaying.h: the exchange type x-delayed-message.
-// 1. Such an exchange owns a queue that no client can use. It routes a message with a positive header
-//    x-delay to that queue, where it waits like any delayed message.
-// 2. When the message is due, its x-delay is negated, and the exchange routes it by the bindings that
-//    exist then. So the message is not delayed a second time.
+// 1. Such an exchange owns a queue that no client can use. It routes a message with a positive
+//    header x-delay to that queue, where it waits like any delayed message.
+// 2. When the message is due, its x-delay is negated, so that it is not delayed a second time. The
+//    exchange then routes it by the bindings that exist at that time.
 // Threading: pure functions.
 #pragma once
 
