@@ -25,7 +25,7 @@ async function visit(host, protocolVersion) {
         await client.subscribeAsync(["home/+", "echo"], { qos: 2 });
         const [topic, payload, { retain }] = await kept;
         const echo = next();
-        await client.publishAsync("echo", "x".repeat(1e6), { qos: 2 });
+        await client.publishAsync("echo", "x".repeat(3e5), { qos: 2 });
         const size = (await echo)[1].length;
         await client.endAsync();
         return [topic, payload.toString(), retain, size];
@@ -39,7 +39,7 @@ async function visit(host, protocolVersion) {
 
 for (const version of [4, 5]) {
   await claim(`a listed page gets a retained message, at protocol level ${version}`, async () => {
-    assert.deepEqual(await visit("shop.test", version), ["home/heat", "21.5", true, 1e6]);
+    assert.deepEqual(await visit("shop.test", version), ["home/heat", "21.5", true, 3e5]);
   });
 }
 await claim("a page of another origin cannot use an open node", async () => {

@@ -120,6 +120,9 @@ private:
         if (s.gateway.cluster_port_offset) cluster_port();
         if (s.sql.read_port != 0 && s.sql.address.port == 0)
             find({"sql-read-port", "sql-port"}, "sql-read-port needs sql-port; set that one, too");
+        if (s.mqtt.websocket_port != 0 && s.mqtt.address.port == 0)
+            find({"mqtt-websocket-port", "mqtt-port"},
+                 "mqtt-websocket-port needs mqtt-port; set that one, too");
     }
 
     static constexpr size_t kNeededPorts = 3;  // they come first: resp-port, http-port, peer-port

@@ -65,7 +65,7 @@ private:
     static bool is_known(const std::string& variable) {
         constexpr std::string_view kOfCommands[] = {
             "PASSWORD", "SOURCE_PASSWORD", "BACKUP_PASSPHRASE", "PROFILE",
-            "LOCK",     "TOKEN",           "SECRET_KEY"};
+            "LOCK",     "TOKEN",           "SECRET_KEY",        "BRIDGE_PASSWORD"};
         return std::ranges::count(kOfCommands, variable.substr(kVariables.size())) > 0 ||
                std::ranges::any_of(rows(),
                                    [&](const Row& r) { return environment_of(r) == variable; });

@@ -63,7 +63,7 @@ def test_a_bad_packet_is_named_and_nothing_behind_it_runs(node):
 
 def test_a_bad_beginning_is_refused_in_the_form_of_its_version(node):
     for bad, codes in [
-        (b"GET /mqtt HTTP/1.1\r\n", []),
+        (b"POST /mqtt HTTP/1.1\r\n", []),
         (b"\x10\xff\xff\x7f", []),
         (hello(version=6), [1]),
         (hello("", 4, clean=False), [2]),
