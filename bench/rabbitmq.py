@@ -34,7 +34,9 @@ class Rabbit(System):
 
     protocol = "amqp"
 
-    def __init__(self, nodes: int = 1, directory: str | None = None, plugins: tuple[str, ...] = ()) -> None:
+    def __init__(
+        self, nodes: int = 1, directory: str | None = None, plugins: tuple[str, ...] = ()
+    ) -> None:
         self.plugins = plugins
         self.prefix = installed_prefix("rabbitmq", PACKAGE, "rabbitmq-server")
         super().__init__(os.path.abspath(directory or BUILD / f"rabbit-{secrets.token_hex(4)}"))
