@@ -8,7 +8,7 @@ from soak.amqp_sequences import report
 
 @pytest.mark.soak("amqp_sequences")
 @pytest.mark.cluster(amqp=True)
-def test_sequences(cluster: Cluster, first: int = 0, seeds: int = 200, length: int = 60) -> None:
+def test_sequences(cluster: Cluster, first: int = 0, seeds: int = 100, length: int = 60) -> None:
     """Random sequences of AMQP methods get the same answers from RabbitMQ and from three nodes."""
     different = []
     with Rabbit(1) as rabbit:

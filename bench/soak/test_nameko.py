@@ -17,7 +17,8 @@ from _tap import equal, poll
 from soak.queue_programs import HERE, PATIENCE_SECONDS, started
 
 # The command `nameko run` does the same, but only if nameko is installed.
-RUN = """import sys
+RUN = """import eventlet, sys
+eventlet.monkey_patch()
 from nameko.cli.run import import_service, run
 run(import_service(sys.argv[1]), dict(AMQP_URI=sys.argv[2]))"""
 
