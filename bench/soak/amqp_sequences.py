@@ -7,12 +7,13 @@ chance, and the differences that docs/guide/rabbitmq.md lists:
 2. A message with a TTL of 0 goes only to an empty queue.
 3. Transactions do not meet queues that refuse messages.
 4. A global prefetch is not set while the channel holds a message from basic.get.
-5. The header x-delivery-count and the times in x-death are not compared."""
+5. No message returns to a queue that drops messages and has consumers.
+6. The header x-delivery-count and the times in x-death are not compared."""
 import contextlib
 import dataclasses
 import random
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import pika
@@ -73,12 +74,27 @@ def random_step(dice: random.Random, number: int, has_transactions: bool) -> Ste
     return (name, dice.choice([1, 1, 1, 2, 2, 3, 4]), *rest)
 
 
+def without_returns_to_consumers(steps: list[Step], queue: str, consumes: bool) -> Iterator[Step]:
+    """The queue has no consumers, or else none of its messages need an acknowledgement."""
+    for step in steps:
+        if step[0] == "consume" and CONSUMED[step[1]] == queue:
+            if consumes:
+                yield (*step[:4], True, *step[5:])
+        else:
+            yield (*step[:3], True) if consumes and step[0] == "get" and step[2] == queue else step
+
+
 def random_sequence(seed: int, length: int) -> Sequence:
     dice = random.Random(seed)
     arguments = {queue: random_arguments(dice) for queue in "ab"}
     arguments["a-dead"] = dice.choice([{}, {"x-max-priority": 5}])
     refuses = any("reject" in one.get("x-overflow", "") for one in arguments.values())
-    return Sequence(arguments, [random_step(dice, n, not refuses) for n in range(length)])
+    steps = [random_step(dice, number, not refuses) for number in range(length)]
+    for queue, one in arguments.items():
+        is_limited = any(name.startswith("x-max-length") for name in one)
+        if is_limited and "reject" not in one.get("x-overflow", ""):
+            steps = list(without_returns_to_consumers(steps, queue, dice.random() < 0.5))
+    return Sequence(arguments, steps)
 
 
 @dataclasses.dataclass

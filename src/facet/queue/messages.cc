@@ -273,6 +273,10 @@ Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step
                               ? std::nullopt
                               : store.get_as<Number>(key_of(Kind::Seen, id, step.dedup));
         const Queue queue = *store.queue(id);
+        // An acknowledgement earlier in this command may have made room, which must count.
+        if (if_full == IfFull::ServeOthers && queue.state.idle > 0 &&
+            refuses(queue, step.content.body.size()) && !serve(store, id))
+            store.want(Chore::Serve, id);
         if (seen) {
             published.id = seen->value;
         } else if (!refuses(queue, step.content.body.size())) {

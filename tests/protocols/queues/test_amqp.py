@@ -20,6 +20,7 @@ from _amqp import (
     depth,
     drain,
     frame,
+    message_frames,
     method_frame,
     new_exchange,
     new_name,
@@ -533,6 +534,19 @@ def test_a_full_queue_drops_or_refuses(channel, limit, overflow, refused, kept, 
             unconfirmed.remove(body)
     await_depth(channel, dead, len(buried))
     assert (unconfirmed, drain(channel, queue), drain(channel, dead)) == (refused, kept, buried)
+
+
+def test_an_acknowledgement_makes_room_for_the_message_right_behind_it(addresses, channel):
+    queue = new_queue(channel, {"x-max-length": 1, "x-overflow": "reject-publish"})
+    with wire_to(addresses[0]) as wire:
+        for method in spec.Basic.Qos(0, 1), spec.Confirm.Select(), spec.Basic.Consume(queue=queue):
+            wire.send(method_frame(method))
+        wire.await_method(spec.Basic.ConsumeOk)
+        put(channel, queue, "held", "waiting")
+        ack = spec.Basic.Ack(wire.await_method(spec.Basic.Deliver).delivery_tag)
+        wire.send(method_frame(ack) + message_frames(queue, b"next"))
+        answers = (one.NAME for one in wire.methods() if one.NAME != "Basic.Deliver")
+        assert next(answers) == "Basic.Ack"
 
 
 def test_a_full_queue_drops_the_message_that_it_would_deliver_next(channel):

@@ -182,6 +182,16 @@ def test_a_blocked_client_that_has_gone_gives_its_messages_back():
         await_depth(channel, queue, 1)
 
 
+def test_a_refused_login_gets_its_reason_only_if_the_client_has_asked_for_that():
+    with serving_queues(1) as cluster:
+        close(cluster)
+        asking = {"capabilities": {"authentication_failure_close": True}}
+        for properties, wanted in (None, []), (asking, [403]):
+            with Wire(cluster.nodes[0].amqp, opening(properties=properties)) as wire:
+                wire.await_method(spec.Connection.Start)
+                assert [one.reply_code for one in itertools.islice(wire.methods(), 1)] == wanted
+
+
 def test_narrow_rights_give_no_way_to_other_messages():
     with serving_queues(1) as cluster:
         node = cluster.nodes[0]
