@@ -265,6 +265,7 @@ edge::DoorHost Gateways::host(ShardId shard) {
          {&host.settings.http.connections_max, &host.settings.http.buffers_bytes_max})
         *of_node = (*of_node + opened_.size() - 1) / opened_.size();
     host.settings.http.plain = [this] { return plain_clients(); };
+    host.settings.management = host.settings.http;
     edge_proxy::Options& proxy = host.settings.proxy;
     proxy.board = board_;
     proxy.request_timeout = host.settings.http.request_timeout;

@@ -33,12 +33,12 @@ public:
     Gathering(edge::Gateway& gateway, std::move_only_function<void(Census)> done)
         : gateway_(gateway.anchor.weak()), done_(std::move(done)) {}
 
-    void start(const management::Query& query) {
+    void start(const management::Query& query, NodeId only) {
         const edge::About& about = gateway_.get()->about;
         const edge::Layout layout =
             about.ask_census && about.layout ? about.layout() : edge::Layout();
         for (const edge::Layout::Node& node : layout.nodes) {
-            if (!node.is_connected) continue;
+            if (!node.is_connected || (only && node.id != only)) continue;
             management::Query own = query;
             own.host = node.redis.host;
             ++pending_;
@@ -98,9 +98,9 @@ private:
 
 }  // namespace
 
-void take_census(edge::Gateway& gateway, const management::Query& query,
+void take_census(edge::Gateway& gateway, const management::Query& query, NodeId only,
                  std::move_only_function<void(Census)> done) {
-    std::make_shared<Gathering>(gateway, std::move(done))->start(query);
+    std::make_shared<Gathering>(gateway, std::move(done))->start(query, only);
 }
 
 }  // namespace asterias::edge_management

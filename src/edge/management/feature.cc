@@ -69,7 +69,7 @@ public:
         : client_(client), command_(command), query_(std::move(query)) {}
 
     void begin() override {
-        edge_management::take_census(client_.gateway, query_,
+        edge_management::take_census(client_.gateway, query_, {},
                                      [self = anchor_.weak()](Census census) {
                                          if (self.get()) self.get()->finish(census);
                                      });

@@ -1,5 +1,5 @@
 // facet/management/census.h: how a gateway asks a node about the connections of its AMQP port
-// (docs/internals/formats/rpc.md). Connections are not stored, so each node reports its own.
+// (docs/internals/formats/identity.md). Connections are not stored, so each node reports its own.
 // 1. A node answers with one page, whose work and size are bounded. The gateway repeats the query
 //    from Page::next until a page has none.
 // 2. A page may end inside a connection or a channel. The next page then begins with the same one,

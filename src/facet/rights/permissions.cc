@@ -74,7 +74,8 @@ Result<void> check_permissions(std::string_view name, const users::User& user) {
     return {};
 }
 
-Permissions::Permissions(std::string name, const users::User& user) : name_(std::move(name)) {
+Permissions::Permissions(std::string name, const users::User& user)
+    : name_(std::move(name)), sets_policies_(std::ranges::count(user.tags, "policymaker") > 0) {
     for (const auto& [host, configure, write, read] : user.permissions)
         hosts_[host] = {expression_or_none(configure), expression_or_none(write),
                         expression_or_none(read)};
@@ -168,7 +169,9 @@ std::optional<std::string> Permissions::check(const queue::Step& step) const {
 
 bool Permissions::allows(const resp::CommandSpec& spec, const resp::Request& request) const {
     using enum resp::CommandId;
-    if (spec.group != resp::CommandGroup::Queue || (spec.flags & resp::kAdmin)) return false;
+    const bool is_on_policy = spec.id == PolicySet || spec.id == PolicyDelete;
+    if (spec.group != resp::CommandGroup::Queue || (spec.flags & resp::kAdmin && !is_on_policy))
+        return false;
     const auto read =
         queue::read_request(static_cast<queue::Call>(spec.call), request.arguments().subspan(1));
     if (!read) return false;
@@ -200,6 +203,9 @@ bool Permissions::allows(const resp::CommandSpec& spec, const resp::Request& req
         case ExchangeUnbind:
         case ExchangePublish:
             return !check(step);
+        case PolicySet:
+        case PolicyDelete:
+            return sets_policies_ && !read->is_operator && has_host(name.host);
         case QueueInfo:
         case ExchangeBindings:
             return has_host(name.host);

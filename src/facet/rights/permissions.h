@@ -2,7 +2,8 @@
 // 1. An expression allows a name if it matches a part of it. An empty expression is ^$.
 // 2. A step of AMQP needs what RabbitMQ asks for that method. A command QUEUE.* or EXCHANGE.* needs
 //    the permissions of all methods that would have its effect. No other command is allowed.
-// 3. Permissions add to the user's rules and roles. They take nothing away.
+// 3. With the tag policymaker, the user also sets and deletes the policies of its virtual hosts.
+// 4. Permissions add to the user's rules and roles. They take nothing away.
 // Threading: immutable after construction, so any thread.
 // Reference: https://www.rabbitmq.com/docs/access-control
 #pragma once
@@ -64,6 +65,7 @@ private:
     Refusal check_declaration(const queue::Step& step) const;
 
     std::string name_;
+    bool sets_policies_;
     std::map<std::string, OfHost, std::less<>> hosts_;
 };
 

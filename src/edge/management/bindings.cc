@@ -1,0 +1,193 @@
+#include "edge/management/handlers.h"
+#include "proto/amqp/table.h"
+#include "proto/http/percent.h"
+
+namespace asterias::edge_management {
+namespace {
+
+struct Binding {
+    queue::Name source;
+    std::string destination;
+    bool is_to_exchange = false;
+    std::string routing_key{}, arguments = "{}";
+};
+using TakeBinding = std::function<Checked<>(const Binding&)>;
+
+// Escapes as RabbitMQ does, so that the keys in Terraform's state stay valid after a move.
+std::string escaped(std::string_view text) {
+    std::string out;
+    for (const char letter : text)
+        out += letter == ' ' ? "+" : letter == '~' ? "%7E" : http::percent_encoded({&letter, 1});
+    return out;
+}
+
+// Tells the bindings between the same two ends apart. The hash differs from RabbitMQ's.
+std::string key_of(const Binding& binding) {
+    const Bytes table = amqp::table_from_json(Bytes::copy(binding.arguments)).value_or(Bytes());
+    if (table.empty()) return binding.routing_key.empty() ? "~" : escaped(binding.routing_key);
+    return escaped(binding.routing_key) + "~" + std::to_string(amqp::fingerprint_of(table));
+}
+
+json::Object exported(const Binding& binding) {
+    json::Object row;
+    row.add("source", binding.source.local).add("destination", binding.destination);
+    row.add("destination_type", binding.is_to_exchange ? "exchange" : "queue");
+    row.add("routing_key", binding.routing_key).add("arguments", json::Raw{binding.arguments});
+    return row;
+}
+
+json::Object binding_row(const Binding& binding) {
+    return exported(binding)
+        .add("vhost", binding.source.host)
+        .add("properties_key", key_of(binding));
+}
+
+// Every queue is bound to the default exchange with its own name.
+Binding default_binding(const queue::Name& queue) {
+    return {{queue.host, ""}, queue.local, false, queue.local};
+}
+
+// An exchange that does not exist has no bindings.
+Job<> bindings_of(Visit& visit, const queue::Name& source, const TakeBinding& take) {
+    if (source.local.empty())
+        co_return co_await each_queue(visit, [&take](const kv::Reply& item) {
+            return take(default_binding(Fields(item).name()));
+        });
+    const Checked<> read = co_await visit.read_pages(
+        {"EXCHANGE.BINDINGS", source.full().str()}, "cursor", [&](const kv::Reply& item) {
+            const Fields binding(item);
+            return take({source, binding.name("destination").local,
+                         binding.text("kind") == "exchange", std::string(binding.text("pattern")),
+                         std::string(binding.text("arguments"))});
+        });
+    co_return read || read.error().status == 404 ? Checked<>() : read;
+}
+
+Job<> stored_bindings(Visit& visit, const TakeBinding& take) {
+    std::vector<queue::Name> sources;
+    CO_TRY(co_await each_stored_exchange(visit, [&](const kv::Reply& item) {
+        if (Fields(item).number("bindings") > 0) sources.push_back(Fields(item).name());
+        return visit.hold(sizeof(queue::Name));
+    }));
+    for (const queue::Name& source : sources)
+        CO_TRY(co_await bindings_of(visit, source, take));
+    co_return Checked<>();
+}
+
+// Requires: the path has both ends.
+Checked<Binding> ends_in(const Visit& visit) {
+    const std::string& kind = visit.names[1];
+    if (kind != "q" && kind != "e") return not_found();
+    return Binding{{visit.vhost.value_or(""), std::string(exchange_in(visit.names[0]))},
+                   std::string(kind == "e" ? exchange_in(visit.names[2]) : visit.names[2]),
+                   kind == "e"};
+}
+
+Job<> bindings_between(Visit& visit, const TakeBinding& take) {
+    const Binding ends = CO_TRY(ends_in(visit));
+    co_return co_await bindings_of(visit, ends.source, [&](const Binding& one) {
+        const bool fits =
+            one.destination == ends.destination && one.is_to_exchange == ends.is_to_exchange;
+        return fits ? take(one) : Checked<>();
+    });
+}
+
+// Some clients put the key into the path without escaping it again.
+Job<Binding> named_binding(Visit& visit) {
+    std::optional<Binding> exact, unescaped;
+    CO_TRY(co_await bindings_between(visit, [&](const Binding& one) {
+        const std::string key = key_of(one);
+        if (key == visit.names[3]) exact = one;
+        if (http::percent_decoded(key) == visit.names[3]) unescaped = one;
+        return Checked<>();
+    }));
+    if (!exact && !unescaped) co_return not_found();
+    co_return exact ? *exact : *unescaped;
+}
+
+Words command_for(std::string verb, const Binding& binding) {
+    Words command{std::move(verb),
+                  binding.source.full().str(),
+                  binding.source.beside(binding.destination).str(),
+                  binding.routing_key,
+                  "ARGUMENTS",
+                  binding.arguments};
+    if (binding.is_to_exchange) command.emplace_back("EXCHANGE");
+    return command;
+}
+
+TakeBinding into(Listing& listing) {
+    return
+        [&listing](const Binding& one) { return listing.offer(one.destination, binding_row(one)); };
+}
+
+Job<Response> list_bindings_to(Visit& visit, bool is_to_exchange) {
+    Listing listing = CO_TRY(Listing::of(visit));
+    const TakeBinding add = into(listing);
+    const std::string& name = visit.names[0];
+    if (!is_to_exchange) CO_TRY(add(default_binding({visit.vhost.value_or(""), name})));
+    CO_TRY(co_await stored_bindings(visit, [&](const Binding& one) {
+        return one.destination == name && one.is_to_exchange == is_to_exchange ? add(one)
+                                                                               : Checked<>();
+    }));
+    co_return co_await listing.finish();
+}
+
+}  // namespace
+
+Job<Response> list_bindings(Visit& visit) {
+    Listing listing = CO_TRY(Listing::of(visit));
+    CO_TRY(co_await bindings_of(visit, {}, into(listing)));
+    CO_TRY(co_await stored_bindings(visit, into(listing)));
+    co_return co_await listing.finish();
+}
+
+Job<Response> list_queue_bindings(Visit& visit) { return list_bindings_to(visit, false); }
+Job<Response> list_destination_bindings(Visit& visit) { return list_bindings_to(visit, true); }
+
+Job<Response> list_source_bindings(Visit& visit) {
+    Listing listing = CO_TRY(Listing::of(visit));
+    const queue::Name source{visit.vhost.value_or(""), std::string(exchange_in(visit.names[0]))};
+    CO_TRY(co_await bindings_of(visit, source, into(listing)));
+    co_return co_await listing.finish();
+}
+
+Job<Response> list_bindings_between(Visit& visit) {
+    Listing listing = CO_TRY(Listing::of(visit));
+    CO_TRY(co_await bindings_between(visit, into(listing)));
+    co_return co_await listing.finish();
+}
+
+Job<Response> get_binding(Visit& visit) {
+    const Binding binding = CO_TRY(co_await named_binding(visit));
+    co_return single(visit, binding_row(binding));
+}
+
+Job<Response> post_binding(Visit& visit) {
+    const json::Value body = CO_TRY(visit.body());
+    Binding binding = CO_TRY(ends_in(visit));
+    binding.routing_key = body.string("routing_key");
+    binding.arguments = table_in(body, "arguments");
+    CO_TRY(co_await visit.run(command_for("EXCHANGE.BIND", binding)));
+    Response response = created_or_kept(true);
+    response.headers = "Location: " + http::percent_encoded(binding.destination) + "/" +
+                       http::percent_encoded(key_of(binding)) + "\r\n";
+    co_return response;
+}
+
+Job<Response> delete_binding(Visit& visit) {
+    const Binding binding = CO_TRY(co_await named_binding(visit));
+    const kv::Reply existed = CO_TRY(co_await visit.run(command_for("EXCHANGE.UNBIND", binding)));
+    if (existed.integer == 0)
+        co_return bad_request(
+            "JSON cannot express the arguments of this binding; unbind it over AMQP");
+    co_return no_content();
+}
+
+Job<> export_bindings(Visit& visit, TakeRow take) {
+    co_return co_await stored_bindings(visit, [&take](const Binding& one) {
+        return take({one.source.host, one.is_to_exchange ? "" : one.destination}, exported(one));
+    });
+}
+
+}  // namespace asterias::edge_management

@@ -1,0 +1,168 @@
+// The export and the import of definitions. `asterias import` shares facet/definitions.
+#include "facet/definitions/definitions.h"
+
+#include <set>
+
+#include "edge/management/handlers.h"
+#include "wire/json/document.h"
+
+namespace asterias::edge_management {
+namespace {
+
+// Writes an object whose members are long arrays, without copying what it has written.
+class Export {
+public:
+    Export(Visit& visit, const json::Object& head) : visit_(visit) {
+        text_.append(std::string_view(head.text()).substr(0, head.text().size() - 1));
+    }
+
+    void begin(std::string_view member) {
+        text_.append(std::string(std::exchange(has_array_, true) ? "]," : ",") +
+                     json::quoted(member) + ":[");
+        is_first_ = true;
+    }
+    Checked<> add(const json::Object& row) {
+        if (!std::exchange(is_first_, false)) text_.append(",");
+        text_.append(row.text());
+        return visit_.hold(row.text().size());
+    }
+    // The export of one virtual host does not name it, so that it can be imported into another.
+    Checked<> add_in(const queue::Name& name, json::Object row) {
+        return add(visit_.vhost ? row : row.add("vhost", name.host));
+    }
+    Response finish() {
+        text_.append("]}");
+        return {200, edge_http::kJson, text_.take()};
+    }
+
+private:
+    Visit& visit_;
+    BytesBuilder text_;
+    bool has_array_ = false, is_first_ = true;
+};
+
+Job<> export_cluster(Visit& visit, Export& out) {
+    const TakeObject add = [&out](std::string_view, const json::Object& row) {
+        return out.add(row);
+    };
+    out.begin("users");
+    CO_TRY(co_await each_user(visit, add));
+    out.begin("vhosts");
+    const Words hosts = CO_TRY(co_await all_vhosts(visit));
+    for (const std::string& host : hosts) {
+        const json::Object row = CO_TRY(co_await describe_vhost(visit, host));
+        CO_TRY(out.add(row));
+        if (visit.is_tired()) co_await visit.rest();
+    }
+    for (const bool of_topics : {false, true}) {
+        out.begin(of_topics ? "topic_permissions" : "permissions");
+        CO_TRY(co_await each_permission(visit, of_topics, add));
+    }
+    out.begin("global_parameters");
+    co_return Checked<>();
+}
+
+// Collects the entries that were not imported, and names the first few.
+class LeftOut {
+public:
+    void add(const definitions::Entry& entry, std::string_view reason) {
+        constexpr size_t kNamed = 20;
+        if (count_++ < kNamed)
+            text_ += "; " + entry.kind + " '" + entry.name + "'" +
+                     (entry.vhost.empty() ? "" : " in vhost '" + entry.vhost + "'") + ": " +
+                     std::string(reason);
+    }
+    Checked<Response> response() const {
+        if (count_ == 0) return no_content();
+        return bad_request("all entries but " + std::to_string(count_) + " were imported" + text_);
+    }
+
+private:
+    size_t count_ = 0;
+    std::string text_;
+};
+
+// A failure of the cluster ends the import, which can be repeated. A refusal only skips its entry.
+Job<> import_some(Visit& visit, std::span<definitions::Entry> entries, LeftOut& left_out) {
+    std::vector<Words> commands;
+    for (definitions::Entry& entry : entries)
+        commands.push_back(std::move(entry.command));
+    const std::vector<edge::Answer> answers = co_await visit.run_all(commands);
+    for (size_t i = 0; i < answers.size(); ++i) {
+        if (!answers[i].failed()) continue;
+        const std::unexpected<Failure> failure = failure_of(answers[i].reply);
+        if (failure.error().status >= 429) co_return failure;
+        left_out.add(entries[i], failure.error().reason);
+    }
+    co_return Checked<>();
+}
+
+}  // namespace
+
+Job<Response> export_definitions(Visit& visit) {
+    json::Object head = versions_of(visit.gateway).add("rabbit_version", kRabbitVersion);
+    head.add("rabbitmq_definition_format", visit.vhost ? "single_virtual_host" : "cluster");
+    if (visit.vhost) head.add("original_vhost_name", visit.vhost);
+    Export out(visit, head);
+    if (!visit.vhost) CO_TRY(co_await export_cluster(visit, out));
+    const TakeRow add = std::bind_front(&Export::add_in, &out);
+    out.begin("parameters");
+    CO_TRY(
+        co_await each_policy(visit, true, [&add](const queue::Name& name, const json::Object& row) {
+            json::Object value;
+            const json::Value policy = json::parse_or_null(row.text());
+            for (const std::string_view member : {"pattern", "definition", "priority", "apply-to"})
+                value.add(member, json::Raw{json::document_of(policy[member])});
+            return add(name, json::Object()
+                                 .add("component", "operator_policy")
+                                 .add("name", name.local)
+                                 .add("value", value));
+        }));
+    out.begin("policies");
+    CO_TRY(co_await each_policy(visit, false, add));
+    out.begin("queues");
+    std::set<Bytes> queues;
+    CO_TRY(co_await export_queues(visit, [&](const queue::Name& name, json::Object row) {
+        queues.insert(name.full());
+        return add(name, std::move(row));
+    }));
+    out.begin("exchanges");
+    CO_TRY(co_await each_exchange(visit, [&add](const queue::Name& name, json::Object row) {
+        return name.local.empty() || name.is_reserved() ? Checked<>() : add(name, std::move(row));
+    }));
+    out.begin("bindings");
+    CO_TRY(co_await export_bindings(visit, [&](const queue::Name& name, json::Object row) {
+        return name.local.empty() || queues.contains(name.full()) ? add(name, std::move(row))
+                                                                  : Checked<>();
+    }));
+    co_return out.finish();
+}
+
+Job<Response> import_definitions(Visit& visit) {
+    // Changes of users are few at a time, because they share user-changes-max with other clients.
+    constexpr size_t kUsersAtOnce = 16;
+    const std::string importer(visit.user().shown_name());
+    auto entries = definitions::read(visit.request.body, {visit.vhost.value_or(""), importer});
+    if (!entries)
+        co_return bad_request("the definitions cannot be read: " + entries.error().context);
+    LeftOut left_out;
+    for (std::span rest(*entries); !rest.empty();) {
+        const definitions::Entry& first = rest.front();
+        size_t count = 1;
+        if (!first.command.empty()) {
+            const size_t most =
+                std::min(rest.size(), first.kind == "user" ? kUsersAtOnce : Visit::kAtOnce);
+            while (count < most && rest[count].kind == first.kind && !rest[count].command.empty())
+                ++count;
+            CO_TRY(co_await import_some(visit, rest.first(count), left_out));
+        } else if (first.kind != "global parameter" &&
+                   (first.kind != "user" || first.name != importer)) {
+            left_out.add(first, first.reason);
+        }
+        rest = rest.subspan(count);
+        if (visit.is_tired()) co_await visit.rest();
+    }
+    co_return left_out.response();
+}
+
+}  // namespace asterias::edge_management

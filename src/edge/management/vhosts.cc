@@ -1,0 +1,160 @@
+#include "edge/management/handlers.h"
+#include "facet/queue/limits.def"
+#include "wire/errors/kinds.h"
+
+namespace asterias::edge_management {
+namespace {
+
+json::Object metadata_of(const json::Value& given) {
+    const std::string type = given.string("default_queue_type");
+    json::Object metadata;
+    metadata.add("description", given.string("description"))
+        .add("tags", json::Array::of(tags_in(given)));
+    metadata.add("default_queue_type", type.empty() || type == "undefined" ? "classic" : type);
+    return metadata;
+}
+
+Job<json::Object> vhost_row(Visit& visit, const std::string& host, const Totals& totals,
+                            bool has_rates) {
+    const auto rates = has_rates ? std::optional(totals.rates) : std::nullopt;
+    json::Object row = CO_TRY(co_await describe_vhost(visit, host));
+    row.add("tracing", false).merge(depths_of(totals.counts, rates));
+    row.add("message_stats", stats_of(totals.counts, rates));
+    co_return row;
+}
+
+// Deletes what the virtual host contains now. Returns false if a connection still owns a queue.
+Job<bool> empty_vhost(Visit& visit) {
+    std::vector<Words> commands;
+    const auto deleting = [&](const char* verb) {
+        return [&visit, &commands, verb](const kv::Reply& item) {
+            const queue::Name name = Fields(item).name();
+            const bool is_built_in = name.is_reserved() && !Fields(item).has("ready");
+            if (!is_built_in) commands.push_back({verb, name.full().str()});
+            return visit.hold(item.content_bytes());
+        };
+    };
+    CO_TRY(co_await visit.read_pages({"QUEUE.LIST", "PREFIX", visit.prefix()}, "name",
+                                     deleting("QUEUE.DELETE")));
+    CO_TRY(co_await each_stored_exchange(visit, deleting("EXCHANGE.DELETE")));
+    for (const bool of_operator : {false, true})
+        CO_TRY(co_await each_policy(visit, of_operator,
+                                    [&](const queue::Name& name, const json::Object&) {
+                                        commands.push_back({"POLICY.DELETE", name.full().str()});
+                                        if (of_operator) commands.back().emplace_back("OPERATOR");
+                                        return Checked<>();
+                                    }));
+    bool is_empty = true;
+    for (std::span rest(commands); !rest.empty();) {
+        const auto some = rest.first(std::min(rest.size(), Visit::kAtOnce));
+        rest = rest.subspan(some.size());
+        const std::vector<edge::Answer> answers = co_await visit.run_all(some);
+        for (const edge::Answer& answer : answers) {
+            is_empty &= !errors::is(answer.reply, errors::Locked);
+            if (answer.failed() && !errors::is(answer.reply, errors::Locked, errors::NotFound))
+                co_return failure_of(answer.reply);
+        }
+    }
+    co_return is_empty;
+}
+
+}  // namespace
+
+// The default exchange exists exactly if its virtual host does.
+Job<> check_vhost(Visit& visit, const std::string& host) {
+    if (host == queue::kRootHost) co_return Checked<>();
+    if (host.empty() || host.size() > queue::kNameBytesMax) co_return not_found();
+    const Checked<kv::Reply> found =
+        co_await visit.read({"EXCHANGE.BINDINGS", queue::Name{host, ""}.full().str()});
+    if (found) co_return Checked<>();
+    if (found.error().status != 404) co_return std::unexpected(found.error());
+    co_return std::unexpected(Failure{404, "not_found", "vhost_not_found"});
+}
+
+Job<Words> all_vhosts(Visit& visit) {
+    Words hosts;
+    CO_TRY(co_await visit.read_pages({"VHOST.LIST"}, "", [&](const kv::Reply& name) {
+        return visit.hold(hosts.emplace_back(name.text.view()).size());
+    }));
+    co_return hosts;
+}
+
+// A virtual host that is deleted meanwhile has no metadata.
+Job<json::Object> describe_vhost(Visit& visit, const std::string& host) {
+    json::Value stored;
+    if (is_finalized(visit.gateway)) {
+        const Checked<kv::Reply> reply = co_await visit.read({"VHOST.GETMETA", host});
+        if (!reply && reply.error().status != 404) co_return std::unexpected(reply.error());
+        if (reply) stored = json::parse_or_null(reply->text.view());
+    }
+    const json::Object metadata = metadata_of(stored);
+    co_return json::Object().add("name", host).merge(metadata).add("metadata", metadata);
+}
+
+Job<Response> list_vhosts(Visit& visit) {
+    Listing listing = CO_TRY(Listing::of(visit));
+    const bool has_rates = wants_rates(visit, listing);
+    const Words hosts = CO_TRY(co_await all_vhosts(visit));
+    std::map<std::string, Totals> totals;
+    visit.sees_all_vhosts = visit.standing.has(Right::Monitor);
+    if (listing.wants("message")) totals = CO_TRY(co_await totals_by_vhost(visit, has_rates));
+    for (const std::string& host : hosts) {
+        if (visit.is_tired()) co_await visit.rest();
+        if (!visit.sees(host) || !listing.admit(host)) continue;
+        const json::Object row = CO_TRY(co_await vhost_row(visit, host, totals[host], has_rates));
+        CO_TRY(listing.add(row));
+    }
+    co_return co_await listing.finish();
+}
+
+Job<Response> get_vhost(Visit& visit) {
+    const Listing listing = CO_TRY(Listing::of(visit));
+    const bool has_rates = wants_rates(visit, listing);
+    const std::string host = visit.vhost.value_or("");
+    auto totals = CO_TRY(co_await totals_by_vhost(visit, has_rates));
+    const json::Object row = CO_TRY(co_await vhost_row(visit, host, totals[host], has_rates));
+    co_return listing.single(row);
+}
+
+Job<Response> put_vhost(Visit& visit) {
+    const json::Value body = CO_TRY(visit.body());
+    const std::string& host = visit.names[0];
+    if (CO_TRY(flag_in(body, "tracing"))) co_return bad_request("tracing is not supported");
+    if (body.string("default_queue_type") == "stream")
+        co_return bad_request("streams are not supported");
+    const std::string metadata = metadata_of(body).text();
+    const bool is_plain = metadata == metadata_of({}).text();
+    const kv::Reply is_new = CO_TRY(co_await visit.run({"VHOST.CREATE", host}));
+    if (!is_plain || (is_new.integer == 0 && is_finalized(visit.gateway)))
+        CO_TRY(co_await visit.run({"VHOST.SETMETA", host, is_plain ? "{}" : metadata}));
+    co_return created_or_kept(is_new.integer != 0);
+}
+
+// As in RabbitMQ, the contents go with the virtual host. That takes several commands, so after a
+// failure the request has to be sent again. The first attempt shows that the user has the right.
+Job<Response> delete_vhost(Visit& visit) {
+    constexpr int kRounds = 30;
+    const std::string host = visit.vhost.value_or("");
+    if (host == queue::kRootHost) co_return bad_request("the vhost '/' cannot be deleted");
+    const management::Query closing{.vhost = host, .closing = "vhost '" + host + "' is deleted"};
+    Checked<kv::Reply> deleted = co_await visit.run({"VHOST.DELETE", host});
+    for (int round = 0; !deleted && deleted.error().status == 400 && round < kRounds; ++round) {
+        co_await visit.census(closing);
+        const bool is_empty = CO_TRY(co_await empty_vhost(visit));
+        if (!is_empty) co_await visit.rest(milliseconds(250));
+        deleted = co_await visit.run({"VHOST.DELETE", host});
+    }
+    CO_TRY(deleted);
+    co_await visit.census(closing);
+    co_return no_content();
+}
+
+// A negative value means that there is no limit.
+Job<Response> put_vhost_limit(Visit& visit) {
+    if (CO_TRY(visit.body()).string("value").starts_with('-')) co_return no_content();
+    co_return bad_request(
+        "limits of virtual hosts are not supported; use connections-max of a user, or a quota "
+        "of the queues");
+}
+
+}  // namespace asterias::edge_management
