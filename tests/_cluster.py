@@ -23,7 +23,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 ASTERIAS = os.environ.get("ASTERIAS", str(ROOT / "build/release/asterias"))
 BUILD = os.environ.get("TEST_BUILD", str(pathlib.Path(ASTERIAS).parent))
 HOST = "127.0.0.1"
-DOORS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3", "sql", "sql_read")  # optional ones
+# The optional ports.
+DOORS = ("etcd", "dns", "amqp", "management", "mqtt", "kafka", "proxy", "s3", "sql", "sql_read")
 
 
 def port_is_free(port):
@@ -96,7 +97,7 @@ class Node:
         self.peer = (host, ports[2])
         # The addresses of DOORS, for those that are open.
         self.etcd = self.dns = self.amqp = self.mqtt = self.kafka = self.proxy = self.s3 = ()
-        self.sql = self.sql_read = ()
+        self.management = self.sql = self.sql_read = ()
         self.join = None  # the node that introduces it
         self.options = options
         self.program = ASTERIAS

@@ -50,6 +50,8 @@ CALLS = [
     (CHECK_FAILED, f"queue ack jobs {LEASE}", f"queue nack jobs {LEASE}"),
     (CHECK_FAILED, f"queue extend jobs {LEASE} 1min", "queue retry jobs:dead"),
     (DONE, "queue list", "queue describe jobs", "queue peek jobs"),
+    (DONE, "queue connections", "queue holders jobs"),
+    (CHECK_FAILED, "queue disconnect none"),
     (DONE, "queue exchange create events topic", "queue exchange bind events jobs #"),
     (DONE, "queue exchange publish events a one", "queue exchange list"),
     (DONE, "queue exchange bindings events", "queue exchange unbind events jobs #"),

@@ -53,7 +53,7 @@ UNTIL_SECONDS_MAX = 30
 # Most sessions have three nodes. Together they must not delay a command beyond its timeout of 5 s.
 SESSIONS_AT_ONCE = 6
 PORTS = (*range(2379, 2382), *range(6379, 6384), *range(8079, 8085), *range(7400, 7405))
-PORTS += (7500, 7501, 7502)
+PORTS += (7500, 7501, 7502, 15672, 15673, 15674)
 PORTS += (5672, 5673, 5674, 8000, 8001, 8002, 8600, 8601, 8602, 9092, 9093, 9094)
 PORTS += (1883, 1884, 1885, 1886, 9000, 9001, 9002)
 PORTS += (5432, 5433, 5434, 5442, 5443, 5444)
@@ -232,7 +232,7 @@ class Session:
 
     def here(self, text):
         """Translates a text of a page to the ports and paths of this session."""
-        text = re.sub(r"(?<!\d)\d{4}(?!\d)", lambda m: self.ports.get(m[0], m[0]), text)
+        text = re.sub(r"(?<!\d)\d{4,5}(?!\d)", lambda m: self.ports.get(m[0], m[0]), text)
         text = TOKEN.sub(lambda m: self.tokens.get(m[0], m[0]), text)
         text = re.sub(r"\b10\.0\.0\.([123])\b", r"127.0.0.\1", text)
         text = text.replace("/var/lib/asterias", f"{self.directory}/var{self.machine}/asterias")

@@ -33,7 +33,7 @@ COMMANDS = [
         pubsub|shardnumsub punsubscribe scan script|exists script|help script|kill script|load
         script|show select slowlog|help sunsubscribe time unsubscribe unwatch xgroup|help
         xinfo|help asterias.id asterias.time lease.ttl service.list service.find service.watch
-        file.buckets vhost.list asterias.keys asterias.consistency asterias.evidence"""),
+        file.buckets vhost.list vhost.getmeta asterias.keys asterias.consistency asterias.evidence"""),
     (WRITERS, "lease.grant lease.renew lease.revoke"),
     # They read the keys or channels that they name, or all keys.
     (READERS, """
@@ -49,7 +49,7 @@ COMMANDS = [
         zmscore zrandmember zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex
         zrevrangebyscore zrevrank zscan zscore zunion election.leader group.members group.read
         lock.describe lock.list lock.token queue.peek queue.info queue.list exchange.list
-        exchange.bindings policy.list asterias.siblings asterias.with
+        exchange.bindings amqp.holders policy.list asterias.siblings asterias.with
         job.show job.logs job.list
         file.get file.info file.list file.parts file.uploads file.stats file.versions
         topic.read topic.list topic.info topic.groups flow.show flow.wait flow.result flow.list"""),
@@ -83,7 +83,7 @@ COMMANDS = [
         client|unblock client|unpause config|resetstat config|set debug flushall
         flushdb function|delete function|flush function|load function|restore latency|doctor
         latency|graph latency|histogram latency|history latency|latest latency|reset monitor
-        job.run job.cron job.kill job.delete file.bypass
+        amqp.connections amqp.close vhost.setmeta job.run job.cron job.kill job.delete file.bypass
         policy.set policy.delete flow.retry flow.skip proxy.set proxy.delete proxy.list proxy.stats
         pfdebug script|flush slowlog|get slowlog|len slowlog|reset vhost.create vhost.delete"""),
 ]
