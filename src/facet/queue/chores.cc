@@ -84,9 +84,10 @@ void do_timers(Store& store) {
             head.timed_from_ms = std::min(at_ms, store.now());
             head.look_ms = at_ms;
             if (at_ms > store.now() || !store.has_budget()) return;
+            const std::string_view subject = pair.key.view().substr(kTimerSubjectAt);
+            if (must_wait_for_next_command(store, subject)) return;
             // An earlier timer of this round may have cleared it.
-            if (store.get(pair.key.view()))
-                fire(store, at_ms, pair.key.view().substr(kTimerSubjectAt));
+            if (store.get(pair.key.view())) fire(store, at_ms, subject);
             store.spend();
             // It may have set a timer for this very moment, which sorts before its own.
             from = at_ms < store.now() ? pair.key.str() : key_at(at_ms);

@@ -14,6 +14,8 @@ namespace {
 
 // The limits of the pause between attempts to route a dead letter that has no route.
 constexpr uint64_t kRoutePauseMsMin = 1000, kRoutePauseMsMax = 60'000;
+// The end of a delay writes a body of up to 32 MiB again, and a command writes at most 48 MiB.
+constexpr size_t kBytesBeforeEndOfDelay = 4 * 1024 * 1024;
 
 // A drop-head queue drops only ready messages, so delayed ones do not count towards its limits.
 bool exceeds(const Queue& queue, uint64_t more_messages, uint64_t more_bytes) {
@@ -140,6 +142,13 @@ std::vector<uint64_t> reroute(Store& store, const Bytes& exchange, const Message
         .value_or(std::vector<uint64_t>());
 }
 
+// Each copy has the whole history, and a timer that writes too much would fail forever.
+std::vector<uint64_t> unless_too_large(std::vector<uint64_t> queues, const Message& message) {
+    if (queues.size() * (message.bytes_expected() - message.content.bytes()) > kCopiesBytesMax)
+        queues.clear();
+    return queues;
+}
+
 // Returns the target queues of a dead letter, and sets its new exchange and routing key.
 std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Message& message,
                                          Reason reason, DeadLetters where) {
@@ -158,9 +167,7 @@ std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Messag
     auto queues = reroute(store, name.beside(message.exchange.view()), message,
                           where == DeadLetters::ToExchange);
     std::erase_if(queues, [&](uint64_t id) { return is_cycle(message, *store.queue(id)); });
-    if (queues.size() * (message.bytes_expected() - message.content.bytes()) > kCopiesBytesMax)
-        queues.clear();
-    return queues;
+    return unless_too_large(std::move(queues), message);
 }
 
 // True if an unroutable dead letter stays for a retry. One that overflowed the queue never stays.
@@ -184,9 +191,9 @@ void end_delay(Store& store, const Queue& from, Message message) {
     message.apart = 0;
     message.is_shared = false;
     message.content.properties = with_negated_delay(message.content.properties);
-    const std::vector<uint64_t> queues =
-        reroute(store, Name::of(from.definition.name).beside(from.settings().dead_exchange.view()),
-                message, true);
+    const Bytes exchange =
+        Name::of(from.definition.name).beside(from.settings().dead_exchange.view());
+    const auto queues = unless_too_large(reroute(store, exchange, message, true), message);
     store.spend(queues.size());
     ++(queues.empty() ? from.state.dropped : from.state.delivered);
     if (queues.empty()) return;
@@ -410,6 +417,13 @@ void give_back(Store& store, Message message, Return why, uint64_t delay_ms) {
     if (delay_ms == kNone) delay_ms = backs_off ? backoff_of(settings, message.deliveries) : 0;
     if (delay_ms == 0) return make_ready(store, *queue, std::move(message));
     shelve_until(store, *queue, std::move(message), store.now() + static_cast<int64_t>(delay_ms));
+}
+
+bool must_wait_for_next_command(Store& store, std::string_view key) {
+    if (store.written_bytes() <= kBytesBeforeEndOfDelay || static_cast<Kind>(key[0]) != Kind::Shelf)
+        return false;
+    const auto queue = store.queue(number_at(key, 1));
+    return queue && queue->definition.holds_delays();
 }
 
 void on_shelf_timer(Store& store, std::string_view key) {

@@ -53,6 +53,8 @@ void reject(Store& store, Message message, DeadLetters otherwise);
 enum class Return : uint8_t { Unseen, AtOnce, Requeued, Failed };
 void give_back(Store& store, Message message, Return why, uint64_t delay_ms = kNone);
 
+// Whether the timer of the record with this key could write more than the command has left.
+bool must_wait_for_next_command(Store& store, std::string_view key);
 // The timer of a message on a shelf.
 void on_shelf_timer(Store& store, std::string_view key);
 // Drops the oldest messages of a queue that is too long. True if none are left to drop.

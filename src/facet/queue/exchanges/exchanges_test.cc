@@ -47,6 +47,17 @@ TEST_F(DelayedExchange, ATtlCountsFromTheEndOfTheDelay) {
     EXPECT_FALSE(kinds().contains('c'));
 }
 
+TEST_F(DelayedExchange, LargeMessagesThatAreDueTogetherTakeACommandEach) {
+    run(Call::Bind, "x q k");
+    for (const char letter : {'a', 'b'})
+        publish(std::string(size_t{5} * 1024 * 1024, letter), "1000");
+    store.now_ms += 1000;
+    run(Call::Create, "q");
+    EXPECT_EQ(figure("q", "ready"), 1);
+    pass(100);
+    EXPECT_EQ(figure("q", "ready"), 2);
+}
+
 TEST_F(DelayedExchange, ItsQueueTakesNothingFromClientsAndGoesWithIt) {
     publish(std::string(5000, 'm'), "1000");
     for (const auto& [call, line] : {std::pair{Call::Put, "amq.delayed.x m"},
