@@ -39,6 +39,15 @@ void want_governing(Store& store, const Name& name, const Policy& policy) {
         store.want(Chore::Govern, key_of(Kind::ExchangeName, prefix));
 }
 
+// RabbitMQ has no queues for these purposes, so no pattern is meant for them. A limit on the queue
+// of route::cursor_queue_of() would make a delivery lose its place in the change feed.
+bool is_exempt(const Definition& definition) {
+    const std::string_view name = definition.name.view();
+    return definition.holds_delays() || Name::of(definition.name).is_for_replies() ||
+           (definition.origin != Origin::Declared && name.starts_with("delivery:") &&
+            name.ends_with(":cursor"));
+}
+
 }  // namespace
 
 // Reads the policies of a virtual host once, and compiles a pattern when a name first needs it.
@@ -157,8 +166,7 @@ std::optional<Applied> policies_for(Store& store, const Bytes& name, Subject sub
 
 void govern(Store& store, const Queue& queue) {
     Definition& definition = *store.find<Definition>(key_of(Kind::Definition, queue.id));
-    // RabbitMQ has no queues for these two purposes, so no pattern is meant for them.
-    if (definition.holds_delays() || Name::of(definition.name).is_for_replies()) return;
+    if (is_exempt(definition)) return;
     const Subject subject = definition.origin == Origin::Declared
                                 ? subject_declared_with(definition.arguments)
                                 : Subject::UntypedQueue;

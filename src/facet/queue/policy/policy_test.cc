@@ -85,6 +85,13 @@ TEST_F(Policies, AnUnusedQueueExpiresOnlyWhileThePolicySaysSo) {
     EXPECT_EQ(head().timers, 0);
 }
 
+TEST_F(Policies, TheCursorOfADeliveryIsExempt) {
+    set(R"(p .* {"expires":10,"message-ttl":10})");
+    run(Call::Put, "delivery:mail:cursor 7");
+    pass(100);
+    EXPECT_EQ(figure("delivery:mail:cursor", "ready"), 1);
+}
+
 TEST_F(Policies, ManyQueuesAreDividedWorkThatBeginsAnewAfterAChange) {
     for (int i = 1000; i < 3000; ++i)
         declare("q" + std::to_string(i));
