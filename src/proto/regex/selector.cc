@@ -51,6 +51,12 @@ std::optional<std::string> inside(std::string_view source, Group group, std::str
     return "(?:" + std::string(text.substr(opening.size()));
 }
 
+// Whether the group only sets flags, such as (?i), which then hold for the rest of the pattern.
+bool sets_flags(std::string_view source, Group group) {
+    return source.substr(group.begin).starts_with("(?") &&
+           source.find_first_not_of("imsU-", group.begin + 2) == group.end - 1;
+}
+
 // Returns X for the pattern ^((?!X).)*$.
 std::optional<std::string> excluded_everywhere(std::string_view source) {
     constexpr std::string_view kEnd = ".)*$";
@@ -90,7 +96,9 @@ Result<Selector> Selector::compile(std::string_view source) {
         TRY(selector.add("^" + (needed ? *needed : *excluded), needed.has_value()));
         begin = group.end;
     }
-    if (!groups.empty() && source.substr(groups.back().end) == "$")
+    const bool has_flags =
+        std::ranges::any_of(groups, [source](Group group) { return sets_flags(source, group); });
+    if (!groups.empty() && !has_flags && source.substr(groups.back().end) == "$")
         if (const auto excluded = inside(source, groups.back(), "(?<!")) {
             TRY(selector.add(*excluded + "$", false));
             end = groups.back().begin;

@@ -2,7 +2,7 @@
 // PCRE does for RabbitMQ. RE2 has no lookaround, so a selector splits the three forms by which
 // operators exclude names into several patterns:
 // 1. Lookaheads at the beginning, as in ^(?!amq\.).*
-// 2. A negative lookbehind at the end, as in .*(?<!\.dead)$
+// 2. A negative lookbehind at the end, as in .*(?<!\.dead)$, unless flags such as (?i) precede it
 // 3. A negative lookahead before every byte, as in ^((?!dead).)*$
 // Any other lookaround is an error, and so is a back reference.
 #pragma once

@@ -36,8 +36,8 @@ TEST(Selector, TheUsualLookaroundsExcludeNames) {
 }
 
 TEST(Selector, WhatCannotBeSplitIsAnError) {
-    for (const std::string_view source :
-         {"^(?!a)b|c", "(?!a)", "^a(?!b)", "^(?!a)*b", "(?<!a)b", "(a)\\1", "^(?!a", "a)", "["})
+    for (const std::string_view source : {"^(?!a)b|c", "(?!a)", "^a(?!b)", "^(?!a)*b", "(?<!a)b",
+                                          "(a)\\1", "^(?!a", "a)", "[", "(?i)a.*(?<!b)$"})
         EXPECT_EQ(selected_by(source), "error") << source;
 }
 
