@@ -4,16 +4,17 @@
 #include <cctype>
 #include <cstdio>
 #include <cstdlib>
-#include <fstream>
 #include <unistd.h>
 
 #include "app/admin/invocation.h"
 #include "app/admin/printer.h"
+#include "app/admin/user_import.h"
 #include "base/text.h"
 #include "client/console/secret.h"
 #include "client/login.h"
 #include "core/users/given_keys.h"
 #include "core/users/kafka.h"
+#include "core/users/rabbitmq.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
 #include "edge/shared/users/logins.h"
@@ -47,6 +48,8 @@ admin::User record_of(const edge::Account& account) {
                        .connections_max = user.connections_max,
                        .commands_per_second = user.commands_per_second};
     if (user.selectors != users::Selectors(1)) record.rules = users::describe(user.selectors);
+    for (const std::string& rule : users::rabbitmq_rules_of(user))
+        record.rules += (record.rules.empty() ? "" : " ") + rule;
     for (const users::Binding& binding : user.roles)
         for (const std::string& rule : users::split_rules(users::describe(binding)))
             record.roles.push_back(rule.substr(rule.find('=') + 1));
@@ -58,11 +61,21 @@ admin::User record_of(const edge::Account& account) {
     return record;
 }
 
-AdminReply list_users(const AdminTarget& target, const Arguments&) {
+AdminReply list_users(const AdminTarget& target, const Arguments& arguments) {
+    uint64_t limit = users::kListedUsersMax;
+    if (arguments.has("limit"))
+        limit = std::clamp<uint64_t>(CO_TRY(arguments.number("limit")), 1, limit);
+    const std::string prefix = arguments.text("prefix"), after = arguments.text("after");
     const edge::DirectoryPtr known = target.guard.directory();
     admin::Users reply{.open = known->admits_guests()};
-    for (const auto& [name, account] : known->accounts())
-        reply.users.push_back(record_of(*account));
+    const auto& accounts = known->accounts();
+    for (auto one = after < prefix ? accounts.lower_bound(prefix) : accounts.upper_bound(after);
+         one != accounts.end() && one->first.starts_with(prefix) && !reply.next; ++one) {
+        if (reply.users.size() < limit)
+            reply.users.push_back(record_of(*one->second));
+        else
+            reply.next = reply.users.back().name;
+    }
     for (const std::string_view name : users::kBuiltInRoles)
         reply.roles.push_back(
             {std::string(name), true, users::describe(users::find_role({}, name).value())});
@@ -151,12 +164,29 @@ Result<std::string> make_token(const AdminTarget& target, const Arguments& argum
     return text;
 }
 
+// The file may have another password for the user that imports it, or none. That user stays as it
+// is, because its next command could not log in otherwise.
+std::optional<std::vector<std::string>> leave_out_author(const AdminTarget& target,
+                                                         users::Change& change) {
+    const edge::AccountPtr author = target.guard.directory()->find(target.user);
+    if (!author || author->user.no_password ||
+        std::erase_if(change.edits, [&](const users::Edit& edit) {
+            return edit.kind == EditKind::ReplaceUser && edit.name == target.user;
+        }) == 0)
+        return std::nullopt;
+    return std::vector{"The user " + target.user +
+                       " keeps its password and its rights, because this command has logged in as "
+                       "that user. To change it, use asterias user set."};
+}
+
 AdminReply change_users(const AdminTarget& target, const Arguments& arguments) {
     auto change = change_of(arguments);
     if (!change) co_return fail(Errc::InvalidArgument, change.error().context);
     const std::string op = arguments.op();
     change->demotes_guests = op == "add" || op == "import";
-    admin::UserChange reply{.name = arguments.text("name"), .edits = change->edits.size()};
+    admin::UserChange reply{.name = arguments.text("name")};
+    if (op == "import") reply.left_out = leave_out_author(target, *change);
+    reply.edits = change->edits.size();
     if ((op == "token" || op == "key") && !arguments.has("revoke")) {
         users::Token& token = change->edits[0].token;
         const auto text = CO_TRY(make_token(target, arguments, token));
@@ -228,17 +258,6 @@ Result<std::string> rules_of_options(Arguments& arguments, std::string& new_pass
     return rules;
 }
 
-Result<std::string> rules_of_file(const std::string& path) {
-    std::string text, piece(size_t{64} * 1024, '\0');
-    for (std::ifstream file(path); file && text.size() <= users::kAclFileBytesMax;)
-        text.append(piece, 0,
-                    static_cast<size_t>(file.read(piece.data(), std::ssize(piece)).gcount()));
-    if (text.size() > users::kAclFileBytesMax)
-        return fail(Errc::InvalidArgument, path + " is longer than 256 MiB (users-file-bytes-max)");
-    if (!text.empty()) return text;
-    return fail(Errc::InvalidArgument, path + " cannot be read, or is empty");
-}
-
 void print_change(const json::Value& value, const Arguments& arguments) {
     const auto reply = admin::from_json<admin::UserChange>(value);
     const std::string op = arguments.op();
@@ -254,8 +273,6 @@ void print_change(const json::Value& value, const Arguments& arguments) {
     } else if (reply.token_id) {
         std::printf("The access key %s of user %s is stored.\n", reply.token_id->c_str(),
                     reply.name.c_str());
-    } else if (op == "import") {
-        std::printf("Imported %s users and roles.\n", std::to_string(reply.edits).c_str());
     } else if (op == "quota") {
         std::puts("The quota is stored.");
     } else if (op == "token" || op == "key") {
@@ -265,7 +282,7 @@ void print_change(const json::Value& value, const Arguments& arguments) {
         std::printf("%s %s is %s.\n", op == "role" ? "Role" : "User", reply.name.c_str(),
                     removes ? "removed" : "stored");
     }
-    if (reply.open && (op == "add" || op == "import"))
+    if (reply.open && op == "add")
         std::puts(
             "Clients without a password can still log in as the user default. To end that, run: "
             "asterias user set default --no-login");
@@ -297,8 +314,7 @@ void warn_of_idle_patterns(const Arguments& arguments) {
 
 int run_change(Invocation& call) {
     std::string password;
-    const auto rules = call.arguments.op() == "import" ? rules_of_file(call.arguments.text("file"))
-                                                       : rules_of_options(call.arguments, password);
+    const auto rules = rules_of_options(call.arguments, password);
     if (!rules) return call.caller.fail(kUsage, rules.error().context);
     warn_of_idle_patterns(call.arguments);
     call.arguments.values["rules"] = *rules;
@@ -376,6 +392,9 @@ void print_users(const json::Value& value, const Arguments&) {
             roles.add(json::Object().add("name", role.name).add("rules", role.rules));
     const auto tables = json::Object().add("users", people).add("roles", roles);
     std::fputs(generic_text(json::parse_or_null(tables.text())).c_str(), stdout);
+    if (reply.next)
+        std::fprintf(stderr, "There are more users. To list them, add: --after '%s'\n",
+                     without_controls(*reply.next).c_str());
     if (!reply.acls.empty() || !reply.quotas.empty()) std::puts("");
     for (const std::string& acl : reply.acls)
         std::printf("acl %s\n", without_controls(acl).c_str());
@@ -453,6 +472,43 @@ Operation key_operation() {
         run_key);
 }
 
+Operation list_operation() {
+    return {
+        .name = "list",
+        .help = "List the users and roles, and Kafka's ACLs and quotas",
+        .footer = "Example: asterias user list",
+        .parameters =
+            {{.name = "prefix", .help = "List only the users whose names begin with this text"},
+             {.name = "after",
+              .help =
+                  "List only the users that follow this name, which is `next` of the previous page"},
+             {.name = "limit",
+              .type = Type::Number,
+              .help = "Maximum number of users on the page; by default and at most, 2000"}},
+        .handler = list_users,
+        .print = print_users};
+}
+
+Operation import_operation() {
+    return user_change(
+        "import", "Import the users of Redis or Mosquitto from their files; other users are kept",
+        "import users.acl",
+        {{.name = "file",
+          .help = "ACL file of Redis, or password file of Mosquitto",
+          .position = "file",
+          .required = true,
+          .local = true},
+         {.name = "format",
+          .help = "Format of the file: redis or mosquitto",
+          .local = true,
+          .fallback = "redis"},
+         {.name = "acl",
+          .help = "ACL file of Mosquitto; without it, the users may use all topics",
+          .local = true},
+         {.name = "rules", .help = "The text of the file", .secret = true, .http_only = true}},
+        run_user_import);
+}
+
 Operation quota_operation() {
     return user_change(
         "quota", "Limit the bytes that Kafka clients produce and consume on each node",
@@ -488,8 +544,6 @@ AdminCommand user_command() {
                           .help = "Enable the user",
                           .off_help = "Disable the user, and close its connections",
                           .local = true};
-    const Parameter file{
-        .name = "file", .help = "ACL file", .position = "file", .required = true, .local = true};
     return {
         .name = "user",
         .help = "Manage users, roles and tokens",
@@ -504,11 +558,7 @@ AdminCommand user_command() {
                         user_parameters({new_password, login}), run_change),
             user_change("remove", "Remove a user, and close its connections on all nodes",
                         "remove shop", {name_parameter()}),
-            {.name = "list",
-             .help = "List the users and roles, and Kafka's ACLs and quotas",
-             .footer = "Example: asterias user list",
-             .handler = list_users,
-             .print = print_users},
+            list_operation(),
             user_change("token", "Create or revoke a token that logs in as a user",
                         "token shop --expires 30d",
                         {name_parameter(),
@@ -521,15 +571,7 @@ AdminCommand user_command() {
                         {name_parameter("Name of the role"),
                          rules_parameter("Rules of the role for commands, keys and channels"),
                          {.name = "remove", .type = Type::Flag, .help = "Remove the role"}}),
-            quota_operation(),
-            user_change("import", "Import the users of a Redis ACL file; other users are kept",
-                        "import users.acl",
-                        {file,
-                         {.name = "rules",
-                          .help = "The text of the file",
-                          .secret = true,
-                          .http_only = true}},
-                        run_change)}};
+            quota_operation(), import_operation()}};
 }
 
 }  // namespace asterias::app

@@ -265,9 +265,10 @@ private:
         for (int i = 0; i < kAuthorityLooks && keyring_.awaits_authority(); ++i)
             co_await port::sleep(shard, kAuthorityPause);
         if (stopping_) co_return;
-        serving_ = true;
         keeper_.emplace(UserKeeper::Parts{runtime_, *node_, guard_, options_,
                                           [this] { gateways_->review_users(); }, log_});
+        co_await keeper_->start();
+        serving_ = true;
         open_doors(shard);
     }
 
@@ -318,6 +319,7 @@ private:
     port::Task<> stop_task() {
         log_.info("stopping");
         node_->give_up_orders();
+        guard_.stop_logins();
         if (dashboard_) co_await dashboard_->close();
         co_await gateways_->close();
         if (first_routes_) co_await first_routes_->close();

@@ -1,8 +1,9 @@
-// The stored table and ACL files: what is accepted can be written, and means the same when it is
+// The stored table, its pages, ACL files and the files of Mosquitto: what is accepted can be written, and means the same when it is
 // read again.
 #include <cstdlib>
 
 #include "core/users/change.h"
+#include "core/users/mosquitto.h"
 #include "core/users/roles.h"
 #include "core/users/test_vocabulary.h"
 
@@ -19,8 +20,9 @@ void use(const Table& table, const Vocabulary& vocabulary) {
     require(decode_table(encode(table)).value() == table);
     for (const auto& [name, user] : all_users(table, {})) {
         const Selectors selectors = selectors_of(table, user);
-        require(decode_selectors(encode(selectors)).value() == selectors);
+        require(encode(decode_selectors(encode(selectors)).value()) == encode(selectors));
         const Rights rights(selectors, vocabulary);
+        rights.allows_mqtt(kRead, name, {name, "id"});
         for (const Grant& grant : rights.grants())
             if (grant.covers(Space::Key, kRead, name))
                 require(grant.allows(Space::Key, kRead, name + "more"));
@@ -33,7 +35,15 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     const Vocabulary vocabulary = test_vocabulary();
     const std::string_view text(reinterpret_cast<const char*>(bytes), size);
     if (const auto stored = decode_table(Bytes::copy(text))) use(*stored, vocabulary);
-    const auto change = parse_acl_file(text);
+    if (const auto page = decode_page(Bytes::copy(text)))
+        require(decode_page(encode(*page)).value().users == page->users);
+    // A zero byte separates Mosquitto's password file from its ACL file.
+    const size_t zero = text.find('\0');
+    const auto translated =
+        zero == text.npos ? fail(Errc::NotFound, "no ACL file")
+                          : from_mosquitto(text.substr(0, zero), text.substr(zero + 1),
+                                           [](std::string_view) { return std::string(64, 'a'); });
+    const auto change = parse_acl_file(translated ? translated->text : text);
     if (!change) return 0;
     const UserMap none;
     const auto table = changed({}, *change, {vocabulary, none, 0});

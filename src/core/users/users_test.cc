@@ -1,6 +1,9 @@
 #include <gtest/gtest.h>
 
 #include "core/users/change.h"
+#include "core/users/mosquitto.h"
+#include "core/users/pages.h"
+#include "core/users/rabbitmq.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
 #include "core/users/section.h"
@@ -179,6 +182,139 @@ TEST_F(Users, BeforeTheLevelIsRaisedOnlyTheReleasedFormatIsStored) {
     ASSERT_EQ(set("b", "#" + kScram512), "");
     EXPECT_TRUE(with_users(old, table).error().context.contains("asterias upgrade finalize"));
     EXPECT_TRUE(with_users(catalogue::Catalogue{.level = kv::Level::Packs}, table));
+}
+
+TEST_F(Users, PermissionsSurviveAFileAndGoWithTheirVirtualHost) {
+    const Permission odd{"a b,c", "^(x|y){1,2}%20$", "", ".*"};
+    ASSERT_EQ(set("a", "tag=monitoring vhost=/,.*,.*,.* vhost-topic=/,x,^k,^k " + describe(odd)),
+              "");
+    const Table before = table;
+    ASSERT_EQ(run(parse_acl_file(acl_file_of(table)).value()), "");
+    EXPECT_EQ(table, before);
+    EXPECT_FALSE(with_users(catalogue::Catalogue{.level = kv::Level::Sections}, table));
+    ASSERT_EQ(run({{{Kind::RemoveHost, "/"}}}), "");
+    EXPECT_EQ(table.users.at("a").permissions, std::vector{odd});
+    EXPECT_TRUE(table.users.at("a").topic_permissions.empty());
+    EXPECT_NE(set("a", "vhost=/,.*,.*"), "");
+}
+
+TEST_F(Users, ANameInARuleForMqttStandsOnlyForItself) {
+    ASSERT_EQ(set("a", "mqtt-write=up/%u/# mqtt-read=%c/+ mqtt-deny=up/%u/a%20b"), "");
+    const Rights own = rights("a");
+    EXPECT_TRUE(own.allows_mqtt(kWrite, "up/a", {"a", ""}));
+    EXPECT_TRUE(own.allows_mqtt(kRead, "id/+", {"a", "id"}));
+    EXPECT_FALSE(own.allows_mqtt(kRead, "id/#", {"a", "id"}));
+    EXPECT_FALSE(own.allows_mqtt(kRead, "up/a/x", {"a", "id"}));
+    EXPECT_FALSE(own.allows_mqtt(kWrite, "up/a/a b", {"a", "id"}));
+    EXPECT_FALSE(own.allows_mqtt(kWrite, "up//x", {"", "id"}));
+    EXPECT_FALSE(own.allows_mqtt(kWrite, "up/b/c/x", {"b/c", "id"}));
+    for (const std::string id : {"", "+", "#", "b/c", "$SYS"})
+        EXPECT_FALSE(own.allows_mqtt(kRead, id + "/x", {"a", id}) ||
+                     own.allows_mqtt(kRead, "b/x", {"a", id}))
+            << id;
+    for (const char* rule : {"mqtt=", "mqtt=a/#/b", "mqtt=a+"})
+        EXPECT_NE(set("a", rule), "") << rule;
+}
+
+TEST_F(Users, TheFilesOfMosquittoBecomeUsersAndARole) {
+    const auto hash_of = [](std::string_view) { return kHash; };
+    const auto made = from_mosquitto("# c\nann:$7$1$AA==$BB==\r\nbob:plain\nc d:x\n",
+                                     "topic read open/#\nuser ann\ntopic read a b/%u\n"
+                                     "topic x\npattern deny d/%c/50%\n",
+                                     hash_of);
+    ASSERT_TRUE(made);
+    EXPECT_EQ(made->text,
+              "role mosquitto mqtt-deny=d/%c/50%25\n"
+              "user ann on #$7$1$AA==$BB== role=mosquitto mqtt-read=a%20b/%25u mqtt=x\n"
+              "user bob on #" +
+                  kHash + " role=mosquitto\n");
+    EXPECT_EQ(made->left_out.size(), 2u);
+    EXPECT_EQ(run(parse_acl_file(made->text).value()), "");
+    EXPECT_FALSE(from_mosquitto("a:$argon2id$x", {}, hash_of));
+    EXPECT_FALSE(from_mosquitto("a:b", "topic all x", hash_of));
+}
+
+TEST(SharedMap, ItsCopiesDifferOnlyInWhatWasEdited) {
+    SharedMap<int> map;
+    for (int i = 0; i < 1000; ++i)
+        map[std::to_string(i * 7919 % 1000)] = i;
+    EXPECT_EQ(std::ranges::distance(map), 1000);
+    EXPECT_TRUE(std::ranges::is_sorted(map));
+    SharedMap<int> copy = map;
+    copy["5"] = -1;
+    copy["new"] = 1;
+    for (int i = 100; i < 400; ++i)
+        copy.erase(std::to_string(i));
+    size_t differences = 0;
+    copy.for_each_difference(map,
+                             [&](const std::string&, const int*, const int*) { ++differences; });
+    EXPECT_EQ(differences, 302u);
+    EXPECT_TRUE(map.contains("100") && map.at("5") >= 0);
+    EXPECT_EQ(copy.upper_bound("999")->first, "new");
+}
+
+struct ManyUsers : Users {
+    // Stores the table, lets `held` follow, and returns the pages that were written.
+    Pages store() {
+        const Written next = written(stored, held, table, 4 * stored.generation).value();
+        stored = next.catalogue;
+        held = with_pages(held, stored.section(catalogue::Section::Users), next.pages).value();
+        EXPECT_TRUE(held.table == table);
+        EXPECT_TRUE(missing_pages(held.paging, held.pages).empty());
+        return next.pages;
+    }
+    void SetUp() override {
+        ASSERT_EQ(set("root", "on role=admin #" + kHash), "");
+        EXPECT_TRUE(store().empty());
+        Change change;
+        for (int i = 0; i < 2000; ++i)
+            change.edits.push_back({Kind::SetUser, "d" + std::to_string(i), {"on", "#" + kHash}});
+        ASSERT_EQ(run(change), "");
+        store();
+    }
+
+    catalogue::Catalogue stored{.level = kv::Level::Packs};
+    Held held;
+};
+
+TEST_F(ManyUsers, AChangeOfOneUserWritesOnePageUnderItsOtherKey) {
+    const size_t number = page_of("d7");
+    const std::string key = page_key(number, held.paging.ids[number]);
+    ASSERT_EQ(set("d7", "off"), "");
+    EXPECT_EQ(store().size(), 1u);
+    EXPECT_NE(page_key(number, held.paging.ids[number]), key);
+    ASSERT_EQ(run({{{Kind::RemoveUser, "d7"}}}), "");
+    EXPECT_EQ(store().size(), 1u);
+    EXPECT_LT(held.section.size(), 4096u);
+    EXPECT_TRUE(store().empty());
+    EXPECT_TRUE(with_pages({}, held.section, held.pages).value().table == table);
+}
+
+TEST_F(ManyUsers, AdministratorsNeedNoPage) {
+    ASSERT_EQ(set("d7", "role=admin") + set("root", "resetroles"), "");
+    store();
+    const Held bare = with_pages({}, held.section, {}).value();
+    EXPECT_TRUE(bare.table.users.size() == 1 && bare.table.users.contains("d7"));
+    EXPECT_EQ(bare.paging.users, 2000u);
+}
+
+TEST_F(ManyUsers, ALostPageIsWrittenAgainFromItsEarlierVersion) {
+    const Held earlier = held;
+    ASSERT_EQ(set("d7", "off"), "");
+    store();
+    held = with_pages(earlier, held.section, {}).value();
+    table = held.table;
+    EXPECT_EQ(store().size(), 1u);
+    EXPECT_TRUE(held.table.users.at("d7").enabled);
+}
+
+TEST_F(ManyUsers, DamageAndEarlierVersionsAreNoticed) {
+    const auto& [number, page] = *held.pages.begin();
+    std::string damaged = page.str();
+    damaged.back() ^= 1;
+    EXPECT_TRUE(is_whole_page(page, number));
+    EXPECT_FALSE(is_whole_page(Bytes::copy(damaged), number) || is_whole_page(page, number + 1));
+    EXPECT_FALSE(written(catalogue::Catalogue{.level = kv::Level::Sections}, {}, table, 0));
 }
 
 }  // namespace

@@ -165,6 +165,7 @@ void Connection::on_login(Checked<edge::User> user) {
     // A client may log in with a token under the name `default`, so show the real user.
     if (terms_.login.empty() || !terms_.user.is_guest) terms_.login = terms_.user.shown_name();
     state_ = State::Tuning;
+    waited_from_ = parts_.gateway.now();
     send(0, tune_method());
     mind_pause();
 }
@@ -320,7 +321,8 @@ void Connection::tick() {
                           now - last_read_ > kReadTime;
     if (state_ >= State::Failed) return now - waited_from_ > kCloseTime ? end() : void();
     if (state_ < State::Open
-            ? now - waited_from_ > kHandshakeTime
+            ? now - waited_from_ >
+                  kHandshakeTime + (state_ == State::LoggingIn ? edge::kLoginWaitTime : Duration())
             : is_stuck || (heartbeat.count() > 0 && now - last_heard_ > 2 * heartbeat))
         return end();
     // A paused socket detects a disconnected client only on a write, so heartbeats probe it.

@@ -228,12 +228,13 @@ void Connection::tick() {
     count_unread();
     if (!exchanges_.empty()) parts_.give_up_if_cut_off();
     const Instant now = parts_.gateway.now();
+    const Duration for_password = line_->give_up_login ? edge::kLoginWaitTime : Duration();
     // Progress does not count, because a byte now and then would keep the memory for ever.
     if (parts_.request_bytes <= kBuffersBytesMax || has_backlog_ || buffered_bytes_ <= kSmallBytes)
         holds_input_since_ = now;
     if (now - std::min(holds_input_since_, holds_output_since_) > kStallTime)
         parts_.report_closed(line_->peer, "it holds memory that others need (kafka-stall-timeout)");
-    else if (!was_admitted() && now - began_ > kLoginTime &&
+    else if (!was_admitted() && now - began_ > kLoginTime + for_password &&
              !parts_.logins.without_password(line_->peer))
         parts_.report_closed(line_->peer, "it has not logged in in time (kafka-login-timeout)");
     else

@@ -269,8 +269,9 @@ void Connection::tick() {
     if (is_closed_) return;
     const Instant now = parts.gateway.now();
     on_drained();
-    if (must_pause()) last_heard_ = now;
-    if (silence_max_.count() > 0 && now - last_heard_ > silence_max_)
+    if (session_ && must_pause()) last_heard_ = now;
+    const Duration for_password = !session_ && is_logging_in_ ? edge::kLoginWaitTime : Duration();
+    if (silence_max_.count() > 0 && now - last_heard_ > silence_max_ + for_password)
         return fail(
             session_ ? Fault{Reason::KeepAliveTimeout, "the keep-alive time has passed"}
                      : Fault{Reason::Unspecified, "no login came in 10 s (mqtt-connect-timeout)"});

@@ -197,7 +197,7 @@ TEST_F(RespGuest, TheGuardHearsWhoAsksAndWhenNobodyWaitsAnyMore) {
     EXPECT_EQ(b.keeper.asked_of.find(':'), std::string::npos) << b.keeper.asked_of;
     EXPECT_EQ(b.keeper.given_up, 0u);
     b.guest->shard().post([&] { c.connection.reset(); });
-    b.world.run_for(seconds(11));
+    b.world.run_for(edge::kLoginWaitTime + seconds(11));
     EXPECT_EQ(b.keeper.given_up, 1u);
 }
 

@@ -1,6 +1,7 @@
 #include "edge/resp/authenticator.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "edge/resp/client.h"
 #include "edge/resp/limits.def"
@@ -13,6 +14,8 @@ namespace {
 
 constexpr std::string_view kTooManyOfGuest =
     "ERR too many commands before AUTH (guest-commands-max); the connection is closed";
+
+constexpr Duration kLateReplyTime = seconds(1);  // to read why a late login has failed
 
 void adopt(Client& client, const resp::HelloOptions& options) {
     if (options.client_name) client.name = options.client_name->str();
@@ -63,6 +66,7 @@ bool Authenticator::admit(edge::User user) {
     authenticated_ = was_user_ = client_.is_logged_in = true;
     client_.user = std::move(user);
     failures_ = 0;
+    is_late_ = false;
     parser_.set_authenticated(true);
     timeout_.cancel();
     return true;
@@ -81,6 +85,8 @@ void Authenticator::end() {
 
 void Authenticator::timed_out() {
     if (client_.ended) return;
+    if (is_checking_ && !std::exchange(is_late_, true))
+        return timeout_.start(edge::kLoginWaitTime, [this] { timed_out(); });
     door_.metrics.auth_timeouts.add();
     client_.end();  // at once, because the client may never read its replies
 }
@@ -158,6 +164,7 @@ void Authenticator::hello(const resp::Request& request, resp::ReplyWriter& out) 
 
 void Authenticator::check(const Credentials& credentials, Guard::Done done) {
     done_ = std::move(done);
+    is_checking_ = true;
     client_.intake.hold(Hold::Password);
     auto give_up = client_.logins().check(
         client_.connection->peer(), credentials.user, credentials.password,
@@ -168,6 +175,7 @@ void Authenticator::check(const Credentials& credentials, Guard::Done done) {
 }
 
 void Authenticator::on_verdict(Guard::Verdict verdict, const std::string& user) {
+    is_checking_ = false;
     if (verdict != Guard::Verdict::Wrong) return answer(verdict);
     door_.metrics.wrong_passwords.add();
     client_.logins().record_wrong_password(client_.connection->peer(), user,
@@ -185,6 +193,8 @@ void Authenticator::answer(Guard::Verdict verdict) {
     give_up_ = nullptr;
     client_.intake.release(Hold::Password);
     std::exchange(done_, nullptr)(verdict);
+    if (is_late_ && !authenticated_ && !client_.ended)
+        timeout_.start(kLateReplyTime, [this] { timed_out(); });
 }
 
 // A HELLO is answered in the protocol version that it selects.

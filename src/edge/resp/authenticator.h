@@ -64,6 +64,8 @@ private:
     resp::Parser& parser_;
     bool authenticated_ = true, was_user_ = false;
     bool lacks_seat_ = false;  // that is why it is not authenticated
+    // The guard has a password, and the time for the login has passed while it had one.
+    bool is_checking_ = false, is_late_ = false;
     edge::Seat seat_;
     uint32_t failures_ = 0;  // in a row
     uint32_t guest_commands_ = 0;

@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "core/users/change.h"
+#include "edge/shared/limits.def"
 #include "edge/shared/users/account.h"
 #include "edge/shared/users/audit.h"
 #include "port/net.h"

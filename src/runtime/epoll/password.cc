@@ -8,7 +8,6 @@
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
 #include <openssl/sha.h>
-#include <set>
 #include <span>
 #include <tuple>
 #include <vector>
@@ -16,6 +15,7 @@
 #include "base/ascii.h"
 #include "base/check.h"
 #include "runtime/epoll/imported_hash.h"
+#include "runtime/epoll/login_turns.h"
 #include "runtime/epoll/workers.h"
 
 namespace asterias::runtime {
@@ -24,6 +24,7 @@ namespace {
 constexpr uint64_t kMemoryMax = 64 * 1024 * 1024;
 constexpr uint32_t kScramIterationsMin = 4096, kScramIterationsMax = 16384;  // as in Kafka
 constexpr size_t kScramSaltBytes = 16, kScramSaltBytesMax = 128;
+constexpr size_t kQuickThreads = 2, kLoginNameBytesMax = 1024;
 // The salts of Kafka's Java tools consist of these characters.
 constexpr std::string_view kBase36 = "0123456789abcdefghijklmnopqrstuvwxyz";
 
@@ -159,6 +160,29 @@ Result<void> check_password_size(std::string_view password) {
                 "a password has at most " + std::to_string(kPasswordBytesMax) + " bytes");
 }
 
+// Whether the password matches a part of the hash that takes a few milliseconds at most. Sets
+// `has_iterated` if that part is a PBKDF2 of the usual length.
+bool matches_quickly(const PasswordHash& hash, std::string_view password, bool& has_iterated) {
+    if (!hash.imported.empty() && iterations_of_imported(hash.imported) <= kScramIterationsMax)
+        return matches(hash, password);
+    // PBKDF2 does not tell "p" from "p\0".
+    if (!hash.scram.empty() && !password.ends_with('\0')) {
+        has_iterated = true;
+        const ScramKeys& keys = hash.scram.front();
+        return equal(octets_of(with_password(keys, password).stored_key),
+                     octets_of(keys.stored_key));
+    }
+    return hash.log_n == 0 && hash.imported.empty() && matches(hash, password);
+}
+
+template <typename Key>
+void count_in(std::map<Key, size_t>& counts, const Key& key, bool adds) {
+    if (adds)
+        ++counts[key];
+    else if (--counts.at(key) == 0)
+        counts.erase(key);
+}
+
 std::unexpected<Error> no_hash() {
     return fail(Errc::InvalidArgument, "is no hash of a password; asterias user hash makes one");
 }
@@ -252,8 +276,13 @@ bool matches(const PasswordHash& hash, std::string_view password) {
 // Shared with the jobs, which may outlive who asked.
 struct Users::Impl {
     using Mac = std::array<uint8_t, 32>;
-    // The user, the key of its newest hash, and the password.
-    using Question = std::tuple<std::string, decltype(PasswordHash::key), Mac>;
+    using Key = decltype(PasswordHash::key);
+    struct Question {
+        std::string host, user;
+        Key newest_key;  // of the user's hashes when it was asked
+        Mac password;
+        auto operator<=>(const Question&) const = default;
+    };
     struct Caller {
         port::Shard* shard;
         Asker asker;
@@ -261,59 +290,144 @@ struct Users::Impl {
 
         bool waits() const { return !asker.gone || !asker.gone->load(std::memory_order_relaxed); }
     };
-    mutable std::mutex mutex;
-    Lists table;  // under mutex
-    // Under mutex: of the right password, by the user and the key of its hash.
-    std::map<std::pair<std::string, decltype(PasswordHash::key)>, Mac> right;
-    std::map<Question, std::vector<Caller>> waiting;  // under mutex
-    std::map<std::string, size_t> waiting_of;  // under mutex: questions, by the first caller's host
-    PasswordHash nobody;                       // under mutex: compared when there is no such user
-    // Under mutex: by the bits of the mechanism, the iterations, the size of the salt, and whether
-    // the salt is text, of all SCRAM credentials.
-    std::map<unsigned, std::set<std::tuple<uint32_t, size_t, bool>>> salt_shapes;
-    std::string decoy_secret;  // under mutex
-    Mac secret{};
-    Workers thread{"ast-password", 1};
+    struct Waiting {
+        std::string password;
+        std::vector<Caller> callers{};
+        // It differs from a remembered password. Its caller knows that, so it is checked even if
+        // the caller is gone.
+        bool is_miss = false;
+    };
+    using Checks = std::map<Question, Waiting>;
+    using Check = Checks::iterator;
+    // The iterations, the size of the salt, and whether the salt is text.
+    using SaltShape = std::tuple<uint32_t, size_t, bool>;
 
-    // Under mutex. False: too many wait, of all or of this host.
-    bool enter(const std::string& host) {
-        if (waiting.size() >= kWaitingMax) return false;
-        size_t& of_host = waiting_of[host];
-        if (of_host >= kWaitingOfHostMax) return false;
-        ++of_host;
-        return true;
-    }
+    mutable std::mutex mutex;                          // guards the members up to `secret`
+    Lists table;                                       // no list is empty
+    std::map<std::pair<std::string, Key>, Mac> right;  // by the user and the key of its hash
+    Checks checks;
+    LoginTurns<Check> turns;
+    size_t quick_checks = 0;  // that were given to the threads
+    bool stops = false;
+    // These two count the hashes of `table`: by the bits of their SCRAM credentials, and by the
+    // cost, log_n, r and p of scrypt.
+    std::map<unsigned, std::map<SaltShape, size_t>> salt_shapes;
+    std::map<std::tuple<uint64_t, uint32_t, uint32_t, uint32_t>, size_t> costs;
+    PasswordHash nobody;
+    std::string decoy_secret;
+    Mac secret{};
+    Workers slow_thread{"ast-password", 1};
+    Workers quick_threads{"ast-login", kQuickThreads};
+
     // Under mutex.
-    void answer(const Question& question, Verdict verdict) {
-        std::vector<Caller> callers = std::move(waiting.extract(question).mapped());
-        const auto it = waiting_of.find(callers.front().asker.host);
-        if (--it->second == 0) waiting_of.erase(it);
-        for (Caller& caller : callers)
+    void count(const std::vector<PasswordHash>& hashes, bool adds) {
+        for (const PasswordHash& hash : hashes) {
+            if (hash.log_n > 0)
+                count_in(costs,
+                         {(uint64_t{hash.r} * hash.p) << hash.log_n, hash.log_n, hash.r, hash.p},
+                         adds);
+            for (const ScramKeys& keys : hash.scram)
+                count_in(salt_shapes[keys.bits],
+                         {keys.iterations, keys.salt.size(),
+                          keys.salt.find_first_not_of(kBase36) == keys.salt.npos},
+                         adds);
+        }
+    }
+
+    // Under mutex.
+    void answer(Check check, Verdict verdict, bool was_slow) {
+        auto& [question, waiting] = *check;
+        if (waiting.is_miss) turns.forget_miss(question.host, question.user);
+        turns.finish(question.host, was_slow);
+        for (Caller& caller : waiting.callers)
             caller.shard->submit(
                 caller.shard->id(),
                 [verdict, done = std::move(caller.done)]() mutable { done(verdict); });
-    }
-
-    // On the thread.
-    void compute(const Question& question, const std::vector<PasswordHash>& hashes,
-                 std::string_view password) {
-        std::unique_lock lock(mutex);
-        if (std::ranges::none_of(waiting.at(question), &Caller::waits))
-            return answer(question, Verdict::Busy);
-        lock.unlock();
-        const auto matched = std::ranges::find_if(
-            hashes, [password](const PasswordHash& hash) { return matches(hash, password); });
-        lock.lock();
-        // A table that came meanwhile may not know this password any more.
-        const auto& user = std::get<std::string>(question);
-        if (matched == hashes.end() || !has(user, matched->key))
-            return answer(question, Verdict::Wrong);
-        right[{user, matched->key}] = mac(password);
-        answer(question, Verdict::Right);
+        OPENSSL_cleanse(waiting.password.data(), waiting.password.size());
+        checks.erase(check);
     }
 
     // Under mutex.
-    bool has(const std::string& user, const decltype(PasswordHash::key)& key) const {
+    void give_turns() {
+        while (quick_checks < kQuickThreads) {
+            const std::optional<Check> check = turns.next();
+            if (!check) return;
+            const Waiting& waiting = (*check)->second;
+            if (stops ||
+                (!waiting.is_miss && std::ranges::none_of(waiting.callers, &Caller::waits))) {
+                answer(*check, Verdict::Busy, false);
+                continue;
+            }
+            ++quick_checks;
+            quick_threads.push([this, own = *check] { check_quickly(own); });
+        }
+    }
+
+    // Under mutex.
+    std::vector<PasswordHash> hashes_of(const std::string& user) const {
+        const auto found = table.find(user);
+        return found == table.end() ? std::vector<PasswordHash>() : found->second;
+    }
+
+    // Returns whether the password is right. Releases the lock while it computes.
+    bool compare(std::unique_lock<std::mutex>& lock, Check check,
+                 const std::vector<PasswordHash>& hashes, const auto& is_match) {
+        const Question& question = check->first;
+        if (remembers(question.user, question.password)) return true;
+        lock.unlock();
+        const auto matched = std::ranges::find_if(hashes, is_match);
+        lock.lock();
+        // A table that came meanwhile may not know this password any more.
+        if (matched == hashes.end() || !has(question.user, matched->key)) return false;
+        right[{question.user, matched->key}] = question.password;
+        return true;
+    }
+
+    // On a quick thread.
+    void check_quickly(Check check) {
+        const std::string_view password = check->second.password;
+        std::unique_lock lock(mutex);
+        bool has_iterated = false;
+        const bool is_right =
+            compare(lock, check, hashes_of(check->first.user), [&](const PasswordHash& hash) {
+                return matches_quickly(hash, password, has_iterated);
+            });
+        if (!is_right && !has_iterated) {
+            // Otherwise, the time of a wrong password would show which users exist.
+            lock.unlock();
+            with_password({.salt = "decoy"}, password);
+            lock.lock();
+        }
+        if (is_right || stops) {
+            answer(check, is_right ? Verdict::Right : Verdict::Busy, false);
+        } else {
+            turns.begin_slow(check->first.host);
+            slow_thread.push([this, check] { check_slowly(check); });
+        }
+        --quick_checks;
+        give_turns();
+    }
+
+    // On the slow thread. A wrong password costs one scrypt at least.
+    void check_slowly(Check check) {
+        const std::string_view password = check->second.password;
+        std::unique_lock lock(mutex);
+        std::vector<PasswordHash> hashes = hashes_of(check->first.user);
+        if (std::ranges::all_of(hashes, [](const PasswordHash& hash) { return hash.log_n == 0; }))
+            hashes.push_back(nobody);
+        const auto is_match = [password](const PasswordHash& hash) {
+            return matches(hash, password);
+        };
+        answer(check,
+               stops                                    ? Verdict::Busy
+               : compare(lock, check, hashes, is_match) ? Verdict::Right
+                                                        : Verdict::Wrong,
+               true);
+        give_turns();
+    }
+
+    // Under mutex.
+    bool has(const std::string& user, const Key& key) const {
         const auto it = table.find(user);
         return it != table.end() && std::ranges::count(it->second, key, &PasswordHash::key) > 0;
     }
@@ -347,45 +461,55 @@ Users::Users(const Table& table) : impl_(std::make_shared<Impl>()) {
     replace(table);
 }
 
-Users::~Users() { impl_->thread.join(); }
+Users::~Users() {
+    {
+        const std::lock_guard lock(impl_->mutex);
+        impl_->stops = true;  // so that no job pushes another one
+    }
+    impl_->quick_threads.join();
+    impl_->slow_thread.join();
+}
 
-PasswordHash Users::nobody_among(const Table& table) {
-    PasswordHash nobody;
-    const auto cost = [](const PasswordHash& h) { return (uint64_t{h.r} * h.p) << h.log_n; };
-    if (!table.empty())
-        nobody = std::ranges::max_element(table, {}, [&](const auto& e) {
-                     return cost(e.second);
-                 })->second;
-    draw(nobody.salt);
-    draw(nobody.key);
-    return nobody;
+void Users::stop() {
+    const std::lock_guard lock(impl_->mutex);
+    impl_->stops = true;
+    impl_->give_turns();
+}
+
+PasswordHash Users::nobody() const {
+    const std::lock_guard lock(impl_->mutex);
+    return impl_->nobody;
 }
 
 void Users::replace(const Table& table) {
     Lists lists;
+    {
+        const std::lock_guard lock(impl_->mutex);
+        for (const auto& [user, hashes] : impl_->table)
+            lists.try_emplace(user);
+    }
     for (const auto& [user, hash] : table)
         lists[user] = {hash};
-    replace_lists(std::move(lists));
+    update(std::move(lists));
 }
 
-void Users::replace_lists(Lists lists, std::string decoy_secret) {
-    Table slow;
-    for (const auto& [user, hashes] : lists)
-        if (hashes.back().log_n > 0) slow[user] = hashes.back();
-    decltype(Impl::salt_shapes) shapes;
-    for (const auto& [user, hashes] : lists)
-        for (const PasswordHash& hash : hashes)
-            for (const ScramKeys& keys : hash.scram)
-                shapes[keys.bits].emplace(keys.iterations, keys.salt.size(),
-                                          keys.salt.find_first_not_of(kBase36) == keys.salt.npos);
+void Users::update(Lists lists, std::string decoy_secret) {
     const std::lock_guard lock(impl_->mutex);
-    impl_->salt_shapes = std::move(shapes);
+    for (auto& [user, hashes] : lists) {
+        impl_->count(hashes, true);
+        const std::vector<PasswordHash> before =
+            std::exchange(impl_->table[user], std::move(hashes));
+        impl_->count(before, false);
+        for (const PasswordHash& hash : before)
+            if (!impl_->has(user, hash.key)) impl_->right.erase({user, hash.key});
+        if (impl_->table[user].empty()) impl_->table.erase(user);
+    }
     impl_->decoy_secret = std::move(decoy_secret);
-    impl_->nobody = nobody_among(slow);
-    impl_->table = std::move(lists);
-    // A flood of wrong passwords must not lock out who was right before the table was read again.
-    std::erase_if(impl_->right,
-                  [&](const auto& one) { return !impl_->has(one.first.first, one.first.second); });
+    PasswordHash& nobody = impl_->nobody = {};
+    if (!impl_->costs.empty())
+        std::tie(std::ignore, nobody.log_n, nobody.r, nobody.p) = impl_->costs.rbegin()->first;
+    draw(nobody.salt);
+    draw(nobody.key);
 }
 
 bool Users::empty() const {
@@ -409,7 +533,7 @@ ScramKeys Users::scram_salt(unsigned bits, const std::string& user, std::string_
     const auto& shapes = impl_->salt_shapes[bits];
     if (shapes.empty()) return {.bits = bits, .salt = noise.substr(0, kScramSaltBytes)};
     const auto [iterations, size, is_text] =
-        *std::next(shapes.begin(), static_cast<uint8_t>(noise.back()) % std::ssize(shapes));
+        std::next(shapes.begin(), static_cast<uint8_t>(noise.back()) % std::ssize(shapes))->first;
     std::string salt = noise.substr(0, size);
     for (char& c : salt)
         if (is_text) c = kBase36[static_cast<uint8_t>(c) % kBase36.size()];
@@ -436,33 +560,37 @@ std::optional<std::string> Users::scram_signature(unsigned bits, const std::stri
 
 void Users::check(port::Shard& shard, Asker asker, std::string user, std::string password,
                   std::move_only_function<void(Verdict)> done) {
-    if (password.size() > kPasswordBytesMax || password.empty()) return done(Verdict::Wrong);
+    if (password.size() > kPasswordBytesMax || password.empty() || user.size() > kLoginNameBytesMax)
+        return done(Verdict::Wrong);
     const Impl::Mac mac = impl_->mac(password);
     std::unique_lock lock(impl_->mutex);
     const auto at_once = [&](Verdict verdict) {
         lock.unlock();
         done(verdict);
     };
-    if (impl_->remembers(user, mac)) return at_once(Verdict::Right);
     const auto known = impl_->table.find(user);
-    auto hashes = known == impl_->table.end() ? std::vector<PasswordHash>() : known->second;
-    Impl::Question question{std::move(user), (hashes.empty() ? impl_->nobody : hashes.back()).key,
-                            mac};
-    // A wrong password costs one scrypt at least, or its time would show which users exist.
-    if (std::ranges::all_of(hashes, [](const PasswordHash& hash) { return hash.log_n == 0; }))
-        hashes.push_back(impl_->nobody);
-    const auto same = impl_->waiting.find(question);
-    const bool first = same == impl_->waiting.end();
-    if (first ? !impl_->enter(asker.host) : same->second.size() >= kPasswordSharersMax)
+    const Impl::Question question{
+        asker.host, std::move(user),
+        known == impl_->table.end() ? Impl::Key() : known->second.back().key, mac};
+    auto same = impl_->checks.find(question);
+    if (same == impl_->checks.end() ? !impl_->turns.has_room(question.host)
+                                    : same->second.callers.size() >= kPasswordSharersMax)
         return at_once(Verdict::Busy);
-    impl_->waiting[question].push_back({&shard, std::move(asker), std::move(done)});
-    lock.unlock();
-    if (!first) return;
-    impl_->thread.push([impl = impl_.get(), question = std::move(question),
-                        hashes = std::move(hashes), password = std::move(password)]() mutable {
-        impl->compute(question, hashes, password);
-        OPENSSL_cleanse(password.data(), password.size());
-    });
+    const auto remembered = impl_->right.lower_bound({question.user, {}});
+    const bool compares = remembered != impl_->right.end() &&
+                          remembered->first.first == question.user &&
+                          impl_->turns.may_compare(question.host, question.user);
+    if (compares && impl_->remembers(question.user, mac)) return at_once(Verdict::Right);
+    if (same == impl_->checks.end()) {
+        same = impl_->checks.emplace(question, Impl::Waiting{std::move(password)}).first;
+        impl_->turns.add(question.host, same);
+    }
+    same->second.callers.push_back({&shard, std::move(asker), std::move(done)});
+    if (compares) {
+        same->second.is_miss = true;
+        impl_->turns.note_miss(question.host, question.user);
+    }
+    impl_->give_turns();
 }
 
 }  // namespace asterias::runtime

@@ -72,22 +72,22 @@ std::string random_digits(size_t count);
 
 // Who asks for a check.
 struct Asker {
-    std::string host;                         // none has more than its share of what waits
+    std::string host;                         // hosts take turns
     std::shared_ptr<std::atomic<bool>> gone;  // nobody waits for the verdict; may be empty
 };
 
-// The users of a process. Who was right once is remembered in memory, under a key that is drawn at
-// the start, and costs microseconds; all others are computed by one thread, one after another.
-// Calls with the same user and password share a computation, as those of a pool do after a start.
+// The users of a process.
+// 1. A password that was right is remembered in memory, under a key that is drawn at the start, and
+//    then costs microseconds.
+// 2. Other passwords wait for their turn (login_turns.h). Two threads accept those that match a
+//    quick hash, such as a SCRAM credential. A third thread computes scrypt for all others.
+// 3. Calls of one host with the same user and password share a check, as those of a pool do.
 // Thread-safe; ends after the loops of the shards that ask.
 class Users {
 public:
     using Table = std::map<std::string, PasswordHash>;
-    using Lists = std::map<std::string, std::vector<PasswordHash>>;  // none is empty
+    using Lists = std::map<std::string, std::vector<PasswordHash>>;
     enum class Verdict : unsigned char { Right, Wrong, Busy };
-    // Computations on their way to the thread, beyond which the verdict is Busy.
-    static constexpr size_t kWaitingMax = 64;
-    static constexpr size_t kWaitingOfHostMax = 8;  // of them, of one host
 
     explicit Users(const Table& table);
     ~Users();
@@ -96,8 +96,11 @@ public:
 
     // Who is remembered stays so, if their hash is the same.
     void replace(const Table& table);
-    // The same for users with several passwords. All nodes should pass the same `decoy_secret`.
-    void replace_lists(Lists lists, std::string decoy_secret = {});
+    // Changes only these users, and removes those with an empty list. All nodes should pass the
+    // same `decoy_secret`.
+    void update(Lists lists, std::string decoy_secret = {});
+    // From now on, a password that would have to wait gets the verdict Busy.
+    void stop();
     bool empty() const;
     // Whether check() has found this password right, and the user still has it.
     bool remembers(const std::string& user, std::string_view password) const;
@@ -111,9 +114,9 @@ public:
     std::optional<std::string> scram_signature(unsigned bits, const std::string& user,
                                                std::string_view dialogue,
                                                std::string_view proof) const;
-    // With the parameters of the costliest of the table: what is compared when there is no such
-    // user. The defaults for an empty table.
-    static PasswordHash nobody_among(const Table& table);
+    // What is compared when there is no such user. It has the parameters of the costliest scrypt
+    // hash, or the defaults if there is none.
+    PasswordHash nobody() const;
 
 private:
     struct Impl;

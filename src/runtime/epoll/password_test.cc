@@ -74,9 +74,9 @@ TEST(Password, AScramProofIsCheckedAndSigned) {
 TEST(Password, AnUnknownUserHasALastingSaltOfTheUsualShape) {
     const PasswordHash hash{.scram = {{.iterations = 8192, .salt = "abcdefghijklmnopqrstuvwxy"}}};
     Users one({}), other({}), foreign({});
-    one.replace_lists({{"bob", {hash}}}, "secret");
-    other.replace_lists({{"bob", {hash}}}, "secret");
-    foreign.replace_lists({{"bob", {hash}}}, "another");
+    one.update({{"bob", {hash}}}, "secret");
+    other.update({{"bob", {hash}}}, "secret");
+    foreign.update({{"bob", {hash}}}, "another");
     const ScramKeys decoy = one.scram_salt(256, "eve", "c");
     EXPECT_EQ(decoy, other.scram_salt(256, "eve", "c"));
     EXPECT_NE(decoy, foreign.scram_salt(256, "eve", "c"));
@@ -129,8 +129,7 @@ TEST(Password, WhoWasRightIsRememberedOverATableWithTheSameHash) {
         const auto other = hash_password("other");
         EXPECT_TRUE(other);
         users.replace({{"bob", cheap(kSecret)}, {"eve", *other}});
-        // All that may wait, of all hosts.
-        for (size_t i = 0; i < Users::kWaitingMax; ++i)
+        for (size_t i = 0; i < 100; ++i)
             users.check(shard, {std::to_string(i), nullptr}, "eve", std::to_string(i),
                         [](Verdict) {});
         const auto bob = std::make_shared<std::optional<Verdict>>();
@@ -138,28 +137,66 @@ TEST(Password, WhoWasRightIsRememberedOverATableWithTheSameHash) {
         users.check(shard, {}, "bob", "secret", [bob](Verdict v) { *bob = v; });
         EXPECT_EQ(*bob, Verdict::Right);
         users.check(shard, {}, "eve", "secret", [eve](Verdict v) { *eve = v; });
-        EXPECT_EQ(*eve, Verdict::Busy) << "it has another password now";
+        EXPECT_FALSE(*eve) << "it has another password now";
     });
 }
 
-TEST(Password, AHostHasItsShareOfWhatWaits) {
+TEST(Password, AFloodOfOneHostDoesNotHoldUpAnother) {
     World world;
     Users users({{"bob", cheap(kSecret)}});
     world.run([&](port::Shard& shard) -> port::Task<void> {
-        size_t busy = 0, answered = 0;
-        port::Signal changed(shard);
-        const auto count = [&](Verdict v) {
-            busy += v == Verdict::Busy;
-            ++answered;
-            changed.notify();
-        };
-        for (size_t i = 0; i < 1000; ++i)
-            users.check(shard, {"flood", nullptr}, "bob", std::to_string(i), count);
-        EXPECT_GT(busy, 0u);
+        const auto gone = std::make_shared<std::atomic<bool>>(false);
+        const auto answered = std::make_shared<size_t>(0);
+        for (size_t i = 0; i < 5000; ++i)
+            users.check(shard, {"flood", gone}, "bob", std::to_string(i),
+                        [answered](Verdict) { ++*answered; });
         EXPECT_EQ(co_await ask(users, shard, "bob", "secret"), Verdict::Right);
-        while (answered < 1000)
-            co_await changed.wait();
+        EXPECT_LT(*answered, 5000u);
+        *gone = true;
     });
+}
+
+TEST(Password, ARememberedPasswordCannotBeGuessedWithoutWaiting) {
+    World world;
+    PasswordHash slow = cheap(kSecret);
+    slow.log_n = 15;
+    Users users({{"bob", cheap(kSecret)}, {"slow", slow}});
+    world.run([&](port::Shard& shard) -> port::Task<void> {
+        EXPECT_EQ(co_await ask(users, shard, "bob", "secret"), Verdict::Right);
+        const auto gone = std::make_shared<std::atomic<bool>>(false);
+        for (int i = 0; i < 1000; ++i)
+            users.check(shard, {"guesser", gone}, "slow", std::to_string(i), [](Verdict) {});
+        const auto is_right_at_once = [&](const char* host, const char* password) {
+            const auto verdict = std::make_shared<std::optional<Verdict>>();
+            users.check(shard, {host, gone}, "bob", password,
+                        [verdict](Verdict v) { *verdict = v; });
+            return *verdict == Verdict::Right;
+        };
+        EXPECT_TRUE(is_right_at_once("guesser", "secret"));
+        EXPECT_FALSE(is_right_at_once("guesser", "guess"));
+        EXPECT_FALSE(is_right_at_once("guesser", "secret")) << "the miss is not paid for yet";
+        EXPECT_TRUE(is_right_at_once("other", "secret"));
+        *gone = true;
+    });
+}
+
+// The hashes are of "secret". Python's hashlib has made them, with the salt "salt".
+TEST(Password, TheHashesOfRabbitMqAndMosquittoMatchTheirPassword) {
+    for (
+        const std::string text :
+        {"rabbitmq-sha256$c2FsdL7ekDhtRQzqi3e4IviIcGXk5avxMsL53M/Mf71Mul41",
+         "rabbitmq-sha512$c2FsdJkBhH/4x2vV+0c7e9Lk9N3REDMqUqiI/WnesnZhOIXd84LlzxIQ7Q3s24AQrjmUMxqeBjnDyn6eixEN1Ql4znY=",
+         "rabbitmq-md5$c2FsdNQqD3Qv/Bvk4cwIRcJCnJc=",
+         "$6$c2FsdA==$E491yrR9AdCoE7rbOPYS3EZgSuZpVE65AD9xko08s6floNesY/Zpe9zMVvLix4S2FiQSJ99RIkNvhHomNO9uLw==",
+         "$7$101$c2FsdA==$+Rk19gJDcBd4iALAuy1yB7a9T5PmO5bZ0GLQdat9KoQ0AA3WrAt+Ch43uin85idHjrJ2uBVamzwLib1Cv5TsSQ=="}) {
+        const PasswordHash hash = parse_stored_hash(text).value();
+        EXPECT_EQ(describe(hash), text);
+        EXPECT_TRUE(matches(hash, "secret")) << text;
+        EXPECT_FALSE(matches(hash, "Secret") || matches(hash, std::string("secret\0", 7))) << text;
+        EXPECT_FALSE(parse_password_hash(text)) << "the settings file needs scrypt";
+        for (size_t size = 0; size < text.size(); ++size)
+            EXPECT_FALSE(parse_stored_hash(text.substr(0, size))) << text.substr(0, size);
+    }
 }
 
 TEST(Password, CallsOfAPoolShareOneComputationEvenIfTheFirstIsGone) {
@@ -202,32 +239,33 @@ TEST(Password, NobodyPaysForWhoIsGone) {
 TEST(Password, WhoIsNoUserCostsAsMuchAsTheCostliestUser) {
     PasswordHash wide = cheap(kSecret);
     wide.r = 16;
-    const auto nobody = Users::nobody_among({{"bob", cheap(kSecret)}, {"eve", wide}});
+    const auto nobody = Users({{"bob", cheap(kSecret)}, {"eve", wide}}).nobody();
     EXPECT_EQ(nobody.log_n, 10u);
     EXPECT_EQ(nobody.r, 16u);
     EXPECT_NE(nobody.key, wide.key);
-    EXPECT_EQ(Users::nobody_among({}).log_n, 14u);
+    EXPECT_EQ(Users(Users::Table()).nobody().log_n, 14u);
 }
 
-TEST(Password, AFloodOfChecksIsBoundedAndEachIsAnswered) {
+TEST(Password, AFleetBehindOneAddressIsNotRefused) {
+    constexpr size_t kDevices = 300;
     World world;
-    Users users({{"bob", cheap(kSecret)}});
+    Users::Table table;
+    const PasswordHash hash = hash_password_quickly("secret").value();
+    for (size_t i = 0; i < kDevices; ++i)
+        table[std::to_string(i)] = hash;
+    Users users(table);
     world.run([&](port::Shard& shard) -> port::Task<void> {
-        constexpr size_t kAsked = Users::kWaitingMax + 500;
-        size_t busy = 0, wrong = 0, right = 0;
+        size_t answered = 0, right = 0;
         port::Signal changed(shard);
-        for (size_t i = 0; i < kAsked; ++i)
-            users.check(shard, {std::to_string(i), nullptr}, "bob", std::to_string(i),
-                        [&](Verdict v) {
-                            busy += v == Verdict::Busy;
-                            wrong += v == Verdict::Wrong;
-                            right += v == Verdict::Right;
-                            changed.notify();
-                        });
-        while (busy + wrong + right < kAsked)
+        for (size_t i = 0; i < kDevices; ++i)
+            users.check(shard, {"balancer", nullptr}, std::to_string(i), "secret", [&](Verdict v) {
+                right += v == Verdict::Right;
+                ++answered;
+                changed.notify();
+            });
+        while (answered < kDevices)
             co_await changed.wait();
-        EXPECT_GT(busy, 0u);
-        EXPECT_GE(wrong, Users::kWaitingMax);
+        EXPECT_EQ(right, kDevices);
     });
 }
 

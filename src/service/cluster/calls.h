@@ -20,6 +20,7 @@ inline constexpr std::string_view kReplica = "replica";
 inline constexpr std::string_view kCursor = "cursor";
 inline constexpr std::string_view kHttp = "http";
 inline constexpr std::string_view kUsers = "users";
+inline constexpr std::string_view kUserPages = "user-pages";
 inline constexpr std::string_view kSlice = "slice";
 inline constexpr std::string_view kCatalogue = "catalogue";
 inline constexpr std::string_view kScrub = "scrub";

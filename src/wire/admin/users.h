@@ -40,7 +40,8 @@ struct Users {
     std::vector<User> users{};
     std::vector<Role> roles{};
     std::vector<std::string> acls{}, quotas{};  // Kafka's, in the words of an ACL file
-    JSON_FIELDS(open, users, roles, acls, quotas)
+    std::optional<std::string> next{};  // `after` for the next page of users, if there is one
+    JSON_FIELDS(open, users, roles, acls, quotas, next)
 };
 
 struct UserChange {
@@ -48,7 +49,8 @@ struct UserChange {
     uint64_t edits = 0;
     bool open = false;
     std::optional<std::string> token{}, token_id{};
-    JSON_FIELDS(name, edits, open, token, token_id)
+    std::optional<std::vector<std::string>> left_out{};  // by an import, as sentences
+    JSON_FIELDS(name, edits, open, token, token_id, left_out)
 };
 
 struct AuditEvent {

@@ -85,6 +85,16 @@ bool is_wrong_hash(std::string_view rule) {
     return has_parts && !runtime::parse_stored_hash(rule.substr(1));
 }
 
+std::string folder_of_pages(const std::string& directory) { return directory + "/users"; }
+
+Result<void> sync_folder(const std::string& path) {
+    const int folder = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0) return file_error(path, errno);
+    const int number = ::fsync(folder) == 0 ? 0 : errno;
+    ::close(folder);
+    return number == 0 ? Result<void>() : file_error(path, number);
+}
+
 }  // namespace
 
 Result<users::Change> with_hashes(users::Change change, const edge::Directory& known,
@@ -124,6 +134,25 @@ Result<users::Change> read_acl_file(const std::string& path) {
 
 Result<void> write_acl_file(const std::string& path, const users::Table& table) {
     return replace_small_file(path, users::acl_file_of(table));
+}
+
+users::Pages read_page_files(const std::string& directory) {
+    users::Pages pages;
+    for (size_t number = 0; number < users::kPages; ++number) {
+        const std::string path = folder_of_pages(directory) + "/" + std::to_string(number);
+        Bytes page = Bytes::copy(read_small_file(path).value_or(""));
+        if (users::is_whole_page(page, number)) pages[number] = std::move(page);
+    }
+    return pages;
+}
+
+Result<void> write_page_files(const std::string& directory, const users::Pages& pages) {
+    if (pages.empty()) return {};
+    const std::string folder = folder_of_pages(directory);
+    if (::mkdir(folder.c_str(), 0700) == 0) TRY(sync_folder(directory));
+    for (const auto& [number, page] : pages)
+        TRY(replace_small_file(folder + "/" + std::to_string(number), page.str()));
+    return sync_folder(folder);
 }
 
 std::optional<Result<users::Change>> take_reset_request(const std::string& directory) {

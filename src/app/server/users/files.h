@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "core/users/change.h"
+#include "core/users/pages.h"
 #include "edge/shared/users/account.h"
 
 namespace asterias::app {
@@ -19,6 +20,12 @@ Result<users::Change> with_hashes(users::Change change, const edge::Directory& k
 // Errors of these two: InvalidArgument.
 Result<users::Change> read_acl_file(const std::string& path);
 Result<void> write_acl_file(const std::string& path, const users::Table& table);
+
+// These two keep a node's own copy of the pages of users, in its data directory. With that copy,
+// clients can log in after a restart, even if no other node is up. A damaged page is left out.
+users::Pages read_page_files(const std::string& directory);
+// Errors: InvalidArgument.
+Result<void> write_page_files(const std::string& directory, const users::Pages& pages);
 
 // The request of `asterias user reset` in a data directory, which is removed.
 std::optional<Result<users::Change>> take_reset_request(const std::string& directory);

@@ -9,17 +9,21 @@
 namespace asterias::app {
 namespace {
 
-// Returns a secret that all nodes share and that rarely changes: the scrypt hash of the oldest
-// user. A client never learns its salt, so the decoys do not help to guess that password.
-std::string decoy_secret_of(const edge::Directory& known) {
-    std::pair<uint64_t, std::string_view> oldest{UINT64_MAX, ""};
-    for (const auto& [name, account] : known.accounts()) {
-        const uint64_t age = account->is_stored() ? account->user.serial : UINT64_MAX - 1;
-        for (const std::string& hash : account->user.passwords)
-            if (age < oldest.first && hash.starts_with("scrypt$"))
-                oldest = {age, users::first_part_of(hash)};
-    }
-    return std::string(oldest.second);
+// The scrypt hash of the oldest user is a secret that all nodes share and that rarely changes. A
+// client never learns its salt, so the decoys do not help to guess that password.
+std::string_view scrypt_hash_of(const edge::Account& account) {
+    for (const std::string& hash : account.user.passwords)
+        if (hash.starts_with("scrypt$")) return users::first_part_of(hash);
+    return {};
+}
+
+void keep_older(edge::AccountPtr& oldest, const edge::AccountPtr& account) {
+    const auto age_of = [](const edge::Account& one) {
+        return std::pair(one.is_stored() ? one.user.serial : UINT64_MAX,
+                         std::string_view(one.name));
+    };
+    if (!scrypt_hash_of(*account).empty() && (!oldest || age_of(*account) < age_of(*oldest)))
+        oldest = account;
 }
 
 }  // namespace
@@ -35,6 +39,7 @@ Guard::Guard(const config::Settings& settings, std::function<size_t()> acl_log_m
 }
 
 void Guard::configure(const config::Settings& settings) {
+    const std::lock_guard lock(take_mutex_);
     configured_.clear();
     for (const auto& [name, hash] : settings.users) {
         const bool reads = std::ranges::count(http::items_of(settings.read_only_users), name) > 0;
@@ -42,22 +47,40 @@ void Guard::configure(const config::Settings& settings) {
                              .passwords = {runtime::describe(hash)},
                              .roles = {{reads ? "reader" : "admin"}}};
     }
-    take(directory_ ? directory_->table() : users::Table());
+    publish(directory_ ? directory_->table() : users::Table());
+}
+
+void Guard::take(users::Table stored) {
+    const std::lock_guard lock(take_mutex_);
+    publish(std::move(stored));
 }
 
 // Both change under one lock, so a login is never looked up in an older directory.
-void Guard::take(users::Table stored) {
+void Guard::publish(users::Table stored) {
     stored_users_.set(std::ssize(stored.users));
     auto next = std::make_shared<edge::Directory>(std::move(stored), configured_, directory_.get());
     runtime::Users::Lists lists;
-    for (const auto& [name, account] : next->accounts())
-        for (const std::string& text : account->user.passwords)
-            if (const auto hash = runtime::parse_stored_hash(text); hash && account->user.enabled)
-                lists[name].push_back(*hash);
-    std::string decoy_secret = decoy_secret_of(*next);
+    const edge::DirectoryPtr earlier = directory_;  // so that it is not freed under the lock
+    const users::SharedMap<edge::AccountPtr> none;
+    if (oldest_ && next->find(oldest_->name) != oldest_) {
+        oldest_ = nullptr;
+        for (const auto& [name, account] : next->accounts())
+            keep_older(oldest_, account);
+    }
+    next->accounts().for_each_difference(
+        earlier ? earlier->accounts() : none,
+        [&](const std::string& name, const edge::AccountPtr* before, const edge::AccountPtr* now) {
+            if (now) keep_older(oldest_, *now);
+            if (before && now && (*before)->user == (*now)->user) return;
+            std::vector<runtime::PasswordHash>& hashes = lists[name];
+            if (!now || !(*now)->user.enabled) return;
+            for (const std::string& text : (*now)->user.passwords)
+                if (auto hash = runtime::parse_stored_hash(text))
+                    hashes.push_back(std::move(*hash));
+        });
     const std::lock_guard lock(directory_mutex_);
     directory_ = std::move(next);
-    passwords_.replace_lists(std::move(lists), std::move(decoy_secret));
+    passwords_.update(std::move(lists), std::string(oldest_ ? scrypt_hash_of(*oldest_) : ""));
 }
 
 edge::DirectoryPtr Guard::directory() const {

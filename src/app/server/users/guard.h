@@ -20,10 +20,13 @@ public:
     Guard(const config::Settings& settings, std::function<size_t()> acl_log_max, Registry& registry,
           const Log& log);
 
-    // These four on shard 0. The first takes [users] and read-only-users.
+    // Takes [users] and read-only-users. On shard 0, and so is configured().
     void configure(const config::Settings& settings);
-    void take(users::Table stored);
     const users::UserMap& configured() const { return configured_; }
+    // On any thread. It takes time for each user that has changed.
+    void take(users::Table stored);
+    // Answers the logins that wait, because the node is stopping.
+    void stop_logins() { passwords_.stop(); }
     // Before the doors open. The keeper outlives them.
     void set_keeper(UserKeeper& keeper) { keeper_ = &keeper; }
 
@@ -55,10 +58,15 @@ public:
     void save_file(port::Shard& shard, Changed done) override;
 
 private:
+    // Requires: take_mutex_ is held.
+    void publish(users::Table stored);
+
     runtime::Users passwords_{{}};
     const std::function<size_t()> acl_log_max_;
     Gauge& stored_users_;
+    std::mutex take_mutex_;  // held while configured_, oldest_ or directory_ changes
     users::UserMap configured_;
+    edge::AccountPtr oldest_;  // the oldest user with an scrypt hash, or null
     UserKeeper* keeper_ = nullptr;
     mutable std::mutex directory_mutex_;
     edge::DirectoryPtr directory_;

@@ -2,28 +2,60 @@
 
 #include "app/server/limits.def"
 #include "app/server/users/files.h"
-#include "core/users/section.h"
+#include "app/server/users/pages.h"
 #include "facet/rights/check.h"
-#include "port/sync.h"
-#include "wire/errors/kinds.h"
+#include "facet/rights/permissions.h"
+#include "service/node/identity/keyspaces.h"
 
 namespace asterias::app {
 namespace {
 
 using catalogue::Section;
 
-constexpr Duration kEnforceTime = seconds(1);
+constexpr Duration kEnforceTime = seconds(1), kStoreTime = seconds(12),
+                   kStorePause = milliseconds(50);
+// Other nodes get a further second to enforce a change for each of these bytes that it has written.
+constexpr size_t kEnforcedBytes = size_t{1024} * 1024;
 
 constexpr const char* kNoAclFile =
     "This Redis instance is not configured to use an ACL file. The cluster stores its users "
     "itself. Set aclfile, or run: asterias user import FILE";
 
+Result<users::Table> checked_change(const users::Table& before, const users::Change& change,
+                                    const users::Surroundings& around) {
+    users::Table after = TRY(users::changed(before, change, around));
+    Result<void> valid;
+    after.users.for_each_difference(
+        before.users,
+        [&valid](const std::string& name, const users::User*, const users::User* now) {
+            if (valid && now) valid = rights::check_permissions(name, *now);
+        });
+    TRY(valid);
+    return after;
+}
+
 }  // namespace
+
+port::Task<> UserKeeper::Turns::enter(port::Shard& shard) {
+    if (!std::exchange(is_taken_, true)) co_return;
+    port::OneShot<bool> turn(shard);
+    waiting_.push_back(&turn);
+    co_await turn;
+}
+
+void UserKeeper::Turns::leave() {
+    is_taken_ = !waiting_.empty();
+    if (!is_taken_) return;
+    waiting_.front()->set(true);
+    waiting_.pop_front();
+}
 
 UserKeeper::UserKeeper(Parts parts) : parts_(std::move(parts)) {
     parts_.guard.set_keeper(*this);
     parts_.node.calls().add(node::kUsers, std::bind_front(&UserKeeper::enforce, this));
-    on_catalogue();
+    parts_.node.calls().add(node::kUserPages, [this](const Bytes& question) {
+        return node::answer_at_once(answer_for_pages(held_->pages, question));
+    });
 }
 
 port::Task<> UserKeeper::close() {
@@ -32,25 +64,135 @@ port::Task<> UserKeeper::close() {
 }
 
 template <typename Work>
-port::Task<std::invoke_result_t<Work&>> UserKeeper::off_loop(Work work) {
-    if (!thread_) thread_.emplace("ast-users", 1);
+port::Task<std::invoke_result_t<Work&>> UserKeeper::on_thread(
+    std::optional<runtime::Workers>& thread, Work work) {
+    if (!thread) thread.emplace("ast-users", 1);
     port::OneShot<std::invoke_result_t<Work&>> done(home());
-    thread_->push([&shard = home(), &work, &done] {
+    thread->push([&shard = home(), &work, &done] {
         shard.submit(ShardId(0),
                      [&done, result = work()]() mutable { done.set(std::move(result)); });
     });
     co_return co_await done;
 }
 
+template <typename Work>
+port::Task<std::invoke_result_t<Work&>> UserKeeper::off_loop(Work work) {
+    return on_thread(thread_, std::move(work));
+}
+
+port::Task<> UserKeeper::start() {
+    co_await follow();
+    has_started_ = true;
+}
+
+// Without pages, the guard has the users when this function returns.
 void UserKeeper::on_catalogue() {
     const Bytes section = access().catalogue()->section(Section::Users);
-    if (stops_ || std::exchange(section_, section) == section) return;
-    auto table = users::decode_table(section);
-    if (!table)
-        parts_.log.error(table.error().context + "; only users of the settings file can log in");
-    parts_.guard.take(std::move(table).value_or(users::Table{.guests = users::Guests::Nothing}));
+    if (stops_ || section == held_->section) return;
+    auto next = users::with_pages({}, section, {});
+    if (next && !next->paging.ids.empty()) {
+        if (!std::exchange(is_watching_, true)) scope_.spawn("users.watch", watch());
+        return scope_.spawn("users.follow", follow());
+    }
+    if (!next)
+        parts_.log.error(next.error().context + "; only users of the settings file can log in");
+    auto held = std::make_shared<users::Held>(std::move(next).value_or(
+        users::Held{.section = section, .table = {.guests = users::Guests::Nothing}}));
+    parts_.guard.take(held->table);
+    adopt(std::move(held));
+}
+
+void UserKeeper::adopt(HeldPtr held) {
+    held_ = std::move(held);
+    lacks_pages_ = !users::missing_pages(held_->paging, held_->pages).empty();
+    if (stops_) return;
     parts_.review();
     if (!std::exchange(is_watching_, true)) scope_.spawn("users.watch", watch());
+}
+
+// Returns when the guard has the users of the catalogue, or a page cannot be had at present.
+port::Task<> UserKeeper::follow() {
+    co_await following_.enter(home());
+    if (!stops_ && is_behind()) {
+        const Bytes section = access().catalogue()->section(Section::Users);
+        const users::Paging paging = users::decode_table(section).value_or(users::Table()).paging;
+        if (paging.ids.empty())
+            on_catalogue();
+        else
+            co_await take_pages(section, paging);
+    }
+    if (!stops_ && !unwritten_.empty()) {
+        const auto written = co_await on_thread(
+            pages_thread_, [this] { return write_page_files(parts_.settings.data, unwritten_); });
+        if (written) unwritten_.clear();
+        if (!std::exchange(has_write_failed_, !written) && !written)
+            parts_.log.error("cannot write this node's copy of the users: " +
+                             written.error().context);
+    }
+    following_.leave();
+}
+
+// A running node takes a change as a whole or not at all. A node that starts takes what it can get.
+port::Task<> UserKeeper::take_pages(Bytes section, users::Paging paging) {
+    const HeldPtr before = held_;
+    users::Pages arrived;
+    if (!has_started_)
+        arrived = co_await on_thread(pages_thread_,
+                                     [this] { return read_page_files(parts_.settings.data); });
+    users::Pages all = arrived, fresh;
+    all.insert(before->pages.begin(), before->pages.end());
+    for (const size_t number : users::missing_pages(paging, all))
+        if (const auto found = at_hand_.find(number);
+            found != at_hand_.end() && users::id_of_page(found->second) == paging.ids[number])
+            all[number] = fresh[number] = found->second;
+    const Fetched fetched = co_await fetch_pages(access(), paging, all);
+    for (const auto& [number, page] : fetched.pages)
+        all[number] = fresh[number] = at_hand_[number] = page;
+    const auto missing = users::missing_pages(paging, all);
+    const size_t lacking = static_cast<size_t>(
+        std::ranges::count_if(missing, [&](size_t number) { return paging.ids[number] != 0; }));
+    if (stops_ || (lacking > 0 && has_started_ &&
+                   (!lacks_pages_ || (fresh.empty() && section == before->section))))
+        co_return;
+    if (lacking > 0)
+        parts_.log.warn(std::to_string(lacking) +
+                        " pages of the stored users are not up to date on this node. It fetches "
+                        "them when it reaches a node that has them");
+    for (const auto& [number, page] : fresh)
+        arrived[number] = page;
+    auto next = co_await on_thread(pages_thread_, [&]() -> Result<HeldPtr> {
+        auto held =
+            std::make_shared<users::Held>(TRY(users::with_pages(*before, section, arrived)));
+        parts_.guard.take(held->table);
+        return held;
+    });
+    if (!next) {
+        parts_.log.error(next.error().context + "; only users of the settings file can log in");
+        next = std::make_shared<users::Held>(
+            users::Held{.section = section, .table = {.guests = users::Guests::Nothing}});
+        parts_.guard.take((*next)->table);
+    }
+    for (const auto& [number, page] : fresh) {
+        unwritten_[number] = page;
+        if (const auto found = at_hand_.find(number);
+            found != at_hand_.end() && found->second == page)
+            at_hand_.erase(found);
+    }
+    adopt(std::move(*next));
+}
+
+// Returns the users of a section that the leader of the system group has just returned. In place
+// of a page that no node has, they have the version that this node holds.
+port::Task<Result<UserKeeper::HeldPtr>> UserKeeper::held_for(Bytes section) {
+    const users::Paging paging = CO_TRY(users::decode_table(section)).paging;
+    if (!paging.ids.empty()) co_await follow();
+    const HeldPtr base = held_;
+    if (base->section == section && base->paging == paging && !lacks_pages_) co_return base;
+    const Fetched fetched = co_await fetch_pages(access(), paging, base->pages);
+    if (fetched.is_in_doubt) co_return fail(Errc::Unavailable, "the stored users cannot be read");
+    co_return co_await on_thread(pages_thread_, [&]() -> Result<HeldPtr> {
+        return std::make_shared<users::Held>(TRY(users::with_pages(*base, section, fetched.pages)));
+    });
 }
 
 void UserKeeper::order(port::Shard& from, Order order, Guard::Changed done) {
@@ -112,32 +254,74 @@ port::Task<Result<size_t>> UserKeeper::change(edge::Actor actor, users::Change w
 port::Task<Result<size_t>> UserKeeper::store(const users::Change& change) {
     for (const users::Edit& one : change.edits)
         if (one.kind == users::Edit::Kind::AddAcl) CO_TRY(rights::check_acl(one.acl));
-    size_t removed = 0;
-    const node::ClusterAccess::Change edit =
-        [&](const catalogue::Catalogue& present) -> Result<catalogue::Catalogue> {
-        const users::Table before = TRY(users::decode_table(present.section(Section::Users)));
-        const users::Table after = TRY(users::changed(
-            before, change,
-            {rights::vocabulary(), parts_.guard.configured(), now().millis() / 1000}));
-        removed = before.users.size() - std::min(before.users.size(), after.users.size());
-        return users::with_users(present, after);
-    };
-    const auto stored = co_await access().change_catalogue(edit);
-    if (!stored && errors::is(stored.error().context, errors::ChangeInDoubt))
-        co_return fail(Errc::Timeout,
-                       "the change may or may not take effect; the list of users shows it");
+    const Instant deadline = access().now() + kStoreTime;
+    co_await storing_.enter(home());
+    const auto stored = co_await store_in_turn(change, deadline);
+    storing_.leave();
     if (!stored) co_return std::unexpected(stored.error());
     const Bytes generation = wire::Writer(8).u64(stored->generation).take();
     const auto members = co_await access().reachable();
+    const Duration within =
+        kEnforceTime * static_cast<int64_t>(1 + stored->page_bytes / kEnforcedBytes);
     // A node that does not answer learns the change by gossip.
-    std::ignore = co_await access().call_all(members, node::kUsers, generation, kEnforceTime);
-    co_return removed;
+    std::ignore = co_await access().call_all(members, node::kUsers, generation, within);
+    co_return stored->removed;
+}
+
+// The change outlives the task.
+port::Task<Result<UserKeeper::Stored>> UserKeeper::store_in_turn(const users::Change& change,
+                                                                 Instant deadline) {
+    std::string told = "other changes came first";
+    do {
+        auto recorded = co_await access().read_record();
+        if (!recorded) {
+            told = recorded.error().context;
+            co_await access().pause(kStorePause);
+            continue;
+        }
+        const auto stored = CO_TRY(co_await try_to_store(change, std::move(*recorded)));
+        if (stored) co_return *stored;
+    } while (!stops_ && !access().closing() && access().now() < deadline);
+    if (stops_ || access().closing()) co_return fail(Errc::Closed, "this node is stopping");
+    co_return fail(
+        Errc::Unavailable,
+        "no leader of keyspace system could be reached, so nothing was done. Last error: " + told);
+}
+
+// Returns nothing if another change of the catalogue came first. The change outlives the task.
+port::Task<Result<std::optional<UserKeeper::Stored>>> UserKeeper::try_to_store(
+    const users::Change& change, node::ClusterAccess::Recorded recorded) {
+    const HeldPtr before = CO_TRY(co_await held_for(recorded.catalogue.section(Section::Users)));
+    const users::UserMap configured = parts_.guard.configured();
+    const users::Surroundings around{rights::vocabulary(), configured, now().millis() / 1000};
+    const uint64_t random = home().entropy().next();
+    Stored stored;
+    const auto write = [&]() -> Result<users::Written> {
+        const users::Table after = TRY(checked_change(before->table, change, around));
+        const size_t had = before->table.users.size();
+        stored.removed = had - std::min(had, after.users.size());
+        return users::written(recorded.catalogue, *before, after, random);
+    };
+    const users::Written written = CO_TRY(co_await on_thread(pages_thread_, write));
+    stored.generation = written.catalogue.generation;
+    if (stored.generation == recorded.catalogue.generation) co_return stored;
+    for (const auto& [number, page] : written.pages) {
+        stored.page_bytes += page.size();
+        at_hand_[number] = page;
+    }
+    const bool is_stored = CO_TRY(co_await store_with_pages(access(), recorded.version, written));
+    if (!is_stored) co_return std::nullopt;
+    if (!access().closing())
+        access().first().catalogue().offer(
+            node::read_catalogue(access().identity().founding, encode(written.catalogue)).value());
+    co_await access().pause(node::ClusterAccess::kAsk, stored.generation - 1);
+    co_return stored;
 }
 
 // Returns when every shard has rechecked its clients against the catalogue of `generation`.
 port::Task<Result<Bytes>> UserKeeper::enforce(Bytes generation) {
     co_await access().pause(kEnforceTime, wire::Reader(generation).u64() - 1);
-    on_catalogue();
+    co_await follow();
     for (size_t i = 0; i < parts_.runtime.shard_count() && !stops_; ++i) {
         port::OneShot<bool> passed(home());
         home().submit(ShardId(i), [&other = parts_.runtime.shard(ShardId(i)), &passed] {
@@ -154,6 +338,7 @@ port::Task<> UserKeeper::watch() {
         const int64_t second = now().millis() / 1000;
         if (parts_.guard.directory()->has_expiry_within(std::exchange(before, second), second))
             parts_.review();
+        if (!access().closing() && (is_behind() || !unwritten_.empty())) co_await follow();
         if (!access().closing()) co_await look_for_reset();
     }
 }
