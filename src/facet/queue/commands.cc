@@ -206,6 +206,12 @@ Reply queue_delete(Run& run) { return with_change(run, queue::delete_named); }
 Reply queue_purge(Run& run) { return with_change(run, queue::purge_named); }
 Reply queue_retry(Run& run) { return with_request(run, queue::retry_named); }
 
+Reply queue_import(Run& run) {
+    return with_request(run, [](queue::Store& store, const queue::Request& request) {
+        return queue::import_messages(store, request.step.name, request.import);
+    });
+}
+
 Reply exchange_bind(Run& run) {
     return with_change(run, [](auto& store, auto& step) { return queue::bind(store, step, {}); });
 }

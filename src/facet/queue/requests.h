@@ -5,6 +5,7 @@
 #include <span>
 
 #include "facet/parse/grammar.h"
+#include "facet/queue/import/import.h"
 #include "facet/queue/limits.def"
 #include "facet/queue/policy/policy.h"
 #include "facet/queue/settings.h"
@@ -28,6 +29,7 @@ struct Request {
         max_bytes{}, max_age_ms{}, dedup_ms{};
     std::optional<Overflow> overflow{};
     Bytes dead_queue{};  // the name includes the virtual host (names.h)
+    Import import{};
     Policy policy{};
     bool is_operator = false;
 };

@@ -85,7 +85,8 @@ COMMANDS = [
         latency|graph latency|histogram latency|history latency|latest latency|reset monitor
         amqp.connections amqp.close vhost.setmeta job.run job.cron job.kill job.delete file.bypass
         policy.set policy.delete flow.retry flow.skip proxy.set proxy.delete proxy.list proxy.stats
-        pfdebug script|flush slowlog|get slowlog|len slowlog|reset vhost.create vhost.delete"""),
+        pfdebug script|flush slowlog|get slowlog|len slowlog|reset vhost.create vhost.delete
+        queue.import"""),
 ]
 # fmt: on
 WHO_MAY = {name: who for who, names in COMMANDS for name in names.split()}

@@ -60,7 +60,8 @@ Question question_of(const Step& step, bool with_properties) {
 
 bool is_for_home(Call call) {
     using enum Call;
-    constexpr Call kCalls[] = {Put, Take, Ack, Nack, Extend, Delete, Purge, Retry, Peek, Info};
+    constexpr Call kCalls[] = {Put,   Take,  Ack,  Nack, Extend, Delete,
+                               Purge, Retry, Peek, Info, Import};
     return std::ranges::count(kCalls, call) > 0;
 }
 

@@ -1,0 +1,93 @@
+#include "facet/queue/import/import.h"
+
+#include <algorithm>
+
+#include "base/ascii.h"
+#include "facet/queue/messages.h"
+#include "facet/queue/topology.h"
+
+namespace asterias::queue {
+namespace {
+
+struct StoredMark {
+    Bytes mark{};
+    int64_t timer_ms = 0;
+    WIRE_FIELDS(mark, timer_ms)
+};
+
+struct Room {
+    uint64_t messages, bytes;
+};
+
+Room room_in(const Queue& queue) {
+    const auto rest = [](uint64_t limit, uint64_t used) {
+        return std::min<uint64_t>(limit - std::min(limit, used), INT64_MAX);
+    };
+    return {rest(queue.settings().max_length, queue.state.ready + queue.state.delayed),
+            rest(queue.settings().max_bytes, queue.state.bytes)};
+}
+
+// Requires: check_imported() has accepted the message.
+Step step_of_imported(const Imported& message, const Name& queue) {
+    using amqp::Property;
+    const amqp::Properties properties = amqp::Properties::read(message.properties).value();
+    Step step{.verb = Verb::Publish,
+              .name = queue.beside(message.exchange.view()),
+              .key = message.routing_key,
+              .content = {message.properties, message.body}};
+    if (const auto& priority = properties[Property::Priority]) step.priority = (*priority)[0];
+    if (const auto& expiration = properties[Property::Expiration])
+        step.ttl_ms = to_number(expiration->view()).value();
+    if (!keys_in(properties.headers(), "CC").empty()) step.flags = flag::kHasCopies;
+    return step;
+}
+
+}  // namespace
+
+Result<> check_imported(const Imported& message) {
+    const auto wrong = [](const char* why) { return fail(Errc::InvalidArgument, why); };
+    if (message.exchange.size() > kNameBytesMax || message.routing_key.size() > kNameBytesMax)
+        return wrong("an exchange or a routing key has at most 255 bytes (queue-name-bytes-max)");
+    if (message.body.size() > kBodyBytesMax)
+        return wrong("a message has at most 16777216 bytes (queue-message-bytes-max)");
+    if (message.properties.size() > kPropertiesBytesMax)
+        return wrong("properties have at most 131072 bytes (queue-properties-bytes-max)");
+    const auto properties = amqp::Properties::read(message.properties);
+    if (!properties)
+        return wrong(
+            "its properties cannot be read, or have more than 16 levels (amqp-table-depth-max)");
+    const auto& expiration = (*properties)[amqp::Property::Expiration];
+    if (expiration && to_number(expiration->view()).value_or(kNone) > kTimeMsMax)
+        return wrong("expiration takes whole milliseconds, up to 3650 days (queue-days-max)");
+    return {};
+}
+
+Checked<kv::Reply> import_messages(Store& store, const Bytes& name, const Import& import) {
+    const Queue queue = TRY(find_queue(store, name, {}));
+    const std::string key = key_of(Kind::Mark, queue.id, import.source);
+    StoredMark stored = store.get_as<StoredMark>(key).value_or(StoredMark());
+    uint64_t bytes = 0;
+    for (const Imported& message : import.messages)
+        bytes += message.body.size();
+    if (const Room room = room_in(queue); !import.mark.empty() && stored.mark == import.previous &&
+                                          import.messages.size() <= room.messages &&
+                                          bytes <= room.bytes) {
+        const Name own = Name::of(name);
+        for (const Imported& message : import.messages)
+            put_into(store, {queue.id}, step_of_imported(message, own), IfFull::RefuseAll);
+        if (stored.timer_ms != 0) store.clear_timer(stored.timer_ms, key);
+        stored = {import.mark, store.now() + static_cast<int64_t>(kMarkMsMax)};
+        store.put(key, encode(stored));
+        store.set_timer(stored.timer_ms, key);
+        note_use(store, queue);
+    }
+    const Room room = room_in(queue);
+    kv::Reply reply = kv::Reply::list(kv::Reply::Kind::Map);
+    const auto text = [](std::string_view word) { return kv::Reply::bulk(Bytes::literal(word)); };
+    reply.items = {text("mark"),       kv::Reply::bulk(stored.mark),
+                   text("room"),       kv::Reply::number(static_cast<int64_t>(room.messages)),
+                   text("room_bytes"), kv::Reply::number(static_cast<int64_t>(room.bytes))};
+    return reply;
+}
+
+}  // namespace asterias::queue
