@@ -22,14 +22,18 @@ TransferOptions& add_transfer_options(cli::Command& command, const char* file_he
     return transfer;
 }
 
-void add_source_options(cli::Command& command, SourceOptions& source) {
+void add_source_options(cli::Command& command, SourceOptions& source, bool& compares) {
     const auto add = [&](const char* name, auto& variable, const char* help) {
         command.option(name, variable, help).group("Running server as the source");
     };
     AccessOptions& access = source.access;
     add("--follow", source.follows,
         "Make the cluster an exact copy of the Redis server or of Kafka's topics, and apply their "
-        "writes until Ctrl-C or SIGTERM; a restarted import resumes");
+        "writes until Ctrl-C or SIGTERM; for RabbitMQ, keep moving the messages that arrive. A "
+        "restarted import resumes");
+    add("--compare", compares,
+        "Copy nothing. For Kafka, compare the records, settings and committed offsets of both "
+        "sides. For RabbitMQ, compare the definitions, and list the queues that are not empty");
     add("--source-password-file", access.password_file,
         "File whose first line is the password of the source; by default, "
         "ASTERIAS_SOURCE_PASSWORD is used");
@@ -56,12 +60,26 @@ void add_kafka_options(cli::Command& command, KafkaOptions& kafka) {
         .one_of({"none", "gzip", "snappy", "lz4", "zstd"});
     add("--accept-deleted", kafka.accepts_deleted,
         "Go on although Kafka has deleted records that were not copied yet");
-    add("--compare", kafka.compares,
-        "Copy nothing, and compare the records, settings and committed offsets of both sides");
 }
 
-int import_any(const TransferOptions& options, const SourceOptions& source,
-               const KafkaOptions& kafka, const std::string& vhost) {
+void add_rabbit_options(cli::Command& command, RabbitOptions& rabbit) {
+    const auto add = [&](const char* name, auto& variable, const char* help) -> cli::Option& {
+        return command.option(name, variable, help).group("RabbitMQ as the source");
+    };
+    add("--vhost", rabbit.vhosts,
+        "Move only the virtual hosts that match this pattern. For the export of a single virtual "
+        "host, the target; by default, the one that the file names, or /")
+        .not_empty();
+    add("--queue", rabbit.queues, "Move only the queues that match this pattern, such as 'shop.*'");
+    add("--skip-queue", rabbit.skipped_queues, "Leave out the queues that match this pattern");
+    add("--management", rabbit.management,
+        "URL of RabbitMQ's management API, or none; by default, port 15672 or 15671 of the same "
+        "host if AMQP has its usual port");
+    add("--no-messages", rabbit.leaves_messages, "Copy the definitions, and move no message");
+}
+
+int import_any(const TransferOptions& options, const SourceOptions& source, KafkaOptions kafka,
+               const RabbitOptions& rabbit) {
     const std::string& file = options.file;
     const Caller caller{"import", "--node", options.json};
     if (file.starts_with("s3://"))
@@ -70,10 +88,23 @@ int import_any(const TransferOptions& options, const SourceOptions& source,
                            "is python/s3_move.py in the source; see docs/guide/s3-move.md");
     if (!is_kafka_url(file) && kafka != KafkaOptions())
         return caller.fail(kUsage, "the options for Kafka need kafka://HOST:PORT as the source");
-    if (!source.follows && is_json_file(file)) return run_import_from_rabbitmq(options, vhost);
-    if (!vhost.empty())
+    if (is_amqp_url(file))
+        return run_import_from_rabbitmq(options, rabbit, source.access, source.follows);
+    if (rabbit != RabbitOptions{.vhosts = rabbit.vhosts, .compares = rabbit.compares})
+        return caller.fail(kUsage, "the options for RabbitMQ need amqp://HOST as the source");
+    kafka.compares = rabbit.compares;
+    if (kafka.compares && !is_kafka_url(file))
         return caller.fail(kUsage,
-                           "--vhost needs a file with the definitions of RabbitMQ, which is JSON");
+                           "comparisons need kafka://HOST:PORT or amqp://HOST as the source");
+    if (is_json_file(file)) {
+        if (source.follows || rabbit.vhosts.size() > 1)
+            return caller.fail(kUsage, "a file of definitions takes no --follow, and one --vhost");
+        return run_import_of_definitions(options, rabbit.vhosts.empty() ? "" : rabbit.vhosts[0]);
+    }
+    if (!rabbit.vhosts.empty())
+        return caller.fail(
+            kUsage,
+            "--vhost needs amqp://HOST, or a file with the definitions of RabbitMQ, which is JSON");
     if (is_kafka_url(file))
         return run_import_from_kafka(options, kafka, source.access, source.follows);
     if (is_etcd_url(file)) return run_import_from_etcd(options, source.access, source.follows);
@@ -90,24 +121,21 @@ void declare_import(cli::Command& command) {
     auto& transfer = add_transfer_options(
         command,
         "RDB file, RabbitMQ's definitions.json, or a running server: redis://[USER@]HOST[:PORT], "
-        "etcd://[USER@]HOST[:PORT] or kafka://[USER@]HOST[:PORT][,HOST[:PORT]]; rediss://, "
-        "etcds:// and kafkas:// use TLS");
+        "etcd://[USER@]HOST[:PORT], "
+        "kafka://[USER@]HOST[:PORT][,HOST[:PORT]] or amqp://[USER@]HOST[:PORT][/VHOST]; rediss://, "
+        "etcds://, kafkas:// and amqps:// use TLS");
     auto& source = command.state<SourceOptions>();
     auto& kafka = command.state<KafkaOptions>();
-    auto& vhost = command.state<std::string>();
-    add_source_options(command, source);
+    auto& rabbit = command.state<RabbitOptions>();
+    add_source_options(command, source, rabbit.compares);
     add_kafka_options(command, kafka);
+    add_rabbit_options(command, rabbit);
     command.option("--replace", transfer.replace,
                    "Overwrite keys that exist; by default, they are kept. With --follow, delete "
                    "all keys of the cluster first. For Kafka, overwrite committed offsets that are "
-                   "higher than Kafka's");
+                   "higher than Kafka's. For RabbitMQ's definitions, overwrite users");
     command.option("--strict", transfer.strict,
                    "Write nothing unless everything in the file can be imported");
-    command
-        .option("--vhost", vhost,
-                "Target virtual host, if RabbitMQ has exported a single one; by default, the "
-                "virtual host that the file names, or /")
-        .not_empty();
     command.footer =
         "Exit code 2: the file is damaged or truncated, and nothing was written.\n"
         "Exit code 4: the listed items were not imported, and all others were; or --compare has "
@@ -119,8 +147,9 @@ void declare_import(cli::Command& command) {
         "Example: asterias import redis://10.0.0.9:6379 --follow\n"
         "Example: asterias import etcd://10.0.0.9:2379\n"
         "Example: asterias import kafka://10.0.0.9:9092 --follow\n"
+        "Example: asterias import amqp://mover@10.0.0.9 --follow\n"
         "Example: asterias import definitions.json";
-    command.run = [&] { return import_any(transfer, source, kafka, vhost); };
+    command.run = [&] { return import_any(transfer, source, kafka, rabbit); };
 }
 
 void declare_export(cli::Command& command) {

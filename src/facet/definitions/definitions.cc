@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "facet/definitions/accounts.h"
 #include "facet/queue/names.h"
 #include "facet/queue/requests.h"
 #include "wire/json/document.h"
@@ -11,87 +12,13 @@
 namespace asterias::definitions {
 namespace {
 
-using JsonKind = json::Value::Kind;
-
-constexpr std::string_view kExchangeTypes[] = {"direct", "fanout", "topic", "headers"};
+constexpr std::string_view kExchangeTypes[] = {
+    "direct", "fanout", "topic", "headers", "x-consistent-hash", "x-delayed-message"};
 constexpr std::string_view kBuiltInExchanges[] = {"amq.direct", "amq.fanout", "amq.topic",
                                                   "amq.headers", "amq.match"};
-
-struct Section {
-    const char *member, *kind, *name, *reason;
-};
-constexpr Section kLeftOut[] = {
-    {"users", "user", "name", "passwords are not copied; create it with asterias user add"},
-    {"permissions", "permission", "user", "grant it with key patterns, such as --keys '@shop/*'"},
-    {"topic_permissions", "topic permission", "user", "routing keys have no rights"},
-    {"policies", "policy", "name",
-     "policies are not supported; set this with arguments or with asterias queue create:"},
-    {"parameters", "parameter", "name",
-     "federation, shovels, operator policies and limits of vhosts are not supported"},
-    {"global_parameters", "global parameter", "name", "it has no meaning here"},
-};
-
-// A large export has more values than one JSON document may have (json-values-max). So each object
-// in its arrays is parsed separately, and is replaced by its index in the outer document.
-class Export {
-public:
-    static Result<Export> of(const Bytes& text) {
-        Export all;
-        std::string outline;
-        const std::string_view view = text.view();
-        size_t depth = 0, copied = 0;
-        bool is_in_array = false;
-        for (size_t at = 0; at < view.size(); ++at) {
-            const char c = view[at];
-            if (c == '"')
-                for (++at; at < view.size() && view[at] != '"';)
-                    at += view[at] == '\\' ? 2 : 1;
-            if (c == '{' || c == '[') ++depth;
-            if (depth == 2 && (c == '{' || c == '[')) is_in_array = c == '[';
-            if (is_in_array && depth == 3 && c == '{') {
-                outline.append(view.substr(copied, at - copied));
-                copied = at;
-            } else if (is_in_array && depth == 3 && c == '}') {
-                outline += json::quoted("#" + std::to_string(all.entries_.size()));
-                all.entries_.push_back(text.slice(copied, at + 1 - copied));
-                copied = at + 1;
-            }
-            if ((c == '}' || c == ']') && depth > 0) --depth;
-        }
-        auto parsed = json::parse(Bytes::copy(outline.append(view.substr(copied))));
-        if (!parsed)
-            return fail(Errc::InvalidArgument,
-                        "it is truncated or not JSON, or has over a million entries");
-        all.outline = std::move(*parsed);
-        return all;
-    }
-
-    template <typename Visit>
-    Result<> for_each(const std::string& member, Visit visit) const {
-        const JsonKind kind = outline[member].kind;
-        if (kind != JsonKind::Null && kind != JsonKind::Array)
-            return fail(Errc::InvalidArgument, "'" + member + "' is no array");
-        size_t position = 0;
-        for (const json::Value& item : outline.array(member)) {
-            const std::string which =
-                "entry " + std::to_string(++position) + " of '" + member + "'";
-            const std::string mark = item.text.str();
-            const size_t index =
-                mark.starts_with('#') ? std::strtoull(&mark[1], nullptr, 10) : SIZE_MAX;
-            if (index >= entries_.size())
-                return fail(Errc::InvalidArgument, which + " is no object");
-            const auto entry = json::parse(entries_[index]);
-            if (!entry) return fail(Errc::InvalidArgument, which + ": " + entry.error().context);
-            visit(*entry);
-        }
-        return {};
-    }
-
-    json::Value outline;
-
-private:
-    std::vector<Bytes> entries_;
-};
+// RabbitMQ keeps these global parameters for itself, so they are not worth a line.
+constexpr std::string_view kOwnParameters[] = {"cluster_name", "cluster_tags",
+                                               "internal_cluster_id", "imported_definition_hash"};
 
 // Returns why a node would refuse the command regardless of its state, or an empty string.
 std::string refusal_of_entry(queue::Call call, const std::vector<std::string>& command) {
@@ -116,20 +43,77 @@ public:
             add({"vhost", "", name, {"VHOST.CREATE", name}}, queue::Call::CreateHost);
     }
 
+    void add_vhost(const json::Value& given) {
+        const std::string name = given.string("name");
+        add_vhost(name);
+        if (given.string("default_queue_type") == "quorum" ||
+            given["metadata"].string("default_queue_type") == "quorum")
+            leave_out("default queue type", name, "quorum",
+                      "every queue is replicated, but policies treat a new queue without "
+                      "x-queue-type as a classic one");
+    }
+
+    // `value` has the pattern and the definition. Without its keys for federation, a policy still
+    // gives its queues their limits and their dead-letter exchange.
+    void add_policy(const json::Value& given, const json::Value& value, bool is_operator) {
+        Entry entry = begin(is_operator ? "operator policy" : "policy", given);
+        json::Object definition;
+        const json::Value& keys = value["definition"];
+        const bool has_keys = keys.kind == json::Value::Kind::Object && !keys.items.empty();
+        for (size_t i = 0; has_keys && i < keys.items.size(); i += 2) {
+            const std::string key = keys.items[i].text.str();
+            if (key.starts_with("federation-"))
+                leave_out("policy key", entry.vhost, entry.name + ": " + key,
+                          "federation is not supported");
+            else
+                definition.add(key, json::Raw{json::document_of(keys.items[i + 1])});
+        }
+        if (has_keys && definition.empty()) return;
+        entry.command = {"POLICY.SET", full_name(entry, entry.name), value.string("pattern"),
+                         definition.text()};
+        for (const auto& [member, option] :
+             {std::pair{"apply-to", "APPLYTO"}, {"priority", "PRIORITY"}})
+            if (const std::string text = value.string(member); !text.empty())
+                entry.command.insert(entry.command.end(), {option, text});
+        if (is_operator) entry.command.emplace_back("OPERATOR");
+        if (value.string("apply-to") == "streams") entry.reason = "streams are not supported";
+        add(std::move(entry), queue::Call::SetPolicy);
+    }
+
+    void add_parameter(const json::Value& given) {
+        const std::string component = given.string("component");
+        if (component == "operator_policy") return add_policy(given, given["value"], true);
+        leave_out("parameter", vhost_of(given), component + " " + given.string("name"),
+                  "federation, shovels and limits of vhosts are not supported");
+    }
+
+    void add_global_parameter(const json::Value& given) {
+        if (const std::string name = given.string("name");
+            !std::ranges::count(kOwnParameters, name))
+            leave_out("global parameter", "", name, "it has no meaning here");
+    }
+
     void add_exchange(const json::Value& given) {
         Entry entry = begin("exchange", given);
-        if (entry.name.empty() || std::ranges::count(kBuiltInExchanges, entry.name)) return;
+        if (entry.name.empty() || std::ranges::count(kBuiltInExchanges, entry.name) ||
+            entry.name.starts_with("amq.rabbitmq."))
+            return;
         const std::string type = given.string("type");
         entry.command = {"EXCHANGE.CREATE", full_name(entry, entry.name), type};
         if (given.boolean("internal")) entry.command.emplace_back("INTERNAL");
         if (!std::ranges::count(kExchangeTypes, type))
-            entry.reason = "the type '" + type + "' is not direct, fanout, topic or headers";
+            entry.reason = "the type '" + type + "' is not supported";
         declare(std::move(entry), given, queue::Call::CreateExchange);
     }
 
     void add_queue(const json::Value& given) {
         Entry entry = begin("queue", given);
         entry.command = {"QUEUE.CREATE", full_name(entry, entry.name)};
+        entry.queue = entry.name;
+        entry.is_quorum = given.string("type") == "quorum";
+        entry.is_auto_delete = given.boolean("auto_delete");
+        if (given.boolean("exclusive"))
+            entry.reason = "an exclusive queue belongs to its connection";
         if (given.string("type").contains("stream") ||
             given["arguments"].string("x-queue-type") == "stream")
             entry.reason = "streams are not supported";
@@ -144,6 +128,7 @@ public:
         if (source.empty() && key == target && !key.empty()) return;  // the default binding
         entry.name = source + " -> " + target + (key.empty() ? "" : " (" + key + ")");
         entry.command = {"EXCHANGE.BIND", full_name(entry, source), full_name(entry, target), key};
+        if (kind == "queue") entry.queue = target;
         if (kind == "exchange") entry.command.emplace_back("EXCHANGE");
         add_arguments(entry, given);
         for (const auto& [end, name] : {std::pair{kind, target}, {"exchange", source}})
@@ -156,23 +141,13 @@ public:
         add(std::move(entry), queue::Call::Bind);
     }
 
-    void leave_out(const Section& section, const json::Value& given) {
-        const bool is_global = std::string_view(section.kind) == "user" ||
-                               std::string_view(section.kind).starts_with("global");
-        const std::string component = given.string("component");
-        entries.push_back(
-            {.kind = section.kind,
-             .vhost = is_global ? "" : vhost_of(given),
-             .name = component + (component.empty() ? "" : " ") + given.string(section.name),
-             .reason = section.reason});
-        if (given.has("definition"))
-            entries.back().reason += " " + json::document_of(given["definition"]) + " for '" +
-                                     given.string("pattern") + "'";
-    }
-
     std::vector<Entry> entries;
 
 private:
+    void leave_out(const char* kind, std::string vhost, std::string name, const char* reason) {
+        entries.push_back({kind, std::move(vhost), std::move(name), {}, reason});
+    }
+
     std::string vhost_of(const json::Value& given) const {
         return given.has("vhost") ? given.string("vhost") : vhost_;
     }
@@ -217,11 +192,15 @@ private:
 Result<std::vector<Entry>> read(const Bytes& text, const Choice& choice) {
     const std::string& vhost = choice.vhost;
     const Export all = TRY(Export::of(text));
-    const json::Value& outline = all.outline;
-    if (!outline.has("queues") && !outline.has("exchanges") && !outline.has("vhosts") &&
-        !outline.has("bindings"))
+    const json::Value& outline = all.outline();
+    if (outline.has("error") && outline.has("reason"))
+        return fail(Errc::InvalidArgument, "it is an error of the management API: " +
+                                               json::quoted(outline.string("reason")));
+    const auto lists = {"vhosts",   "exchanges", "queues",     "bindings",
+                        "policies", "users",     "parameters", "permissions"};
+    if (std::ranges::none_of(lists, [&outline](const char* list) { return outline.has(list); }))
         return fail(Errc::InvalidArgument,
-                    "it has no vhosts, exchanges, queues or bindings; make the file with "
+                    "it has no queues, exchanges, policies or users; make the file with "
                     "rabbitmqctl export_definitions");
     if (!vhost.empty() && outline.has("vhosts"))
         return fail(Errc::InvalidArgument,
@@ -230,12 +209,16 @@ Result<std::vector<Entry>> read(const Bytes& text, const Choice& choice) {
     Planner plan(named.empty() ? std::string(queue::kRootHost) : named);
     if (!named.empty()) plan.add_vhost(named);
     using Given = const json::Value&;
-    TRY(all.for_each("vhosts", [&plan](Given one) { plan.add_vhost(one.string("name")); }));
+    TRY(all.for_each("vhosts", [&plan](Given one) { plan.add_vhost(one); }));
+    TRY(all.for_each("parameters", [&plan](Given one) { plan.add_parameter(one); }));
+    TRY(all.for_each("operator_policies", [&plan](Given one) { plan.add_policy(one, one, true); }));
+    TRY(all.for_each("policies", [&plan](Given one) { plan.add_policy(one, one, false); }));
     TRY(all.for_each("exchanges", [&plan](Given one) { plan.add_exchange(one); }));
     TRY(all.for_each("queues", [&plan](Given one) { plan.add_queue(one); }));
     TRY(all.for_each("bindings", [&plan](Given one) { plan.add_binding(one); }));
-    for (const Section& section : kLeftOut)
-        TRY(all.for_each(section.member, [&](Given one) { plan.leave_out(section, one); }));
+    TRY(all.for_each("global_parameters", [&plan](Given one) { plan.add_global_parameter(one); }));
+    std::vector<Entry> accounts = TRY(read_accounts(all, choice.importer));
+    std::ranges::move(accounts, std::back_inserter(plan.entries));
     return std::move(plan.entries);
 }
 

@@ -13,13 +13,20 @@
 
 namespace asterias::definitions {
 
+// The kinds of the entries that have a command, in the order in which they are created.
+inline constexpr std::string_view kKindsInOrder[] = {
+    "vhost", "operator policy", "policy", "exchange", "queue", "binding", "user"};
+inline constexpr std::string_view kImporterStays =
+    "it is the user who imports, whose password and rights have to keep working";
+
 struct Entry {
-    // "vhost", "policy", "operator policy", "exchange", "queue", "binding" or "user". An entry that
-    // is left out may have another kind, such as "parameter".
+    // One of kKindsInOrder. An entry that is left out may have another kind, such as "parameter".
     std::string kind;
     std::string vhost, name;
     std::vector<std::string> command{};  // for a user, it is ACL SETUSER with the permissions
     std::string reason{};                // why it is not imported; then it has no command
+    std::string queue{};  // the name of a queue, or of the queue that a binding leads to
+    bool is_quorum = false, is_auto_delete = false;  // of a queue
 };
 
 struct Choice {

@@ -1,1 +1,1 @@
-module(COLD DEPS base wire/json facet/queue)
+module(COLD DEPS base wire/json core/users facet/queue)

@@ -1,14 +1,33 @@
-// tool/rabbitmq/import.h: asterias import definitions.json, which takes RabbitMQ's export.
+// tool/rabbitmq/import.h: asterias import definitions.json, which takes RabbitMQ's export, and
+// asterias import amqp://HOST, which moves the messages of a running RabbitMQ.
 #pragma once
 
 #include "tool/transfer/transfer.h"
 
 namespace asterias::app {
 
-// Whether it is a regular file that begins as an object of JSON does.
+// Whether the file is named *.json, or is a regular file that begins as an object of JSON does.
 bool is_json_file(const std::string& path);
-// `vhost` is as for read_definitions(). Returns the exit code, which is kCheckFailed if some
+// `vhost` is as in definitions::Choice. Returns the exit code, which is kCheckFailed if some
 // entries were not imported, or kRefused if `strict` has kept all from being written.
-int run_import_from_rabbitmq(const TransferOptions& options, const std::string& vhost);
+int run_import_of_definitions(const TransferOptions& options, const std::string& vhost);
+
+struct RabbitOptions {
+    // Patterns of fnmatch(3). Without a pattern in `vhosts` or `queues`, all are chosen.
+    std::vector<std::string> vhosts{}, queues{}, skipped_queues{};
+    std::string management{};  // a URL, "none", or empty for the usual port of the same host
+    bool leaves_messages = false;
+    bool compares = false;
+
+    bool operator==(const RabbitOptions&) const = default;
+};
+
+inline bool is_amqp_url(std::string_view text) {
+    return text.starts_with("amqp://") || text.starts_with("amqps://");
+}
+// `source` says how to log in to RabbitMQ. Returns the exit code, which is kCheckFailed if the
+// result lists a problem or the import has not caught up.
+int run_import_from_rabbitmq(const TransferOptions& options, const RabbitOptions& rabbit,
+                             const AccessOptions& source, bool follows);
 
 }  // namespace asterias::app

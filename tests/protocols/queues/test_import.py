@@ -1,11 +1,15 @@
 """asterias import definitions.json. The files have the shape of RabbitMQ 4.2's exports."""
+import base64
+import hashlib
 import json
 
 import pika
 import pytest
+from _amqp import confirming, connect, refusal
 from _cli import CHECK_FAILED, REFUSED, USAGE
 from _cluster import fetch, run
 from _locks import fields, surely
+from _users import ROOT_PASSWORD, close
 
 
 @pytest.fixture(scope="module")
@@ -46,10 +50,11 @@ def counts(result):
 
 def test_a_broker_moves_in_and_all_that_stays_behind_is_listed(node, take_in):
     arguments = {"x-queue-type": "quorum", "x-max-length": 5, "note": '}"]\\'}
+    definition = {"message-ttl": 60_000, "federation-upstream-set": "all"}
     sections = {
-        "permissions": [{"user": "ann", "configure": ".*", "write": ".*", "read": ".*"}],
+        "permissions": [{"user": "nora", "configure": ".*", "write": ".*", "read": ".*"}],
         "parameters": [{"component": "shovel", "name": "s", "value": {"uri": "amqp://a:secret@b"}}],
-        "policies": [{"name": "ttl", "pattern": "^o", "definition": {"message-ttl": 1}}],
+        "policies": [{"name": "ttl", "pattern": "^o", "definition": definition}],
         "exchanges": [exchange("events", "topic"), exchange("hash", "x-modulus-hash")],
         "queues": [
             queue("orders", arguments),
@@ -68,7 +73,8 @@ def test_a_broker_moves_in_and_all_that_stays_behind_is_listed(node, take_in):
     }
     export = {name: [one | {"vhost": "a/b"} for one in some] for name, some in sections.items()}
     export["vhosts"] = [{"name": "/"}, {"name": "a/b", "metadata": {"tags": []}}]
-    export["users"] = [{"name": "ann", "password_hash": "secret", "tags": ["administrator"]}]
+    export["users"] = [{"name": "guest", "password_hash": "secret", "tags": ["administrator"]}]
+    export["global_parameters"] = [{"name": "internal_cluster_id", "value": "x"}]
 
     assert counts(take_in(export, "--strict", code=REFUSED)) == [0, 0, 0, 0, 0]
     assert b"a/b" not in surely(node, "VHOST.LIST")
@@ -76,10 +82,10 @@ def test_a_broker_moves_in_and_all_that_stays_behind_is_listed(node, take_in):
     assert counts(result) == [1, 1, 2, 2, 0] and "secret" not in json.dumps(result)
     reasons = {(one["kind"], one["name"]): one["reason"] for one in result["problems"]}
     wanted = {
-        ("user", "ann"): "user add",
-        ("permission", "ann"): "key patterns",
+        ("user", "guest"): "user add",
+        ("permission", "nora"): "does not have this user",
         ("parameter", "shovel s"): "shovels",
-        ("policy", "ttl"): """{"message-ttl":1} for '^o'""",
+        ("policy key", "ttl: federation-upstream-set"): "federation",
         ("exchange", "hash"): "x-modulus-hash",
         ("queue", "log"): "streams",
         ("queue", "odd"): "x-max-age",
@@ -90,7 +96,7 @@ def test_a_broker_moves_in_and_all_that_stays_behind_is_listed(node, take_in):
     }
     assert reasons.keys() == wanted.keys()
     assert all(words in reasons[key] for key, words in wanted.items()), reasons
-    assert counts(take_in(export, code=CHECK_FAILED)) == [0, 0, 0, 0, 6]
+    assert counts(take_in(export, code=CHECK_FAILED)) == [0, 0, 0, 0, 7]
 
     with pika.BlockingConnection(pika.ConnectionParameters(*node.amqp, "a/b")) as connection:
         channel = connection.channel()
@@ -99,7 +105,56 @@ def test_a_broker_moves_in_and_all_that_stays_behind_is_listed(node, take_in):
         channel.basic_publish("amq.topic", "order.paid", b"7", mandatory=True)
         declared = channel.queue_declare("orders", durable=True, arguments=arguments)
         assert declared.method.message_count == 1
-    assert fields(surely(node, "QUEUE.INFO", "@a%2Fb/orders"))["max_length"] == 5
+    orders = fields(surely(node, "QUEUE.INFO", "@a%2Fb/orders"))
+    assert (orders["max_length"], orders["max_age_ms"]) == (5, 60_000)
+
+
+def test_an_operator_policy_is_a_parameter(node, take_in):
+    value = {"pattern": "^capped$", "apply-to": "queues", "definition": {"max-length": 3}}
+    cap = {"component": "operator_policy", "name": "cap", "value": value | {"priority": -1}}
+    assert take_in({"parameters": [cap], "queues": [queue("capped")]})["operator_policies"] == 1
+    capped = fields(surely(node, "QUEUE.INFO", "capped"))
+    assert (capped["operator_policy"], capped["max_length"]) == (b"cap", 3)
+
+
+def user(name, password, algorithm="sha256", tags=()):
+    digest = b"salt" + hashlib.new(algorithm, b"salt" + password.encode()).digest()
+    hashed = {"password_hash": base64.b64encode(digest).decode(), "tags": tags}
+    return {"name": name, "hashing_algorithm": f"rabbit_password_hashing_{algorithm}", **hashed}
+
+
+def test_users_keep_their_passwords_and_rights_and_the_operator_stays_in(start_cluster, tmp_path):
+    cluster = start_cluster(nodes=1, amqp=True)
+    close(cluster)
+    (node,) = cluster.nodes
+    path = tmp_path / "definitions.json"
+
+    def problems(users, *options):
+        rights = {"user": "ann", "vhost": "/", "write": "^(ann|amq)", "read": ".*"}
+        export = {
+            "users": users,
+            "permissions": [rights | {"configure": "^ann"}],
+            "topic_permissions": [rights | {"exchange": "amq.topic"}],
+        }
+        path.write_text(json.dumps(export))
+        login = "--user", "root", "--password-file", tmp_path / "password"
+        done = run("import", path, "--node", "%s:%d" % node.resp, "--json", *login, *options)
+        return {one["name"]: one["reason"] for one in json.loads(done.stdout)["problems"]}
+
+    (tmp_path / "password").write_text(ROOT_PASSWORD)
+    ann = user("ann", "old", "sha512", "management,monitoring")
+    left = problems([ann, user("root", "other"), user("default", "other")], "--replace")
+    assert left.keys() == {"root", "default"} and "who imports" in left["root"]
+    assert problems([ann]) == {}
+    with connect(node.amqp, "ann", "old") as connection:
+        channel = confirming(connection)
+        channel.queue_declare("ann.jobs")
+        channel.basic_publish("amq.topic", "ann.paid", b"")
+        assert refusal(connection, lambda one: one.queue_declare("bob.jobs"))[0] == 403
+        assert refusal(connection, lambda one: one.basic_publish("amq.topic", "b", b""))[0] == 403
+    assert "--replace" in problems([user("ann", "new")])["ann"]
+    assert problems([user("ann", "new")], "--replace") == {}
+    connect(node.amqp, "ann", "new").close()
 
 
 def test_the_export_of_one_vhost_goes_where_it_is_told(node, take_in):
@@ -128,6 +183,33 @@ def test_a_damaged_file_writes_nothing(node, take_in):
         assert reason in take_in(text, code=USAGE)["error"]
     assert "whole broker" in take_in({"vhosts": []}, "--vhost", "a", code=USAGE)["error"]
     assert surely(node, "QUEUE.INFO", "never").code == "NOTFOUND"
+
+
+def test_a_file_named_json_is_read_in_any_encoding_or_its_damage_is_named(node, tmp_path):
+    path = tmp_path / "definitions.json"
+
+    def outcome(content, code):
+        path.write_bytes(content)
+        done = run("import", path, "--node", "%s:%d" % node.resp, code=code)
+        assert "RDB" not in done.stderr
+        return done.stderr
+
+    for encoding in ("utf-8-sig", "utf-16", "utf-16-be"):
+        name = f"{encoding} \u00e9\U0001f511"
+        outcome(json.dumps({"queues": [queue(name)]}, ensure_ascii=False).encode(encoding), 0)
+        assert fields(surely(node, "QUEUE.INFO", name))["ready"] == 0
+    whole = json.dumps({"queues": [queue("one"), queue("other")]}).encode()
+    unquoted = whole.replace(b'"other"', b"other")
+    for content, words in [
+        (b"", "empty"),
+        (b"<!DOCTYPE html><title>Log in</title>", "HTML"),
+        (b'{"error":"not_authorized","reason":"Login failed"}', "Login failed"),
+        (whole[:90], "ends after 90 bytes"),
+        (unquoted, f"at byte {unquoted.index(b'other') + 1}"),
+        (whole + b"}", f"at byte {len(whole) + 1}"),
+        (bytes(100), "at byte 1"),
+    ]:
+        assert words in outcome(content, USAGE)
 
 
 def test_thousands_of_entries_with_more_values_than_one_document_may_have(node, take_in):

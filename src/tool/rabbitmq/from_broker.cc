@@ -1,0 +1,343 @@
+// asterias import amqp://HOST: the logins, the rounds over all queues, and the result.
+#include <algorithm>
+#include <cstdio>
+#include <set>
+#include <thread>
+
+#include "client/console/json_output.h"
+#include "client/console/text.h"
+#include "client/console/version.h"
+#include "client/login.h"
+#include "facet/queue/names.h"
+#include "tool/rabbitmq/compare.h"
+#include "tool/rabbitmq/entries.h"
+#include "tool/rabbitmq/mover.h"
+#include "tool/transfer/stop_signal.h"
+#include "tool/transfer/transfer_report.h"
+
+namespace asterias::app::from_rabbitmq {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+
+constexpr Duration kIdlePause = milliseconds(100), kTopologyPause = seconds(10);
+// A queue with a backlog is moved for this long before the next queue has its turn.
+constexpr Duration kTurnTime = milliseconds(500);
+constexpr Duration kLeastPatience = seconds(10);
+// The import spends at most about this part of its time on reading the topology again.
+constexpr int kTopologyShare = 10;
+
+struct Logins {
+    Broker broker;
+    std::optional<ManagementApi> api{};
+};
+
+Result<Access> access_for(const Url& url, AccessOptions options, const Caller& caller) {
+    if (!url.has_tls) options = {.password_file = options.password_file};
+    options.tls = url.has_tls;
+    options.user = url.user;
+    Access access = TRY(access_of(options, {"--source-", "ASTERIAS_SOURCE_PASSWORD"}));
+    if (url.password.empty()) return access;
+    caller.tell(
+        "other users of this machine can see the password in the URL; prefer "
+        "ASTERIAS_SOURCE_PASSWORD or --source-password-file");
+    access.password = url.password;
+    return access;
+}
+
+// A broker on another port than the usual one may share its host with a different broker, so the
+// usual port of the management API is not assumed then.
+Result<Logins> logins_for(const Url& url, const std::string& management,
+                          const AccessOptions& options, const Caller& caller) {
+    Logins logins{{url.address, TRY(access_for(url, options, caller))}};
+    Access& access = logins.broker.access;
+    logins.broker.logs_in_by_certificate =
+        url.has_tls && url.user.empty() && !options.tls_cert.empty();
+    if (url.user.empty()) access.user = "guest";
+    if (url.user.empty() && access.password.empty()) access.password = "guest";
+    if (access.password.empty())
+        return fail(Errc::InvalidArgument,
+                    "the user of RabbitMQ needs a password: set ASTERIAS_SOURCE_PASSWORD, or use "
+                    "--source-password-file FILE");
+    Url api{.has_tls = url.has_tls,
+            .address = {url.address.host, url.has_tls ? kManagementTlsPort : kManagementPort}};
+    const bool is_usual = url.address.port == (url.has_tls ? kAmqpsPort : kAmqpPort);
+    if (management == "none" || (management.empty() && !is_usual)) return logins;
+    if (!management.empty()) api = TRY(Url::parse(management));
+    if (api.is_amqp)
+        return fail(Errc::InvalidArgument, "--management takes http://HOST[:PORT], or none");
+    Access of_api = TRY(access_for(api, options, caller));
+    if (api.user.empty()) of_api.user = access.user;
+    if (api.password.empty()) of_api.password = access.password;
+    logins.api = ManagementApi{api, of_api};
+    return logins;
+}
+
+// Logs in once, so that a wrong address or password is reported at once.
+Result<> check_source(const Job& job, const Link& link) {
+    const auto& vhosts = job.options.vhosts;
+    const bool names_one = vhosts.size() == 1 && is_plain_name(vhosts[0]);
+    Connection source(job.broker, names_one ? vhosts[0] : std::string(queue::kRootHost));
+    const auto opened = source.open();
+    if ("asterias_cluster:" + source.cluster_name() == link.cluster().id)
+        return fail(Errc::InvalidArgument,
+                    "the source is the cluster itself; name another cluster with --node");
+    const amqp::Code code = source.fault().code;
+    if (opened || (code == amqp::Code::NotAllowed && !names_one)) return {};
+    const std::string& why = opened.error().context;
+    if (code == amqp::Code::AccessRefused)
+        return fail(Errc::Conflict, why +
+                                        "\nName a user as amqp://USER@HOST, and set "
+                                        "ASTERIAS_SOURCE_PASSWORD or use --source-password-file.");
+    return fail(code == kLost ? Errc::Unavailable : Errc::InvalidArgument, why);
+}
+
+class Move {
+public:
+    Move(Job& job, Link& link, std::optional<ManagementApi> api)
+        : job_(job), link_(link), api_(std::move(api)), mover_(job, link) {}
+
+    Result<int> run(bool follows) {
+        Topology topology = TRY(first_topology());
+        TRY(adopt(std::move(topology)));
+        if (!job_.options.leaves_messages) {
+            catch_first_stop_signal();
+            TRY(move_messages(follows));
+        }
+        TRY(look_at_all());
+        return report(follows);
+    }
+
+    Result<int> compare() {
+        const Topology topology = TRY(first_topology());
+        TRY(compare_entries(job_, link_, topology.entries));
+        adopt_queues(topology);
+        TRY(look_at_all());
+        for (auto& [queue, lane] : lanes_)
+            if (lane.waiting > 0 && lane.obstacle.empty()) lane.obstacle = "it is not empty yet";
+        note_obstacles();
+        print("Compared " + count_text(topology.entries.size(), "definition") + " and " +
+                  count_text(lanes_.size(), "queue") + ", and found " +
+                  count_text(job_.problems.size(), "difference") + ".",
+              json::Object()
+                  .add("equal", job_.problems.empty())
+                  .add("compared", topology.entries.size())
+                  .add("waiting", waiting()));
+        return job_.problems.empty() ? kDone : kCheckFailed;
+    }
+
+private:
+    Result<Topology> first_topology() {
+        std::string why = "name it with --management";
+        if (api_) {
+            auto topology = read_topology(job_, *api_);
+            if (topology || !job_.options.management.empty()) return topology;
+            why = topology.error().context;
+            api_.reset();
+        }
+        Topology topology = TRY(guess_topology(job_, link_));
+        if (topology.queues.empty())
+            return fail(Errc::InvalidArgument,
+                        "no queue is known without the management API (" + why +
+                            "). You can also import RabbitMQ's definitions.json first");
+        job_.left_out[{"definitions", "", "all"}] =
+            "without the management API (" + why +
+            "), the import sees only the queues that the cluster has or that --queue names";
+        return topology;
+    }
+
+    void adopt_queues(const Topology& topology) {
+        std::erase_if(lanes_,
+                      [&](const auto& one) { return !topology.queues.contains(one.first); });
+        for (const auto& [queue, source] : topology.queues)
+            lanes_[queue].source = source;
+    }
+
+    // Each definition is sent once, so the operator may change or delete it in the cluster.
+    Result<> adopt(Topology topology) {
+        adopt_queues(topology);
+        std::erase_if(topology.entries,
+                      [this](const auto& entry) { return !sent_.insert(entry.command).second; });
+        TRY(create_entries(link_, topology.entries, tally_));
+        for (const definitions::Entry& entry : topology.entries)
+            if (!entry.reason.empty())
+                note(job_.problems, {entry.kind, entry.vhost, entry.name}, entry.reason);
+        return {};
+    }
+
+    void note(Reasons& reasons, const Subject& subject, const std::string& reason) {
+        reasons[subject] = reason;
+        job_.caller.tell(line_about(subject.kind, subject.vhost, subject.name, reason));
+    }
+
+    Result<> refresh_topology() {
+        const auto start = Clock::now();
+        auto topology = api_ ? read_topology(job_, *api_) : guess_topology(job_, link_);
+        next_refresh_ = Clock::now() + std::max<Clock::duration>(
+                                           kTopologyPause, kTopologyShare * (Clock::now() - start));
+        const Subject all{"definitions", "", "all"};
+        job_.problems.erase(all);
+        if (topology) return adopt(std::move(*topology));
+        note(job_.problems, all, "new ones are not seen: " + topology.error().context);
+        return {};
+    }
+
+    static bool has_debt(const Lane& lane) { return lane.obstacle.empty() && lane.owed != 0u; }
+
+    // Without --follow, a queue is done when as many messages have moved as waited at the first
+    // look. So the import ends even if messages keep coming, or come back to RabbitMQ.
+    Result<> move_messages(bool follows) {
+        Progress progress("moving", 0);
+        next_refresh_ = Clock::now() + kTopologyPause;
+        while (!is_stop_asked()) {
+            if (follows && Clock::now() >= next_refresh_) TRY(refresh_topology());
+            const auto start = Clock::now();
+            const uint64_t before = mover_.moved().messages;
+            for (auto& [queue, lane] : lanes_) {
+                if (follows || has_debt(lane)) TRY(take_turn(queue, lane, follows));
+                if (progress.is_due()) draw(progress, follows);
+            }
+            if (!follows &&
+                std::ranges::none_of(lanes_, [](auto& one) { return has_debt(one.second); }))
+                break;
+            if (mover_.moved().messages == before)
+                std::this_thread::sleep_for(
+                    std::clamp<Clock::duration>(Clock::now() - start, kIdlePause, seconds(1)));
+        }
+        return {};
+    }
+
+    Result<> take_turn(const Subject& queue, Lane& lane, bool follows) {
+        const std::string before = lane.obstacle;
+        const auto end = Clock::now() + kTurnTime;
+        while (!is_stop_asked() && Clock::now() >= lane.paused_until && Clock::now() < end) {
+            const uint64_t moved = mover_.moved().messages;
+            TRY(mover_.move_batch(queue, lane));
+            if (mover_.moved().messages == moved || lane.waiting == 0 ||
+                !(follows || has_debt(lane)))
+                break;
+        }
+        // A queue at its limit alternates between full and free, so each obstacle is told once.
+        if (follows && lane.obstacle != before && !lane.obstacle.empty() &&
+            told_.emplace(queue, lane.obstacle).second)
+            job_.caller.tell(line_about(queue.kind, queue.vhost, queue.name, lane.obstacle));
+        return {};
+    }
+
+    void draw(Progress& progress, bool follows) const {
+        const uint64_t moved = mover_.moved().messages, left = waiting();
+        progress.draw(moved, follows ? 0 : moved + left,
+                      count_text(moved, "message") + " moved (" + size_text(mover_.moved().bytes) +
+                          "), " + std::to_string(left) + " waiting in RabbitMQ");
+    }
+
+    Result<> look_at_all() {
+        for (auto& [queue, lane] : lanes_)
+            TRY(mover_.look(queue, lane));
+        return {};
+    }
+
+    uint64_t waiting() const {
+        uint64_t sum = 0;
+        for (const auto& [queue, lane] : lanes_)
+            sum += lane.waiting;
+        return sum;
+    }
+
+    void note_obstacles() {
+        for (const auto& [queue, lane] : lanes_) {
+            if (lane.obstacle.empty()) continue;
+            std::string& reason = (lane.is_left_out ? job_.left_out : job_.problems)[queue];
+            reason += (reason.empty() ? "" : "; ") + lane.obstacle;
+            if (lane.waiting > 0)
+                reason += " (" + count_text(lane.waiting, "message") + " in RabbitMQ)";
+        }
+    }
+
+    int report(bool follows) {
+        const bool moves = !job_.options.leaves_messages;
+        if (moves) note_obstacles();
+        const Moved& moved = mover_.moved();
+        const uint64_t left = waiting();
+        const bool has_caught_up = std::ranges::all_of(lanes_, [follows](const auto& one) {
+            return one.second.waiting == 0 || (!follows && one.second.owed == 0u);
+        });
+        std::string sentence = tally_.sentence();
+        if (moves) sentence += " Moved " + count_text(moved.messages, "message") + ".";
+        if (moved.recognized > 0)
+            sentence +=
+                " An interrupted import had stored " + std::to_string(moved.recognized) + " more.";
+        sentence += left == 0 ? " No message waits in these queues of RabbitMQ."
+                              : " Still waiting in RabbitMQ: " + count_text(left, "message") + ".";
+        if (!job_.problems.empty())
+            sentence += " See " + count_text(job_.problems.size(), "problem") + ".";
+        print(sentence, json::Object()
+                            .add("caught_up", has_caught_up)
+                            .add("imported", moved.messages)
+                            .add("already_there", moved.recognized)
+                            .add("waiting", left)
+                            .add("created", tally_.fields()));
+        return (has_caught_up || !moves) && job_.problems.empty() ? kDone : kCheckFailed;
+    }
+
+    void print(const std::string& sentence, json::Object fields) const {
+        for (const Reasons* reasons : {&job_.left_out, &job_.problems}) {
+            const bool are_problems = reasons == &job_.problems;
+            json::Array objects;
+            for (const auto& [subject, reason] : *reasons) {
+                const auto& [kind, vhost, name] = subject;
+                objects.add(object_about(kind, vhost, name, reason));
+                if (!job_.caller.json)
+                    std::printf("%s: %s\n", are_problems ? "problem" : "left out",
+                                line_about(kind, vhost, name, reason).c_str());
+            }
+            fields.add(are_problems ? "problems" : "left_out", objects);
+        }
+        job_.caller.json ? print_json(fields) : void(std::puts(sentence.c_str()));
+    }
+
+    Job& job_;
+    Link& link_;
+    std::optional<ManagementApi> api_;
+    Mover mover_;
+    std::map<Subject, Lane> lanes_;
+    std::set<Link::Command> sent_;
+    std::set<std::pair<Subject, std::string>> told_;
+    Tally tally_;
+    Clock::time_point next_refresh_;
+};
+
+Result<int> import_from_broker(const TransferOptions& options, RabbitOptions rabbit,
+                               const AccessOptions& access, bool follows) {
+    const Caller caller{"import", "--node", options.json};
+    const Url url = TRY(Url::parse(options.file));
+    if (!url.path.empty()) rabbit.vhosts.push_back(url.path);
+    Logins logins = TRY(logins_for(url, rabbit.management, access, caller));
+    const auto timeout =
+        std::chrono::duration_cast<Duration>(std::chrono::duration<double>(options.timeout_s));
+    logins.broker.patience = std::max(timeout, kLeastPatience);
+    Job job{caller, std::move(rabbit), std::move(logins.broker), timeout};
+    auto link = Link::open(options, caller);
+    if (!link) return link.error();
+    TRY(check_source(job, *link));
+    Move move(job, *link, std::move(logins.api));
+    return job.options.compares ? move.compare() : move.run(follows);
+}
+
+}  // namespace
+}  // namespace asterias::app::from_rabbitmq
+
+namespace asterias::app {
+
+int run_import_from_rabbitmq(const TransferOptions& options, const RabbitOptions& rabbit,
+                             const AccessOptions& source, bool follows) {
+    const Caller caller{"import", "--node", options.json};
+    if (options.strict || options.replace)
+        return caller.fail(kUsage, "--strict and --replace do not apply to a running RabbitMQ");
+    if (follows + rabbit.compares + rabbit.leaves_messages > 1)
+        return caller.fail(kUsage, "--follow, --compare and --no-messages exclude each other");
+    const auto code = from_rabbitmq::import_from_broker(options, rabbit, source, follows);
+    return code ? *code : print_error(caller, code.error());
+}
+
+}  // namespace asterias::app

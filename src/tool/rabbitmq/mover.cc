@@ -1,0 +1,256 @@
+#include "tool/rabbitmq/mover.h"
+
+#include <algorithm>
+#include <random>
+#include <thread>
+
+#include "client/console/text.h"
+#include "client/reply_map.h"
+#include "facet/queue/names.h"
+#include "tool/rabbitmq/limits.def"
+#include "tool/transfer/stop_signal.h"
+#include "wire/errors/kinds.h"
+
+namespace asterias::app::from_rabbitmq {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+using amqp::Code;
+
+constexpr uint64_t kBatchMessages = 500, kBatchBytes = 4 * 1024 * 1024;
+constexpr uint64_t kBytesBesideMessage = 64;  // in a command, with its part of the marks
+constexpr uint64_t kReturnsMost = 3;
+constexpr Duration kReconnectPause = milliseconds(200);
+// RabbitMQ requeues messages in the background. Until it has done so, later ones would overtake.
+constexpr Duration kRequeueTime = seconds(1);
+constexpr Duration kSettleTime = seconds(5);
+// RabbitMQ logs each refusal.
+constexpr Duration kPauseAfterRefusal = seconds(10);
+
+constexpr const char* kFull =
+    "the queue is full in the cluster; let consumers take messages, or raise its limit";
+
+// Returns why the cluster can never take this message, or an empty string.
+std::string unfit_because(const Delivery& delivery, uint64_t body_bytes_max) {
+    const std::string way_out = ". Take that message out of RabbitMQ, and start the import again";
+    if (delivery.body_bytes > body_bytes_max)
+        return "the next message has " + std::to_string(delivery.body_bytes) +
+               " bytes, and the cluster takes " + std::to_string(body_bytes_max) +
+               " (value-bytes-max)" + way_out;
+    if (const auto checked = queue::check_imported(delivery.message); !checked)
+        return "the next message is refused: " + checked.error().context + way_out;
+    return "";
+}
+
+void note_refusal(Lane& lane, const amqp::Fault& fault) {
+    const bool is_absent = fault.code == Code::NotFound || fault.code == Code::NotAllowed;
+    lane.waiting = 0;
+    lane.paused_until = Clock::now() + kPauseAfterRefusal;
+    lane.is_left_out = fault.code == Code::ResourceLocked || fault.code == Code::NotImplemented ||
+                       (is_absent && lane.source.is_guessed);
+    lane.is_given_up = fault.code == Code::NotImplemented;  // a stream refuses basic.get
+    lane.obstacle = "RabbitMQ answers: " + fault.text;
+}
+
+}  // namespace
+
+Mover::Mover(Job& job, Link& link) : job_(job), link_(link), connections_(job.broker) {
+    std::random_device random;
+    run_ = uint64_t{random()} << 32 | random();
+}
+
+Result<> Mover::with_source(const Subject& queue, Lane& lane, bool moves) {
+    const auto end = Clock::now() + job_.timeout;
+    for (bool has_told = false;; has_told = true) {
+        Connection& source = connections_.to(queue.vhost);
+        const auto done = take_turn({source, queue, lane}, moves);
+        if (done || done.error().code != kSourceFault) return done;
+        const Code code = source.fault().code;
+        const std::string& why = done.error().context;
+        if (code == Code::FrameError) return fail(Errc::InvalidArgument, why);
+        if (code == Code::AccessRefused && source.has_failed_to_open())
+            return fail(Errc::Conflict, why);
+        if (code != kLost) {
+            note_refusal(lane, source.fault());
+            return {};
+        }
+        if (has_told && (Clock::now() > end || is_stop_asked()))
+            return fail(Errc::Unavailable, why);
+        if (!has_told) job_.caller.tell("trying again until --timeout has passed: " + why);
+        std::this_thread::sleep_for(lane.returns > 0 ? kRequeueTime : kReconnectPause);
+    }
+}
+
+Result<> Mover::take_turn(Turn turn, bool moves) {
+    auto& [source, queue, lane] = turn;
+    if (lane.is_given_up && lane.is_left_out) return {};
+    Depth depth = TRY(source.depth_of(queue.name));
+    // A quorum queue counts our cancelled consumer until it has applied the last acknowledgement.
+    while (depth.consumers > 0 && Clock::now() < lane.may_count_us_until) {
+        std::this_thread::sleep_for(milliseconds(1));
+        depth = TRY(source.depth_of(queue.name));
+    }
+    lane.may_count_us_until = {};
+    lane.waiting = depth.messages;
+    lane.owed = std::min(lane.owed.value_or(depth.messages), depth.messages);
+    if (lane.is_given_up || !moves) return {};
+    lane.obstacle.clear();
+    lane.is_left_out = false;
+    if (depth.consumers > 0) {
+        lane.obstacle = "it has " + count_text(depth.consumers, "consumer") +
+                        " in RabbitMQ; its messages move when it has none";
+        return {};
+    }
+    if (depth.messages == 0) return {};
+    if (lane.returns == kReturnsMost) {
+        lane.is_given_up = true;
+        lane.obstacle = "its messages had to be given back three times; start the import again";
+        return {};
+    }
+
+    const std::string origin = source.cluster_name().substr(0, queue::kNameBytesMax);
+    Target target{{"QUEUE.IMPORT", queue::Name{queue.vhost, queue.name}.full().str(), origin}};
+    if (!TRY(ask_target(lane, target, {}))) return {};
+    const Mark mark = members::decode<Mark>(Bytes::copy(target.mark)).value_or(Mark());
+    const uint64_t unsettled = std::min<uint64_t>(mark.fingerprints.size(), kBatchMessages);
+    uint64_t count = std::min({lane.count, target.room_messages,
+                               std::max<uint64_t>(1, target.room_bytes / lane.largest_bytes)});
+    if (target.room_bytes < lane.needed_bytes) count = 0;
+    // A queue with priorities may deliver newer messages before those of the mark.
+    if (unsettled > 0) count = std::max(unsettled, std::min(2 * unsettled, target.room_messages));
+    if (count == 0) {
+        lane.obstacle = kFull;
+        return {};
+    }
+
+    const Connection::Wanted wanted{std::min(count, depth.messages),
+                                    link_.cluster().value_bytes_max};
+    ++lane.returns;
+    const auto deliveries = TRY(lane.source.is_quorum ? source.consume(queue.name, wanted)
+                                                      : source.get(queue.name, wanted));
+    uint64_t largest_bytes = 1;
+    for (const Delivery& delivery : deliveries)
+        largest_bytes = std::max(largest_bytes, delivery.body_bytes);
+    lane.largest_bytes = std::max(largest_bytes, lane.largest_bytes / 2);
+    lane.count = std::clamp<uint64_t>(std::min(4 * lane.count, kBatchBytes / lane.largest_bytes), 1,
+                                      kBatchMessages);
+    const uint64_t before = moved_.messages + moved_.recognized;
+    const Result<bool> stored = store_all(turn, target, deliveries);
+    if (lane.source.is_quorum) lane.may_count_us_until = Clock::now() + kSettleTime;
+    const bool is_complete = TRY(stored);
+    const uint64_t settled = moved_.messages + moved_.recognized - before;
+    lane.waiting -= std::min(lane.waiting, settled);
+    // If RabbitMQ has counted messages that it does not deliver, they have expired.
+    *lane.owed -= deliveries.empty() ? *lane.owed : std::min(*lane.owed, settled);
+    if (is_complete) {
+        lane.returns = 0;
+        return {};
+    }
+    source.give_back();
+    lane.paused_until = Clock::now() + kRequeueTime;
+    return {};
+}
+
+// Returns how many of the deliveries from `from` on fit into one command and into the queue. If
+// not even one does, the lane gets the reason.
+size_t Mover::batch_size(Lane& lane, const Target& target, std::span<const Delivery> deliveries,
+                         const std::vector<bool>& is_stored, size_t from) const {
+    const uint64_t value_bytes_max = link_.cluster().value_bytes_max;
+    uint64_t messages = 0, body_bytes = 0, command_bytes = 0;
+    size_t end = from;
+    for (; end < deliveries.size(); ++end) {
+        if (is_stored[end]) continue;
+        const Delivery& next = deliveries[end];
+        body_bytes += next.body_bytes;
+        command_bytes += next.message.bytes() + kBytesBesideMessage;
+        const std::string unfit = unfit_because(next, value_bytes_max);
+        const bool has_room = ++messages <= target.room_messages && body_bytes <= target.room_bytes;
+        if (end == from && (!unfit.empty() || !has_room)) {
+            lane.obstacle = unfit.empty() ? kFull : unfit;
+            lane.is_given_up = !unfit.empty();
+            lane.needed_bytes = next.body_bytes;
+        }
+        if (!unfit.empty() || !has_room || !next.has_body()) break;
+        if (messages > 1 &&
+            (messages > kBatchMessages || command_bytes > std::min(kBatchBytes, value_bytes_max)))
+            break;
+    }
+    return end - from;
+}
+
+// Returns whether all deliveries are stored and acknowledged.
+Result<bool> Mover::store_all(Turn turn, Target& target, std::span<const Delivery> deliveries) {
+    const std::vector<bool> is_stored = stored_already(
+        deliveries, members::decode<Mark>(Bytes::copy(target.mark)).value_or(Mark()));
+    uint64_t refusals = 0;
+    for (size_t from = 0; from < deliveries.size();) {
+        const size_t size = batch_size(turn.lane, target, deliveries, is_stored, from);
+        if (size == 0) return false;
+        Mark mark;
+        Link::Command messages;
+        Moved moved = moved_;
+        for (size_t i = from; i < from + size; ++i) {
+            const queue::Imported& message = deliveries[i].message;
+            mark.fingerprints.push_back(fingerprint_of(message));
+            ++(is_stored[i] ? moved.recognized : moved.messages);
+            if (is_stored[i]) continue;
+            moved.bytes += message.body.size();
+            messages.insert(messages.end(),
+                            {"MESSAGE", members::encode(message).str(), message.body.str()});
+        }
+        // Publishers of the cluster may have used the room. Then a smaller batch may still fit.
+        if (!TRY(write(turn.lane, target, std::move(mark), std::move(messages)))) {
+            if (turn.lane.obstacle.empty() && ++refusals < kReturnsMost) continue;
+            return false;
+        }
+        moved_ = moved;
+        turn.lane.needed_bytes = 0;
+        TRY(settle(turn, target, deliveries.subspan(from, size)));
+        from += size;
+    }
+    return true;
+}
+
+// Acknowledges a stored batch, in the order that mark.h requires.
+Result<> Mover::settle(Turn turn, Target& target, std::span<const Delivery> batch) {
+    const bool has_witness = !std::ranges::all_of(batch, has_message_id, &Delivery::message);
+    if (const size_t count = batch.size() - has_witness; count > 0) {
+        TRY(turn.source.acknowledge(batch[count - 1].tag));
+        TRY(turn.source.depth_of(turn.queue.name));
+    }
+    TRY(write(turn.lane, target, {}, {}));
+    if (has_witness) TRY(turn.source.acknowledge(batch.back().tag));
+    return {};
+}
+
+// Returns false, and gives the lane the reason, if the cluster refuses this queue.
+Result<bool> Mover::ask_target(Lane& lane, Target& target, Link::Command options) {
+    options.insert(options.begin(), target.command.begin(), target.command.end());
+    const resp::Value reply = TRY(link_.ask(std::move(options)));
+    if (errors::is(reply, errors::NotFound, errors::Locked)) {
+        lane.obstacle = "the cluster answers: " + std::string(errors::sentence(reply.text.view()));
+        lane.paused_until = Clock::now() + kRequeueTime;
+        return false;
+    }
+    if (reply.is_error() || part_of(reply, "room").kind != resp::ValueKind::Integer)
+        return refusal(reply);
+    target.mark = text_in(reply, "mark");
+    target.room_messages = static_cast<uint64_t>(part_of(reply, "room").integer);
+    target.room_bytes = static_cast<uint64_t>(part_of(reply, "room_bytes").integer);
+    return true;
+}
+
+// Stores the messages together with the mark. Returns false if nothing was stored.
+Result<bool> Mover::write(Lane& lane, Target& target, Mark mark, Link::Command messages) {
+    mark.run = run_;
+    mark.number = ++marks_;
+    const std::string previous = target.mark, next = members::encode(mark).str();
+    messages.insert(messages.end(), {"PREVIOUS", previous, "MARK", next});
+    if (!TRY(ask_target(lane, target, std::move(messages)))) return false;
+    if (target.mark == next || target.mark == previous) return target.mark == next;
+    return fail(Errc::Conflict, "another import moves the messages of the queue '" +
+                                    shown(target.command[1]) +
+                                    "'. No message is lost; run one import for a queue at a time");
+}
+
+}  // namespace asterias::app::from_rabbitmq

@@ -1,0 +1,79 @@
+// tool/rabbitmq/mover.h: moves the messages of one queue from RabbitMQ to the cluster.
+// 1. RabbitMQ gets an acknowledgement only for a message that the cluster has stored.
+// 2. One batch of a queue is on its way at a time, and no message is passed over. So the order stays.
+// 3. The mover takes no more than fits into the cluster's queue, and gives up on a queue whose
+//    messages it has had to give back three times in a row. A quorum queue counts each return, and
+//    drops a message at its delivery limit.
+// Threading: one thread.
+#pragma once
+
+#include <chrono>
+
+#include "tool/rabbitmq/job.h"
+#include "tool/rabbitmq/mark.h"
+#include "tool/rabbitmq/topology.h"
+#include "tool/transfer/transfer_link.h"
+
+namespace asterias::app::from_rabbitmq {
+
+// What the import knows of one queue.
+struct Lane {
+    SourceQueue source{};
+    uint64_t waiting = 0;            // in RabbitMQ, at the last look
+    std::optional<uint64_t> owed{};  // of the messages that waited at the first look
+    std::string obstacle{};          // why the messages do not move now
+    bool is_left_out = false;        // the obstacle is no problem
+    bool is_given_up = false;
+    std::chrono::steady_clock::time_point paused_until{}, may_count_us_until{};
+    uint64_t count = 1;  // of the next batch; it grows while the messages are small
+    uint64_t largest_bytes = 1, needed_bytes = 0;
+    uint64_t returns = 0;
+};
+
+struct Moved {
+    uint64_t messages = 0, bytes = 0;
+    uint64_t recognized = 0;  // messages that an interrupted import had stored already
+};
+
+class Mover {
+public:
+    Mover(Job& job, Link& link);
+
+    // Reads how many messages wait in RabbitMQ.
+    Result<> look(const Subject& queue, Lane& lane) { return with_source(queue, lane, false); }
+    // Looks, and moves a batch if nothing is in the way.
+    // Errors of both: Unavailable, Conflict, InvalidArgument, and those of the link.
+    Result<> move_batch(const Subject& queue, Lane& lane) { return with_source(queue, lane, true); }
+
+    const Moved& moved() const { return moved_; }
+
+private:
+    // The queue of the cluster, as QUEUE.IMPORT describes it.
+    struct Target {
+        Link::Command command;  // without options
+        std::string mark{};
+        uint64_t room_messages = 0, room_bytes = 0;
+    };
+    struct Turn {
+        Connection& source;
+        const Subject& queue;
+        Lane& lane;
+    };
+
+    Result<> with_source(const Subject& queue, Lane& lane, bool moves);
+    Result<> take_turn(Turn turn, bool moves);
+    Result<bool> store_all(Turn turn, Target& target, std::span<const Delivery> deliveries);
+    size_t batch_size(Lane& lane, const Target& target, std::span<const Delivery> deliveries,
+                      const std::vector<bool>& is_stored, size_t from) const;
+    Result<> settle(Turn turn, Target& target, std::span<const Delivery> batch);
+    Result<bool> ask_target(Lane& lane, Target& target, Link::Command options);
+    Result<bool> write(Lane& lane, Target& target, Mark mark, Link::Command messages);
+
+    Job& job_;
+    Link& link_;
+    Connections connections_;
+    uint64_t run_, marks_ = 0;
+    Moved moved_;
+};
+
+}  // namespace asterias::app::from_rabbitmq
