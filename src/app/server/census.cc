@@ -54,14 +54,13 @@ void Census::ask(NodeId node, Bytes query, edge::About::Surveyed done) {
 port::Task<> Census::call_for_waiting(NodeId node) {
     Line& line = lines_[node];
     ++line.callers;
+    const std::vector<catalogue::Member> reachable = co_await parts_.access.reachable();
+    const auto member = std::ranges::find(reachable, node, &catalogue::Member::node);
     Result<Bytes> reply = Bytes();
+    if (member == reachable.end()) reply = fail(Errc::NotFound, "it is down");
     while (!line.waiting.empty()) {
         auto asked = std::move(line.waiting.front());
         line.waiting.pop_front();
-        const auto known = parts_.access.catalogue();
-        const auto member = std::ranges::find(known->nodes, node, &catalogue::Member::node);
-        if (member == known->nodes.end())
-            reply = fail(Errc::Unavailable, "it has left the cluster");
         if (reply)
             reply = co_await parts_.access.call(*member, kCensusCall, asked.first, kCensusTime);
         asked.second(reply);

@@ -38,7 +38,7 @@ public:
         const edge::Layout layout =
             about.ask_census && about.layout ? about.layout() : edge::Layout();
         for (const edge::Layout::Node& node : layout.nodes) {
-            if (!node.is_connected || (only && node.id != only)) continue;
+            if (only && node.id != only) continue;
             management::Query own = query;
             own.host = node.redis.host;
             ++pending_;
@@ -57,6 +57,7 @@ private:
     }
 
     void take(NodeId node, management::Query query, const Result<Bytes>& reply) {
+        if (!reply && reply.error().code == Errc::NotFound) return finish_one();
         if (!reply)
             return give_up(node, reply.error().code == Errc::Unsupported
                                      ? "it is starting, or runs an earlier version"

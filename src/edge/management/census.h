@@ -1,6 +1,6 @@
 // edge/management/census.h: asks all nodes about their AMQP connections, and joins the pages.
 // 1. The nodes are asked at the same time, and the pages of one node one after the other.
-// 2. A node to which this node has no connection counts as down, and is not asked.
+// 2. A node to which this node has no connection on any shard counts as down, and is left out.
 // Threading: one shard.
 #pragma once
 

@@ -91,6 +91,7 @@ struct About {
     std::function<void(uint64_t cursor, Found found)> find_cursor;
     // Sends an encoded management::Query to a node, which may be this one. `done` is called once
     // with the encoded page, on this shard, never inside. If this is empty, no node can be asked.
+    // Errors: NotFound (this node has no connection to that one), and those of a call.
     using Surveyed = std::move_only_function<void(Result<Bytes>)>;
     std::function<void(NodeId node, Bytes query, Surveyed done)> ask_census;
     // As this shard knows them. Options::cluster_port_offset requires these two.

@@ -14,12 +14,16 @@ from pika.exceptions import ConnectionClosedByBroker
 pytestmark = pytest.mark.together
 
 
+def running_in(nodes):
+    return sum(one["running"] for one in nodes)
+
+
 @pytest.fixture(scope="module")
 def nodes():
     with Cluster(nodes=3, shards=2, amqp=True, management=True) as cluster:
         for node in cluster.nodes:
             assert surely(node, "VHOST.CREATE", "shop") in (0, 1)
-            Api(node.management).await_item("nodes", lambda all: all[-1]["running"] and len(all) == 3)
+            Api(node.management).await_item("nodes", lambda listed: running_in(listed) == 3)
         yield cluster.nodes
         cluster.expect_alive()
 
@@ -95,11 +99,33 @@ def test_an_import_names_what_it_leaves_out(nodes):
     assert api.status("PUT", "parameters/shovel/shop/s", {"value": {}}) == 400
 
 
+def test_a_large_import_keeps_the_order_of_its_kinds(nodes):
+    """The padding makes the file large enough to be translated in pieces."""
+    api, padding = Api(nodes[0].management), {"note": 10_000 * "x"}
+    queues = [{"vhost": "large", "name": f"q{number}", **padding} for number in range(60)]
+    ends = {"vhost": "large", "source": "amq.topic", "destination_type": "queue"}
+    bindings = [{**ends, "destination": one["name"], "routing_key": "#"} for one in queues]
+    assert api.status("POST", "definitions", {"bindings": bindings, "queues": queues}) == 204
+    assert len(api.get("exchanges/large/amq.topic/bindings/source")) == 60
+
+
 def test_web_pages_and_foreign_names_are_refused(nodes):
     api = Api(nodes[0].management)
     assert api.status("PUT", "vhosts/page", {}, Origin="http://page.example") == 403
     assert api.status("GET", "overview", Host="rebound.example") == 403
     assert "page" not in api.names("vhosts")
+
+
+def test_a_node_that_is_down_is_shown_so_and_left_out(nodes):
+    api = Api(nodes[0].management)
+    nodes[2].kill()
+    try:
+        api.await_item("nodes", lambda listed: running_in(listed) == 2)
+        api.await_item("connections", lambda listed: listed == [])
+        assert api.status("GET", "health/checks/node-is-quorum-critical") == 503
+    finally:
+        nodes[2].start()
+    api.await_item("nodes", lambda listed: running_in(listed) == 3)
 
 
 @pytest.mark.cluster(nodes=1, management=True)
