@@ -42,7 +42,7 @@ def test_rabbitmqadmin(broker: tuple[Address, Address], tmp_path: pathlib.Path) 
 
     def admin(*words: str) -> str:
         line = [sys.executable, str(script), "-H", host, "-P", str(port), "-V", "admin", *words]
-        return subprocess.run(line, stdout=subprocess.PIPE, text=True, timeout=60, check=True).stdout
+        return subprocess.check_output(line, text=True, timeout=60)
 
     def listed(*words: str) -> Any:
         return json.loads(admin("-f", "raw_json", *words))
@@ -50,7 +50,8 @@ def test_rabbitmqadmin(broker: tuple[Address, Address], tmp_path: pathlib.Path) 
     binding = ("binding", "source=events", "destination=jobs", "destination_type=queue")
     admin("declare", "vhost", "name=admin")
     admin("declare", "user", "name=shop", "password=secret", "tags=management")
-    admin("declare", "permission", "vhost=admin", "user=shop", "configure=.*", "write=.*", "read=.*")
+    everything = ("configure=.*", "write=.*", "read=.*")
+    admin("declare", "permission", "vhost=admin", "user=shop", *everything)
     admin("declare", "exchange", "name=events", "type=topic")
     admin("declare", "queue", "name=jobs", "queue_type=quorum")
     admin("declare", *binding, "routing_key=job.new")
@@ -61,8 +62,8 @@ def test_rabbitmqadmin(broker: tuple[Address, Address], tmp_path: pathlib.Path) 
     connection = connect(amqp, "shop", "secret", virtual_host="admin")
     next(connection.channel().consume("jobs"))
     (holder,) = Api(broker[1]).await_item("vhosts/admin/connections", len)
-    kinds = "connections channels consumers exchanges queues bindings users vhosts permissions nodes"
-    for kind in (*kinds.split(), "parameters", "policies", "operator_policies", "vhost_limits"):
+    kinds = "connections channels consumers exchanges queues bindings users vhosts permissions"
+    for kind in f"{kinds} nodes parameters policies operator_policies vhost_limits".split():
         print(admin("list", kind))
     assert "4.2." in admin("show", "overview")
     admin("close", "connection", f"name={holder['name']}")
@@ -74,7 +75,7 @@ def test_rabbitmqadmin(broker: tuple[Address, Address], tmp_path: pathlib.Path) 
     admin("delete", *binding, "properties_key=job.new")
     admin("delete", "queue", "name=jobs")
     admin("import", file)
-    assert [(one["name"], one["type"]) for one in listed("list", "queues", "name", "type")] == [("jobs", "quorum")]
+    assert listed("list", "queues", "name", "type") == [{"name": "jobs", "type": "quorum"}]
     admin("delete", "user", "name=shop")
     admin("delete", "vhost", "name=admin")
 

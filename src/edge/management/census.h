@@ -17,7 +17,8 @@ struct Census {
     std::string gap{};  // names a node that was asked and has not answered, or is empty
 };
 
-// Asks the node `only`, or all nodes if that is 0. Calls `done` once, perhaps before it returns. The gateway may be gone by then.
+// Asks the node `only`, or all nodes if that is 0. Calls `done` once, perhaps before it returns.
+// The gateway may be gone by then.
 void take_census(edge::Gateway& gateway, const management::Query& query, NodeId only,
                  std::move_only_function<void(Census)> done);
 

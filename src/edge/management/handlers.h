@@ -43,7 +43,7 @@ inline std::string_view exchange_in(const std::string& name) {
     return name == "amq.default" ? std::string_view() : name;
 }
 
-// bindings.cc. The names of a binding's path are its source, "q" or "e", its destination and its key.
+// bindings.cc. A binding's path has its source, "q" or "e", its destination and its key.
 Handler list_bindings, list_queue_bindings, list_source_bindings, list_destination_bindings,
     list_bindings_between, get_binding, post_binding, delete_binding;
 // The name is that of the destination queue. Its local part is empty for a binding to an exchange.

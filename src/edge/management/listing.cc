@@ -112,7 +112,7 @@ Job<Response> Listing::finish() {
             Failure{400, "page_out_of_range",
                     "the list has " + std::to_string(pages) + " pages of this size"});
     BytesBuilder text;
-    text.append(page_ == 0 ? "[" : R"({"items":[)");
+    text.append(page_ == 0 ? "[" : "{" + json::quoted("items") + ":[");
     uint64_t count = 0;
     for (uint64_t position = 0; !rows_.empty(); ++position) {
         const auto row = rows_.extract(is_reversed_ ? std::prev(rows_.end()) : rows_.begin());

@@ -93,7 +93,7 @@ public:
     static constexpr size_t kAtOnce = 64;
     port::Task<std::vector<edge::Answer>> run_all(std::span<const Words> commands);
     port::Task<std::vector<edge::Answer>> read_all(std::span<const Words> commands);
-    // Reads all pages of a list. `cursor` names the field for AFTER, or is empty for a list of texts.
+    // Reads all pages of a list. `cursor` names the field for AFTER, or is empty for plain texts.
     using Take = std::function<Checked<>(const kv::Reply&)>;
     Job<> read_pages(Words command, std::string_view cursor, Take take);
     port::Task<Census> census(management::Query query, NodeId only = {});

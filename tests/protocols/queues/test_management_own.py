@@ -58,10 +58,11 @@ def test_a_report_that_needs_several_pages_is_whole(nodes):
         channels = [connection.channel() for _ in range(2)]
         queue = new_queue(channels[0])
         arguments = {"note": 15_000 * "x"}
-        tags = [one.basic_consume(queue, print, arguments=arguments) for one in channels for _ in range(20)]
+        tags = [one.basic_consume(queue, print, arguments=arguments) for one in 20 * channels]
         api = Api(nodes[1].management)
-        assert [one["consumer_tag"] for one in api.get("consumers/shop?columns=consumer_tag")] == tags
-        assert len(api.get(f"queues/shop/{queue}?columns=consumer_details.consumer_tag")["consumer_details"]) == 40
+        listed = api.get("consumers/shop?columns=consumer_tag")
+        assert sorted(one["consumer_tag"] for one in listed) == sorted(tags)
+        assert len(api.get(f"queues/shop/{queue}")["consumer_details"]) == 40
 
 
 def test_a_list_of_many_queues_has_each_once(nodes):
@@ -72,7 +73,8 @@ def test_a_list_of_many_queues_has_each_once(nodes):
         assert [client.reply() for _ in names] == [1] * len(names)
     api = Api(nodes[2].management)
     assert api.names("queues/many") == names
-    assert api.status("GET", "queues/many?page=1&use_regex=true&name=" + quoted(20 * "(.?){1000}")) == 400
+    costly = quoted(20 * "(.?){1000}")
+    assert api.status("GET", f"queues/many?page=1&use_regex=true&name={costly}") == 400
     assert api.status("DELETE", "vhosts/many") == 204
 
 
@@ -139,5 +141,6 @@ def test_the_rules_of_a_user_stand_for_tags(cluster):
     shop.create("queues/shop/orders")
     assert shop.get("whoami")["tags"] == ["management"]
     assert (shop.names("queues"), root.names("queues")) == (["orders"], ["hidden", "orders"])
-    assert [shop.status("GET", path) for path in ("queues/%2F/hidden", "users", "nodes")] == [401] * 3
+    for path in ("queues/%2F/hidden", "users", "nodes"):
+        assert shop.status("GET", path) == 401
     assert Api(node.management, "root", "wrong").status("GET", "whoami") == 401

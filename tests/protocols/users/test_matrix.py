@@ -33,7 +33,8 @@ COMMANDS = [
         pubsub|shardnumsub punsubscribe scan script|exists script|help script|kill script|load
         script|show select slowlog|help sunsubscribe time unsubscribe unwatch xgroup|help
         xinfo|help asterias.id asterias.time lease.ttl service.list service.find service.watch
-        file.buckets vhost.list vhost.getmeta asterias.keys asterias.consistency asterias.evidence"""),
+        file.buckets vhost.list vhost.getmeta
+        asterias.keys asterias.consistency asterias.evidence"""),
     (WRITERS, "lease.grant lease.renew lease.revoke"),
     # They read the keys or channels that they name, or all keys.
     (READERS, """

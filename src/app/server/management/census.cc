@@ -1,4 +1,4 @@
-#include "app/server/census.h"
+#include "app/server/management/census.h"
 
 #include <algorithm>
 

@@ -1,5 +1,5 @@
-// app/server/census.h: the call by which a gateway asks a node about its AMQP connections and its
-// resources (facet/management/census.h). Threading: shard 0.
+// app/server/management/census.h: the call by which a gateway asks a node about its AMQP
+// connections and its resources (facet/management/census.h). Threading: shard 0.
 #pragma once
 
 #include <deque>
