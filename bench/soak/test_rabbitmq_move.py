@@ -138,7 +138,7 @@ def test_rabbitmq_move(cluster: Cluster, claims: Claims, backlog: int = 25_000) 
         seconds = time.monotonic() - start
         print(f"{total * len(QUEUES)} messages of 1,000 bytes in {seconds:.1f} s, with the kills")
 
-        with claims.claim("the import catches up, and leaves out the stream and the exclusive queue"):
+        with claims.claim("it catches up, and leaves out the stream and the exclusive queue"):
             assert last.returncode == 0 and result["caught_up"], result
             assert [one["name"] for one in result["left_out"]] == ["log", "own"], result
         with claims.claim("--compare finds no difference"):

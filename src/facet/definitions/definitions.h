@@ -1,7 +1,7 @@
 // facet/definitions/definitions.h: RabbitMQ's export of definitions, as commands of the Redis port.
 // `asterias import` and the management API share this translation.
 // 1. Each entry is one command, which may be repeated, or the reason why it has none.
-// 2. An entry follows those that it depends on, and entries of one kind do not depend on each other.
+// 2. An entry follows those that it depends on, and none of these is of its own kind.
 // Threading: pure functions.
 #pragma once
 

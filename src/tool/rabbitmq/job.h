@@ -1,4 +1,4 @@
-// tool/rabbitmq/job.h: the choices of one import from a running RabbitMQ, and what it has to report.
+// tool/rabbitmq/job.h: the choices of one import from a running RabbitMQ, and its findings.
 #pragma once
 
 #include <map>

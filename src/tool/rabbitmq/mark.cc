@@ -1,5 +1,6 @@
 #include "tool/rabbitmq/mark.h"
 
+#include <algorithm>
 #include <set>
 
 #include "base/hash.h"

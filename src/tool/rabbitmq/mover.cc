@@ -46,8 +46,10 @@ void note_refusal(Lane& lane, const amqp::Fault& fault) {
     const bool is_absent = fault.code == Code::NotFound || fault.code == Code::NotAllowed;
     lane.waiting = 0;
     lane.paused_until = Clock::now() + kPauseAfterRefusal;
-    lane.is_left_out = fault.code == Code::ResourceLocked || fault.code == Code::NotImplemented ||
-                       (is_absent && lane.source.is_guessed);
+    // An exclusive queue refuses the first look, before any attempt to take messages.
+    const bool is_exclusive = fault.code == Code::ResourceLocked && lane.returns == 0;
+    lane.is_left_out =
+        is_exclusive || fault.code == Code::NotImplemented || (is_absent && lane.source.is_guessed);
     lane.is_given_up = fault.code == Code::NotImplemented;  // a stream refuses basic.get
     lane.obstacle = "RabbitMQ answers: " + fault.text;
 }

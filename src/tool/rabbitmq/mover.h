@@ -1,6 +1,6 @@
 // tool/rabbitmq/mover.h: moves the messages of one queue from RabbitMQ to the cluster.
 // 1. RabbitMQ gets an acknowledgement only for a message that the cluster has stored.
-// 2. One batch of a queue is on its way at a time, and no message is passed over. So the order stays.
+// 2. The order stays, because one batch is on its way at a time, and no message is passed over.
 // 3. The mover takes no more than fits into the cluster's queue, and gives up on a queue whose
 //    messages it has had to give back three times in a row. A quorum queue counts each return, and
 //    drops a message at its delivery limit.

@@ -203,7 +203,8 @@ def test_a_kill_loses_nothing_and_duplicates_only_as_the_manual_says(
 def test_follow_waits_for_the_last_consumer_and_for_room(source, target, old, new):
     name = twins(old, new, {"x-max-length": 2})
     consumer = old.basic_consume(name, lambda *_: None)
-    with Background(*line_of(target, *words_for(source.amqp, name), "--follow", "--json")[1:]) as run:
+    line = line_of(target, *words_for(source.amqp, name), "--follow", "--json")
+    with Background(*line[1:]) as run:
         assert "1 consumer" in run.stderr.readline()
         old.basic_cancel(consumer)
         put(old, name, *numbers(4))

@@ -9,10 +9,13 @@
 namespace asterias::queue {
 namespace {
 
-struct StoredMark {
-    Bytes mark{};
-    int64_t timer_ms = 0;
-    WIRE_FIELDS(mark, timer_ms)
+struct MarkOfSource {
+    Bytes source{}, mark{};
+    WIRE_FIELDS(source, mark)
+};
+struct Marks {
+    std::vector<MarkOfSource> all{};  // the latest last
+    WIRE_FIELDS(all)
 };
 
 struct Room {
@@ -64,27 +67,30 @@ Result<> check_imported(const Imported& message) {
 
 Checked<kv::Reply> import_messages(Store& store, const Bytes& name, const Import& import) {
     const Queue queue = TRY(find_queue(store, name, {}));
-    const std::string key = key_of(Kind::Mark, queue.id, import.source);
-    StoredMark stored = store.get_as<StoredMark>(key).value_or(StoredMark());
+    const std::string key = key_of(Kind::Marks, queue.id);
+    Marks marks = store.get_as<Marks>(key).value_or(Marks());
+    const auto known = std::ranges::find(marks.all, import.source, &MarkOfSource::source);
+    Bytes mark = known == marks.all.end() ? Bytes() : known->mark;
     uint64_t bytes = 0;
     for (const Imported& message : import.messages)
         bytes += message.body.size();
-    if (const Room room = room_in(queue); !import.mark.empty() && stored.mark == import.previous &&
+    if (const Room room = room_in(queue); !import.mark.empty() && mark == import.previous &&
                                           import.messages.size() <= room.messages &&
                                           bytes <= room.bytes) {
         const Name own = Name::of(name);
         for (const Imported& message : import.messages)
             put_into(store, {queue.id}, step_of_imported(message, own), IfFull::RefuseAll);
-        if (stored.timer_ms != 0) store.clear_timer(stored.timer_ms, key);
-        stored = {import.mark, store.now() + static_cast<int64_t>(kMarkMsMax)};
-        store.put(key, encode(stored));
-        store.set_timer(stored.timer_ms, key);
+        if (known != marks.all.end()) marks.all.erase(known);
+        if (marks.all.size() >= kSourcesMax) marks.all.erase(marks.all.begin());
+        mark = import.mark;
+        marks.all.push_back({import.source, mark});
+        store.put(key, encode(marks));
         note_use(store, queue);
     }
     const Room room = room_in(queue);
     kv::Reply reply = kv::Reply::list(kv::Reply::Kind::Map);
     const auto text = [](std::string_view word) { return kv::Reply::bulk(Bytes::literal(word)); };
-    reply.items = {text("mark"),       kv::Reply::bulk(stored.mark),
+    reply.items = {text("mark"),       kv::Reply::bulk(mark),
                    text("room"),       kv::Reply::number(static_cast<int64_t>(room.messages)),
                    text("room_bytes"), kv::Reply::number(static_cast<int64_t>(room.bytes))};
     return reply;

@@ -4,7 +4,7 @@
 // 2. The queue keeps one mark for each source. A mark means nothing to the store.
 // 3. The command stores all its messages and its mark, or nothing. It stores nothing unless the
 //    present mark is `previous`, so a repeated or late command has no effect.
-// 4. It also stores nothing if the queue would exceed a limit, even if the queue could drop its head.
+// 4. It stores nothing if the queue would exceed a limit, even if the queue could drop its head.
 #pragma once
 
 #include "facet/queue/orders.h"
