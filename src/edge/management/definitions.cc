@@ -1,9 +1,8 @@
 // The export and the import of definitions. `asterias import` shares facet/definitions.
-#include "facet/definitions/definitions.h"
-
 #include <set>
 
 #include "edge/management/handlers.h"
+#include "edge/management/pieces.h"
 #include "wire/json/document.h"
 
 namespace asterias::edge_management {
@@ -82,6 +81,13 @@ private:
     std::string text_;
 };
 
+// Nearly every export has such entries, so they would make every import fail.
+bool is_usual_omission(const definitions::Entry& entry) {
+    return entry.kind == "global parameter" || entry.kind == "default queue type" ||
+           entry.kind == "login of user" || entry.reason == definitions::kImporterStays ||
+           (entry.kind == "user" && entry.name == "guest");
+}
+
 // A failure of the cluster ends the import, which can be repeated. A refusal only skips its entry.
 Job<> import_some(Visit& visit, std::span<definitions::Entry> entries, LeftOut& left_out) {
     std::vector<Words> commands;
@@ -141,12 +147,9 @@ Job<Response> export_definitions(Visit& visit) {
 Job<Response> import_definitions(Visit& visit) {
     // Changes of users are few at a time, because they share user-changes-max with other clients.
     constexpr size_t kUsersAtOnce = 16;
-    const std::string importer(visit.user().shown_name());
-    auto entries = definitions::read(visit.request.body, {visit.vhost.value_or(""), importer});
-    if (!entries)
-        co_return bad_request("the definitions cannot be read: " + entries.error().context);
+    std::vector<definitions::Entry> entries = CO_TRY(co_await read_definitions(visit));
     LeftOut left_out;
-    for (std::span rest(*entries); !rest.empty();) {
+    for (std::span rest(entries); !rest.empty();) {
         const definitions::Entry& first = rest.front();
         size_t count = 1;
         if (!first.command.empty()) {
@@ -155,8 +158,7 @@ Job<Response> import_definitions(Visit& visit) {
             while (count < most && rest[count].kind == first.kind && !rest[count].command.empty())
                 ++count;
             CO_TRY(co_await import_some(visit, rest.first(count), left_out));
-        } else if (first.kind != "global parameter" &&
-                   (first.kind != "user" || first.name != importer)) {
+        } else if (!is_usual_omission(first)) {
             left_out.add(first, first.reason);
         }
         rest = rest.subspan(count);

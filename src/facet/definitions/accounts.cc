@@ -40,6 +40,7 @@ public:
             if (rule) entry.command.push_back(*rule);
             if (!rule && entry.reason.empty()) entry.reason = rule.error().context;
         } else if (entry.reason.empty()) {
+            if (lacks_hashes) entry.command = {"ACL", "SETUSER", name, "resettags"};
             leave_out("login of user", "", name,
                       "the user has no password; give it one, or the subject of its certificate, "
                       "with asterias user set");
@@ -62,6 +63,8 @@ public:
     }
 
     std::vector<Entry> entries;
+    // An export of Asterias has only the hashes of RabbitMQ's form, so other passwords must stay.
+    bool lacks_hashes = false;
 
 private:
     // A negative limit is none. The cluster has no limit of 0, so such a user is disabled.
@@ -86,6 +89,7 @@ private:
 
 Result<std::vector<Entry>> read_accounts(const Export& all, const std::string& importer) {
     Accounts accounts;
+    accounts.lacks_hashes = all.outline().string("product_name") == "Asterias";
     TRY(all.for_each("users", [&](const json::Value& one) { accounts.add_user(one, importer); }));
     TRY(all.for_each("permissions", [&accounts](const json::Value& one) {
         const users::Permission permission{one.string("vhost"), one.string("configure"),

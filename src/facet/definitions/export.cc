@@ -105,6 +105,17 @@ Result<Export> Export::of(const Bytes& file) {
     return all;
 }
 
+std::vector<Bytes> Export::texts_of(const std::string& member) const {
+    std::vector<Bytes> texts;
+    const auto first = first_entries_.find(member);
+    if (first == first_entries_.end()) return texts;
+    const size_t count =
+        std::ranges::count(outline_.array(member), JsonKind::Object, &json::Value::kind);
+    for (size_t i = first->second; i < std::min(first->second + count, entries_.size()); ++i)
+        texts.push_back(text_.slice(entries_[i].at, entries_[i].size));
+    return texts;
+}
+
 Result<> Export::for_each(const std::string& member,
                           const std::function<void(const json::Value&)>& visit) const {
     const auto first = first_entries_.find(member);

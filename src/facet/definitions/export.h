@@ -19,6 +19,8 @@ public:
     // Visits the entries of the list `member`, if there is one.
     Result<> for_each(const std::string& member,
                       const std::function<void(const json::Value&)>& visit) const;
+    // Returns the unparsed entries of that list, without the items that are no objects.
+    std::vector<Bytes> texts_of(const std::string& member) const;
 
 private:
     struct Span {

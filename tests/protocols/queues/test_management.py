@@ -178,6 +178,7 @@ def test_a_queue_shows_its_depth_its_counters_and_its_consumers(api, vhost, chan
         lambda one: one.get("messages_unacknowledged") == 1
         and one.get("message_stats", {}).get("deliver_get") == 2
         and one["message_stats"].get("publish") == 5
+        and one.get("consumers")
         and one["consumer_details"],
     )
     part(queue, {"messages": 4, "messages_ready": 3, "consumers": 1})

@@ -143,4 +143,6 @@ def test_the_rules_of_a_user_stand_for_tags(cluster):
     assert (shop.names("queues"), root.names("queues")) == (["orders"], ["hidden", "orders"])
     for path in ("queues/%2F/hidden", "users", "nodes"):
         assert shop.status("GET", path) == 401
+    assert root.status("POST", "definitions", root.get("definitions")) == 204
+    assert shop.names("queues") == ["orders"]  # its password is not in the export, and stays
     assert Api(node.management, "root", "wrong").status("GET", "whoami") == 401
