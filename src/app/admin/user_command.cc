@@ -473,20 +473,18 @@ Operation key_operation() {
 }
 
 Operation list_operation() {
-    return {
-        .name = "list",
-        .help = "List the users and roles, and Kafka's ACLs and quotas",
-        .footer = "Example: asterias user list",
-        .parameters =
-            {{.name = "prefix", .help = "List only the users whose names begin with this text"},
-             {.name = "after",
-              .help =
-                  "List only the users that follow this name, which is `next` of the previous page"},
-             {.name = "limit",
-              .type = Type::Number,
-              .help = "Maximum number of users on the page; by default and at most, 2000"}},
-        .handler = list_users,
-        .print = print_users};
+    return {.name = "list",
+            .help = "List the users and roles, and Kafka's ACLs and quotas",
+            .footer = "Example: asterias user list",
+            .parameters =
+                {{.name = "prefix", .help = "List only the users whose names begin with this text"},
+                 {.name = "after",
+                  .help = "Begin after this name, which is `next` of the previous page"},
+                 {.name = "limit",
+                  .type = Type::Number,
+                  .help = "Maximum number of users on the page; by default and at most, 2000"}},
+            .handler = list_users,
+            .print = print_users};
 }
 
 Operation import_operation() {

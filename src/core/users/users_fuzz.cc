@@ -1,5 +1,5 @@
-// The stored table, its pages, ACL files and the files of Mosquitto: what is accepted can be written, and means the same when it is
-// read again.
+// The stored table, its pages, ACL files and the files of Mosquitto: what is accepted can be
+// written, and means the same when it is read again.
 #include <cstdlib>
 
 #include "core/users/change.h"

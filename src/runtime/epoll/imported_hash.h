@@ -1,5 +1,5 @@
 // runtime/epoll/imported_hash.h: the password hashes of RabbitMQ and Mosquitto.
-//   rabbitmq-sha256$BASE64   4 bytes of salt, then the digest of salt and password; also sha512, md5
+//   rabbitmq-sha256$BASE64   4 bytes of salt, and the digest of salt and password; or sha512, md5
 //   $6$SALT$DIGEST           SHA-512 of password and salt, both fields in base64
 //   $7$ITERATIONS$SALT$KEY   PBKDF2 with SHA-512
 // Threading: pure functions.

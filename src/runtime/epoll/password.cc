@@ -107,8 +107,38 @@ std::string pbkdf2_of(const ScramKeys& terms, std::string_view password, size_t 
     return key;
 }
 
+// PBKDF2 with SHA-256 for one block (RFC 8018, section 5.2). It decides how fast a fleet logs in.
+// OpenSSL 3 allocates in each iteration of its own PBKDF2, and so do the successors of these calls.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+std::string salted_with_sha256(const ScramKeys& terms, std::string_view password) {
+    std::string pad =
+        password.size() > SHA256_CBLOCK ? sha_of(256, password) : std::string(password);
+    pad.resize(SHA256_CBLOCK);
+    SHA256_CTX inner, outer;
+    for (const auto& [context, mask] : {std::pair(&inner, 0x36), std::pair(&outer, 0x36 ^ 0x5c)}) {
+        for (char& byte : pad)
+            byte = static_cast<char>(byte ^ mask);
+        SHA256_Init(context);
+        SHA256_Update(context, pad.data(), pad.size());
+    }
+    OPENSSL_cleanse(pad.data(), pad.size());
+    std::string link = hmac_of(256, password, terms.salt + std::string("\0\0\0\1", 4)), sum = link;
+    for (uint32_t done = 1; done < terms.iterations; ++done) {
+        for (SHA256_CTX context : {inner, outer}) {
+            SHA256_Update(&context, link.data(), link.size());
+            SHA256_Final(octets_in(link), &context);
+        }
+        std::ranges::transform(sum, link, sum.begin(), std::bit_xor<char>());
+    }
+    return sum;
+}
+#pragma GCC diagnostic pop
+
 ScramKeys with_password(const ScramKeys& terms, std::string_view password) {
-    return with_salted_password(terms, pbkdf2_of(terms, password, terms.bits / 8));
+    return with_salted_password(terms, terms.bits == 256
+                                           ? salted_with_sha256(terms, password)
+                                           : pbkdf2_of(terms, password, terms.bits / 8));
 }
 
 // Returns the credentials for one mechanism, the latest one last.

@@ -182,13 +182,15 @@ TEST(Password, ARememberedPasswordCannotBeGuessedWithoutWaiting) {
 
 // The hashes are of "secret". Python's hashlib has made them, with the salt "salt".
 TEST(Password, TheHashesOfRabbitMqAndMosquittoMatchTheirPassword) {
-    for (
-        const std::string text :
-        {"rabbitmq-sha256$c2FsdL7ekDhtRQzqi3e4IviIcGXk5avxMsL53M/Mf71Mul41",
-         "rabbitmq-sha512$c2FsdJkBhH/4x2vV+0c7e9Lk9N3REDMqUqiI/WnesnZhOIXd84LlzxIQ7Q3s24AQrjmUMxqeBjnDyn6eixEN1Ql4znY=",
-         "rabbitmq-md5$c2FsdNQqD3Qv/Bvk4cwIRcJCnJc=",
-         "$6$c2FsdA==$E491yrR9AdCoE7rbOPYS3EZgSuZpVE65AD9xko08s6floNesY/Zpe9zMVvLix4S2FiQSJ99RIkNvhHomNO9uLw==",
-         "$7$101$c2FsdA==$+Rk19gJDcBd4iALAuy1yB7a9T5PmO5bZ0GLQdat9KoQ0AA3WrAt+Ch43uin85idHjrJ2uBVamzwLib1Cv5TsSQ=="}) {
+    for (const std::string text :
+         {"rabbitmq-sha256$c2FsdL7ekDhtRQzqi3e4IviIcGXk5avxMsL53M/Mf71Mul41",
+          "rabbitmq-sha512$c2FsdJkBhH/4x2vV+0c7e9Lk9N3REDMqUqiI/WnesnZh"
+          "OIXd84LlzxIQ7Q3s24AQrjmUMxqeBjnDyn6eixEN1Ql4znY=",
+          "rabbitmq-md5$c2FsdNQqD3Qv/Bvk4cwIRcJCnJc=",
+          "$6$c2FsdA==$E491yrR9AdCoE7rbOPYS3EZgSuZpVE65AD9xko08s6floNes"
+          "Y/Zpe9zMVvLix4S2FiQSJ99RIkNvhHomNO9uLw==",
+          "$7$101$c2FsdA==$+Rk19gJDcBd4iALAuy1yB7a9T5PmO5bZ0GLQdat9KoQ0"
+          "AA3WrAt+Ch43uin85idHjrJ2uBVamzwLib1Cv5TsSQ=="}) {
         const PasswordHash hash = parse_stored_hash(text).value();
         EXPECT_EQ(describe(hash), text);
         EXPECT_TRUE(matches(hash, "secret")) << text;
@@ -197,6 +199,7 @@ TEST(Password, TheHashesOfRabbitMqAndMosquittoMatchTheirPassword) {
         for (size_t size = 0; size < text.size(); ++size)
             EXPECT_FALSE(parse_stored_hash(text.substr(0, size))) << text.substr(0, size);
     }
+    // NOLINTEND(bugprone-suspicious-missing-comma)
 }
 
 TEST(Password, CallsOfAPoolShareOneComputationEvenIfTheFirstIsGone) {

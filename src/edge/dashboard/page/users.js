@@ -27,7 +27,7 @@ const known = { open: false, users: [], roles: [], events: [], trouble: "", due:
 async function refresh() {
   known.due = Number.POSITIVE_INFINITY;
   try {
-    Object.assign(known, await look("user"), await look("audit"), { trouble: "" });
+    Object.assign(known, { next: "" }, await look("user"), await look("audit"), { trouble: "" });
     known.due = Date.now() + REFRESH_MS;
   } catch (error) {
     known.trouble = error.message;
@@ -167,6 +167,8 @@ export function usersPage() {
     h(
       "div.stack",
       !!known.trouble && notice("warning", "The users cannot be read", sentence(known.trouble)),
+      !!known.next &&
+        notice("warning", "There are more users", "To list them, run asterias user list --prefix."),
       known.open &&
         notice("warning", "Clients need no password", "To require one, turn off the user default."),
     ),

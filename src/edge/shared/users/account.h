@@ -1,6 +1,7 @@
 // edge/shared/users/account.h: the users of a node in the form that its doors check.
 // 1. A Directory is made for each change, and is immutable. It shares the accounts that have not
-//    changed with the one before. A client keeps a pointer to its Account, so the check of a command takes no lock.
+//    changed with the one before. A client keeps a pointer to its Account, so the check of a
+//    command takes no lock.
 // 2. The Usage of a user outlives the changes of its rights.
 // Threading: any shard.
 #pragma once
