@@ -194,7 +194,8 @@ bool Connection::allows(Use use, std::string_view name) const {
     const auto command = publishes ? resp::CommandId::Publish : resp::CommandId::Subscribe;
     const users::Rights* rights = user.restrictions();
     if (rights && rights->has_mqtt_rules()) {
-        const users::MqttClient client{user.is_guest ? "" : user.shown_name(), client_id_};
+        const bool is_anonymous = user.is_guest && user.shown_name() == users::kDefault;
+        const users::MqttClient client{is_anonymous ? "" : user.shown_name(), client_id_};
         if (use == Use::Listen ||
             rights->allows_mqtt(publishes ? users::kWrite : users::kRead, name, client))
             return true;
