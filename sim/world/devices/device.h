@@ -3,7 +3,7 @@
 // 1. Its session is present at every node, once it has subscribed.
 // 2. The messages of each sender arrive in order and without a gap, and in the end all have come.
 // 3. None of QoS 2 arrives twice.
-// Between these, it sends plain messages of QoS 0, and each connection has a will. They may be lost.
+// It also sends plain messages of QoS 0, and each connection has a will. These may be lost.
 // 4. A plain message arrives behind all numbered messages that were sent before it.
 // 5. On one connection, a plain message never arrives behind a later message of its sender, or
 //    behind the will of the connection that has sent it.

@@ -250,7 +250,7 @@ bool Session::await_arrival() {
 
 void Session::on_published(const mqtt::Step& step, Fault result) {
     const uint8_t qos = step.message->qos;
-    // As at Mosquitto, a client that cannot be told keeps its connection, such as a bridge for $SYS.
+    // As at Mosquitto, a client that cannot be told, such as a bridge, keeps its connection.
     if (result.reason == Reason::NotAuthorized && mqtt::is_reserved(step.message->topic.view()) &&
         (qos == 0 || !connection_.terms.is_v5())) {
         count_dropped();
