@@ -157,7 +157,7 @@ Checked<bool> publish(Store& store, const Message& message, uint64_t sender, Sou
     for (auto& [to, manner] : targets)
         uses += append(store, to.first, {content, std::move(manner), to.second, false, origin});
     count_uses(store, content, uses);
-    return !targets.empty();
+    return !members.empty();
 }
 
 void forget_retained(Store& store, std::string_view topic) {

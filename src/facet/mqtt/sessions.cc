@@ -34,7 +34,10 @@ void stop_timers(Store& store, uint64_t session, const Session& record) {
 bool take_over(Store& store, uint64_t session, bool is_clean) {
     if (const Inbox& inbox = store.inbox(session).value(); inbox.holder) {
         store.ring(inbox);
-        disconnect(store, session);
+        // As at Mosquitto, a client that goes on with its session is not declared dead.
+        const uint32_t expiry_s = session_at(store, session).value().expiry_s;
+        const Step farewell{.expiry_s = expiry_s, .is_clean = !is_clean && expiry_s != 0};
+        disconnect(store, session, &farewell);
     }
     const auto record = session_at(store, session);
     if (!record) return false;

@@ -184,7 +184,7 @@ def test_the_options_of_a_subscription(here, topic, qos):
         assert len(client.drain()) == count
     client.unsubscribe(topic)  # Mosquitto 2.0 would keep the earlier options
     client.subscribe(topic, qos | NO_RETAINED | NO_LOCAL)
-    client.publish(topic, "own", qos)
+    assert client.publish(topic, "own", qos) == 0
     assert client.drain(qos) == []
     client.unsubscribe(topic)
     client.subscribe(topic, qos | NO_RETAINED | KEEPS_RETAIN)
@@ -256,6 +256,15 @@ def test_a_will_is_sent_unless_the_client_says_goodbye(here, there, topic):
     }.items():
         end(Client(there, topic, will=(topic, name, {}), keep_alive=name == "silent"))
         assert reader.payloads(1) == [name]
+
+
+@versions
+def test_a_takeover_that_resumes_the_session_sends_no_will(here, there, topic, version):
+    reader, clients = Client(here), []
+    reader.subscribe(topic)
+    for name, clean in ("resumed", False), ("ended", False), ("last", True):
+        clients.append(Client(there, topic, version, clean=clean, will=(topic, name, {})))
+    assert [one.payload for one in reader.drain()] == ["ended"]
 
 
 def test_a_delayed_will_waits_for_its_client_until_the_session_ends(here, there, topic):
