@@ -21,6 +21,7 @@ from _cluster import HOST, Cluster, free_ports
 from _mqtt import (
     CONNECT,
     DISCONNECT,
+    IF_NEW,
     KEEPS_RETAIN,
     NO_LOCAL,
     NO_RETAINED,
@@ -62,7 +63,8 @@ class Peer:
     wire: Wire
     version: int
     is_bridge: bool
-    owed: list[tuple[int, int]] = dataclasses.field(default_factory=list)  # type and packet ID
+    # The acknowledgements that are due: the type, the packet ID, and what they are for.
+    owed: list[tuple[int, int, str]] = dataclasses.field(default_factory=list)
 
     def publish(self, topic: str, payload: str, flags: int, number: int, **more: Any) -> None:
         body = text(topic) + u16(number) * bool(flags & 6) + packed(self.version, PUBLISH, more)
@@ -94,7 +96,7 @@ class Side:
         kind, flags, body = found
         number = int.from_bytes(body[:2], "big")
         if kind == PUBREL:
-            peer.owed.append((PUBCOMP, number))
+            peer.owed.append((PUBCOMP, number, ""))
             self.note(name, "PUBREL")
         elif kind == PUBLISH:
             return self.on_message(name, message_in(peer.version, flags, body))
@@ -116,7 +118,7 @@ class Side:
             self.note("the group", message.payload, message.qos)
             return (PUBLISH,)
         if message.qos:
-            peer.owed.append((PUBLISH + message.qos, message.id))
+            peer.owed.append((PUBLISH + message.qos, message.id, repr(message[:4])))
         self.note(name, "PUBLISH", topic, *message[1:5], sorted(message.properties.items()))
         return (PUBLISH,)
 
@@ -169,20 +171,23 @@ class Device:
     version: int
     filters: tuple[str, ...]
     is_bridge: bool
+    options: int  # Difference: a repeated subscription. So these stay the same.
     is_lasting: bool = False
 
 
 class Sequence:
     """Chooses each action once, and takes it at both brokers."""
 
-    def __init__(self, seed: int, brokers: list[list[Address]]) -> None:
+    def __init__(self, seed: int, brokers: list[list[Address]], bridges: float) -> None:
         self.random, self.root = random.Random(seed), new_name() + "/"
         self.sides = [Side(addresses, self.root) for addresses in brokers]
         self.done: list[str] = []
         self.devices = []
         for n in range(CLIENTS):
             version, filters = self.random.choice((4, 5)), self.random.choice(FILTERS)
-            self.devices.append(Device(f"c{n}", version, filters, version == 4 and self.flip(0.3)))
+            is_bridge = version == 4 and self.flip(bridges)
+            options = NO_LOCAL * self.flip(0.3) | KEEPS_RETAIN * self.flip(0.3)
+            self.devices.append(Device(f"c{n}", version, filters, is_bridge, options))
         for side in self.sides:
             side.connect("witness", 0, 4, 2, text(self.root))
 
@@ -222,8 +227,7 @@ class Sequence:
     def subscribe(self, device: Device) -> str:
         chosen, options, more = self.random.choice(device.filters), self.random.randrange(3), {}
         if device.version == 5:
-            options |= NO_LOCAL * self.flip(0.3) | KEEPS_RETAIN * self.flip(0.3)
-            options |= self.random.choice((0, 0, NO_RETAINED // 2, NO_RETAINED))
+            options |= device.options | self.random.choice((0, 0, IF_NEW, NO_RETAINED))
             more = {"SubscriptionIdentifier": 1 + self.random.randrange(300)} if self.flip() else {}
         for side, peer in self.peers(device):
             peer.subscribe(f"{self.root}t/{chosen}", options, **more)
@@ -282,10 +286,11 @@ class Sequence:
         return f"publishes {topic, payload, flags} {len(copies)} times"
 
     def acknowledge(self, device: Device) -> str:
-        """Answers the first deliveries of one kind, and leaves the others open."""
+        """Answers some deliveries of one kind out of order, and leaves the others open."""
         kind, count = self.random.choice((PUBACK, PUBREC, PUBCOMP)), self.random.randint(1, 6)
         for side, peer in self.peers(device):
-            for owed in [one for one in peer.owed if one[0] == kind][:count]:
+            due = sorted((one for one in peer.owed if one[0] == kind), key=lambda one: one[2])
+            for owed in due[:count]:
                 peer.owed.remove(owed)
                 peer.wire.send(packet(kind, u16(owed[1])))
                 if kind == PUBREC:
@@ -329,7 +334,12 @@ def mosquitto(folder: pathlib.Path) -> Iterator[Address]:
 @pytest.mark.soak("mqtt-answers")
 @pytest.mark.cluster(mqtt=True)
 def test_mqtt_answers(
-    cluster: Cluster, tmp_path: pathlib.Path, seed: int, sequences: int = 60, actions: int = 80
+    cluster: Cluster,
+    tmp_path: pathlib.Path,
+    seed: int,
+    sequences: int = 60,
+    actions: int = 80,
+    bridges: float = 0.3,
 ) -> None:
     """Random sequences of MQTT packets get the same answers as from Mosquitto."""
     doors, differences = [node.mqtt for node in cluster.nodes], []
@@ -337,7 +347,7 @@ def test_mqtt_answers(
         eventually(door).leave()
     with mosquitto(tmp_path) as address:
         for one in range(seed, seed + sequences):
-            with contextlib.closing(Sequence(one, [[address], doors])) as sequence:
+            with contextlib.closing(Sequence(one, [[address], doors], bridges)) as sequence:
                 if found := next(filter(None, (sequence.step() for _ in range(actions))), None):
                     differences.append(one)
                     print(f"\nSEED={one} differs:\n{found}", flush=True)
