@@ -100,6 +100,8 @@ inline const Bytes kFacetKey = Bytes::literal("store");
 // Notifies the subscribers of the key `bell`, and stores nothing. The notification carries `news`
 // as its value, unless that value is long or the command is part of a transaction.
 void ring(Run& run, std::string_view bell, Bytes news = {});
+// Nodes listen to this bell for themselves, in a facet whose other subscribers are clients.
+inline constexpr std::string_view kBellOfNodes = "*";
 // Notifies all subscribers, whichever key they watch.
 void ring_all(Run& run);
 

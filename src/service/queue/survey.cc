@@ -85,6 +85,9 @@ port::Task<Result<std::vector<QueueFigures>>> survey_queues(ClusterAccess& acces
         const size_t groups = catalogue::queue_group_count(*access.catalogue());
         for (queue::Group group = 1; group <= groups; ++group) {
             command.facet = queue::facet_of(group);
+            if (access.lacks_leader(command.facet))
+                co_return fail(Errc::Unavailable,
+                               "keyspace " + kv::keyspace_name(command.facet) + " has no leader");
             kv::Reply figures = CO_TRY(co_await access.ask_facet(command));
             queue::fill_page(page, std::move(figures));
         }

@@ -237,10 +237,7 @@ void Dispatcher::divide(Entry& entry, const Route* route, Parts& parts) {
             add_part(group);
         return;
     }
-    if (step.verb == Verb::Cancel) {
-        const auto consumer = consumers_.extract(step.number);
-        return void(add_part(consumer ? consumer.mapped() : kOwner));
-    }
+    if (step.verb == Verb::Cancel) return void(add_part(legs_.group_of_consumer(step.number)));
     if (step.verb == Verb::Publish && route->kind == Route::Kind::Found) {
         if (route->places.empty() && entry.done_in.none()) entry.outcome.code = queue::kUnroutable;
         for (const auto& [group, id] : route->places) {
@@ -290,7 +287,6 @@ void Dispatcher::on_result(Group group, const Step& step, const Outcome& outcome
     if (entry.outcome.code == amqp::Code::Success) entry.outcome = outcome;
     if (step.verb == Verb::Get && outcome.first)
         entry.outcome.first = claim_in(group, outcome.first);
-    if (step.verb == Verb::Consume && group != kOwner) consumers_[step.number] = group;
     legs_.note_result(group, step, outcome);
     // The next method of any client has to find the same queues at the owner and at this group.
     if (group != kOwner && (step.verb == Verb::DeleteQueue || entry.is_declared))

@@ -79,7 +79,6 @@ private:
     size_t bytes_ = 0;
     std::map<Group, std::deque<Entry*>> under_way_;  // has no empty list
     std::shared_ptr<Joint> joint_;                   // of the last transaction over groups
-    std::map<uint64_t, Group> consumers_;            // those that are not at the owner
     std::vector<queue::Place> stale_;                // the places of the steps that were bounced
     size_t misses_ = 0;                              // waves with a bounce since the last result
     bool sends_properties_ = false;                  // a route has depended on them

@@ -41,6 +41,11 @@ std::vector<Group> Legs::groups() const {
     return {keys.begin(), keys.end()};
 }
 
+Group Legs::group_of_consumer(uint64_t consumer) const {
+    const auto found = consumers_.find(consumer);
+    return found == consumers_.end() ? kOwner : found->second;
+}
+
 size_t Legs::queued_at_owner() const {
     const Session* session = legs_.begin()->second.session;
     return session ? session->queued_bytes() : 0;
@@ -60,6 +65,8 @@ void Legs::note_ordered(const Step& step) {
 void Legs::note_result(Group group, const Step& step, const Outcome& outcome) {
     Leg& leg = legs_.at(group);
     if (settles(step.verb)) leg.settled.add(step.number, step.count);
+    if (step.verb == Verb::Consume && group != kOwner) consumers_[step.number] = group;
+    if (step.verb == Verb::Cancel) consumers_.erase(step.number);
     if (step.verb == Verb::Get) leg.awaited = std::max(leg.awaited, outcome.first);
 }
 
@@ -103,6 +110,7 @@ bool Legs::Leg::on_claim(const Claim& claim) {
         all.prefetch_.remove(number, 1);
         return false;
     }
+    if (claim.is_cancelled) all.consumers_.erase(claim.consumer);
     if (claim.number >= awaited) awaited = 0;
     all.prefetch_.end_turn(group);
     all.call_next_turn();

@@ -50,6 +50,7 @@ public:
     // Opens the session if necessary. Requires: neither close() nor abandon() was called.
     Session& in(Group group);
     std::vector<Group> groups() const;
+    Group group_of_consumer(uint64_t consumer) const;
     // The bytes of the steps that wait in the session at the owner.
     size_t queued_at_owner() const;
     bool is_blocked() const;
@@ -100,6 +101,7 @@ private:
     Owner& owner_;
     Session::Listener* channel_;
     std::map<Group, Leg> legs_;
+    std::map<uint64_t, Group> consumers_;  // those that are not at the owner
     SharedPrefetch prefetch_;
     uint64_t limit_ = 0;
     bool is_paused_ = false, is_spread_ = false;

@@ -125,9 +125,11 @@ Result<kv::Command> Placed::place(const kv::Command& whole, std::span<const queu
         if (command.op != kv::Op::IfVersion) pieces_.push_back(pieces.size() - before);
     }
     is_wrapped_ = !is_batch_ && pieces.size() > 1;
-    kv::Command placed = is_batch_ || is_wrapped_
-                             ? kv::Command{.op = kv::Op::Batch, .batch = std::move(pieces)}
-                             : std::move(pieces.front());
+    kv::Command placed = is_batch_ ? whole : kv::Command{.op = kv::Op::Batch};
+    if (is_batch_ || is_wrapped_)
+        placed.batch = std::move(pieces);
+    else
+        placed = std::move(pieces.front());
     placed.request = whole.request;
     placed.trace = whole.trace;
     placed.fence = whole.fence;

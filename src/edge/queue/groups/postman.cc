@@ -84,7 +84,8 @@ public:
     explicit Postman(edge::Gateway& gateway) : gateway_(gateway), timer_(gateway.shard) {}
 
     void start() override {
-        const size_t groups = gateway_.queue_group_count();
+        const bool is_in_use = directory_of(gateway_).ferry.has_keyspace(kOwner);
+        const size_t groups = is_in_use ? gateway_.queue_group_count() : 0;
         while (groups > 0 && outboxes_.size() <= groups)
             outboxes_.emplace_back(gateway_, outboxes_.size()).start();
         for (Outbox& outbox : outboxes_)

@@ -42,7 +42,8 @@ void Streams::begin_wave(Id id) {
     std::vector<queue::Route> cached;
     bool is_cached = true;
     size_t questions = 0;
-    for (stream.wave = 0; stream.wave < std::min(stream.held.size(), kRequestsOfWave);) {
+    const size_t most = std::min({stream.held.size(), stream.wave_max, kRequestsOfWave});
+    for (stream.wave = 0; stream.wave < most;) {
         Held& held = stream.held[stream.wave++];
         const kv::Command& command = held.request.command;
         const Placed& placed = held.placed.emplace(command, inquiry);
@@ -76,6 +77,7 @@ void Streams::send_wave(Id id, const std::vector<queue::Route>& routes) {
     while (ready < stream.wave && is_ready(stream.held[ready]))
         ++ready;
     stream.wave = std::max<size_t>(ready, 1);
+    stream.wave_max = 4 * stream.wave;
     Held& first = stream.held.front();
     if (first.placed->answers_needed() > routes.size())
         return refuse_wave(id,

@@ -35,6 +35,8 @@ private:
     struct Stream {
         std::deque<Held> held;
         size_t wave = 0, unanswered = 0;  // the wave consists of the first requests
+        // Waves grow gradually, so that few lookups are wasted if they are often cut short.
+        size_t wave_max = SIZE_MAX;
     };
 
     void begin_wave(Id id);

@@ -13,7 +13,7 @@
 namespace asterias::queue {
 
 // Names the notification that a group sends when it has stored a parcel.
-inline constexpr std::string_view kMailBell = "m";
+inline constexpr std::string_view kMailBell = kv::kBellOfNodes;
 
 // How a message enters a queue.
 struct Arrival {
