@@ -50,6 +50,7 @@ constexpr Planted kPlanted[] = {
     {"queue_ack_requeues", "broker"},
     {"queue_claims_lost_with_session", "broker"},
     {"queue_orders_run_twice", "broker"},
+    {"queue_parcel_applied_twice", "broker_groups"},
     {"mqtt_pubrel_before_commit", "devices"},
     {"mqtt_resume_forgets_packet_ids", "devices"},
     {"mqtt_live_overtakes_stored", "devices"},

@@ -39,7 +39,7 @@ TEST(Scenarios, WhatIsNeitherIsAnErrorThatNamesThoseThatThereAre) {
         ASSERT_FALSE(missing) << name;
         EXPECT_EQ(missing.error().code, Errc::NotFound);
         EXPECT_NE(missing.error().context.find(
-                      "basic, bounded_reads, bridge, bridge_long, broker, broker_returns, c"),
+                      "basic, bounded_reads, bridge, bridge_long, broker, broker_groups, "),
                   std::string::npos)
             << missing.error().context;
     }

@@ -118,7 +118,8 @@ private:
         start_registrars();
         start_services();
         start_etcd_clients();
-        if (profile_.world.brokers.low > 0) brokers_.start(cluster_, profile_.world.brokers.low);
+        if (profile_.world.brokers.low > 0)
+            brokers_.start(cluster_, profile_.world.brokers.low, profile_.shards());
         start_devices();
         cluster_.say("faults begin");
         begin_ = cluster_.now();

@@ -33,15 +33,18 @@ void AmqpClient::call(const amqp::Writer& method) {
     send(method);
 }
 
-void AmqpClient::publish(size_t change) {
-    const size_t number = books_.add_message(
-        {.change = change, .publisher = publisher_, .pipeline = pipeline_}, prng_);
+void AmqpClient::publish(size_t change, bool by_detour) {
+    const size_t number = books_.add_message({.change = change,
+                                              .publisher = publisher_,
+                                              .pipeline = pipeline_,
+                                              .delay_ms = by_detour ? kDetourMs : 0},
+                                             prng_);
     const auto& message = books_.history.messages[number];
     books_.tell(pipeline_, "change " + std::to_string(change) + " publishes message " +
                                std::to_string(number));
     amqp::Writer out = amqp::method(amqp::Method::BasicPublish);
-    out.u16(0).short_text(message.queues.size() > 1 ? kFanoutExchange : "");
-    out.short_text(message.queues[0]).u8(1);  // mandatory
+    out.u16(0).short_text(message.queues.size() > 1 && !by_detour ? kFanoutExchange : "");
+    out.short_text(by_detour ? kDetourQueue : message.queues[0]).u8(1);  // mandatory
     amqp::Properties properties;
     properties[amqp::Property::Priority] = amqp::Writer().u8(message.priority).take();
     Chain frames;
@@ -78,6 +81,13 @@ void AmqpClient::open_channel() {
         amqp::Writer declare = amqp::method(QueueDeclare), bind = amqp::method(QueueBind);
         call(declare.u16(0).short_text(queue).u8(kDurableBit).long_text(arguments.view()));
         call(bind.u16(0).short_text(queue).short_text(kFanoutExchange).short_text("").u8(0).u32(0));
+    }
+    if (books_.has_groups) {
+        const Bytes expiry =
+            amqp::write_table({amqp::Field::of_integer("x-message-ttl", kDetourMs),
+                               amqp::Field::of_text("x-dead-letter-exchange", kFanoutExchange)});
+        amqp::Writer declare = amqp::method(QueueDeclare);
+        call(declare.u16(0).short_text(kDetourQueue).u8(kDurableBit).long_text(expiry.view()));
     }
     prepare_channel();
 }

@@ -35,7 +35,7 @@ protected:
 
     void send(const amqp::Writer& method, uint16_t channel = 1);
     void call(const amqp::Writer& method);
-    void publish(size_t change);
+    void publish(size_t change, bool by_detour = false);
     // The channel opens again when the node has answered.
     void close_channel();
 

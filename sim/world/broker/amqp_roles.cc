@@ -31,7 +31,11 @@ void AmqpPublisher::forget_channel(Duration) {
 
 void AmqpPublisher::prepare_channel() { call(amqp::method(amqp::Method::ConfirmSelect).u8(0)); }
 
-void AmqpPublisher::publish_one() { publish(unconfirmed_[++last_tag_] = books_.begin_change()); }
+void AmqpPublisher::publish_one() {
+    const size_t change = unconfirmed_[++last_tag_] = books_.begin_change();
+    books_.history.changes[change].may_tear = books_.has_groups;
+    publish(change, books_.has_groups && prng_.chance(0.15));
+}
 
 void AmqpPublisher::work() {
     if (books_.seen.stopping) {

@@ -20,7 +20,7 @@ void Books::end_change(size_t change, BrokerHistory::Fate fate) {
 
 // A long body takes two frames, and makes a reply that a session table does not keep.
 size_t Books::add_message(BrokerHistory::Message message, Prng& prng) {
-    if (prng.chance(0.25))
+    if (message.delay_ms == kDetourMs || prng.chance(0.25))
         message.queues.assign(kBrokerQueues.begin(), kBrokerQueues.end());
     else
         message.queues.emplace_back(kBrokerQueues[prng.below(kBrokerQueues.size())]);

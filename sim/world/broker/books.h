@@ -15,6 +15,9 @@ inline constexpr const char *kPushedQueue = "pushed", *kTakenQueue = "taken",
                             *kSharedQueue = "shared";
 inline constexpr std::array kBrokerQueues = {kPushedQueue, kTakenQueue, kSharedQueue};
 inline constexpr const char* kFanoutExchange = "everywhere";  // it leads to all three
+// With several groups, some messages expire in this queue, and reach the exchange as dead letters.
+inline constexpr const char* kDetourQueue = "detour";
+inline constexpr uint64_t kDetourMs = 20;
 
 struct Books {
     size_t begin_change(std::vector<size_t> acks = {});
@@ -34,6 +37,7 @@ struct Books {
     BrokerHistory history{};
     std::map<std::string, uint64_t> sites{};
     bool is_declared = false;  // the queues, the exchange and its bindings exist
+    bool has_groups = false;   // the cluster is large enough to spread its queues
     uint64_t last_number = 0;
 };
 

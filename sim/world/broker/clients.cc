@@ -1,6 +1,23 @@
 #include "sim/world/broker/clients.h"
 
+#include <set>
+
 namespace asterias::sim {
+namespace {
+
+// The auditor cannot see such a message, because it may be in an outbox.
+bool has_message_on_detour(const BrokerHistory& history) {
+    std::map<size_t, std::set<std::string>> reached;
+    for (const auto& delivery : history.deliveries)
+        reached[delivery.message].insert(delivery.queue);
+    for (size_t number = 0; const auto& message : history.messages)
+        if (reached[number++].size() < message.queues.size() && message.delay_ms == kDetourMs &&
+            history.changes[message.change].fate == BrokerHistory::Fate::Confirmed)
+            return true;
+    return false;
+}
+
+}  // namespace
 
 template <typename Role>
 std::weak_ptr<Role> BrokerClients::add(Cluster& cluster, std::vector<port::Address> doors) {
@@ -15,7 +32,8 @@ std::weak_ptr<Role> BrokerClients::add(Cluster& cluster, std::vector<port::Addre
     return added;
 }
 
-void BrokerClients::start(Cluster& cluster, uint64_t each) {
+void BrokerClients::start(Cluster& cluster, uint64_t each, uint64_t shards) {
+    books_.has_groups = cluster.machines().size() * shards >= 6;
     books_.accounts = {"account1", "account2"};
     for (const std::string& keyspace : cluster.keyspaces())
         books_.accounts.push_back(keyspace + ":account");
@@ -38,6 +56,8 @@ std::string BrokerClients::missing() const {
         if (!publisher.lock()->is_done()) return "the last message of a publisher is not confirmed";
     for (const auto& worker : workers_)
         if (!worker.lock()->is_done()) return "a QUEUE.PUT is not answered";
+    if (has_message_on_detour(books_.history))
+        return "a dead letter has not reached all its queues";
     return auditor_.lock()->missing();
 }
 

@@ -13,7 +13,7 @@ class BrokerClients {
 public:
     explicit BrokerClients(Observations& seen) : books_{seen} {}
 
-    void start(Cluster& cluster, uint64_t each);
+    void start(Cluster& cluster, uint64_t each, uint64_t shards);
     // Empty once the clients have stopped, the queues are empty and the accounts are read.
     std::string missing() const;
     // For `expect returns`. Each node must have lost a consumer that held a message, and no

@@ -116,7 +116,7 @@ std::optional<std::string> find_torn(const BrokerHistory& history, const Copies&
         const auto& [present, absent] = effects[i];
         const BrokerFate fate = history.changes[i].fate;
         const std::string change = "change " + std::to_string(i);
-        if (!present.empty() && !absent.empty())
+        if (!present.empty() && !absent.empty() && !history.changes[i].may_tear)
             return change + " has left " + present + ", but not " + absent;
         if (fate == BrokerFate::Confirmed && !absent.empty())
             return change + " was confirmed, and " + absent + " is lost";

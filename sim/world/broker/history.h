@@ -5,6 +5,7 @@
 // 3. One publisher's order holds for first deliveries of equal priority and delay.
 // 4. A change happens wholly or not at all: its messages in all their queues, its acknowledgements
 //    and its entries in accounts. A confirmed change has happened, and a refused one has not.
+//    If queues lie in several groups, a publish without a confirm may reach only some of them.
 // 5. A message leaves a queue only by an acknowledgement.
 // Threading: values and pure functions.
 #pragma once
@@ -27,6 +28,7 @@ struct BrokerHistory {
         Duration answered_at{};
         std::vector<size_t> acks{};           // deliveries
         std::vector<std::string> accounts{};  // it appends its own number to these lists
+        bool may_tear = false;
     };
     struct Message {
         size_t change = 0;

@@ -3,7 +3,7 @@
 #include "core/catalogue/units.h"
 #include "edge/file/download.h"
 #include "facet/chunk/calls.h"
-#include "facet/queue/orders.h"
+#include "facet/queue/groups/places.h"
 #include "wire/json/json.h"
 
 namespace asterias::sim {
@@ -223,9 +223,13 @@ port::Task<> FileTrial::delete_everything(edge::Files& files) {
 }
 
 std::string FileTrial::judge_arrivals() {
-    const auto peeked = read_all(
-        {queue::command_of(queue::Call::Peek, {Bytes::copy(kArrivalQueue), Bytes::literal("COUNT"),
-                                               Bytes::literal("1000")})});
+    const auto routes = read_all({queue::command_of(
+        queue::Call::Route, {queue::encode(queue::Question{Bytes::copy(kArrivalQueue)})})});
+    if (!routes) return "the queue of the arrivals cannot be found";
+    const auto places = kv::answer_in<queue::Route>(routes->front().items.at(0)).value().places;
+    const auto peeked = read_all({queue::command_in(
+        places.empty() ? queue::kOwner : places[0].group, queue::Call::Peek,
+        {Bytes::copy(kArrivalQueue), Bytes::literal("COUNT"), Bytes::literal("1000")})});
     if (!peeked) return "the queue of the arrivals cannot be read";
     std::vector<std::string> etags;
     add_etags(peeked->front(), etags);
