@@ -31,7 +31,8 @@ constexpr const char* kHelp =
     "      prolong                GET and EXPIRE: a session; wants filled keys\n"
     "      lock                   takes and releases a lock; of etcd, by its service v3lock\n"
     "      watch                  from a put until its event; of etcd, with one connection\n"
-    "    with amqp, on the quorum queue that --prefix names:\n"
+    "    with amqp, on the quorum queue that --prefix names, or with --queues N on the queues\n"
+    "    PREFIX-0 and so on, which the connections take in turn:\n"
     "      publish, fill          a persistent message until its confirm; fill sends --keys\n"
     "      consume                a delivery and its ack, with the prefetch --pipeline; it ends\n"
     "                             early after --keys messages, if that option is given\n"
@@ -86,7 +87,7 @@ double number(const std::string& text) {
 
 struct Asked : Options {
     bool etcd = false, amqp = false, kafka = false, nats = false;
-    uint32_t batch = 1;
+    uint32_t batch = 1, queues = 0;
     bool has_keys = false;
     bool secure = false;
     std::string mode_name;
@@ -131,6 +132,8 @@ void set_option(Asked& o, const std::string& name, const std::string& value) {
         o.nats = value == "nats";
         if (value != "resp" && !o.etcd && !o.amqp && !o.kafka && !o.nats)
             usage("unknown protocol " + value);
+    } else if (name == "--queues") {
+        o.queues = static_cast<uint32_t>(number(value));
     } else if (name == "--batch") {
         o.batch = static_cast<uint32_t>(number(value));
     } else if (name == "--endpoints") {
@@ -181,8 +184,9 @@ MakeSession amqp_sessions_of(const Asked& o) {
     if (o.pipeline > UINT16_MAX) usage("with amqp, --pipeline is at most 65535");
     if (role == AmqpRole::Deliver && o.connections > 1) usage("this mode needs one connection");
     if (role == AmqpRole::Consume && o.rate > 0) usage("this mode takes no --rate");
-    return [role, queue = o.prefix, prefetch = o.pipeline,
-            seed = o.seed << 32](const std::string&) mutable {
+    return [role, prefix = o.prefix, queues = o.queues, prefetch = o.pipeline, seed = o.seed << 32,
+            made = uint64_t{0}](const std::string&) mutable {
+        const std::string queue = queues ? prefix + "-" + std::to_string(made++ % queues) : prefix;
         return make_amqp_session(*role, queue, static_cast<uint16_t>(prefetch), ++seed);
     };
 }

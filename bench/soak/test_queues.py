@@ -26,6 +26,7 @@ from soak.nodes import (
     load,
     new_cluster,
     percent_of_core,
+    processor_seconds,
 )
 
 RATE = 2000  # of a pipelined client, each second
@@ -276,3 +277,38 @@ def test_queues_flood(claims: Claims, chosen: argparse.Namespace, window: int) -
                 expect(figures["acknowledged"], f"none was {what}")
                 expect(not figures["failed"], figures["first_failure"])
         bystander.claim_no_election()
+
+
+def busiest_micros_per_message(chosen: argparse.Namespace, nodes: int, queues: int) -> float:
+    """Each queue has a publisher and a consumer, and their connections go to all nodes in turn."""
+    shape = ("--queues", queues, "--connections", queues, "--pipeline", WINDOW)
+
+    def run(cluster: Cluster, seconds: float) -> int:
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            running = [
+                pool.submit(amqp_load, cluster, chosen, "--mode", mode, *shape, seconds=seconds)
+                for mode in ("publish", "consume")
+            ]
+        both = [one.result() for one in running]
+        for figures in both:
+            expect(not figures["failed"], figures["first_failure"])
+        return int(sum(figures["acknowledged"] for figures in both)) // 2
+
+    with new_cluster(chosen, nodes=nodes, amqp=True) as cluster:
+        for number in range(queues):
+            surely(cluster.nodes[0], "QUEUE.PUT", f"jobs-{number}", "first")
+        run(cluster, 5)
+        before = [processor_seconds(node) for node in cluster.nodes]
+        messages = run(cluster, chosen.seconds or 20)
+        used = [processor_seconds(node) - start for node, start in zip(cluster.nodes, before)]
+    micros = [1e6 * seconds / messages for seconds in sorted(used)]
+    shown = " ".join(f"{one:.1f}" for one in micros)
+    print(f"  {nodes} nodes, {messages} messages; microseconds for each: {shown}", flush=True)
+    return micros[-1]
+
+
+@pytest.mark.soak("queues-scale", build="asterias asterias-load")
+def test_queues_scale(chosen: argparse.Namespace, queues: int = 64, gain: float = 1.8) -> None:
+    """With 64 busy queues, nine nodes cost their busiest node less for a message than three."""
+    small, large = (busiest_micros_per_message(chosen, nodes, queues) for nodes in (3, 9))
+    expect(small / large >= gain, f"the processor time falls by only {small / large:.2f}")
