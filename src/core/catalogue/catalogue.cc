@@ -46,8 +46,8 @@ std::unexpected<Error> not_finalized() {
                 "asterias upgrade finalize first");
 }
 
-// A group runs on the shard `group % shards`. A numbered one skips IDs until that shard follows from
-// its number, so that the groups of a kind take the shards in turn, whenever they are created.
+// A group runs on the shard `group % shards`. A numbered group skips IDs until that shard follows
+// from its number, so that the groups of a kind take the shards in turn, whenever they are created.
 KeyspaceId next_id(const Catalogue& catalogue, kv::Facet facet) {
     if (!kv::is_numbered(facet)) return catalogue.next;
     uint64_t shards = 1, id = catalogue.next.value;

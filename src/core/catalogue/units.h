@@ -1,6 +1,7 @@
 // core/catalogue/units.h: the keyspaces that only make sense together. Files lie in @files and
 // the bulk groups @files.N, and topics in @topics, the bulk groups @topics.N and @consumers. Queues
-// lie in @queues and the groups @queues.N. Such a unit has the name of its first keyspace. Every other keyspace is a unit of its own.
+// lie in @queues and the groups @queues.N. Such a unit has the name of its first keyspace.
+// Every other keyspace is a unit of its own.
 // 1. A unit is dropped and restored as a whole.
 // 2. No keyspace of a unit is created while another one is being dropped.
 // 3. A size limit on the name of a unit is shared by the groups that hold its content.

@@ -28,8 +28,8 @@ Published put_into(Store& store, const std::vector<uint64_t>& queues, const Step
 
 // Adds a message from another group, whatever the limits of the queue, unless it is a duplicate.
 void admit(Store& store, const Queue& queue, Message message, const Arrival& arrival);
-// Makes the message a dead letter. A queue that rejects publishers still takes dead letters, because
-// they would be lost otherwise.
+// Makes the message a dead letter. A queue that rejects publishers still takes dead letters,
+// because they would be lost otherwise.
 void bury(Store& store, const Queue& from, Message original, Reason reason,
           DeadLetters otherwise = DeadLetters::Nowhere, uint64_t last_pause_ms = 0);
 // Keeps a dead letter that has no route in its queue, until the next attempt.

@@ -11,7 +11,7 @@ namespace {
 constexpr size_t kBudget = 512;
 // Notifications carry deliveries up to these limits. Beyond them, gateways fetch the deliveries.
 constexpr size_t kNewsBytesMax = 3900, kSessionsWithNewsMax = 256;
-// Each group counts in a range of its own, so a dead letter keeps an ID that is unique in any queue.
+// Each group counts in a range of its own, so the ID of a dead letter is unique in any queue.
 constexpr uint64_t kNumbersOfGroup = uint64_t{1} << 44;
 
 }  // namespace

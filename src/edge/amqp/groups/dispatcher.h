@@ -3,8 +3,8 @@
 // 1. At first, all steps go straight to the owner's session. A channel that uses only queues of
 //    that group never does more.
 // 2. After the owner has answered kElsewhere once, the steps leave in waves. A wave is a run of
-//    messages and acknowledgements, a transaction, or any other single step. It begins when the wave
-//    before it has run in all groups, and uses either only cached places or only fresh ones.
+//    messages and acknowledgements, a transaction, or any other single step. It begins when the
+//    wave before it has run in all groups, and uses either only cached places or only fresh ones.
 // 3. A group that answers kElsewhere runs none of its later steps. These go again, in order, to the
 //    groups that have not run them. So a queue receives the messages of a channel in order.
 // 4. The results reach the channel in the order of the steps, each after all its groups have it.

@@ -1,7 +1,7 @@
-// edge/queue/groups/ferry.h: carries parcels from the outbox of one group of queues to another group
+// edge/queue/groups/ferry.h: carries parcels from the outbox of one group of queues to another one
 // (facet/queue/groups/parcels.h). It keeps no position, so any number of gateways may do the same.
-// Threading: one shard. A callback is never called from inside the function that takes it, nor after
-// the ferry is destroyed.
+// Threading: one shard. A callback is never called from inside the function that takes it, nor
+// after the ferry is destroyed.
 #pragma once
 
 #include <map>

@@ -1,4 +1,4 @@
-// edge/queue/groups/placed.h: one request with commands on queues, as it is divided among the groups.
+// edge/queue/groups/placed.h: one request with commands on queues, divided among their groups.
 // A request for several groups is a transaction, so it takes effect in all of them or in none.
 // Threading: values.
 #pragma once

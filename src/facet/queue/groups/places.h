@@ -4,8 +4,8 @@
 //    and the definition of every queue. Group N is @queues.N.
 // 2. A queue keeps its messages and consumers in one group for life, which is its home. Its id is
 //    the same at the owner and at its home.
-// 3. A step or a command names the ids that the gateway expects. If the group does not have them, it
-//    does nothing and answers kElsewhere. So a stale place is harmless.
+// 3. A step or a command names the ids that the gateway expects. If the group does not have them,
+//    it does nothing and answers kElsewhere. So a stale place is harmless.
 #pragma once
 
 #include "facet/queue/orders.h"
