@@ -119,7 +119,8 @@ def test_a_full_node_survives_kills_and_resumes_after_del_expiry_and_flushall(sm
 
 def test_a_restore_that_has_stopped_at_a_full_disk_can_be_cancelled(small):
     backups = f"{small.cluster.directory}/backups"
-    assert all(small.accepts("SET", f"r{at}", value(at)) for at in range(100))
+    for at in range(100):  # a compaction can take the free space for a moment
+        poll(lambda: small.accepts("SET", f"r{at}", value(at)), SECONDS, "a write")
     asterias(small.node, "backup", backups, "--rate", 0)
     assert small.call("FLUSHALL") == "OK"
     command = line_of(small.node, "restore", backups, "--rate", "4MiB", "--timeout", 3)
