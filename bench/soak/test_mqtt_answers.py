@@ -178,14 +178,14 @@ class Device:
 class Sequence:
     """Chooses each action once, and takes it at both brokers."""
 
-    def __init__(self, seed: int, brokers: list[list[Address]], bridges: float) -> None:
+    def __init__(self, seed: int, brokers: list[list[Address]]) -> None:
         self.random, self.root = random.Random(seed), new_name() + "/"
         self.sides = [Side(addresses, self.root) for addresses in brokers]
         self.done: list[str] = []
-        self.devices = []
+        self.devices: list[Device] = []
         for n in range(CLIENTS):
             version, filters = self.random.choice((4, 5)), self.random.choice(FILTERS)
-            is_bridge = version == 4 and self.flip(bridges)
+            is_bridge = version == 4 and self.flip(0.3)
             options = NO_LOCAL * self.flip(0.3) | KEEPS_RETAIN * self.flip(0.3)
             self.devices.append(Device(f"c{n}", version, filters, is_bridge, options))
         for side in self.sides:
@@ -225,7 +225,8 @@ class Sequence:
         return f"leaves with {ending!r}"
 
     def subscribe(self, device: Device) -> str:
-        chosen, options, more = self.random.choice(device.filters), self.random.randrange(3), {}
+        chosen, options = self.random.choice(device.filters), self.random.randrange(3)
+        more: dict[str, Any] = {}
         if device.version == 5:
             options |= device.options | self.random.choice((0, 0, IF_NEW, NO_RETAINED))
             more = {"SubscriptionIdentifier": 1 + self.random.randrange(300)} if self.flip() else {}
@@ -334,20 +335,16 @@ def mosquitto(folder: pathlib.Path) -> Iterator[Address]:
 @pytest.mark.soak("mqtt-answers")
 @pytest.mark.cluster(mqtt=True)
 def test_mqtt_answers(
-    cluster: Cluster,
-    tmp_path: pathlib.Path,
-    seed: int,
-    sequences: int = 60,
-    actions: int = 80,
-    bridges: float = 0.3,
+    cluster: Cluster, tmp_path: pathlib.Path, seed: int, sequences: int = 60, actions: int = 80
 ) -> None:
     """Random sequences of MQTT packets get the same answers as from Mosquitto."""
-    doors, differences = [node.mqtt for node in cluster.nodes], []
+    doors = [node.mqtt for node in cluster.nodes]
+    differences: list[int] = []
     for door in doors:
         eventually(door).leave()
     with mosquitto(tmp_path) as address:
         for one in range(seed, seed + sequences):
-            with contextlib.closing(Sequence(one, [[address], doors], bridges)) as sequence:
+            with contextlib.closing(Sequence(one, [[address], doors])) as sequence:
                 if found := next(filter(None, (sequence.step() for _ in range(actions))), None):
                     differences.append(one)
                     print(f"\nSEED={one} differs:\n{found}", flush=True)
