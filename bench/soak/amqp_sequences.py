@@ -5,10 +5,11 @@ each step the client waits until the broker is quiet. The sequences avoid what R
 chance, and the differences that docs/guide/rabbitmq.md lists:
 1. A channel consumes from one queue, and all consumers have different priorities.
 2. A message with a TTL of 0 goes only to an empty queue.
-3. Transactions do not meet queues that refuse messages.
-4. A global prefetch is not set while the channel holds a message from basic.get.
+3. A transaction meets no queue with a limit, and no deletion. It settles at most once, at its end.
+4. A global prefetch is for one consumer, and is not set while the channel holds a basic.get.
 5. No message returns to a queue that drops messages and has consumers.
-6. The header x-delivery-count and the times in x-death are not compared."""
+6. One method settles only the messages of one consumer.
+7. The header x-delivery-count and the times in x-death are not compared."""
 import contextlib
 import dataclasses
 import random
@@ -22,7 +23,9 @@ from pika import spec
 
 QUEUES = ("a", "b", "a-dead", "b-dead")
 CONSUMED = {1: "a", 2: "a", 3: "b", 4: "a-dead"}  # by channel
+LIMITS = {"x-max-length", "x-max-length-bytes"}
 HOUR_MS = 3_600_000
+UNUSED_MS = 30_000  # after which the queues of a sequence are deleted
 PATIENT_SECONDS = 0.05
 CAPABILITIES = {"capabilities": {"consumer_cancel_notify": True}}
 Step = tuple[Any, ...]  # the name of a method of Player, a channel, and the method's arguments
@@ -64,7 +67,7 @@ def random_step(dice: random.Random, number: int, has_transactions: bool) -> Ste
         (6, ("qos", dice.randrange(4), chance(0.4))),
         (2, ("recover",)),
         (2, ("confirm",)),
-        (6 * has_transactions, ("transact", dice.choice(["Select", "Commit", "Commit", "Rollback"]))),
+        (6 * has_transactions, ("transact", dice.choice(["Select", "Commit", "Rollback"]))),
         (1, ("purge", queue)),
         (1, ("replace", queue, chance(0.3), chance(0.3))),
         (2, ("reopen",)),
@@ -88,21 +91,22 @@ def random_sequence(seed: int, length: int) -> Sequence:
     dice = random.Random(seed)
     arguments = {queue: random_arguments(dice) for queue in "ab"}
     arguments["a-dead"] = dice.choice([{}, {"x-max-priority": 5}])
-    refuses = any("reject" in one.get("x-overflow", "") for one in arguments.values())
-    steps = [random_step(dice, number, not refuses) for number in range(length)]
-    for queue, one in arguments.items():
-        is_limited = any(name.startswith("x-max-length") for name in one)
-        if is_limited and "reject" not in one.get("x-overflow", ""):
+    limited = [queue for queue in "ab" if LIMITS & arguments[queue].keys()]
+    steps = [random_step(dice, number, not limited) for number in range(length)]
+    for queue in limited:
+        if "reject" not in arguments[queue].get("x-overflow", ""):
             steps = list(without_returns_to_consumers(steps, queue, dice.random() < 0.5))
     return Sequence(arguments, steps)
 
 
 @dataclasses.dataclass
 class Channel:
-    held: dict[int, bool] = dataclasses.field(default_factory=dict)  # by tag: is it from a get?
-    settling: dict[int, bool] = dataclasses.field(default_factory=dict)
+    # By delivery tag: the consumer's tag, or the delivery tag again for a basic.get.
+    held: dict[int, str | int] = dataclasses.field(default_factory=dict)
+    settling: dict[int, str | int] = dataclasses.field(default_factory=dict)
     consumers: dict[str, bool] = dataclasses.field(default_factory=dict)  # does it acknowledge?
     has_transactions: bool = False
+    has_global_prefetch: bool = False
     get_acknowledges: bool = False
     confirmed: set[int] = dataclasses.field(default_factory=set)
     published: int | None = None  # counts once the channel has confirms
@@ -136,7 +140,7 @@ class Player:
         self.call(number, spec.Channel.Open())
 
     def call(self, number: int, *methods: Any) -> list[Any]:
-        """Returns the replies, or fewer if the broker closes the channel. It is then opened again."""
+        """Returns the replies, or fewer if the broker closes the channel, which then reopens."""
         self.wire.send(b"".join(method_frame(method, number) for method in methods))
         replies: list[Any] = []
         while len(replies) < len(methods):
@@ -155,7 +159,8 @@ class Player:
         """Records a method of the broker. Returns False for the reply to a call."""
         channel = self.channels[number]
         if isinstance(method, (spec.Basic.Ack, spec.Basic.Nack)):
-            tags = set(range(1 if method.multiple else method.delivery_tag, method.delivery_tag + 1))
+            last = method.delivery_tag
+            tags = set(range(1 if method.multiple else last, last + 1))
             for tag in tags - channel.confirmed:
                 self.note(number, "confirm", method.NAME, tag)
             channel.confirmed |= tags
@@ -166,10 +171,10 @@ class Player:
             self.note(number, method.NAME, vars(method), *self.content())
             if isinstance(method, spec.Basic.GetOk):
                 if channel.get_acknowledges:
-                    channel.held[method.delivery_tag] = True
+                    channel.held[method.delivery_tag] = method.delivery_tag
                 return False
             if isinstance(method, spec.Basic.Deliver) and channel.consumers[method.consumer_tag]:
-                channel.held[method.delivery_tag] = False
+                channel.held[method.delivery_tag] = method.consumer_tag
         else:
             return False
         return True
@@ -210,7 +215,7 @@ class Player:
             arguments |= {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": f"{name}-dead"}
         self.call(
             number,
-            spec.Queue.Declare(queue=name, exclusive=True, arguments=arguments),
+            spec.Queue.Declare(queue=name, arguments=arguments | {"x-expires": UNUSED_MS}),
             spec.Queue.Bind(queue=name, exchange=self.prefix, routing_key=queue),
         )
 
@@ -227,6 +232,8 @@ class Player:
         mandatory: bool = False,
     ) -> None:
         channel = self.channels[number]
+        if channel.settling:
+            return
         is_alone = not channel.has_transactions and not any(n for n, _ in self.depths.values())
         if expiration == "0" and not is_alone:
             expiration = None
@@ -241,9 +248,11 @@ class Player:
     def consume(
         self, number: int, tag: str, priority: int, no_ack: bool, exclusive: bool = False
     ) -> None:
-        queue = CONSUMED[number]
+        channel, queue = self.channels[number], CONSUMED[number]
+        if channel.has_global_prefetch and channel.consumers:
+            return
         exclusive &= "x-single-active-consumer" not in self.sequence.arguments.get(queue, {})
-        self.channels[number].consumers[tag] = not no_ack
+        channel.consumers[tag] = not no_ack
         method = spec.Basic.Consume(0, self.prefix + queue, tag, False, no_ack, exclusive)
         method.arguments = {"x-priority": priority}
         self.call(number, method)
@@ -260,13 +269,13 @@ class Player:
 
     def settle(self, number: int, how: str, choice: int, multiple: bool) -> None:
         channel = self.channels[number]
-        if not channel.held:
+        if not channel.held or channel.settling:
             return
         tag = sorted(channel.held)[choice % len(channel.held)]
-        for one in [one for one in channel.held if one == tag or (multiple and one < tag)]:
-            is_from_get = channel.held.pop(one)
-            if channel.has_transactions:
-                channel.settling[one] = is_from_get
+        earlier = [one for one in channel.held if one <= tag]
+        multiple &= len({channel.held[one] for one in earlier}) == 1
+        settled = {one: channel.held.pop(one) for one in (earlier if multiple else [tag])}
+        channel.settling = settled if channel.has_transactions else {}
         if how == "ack":
             self.send(number, spec.Basic.Ack(tag, multiple))
         elif multiple:
@@ -276,12 +285,17 @@ class Player:
 
     def qos(self, number: int, count: int, is_global: bool) -> None:
         channel = self.channels[number]
-        if not is_global or not (any(channel.held.values()) or channel.settling):
-            self.call(number, spec.Basic.Qos(0, count, is_global))
+        holds_get = any(tag == source for tag, source in channel.held.items())
+        if is_global and (holds_get or channel.settling or len(channel.consumers) > 1):
+            return
+        channel.has_global_prefetch = is_global and count > 0
+        self.call(number, spec.Basic.Qos(0, count, is_global))
 
     def recover(self, number: int) -> None:
-        self.channels[number].held.clear()
-        self.call(number, spec.Basic.Recover(requeue=True))
+        held = self.channels[number].held
+        if len(set(held.values())) <= 1:
+            held.clear()
+            self.call(number, spec.Basic.Recover(requeue=True))
 
     def confirm(self, number: int) -> None:
         channel = self.channels[number]
@@ -302,7 +316,10 @@ class Player:
             self.note(number, "purge", reply.message_count)
 
     def replace(self, number: int, queue: str, if_unused: bool, if_empty: bool) -> None:
-        for reply in self.call(number, spec.Queue.Delete(0, self.prefix + queue, if_unused, if_empty)):
+        if any(channel.has_transactions for channel in self.channels.values()):
+            return
+        delete = spec.Queue.Delete(0, self.prefix + queue, if_unused, if_empty)
+        for reply in self.call(number, delete):
             self.note(number, "delete", reply.message_count)
             self.declare(number, queue)
 
@@ -316,13 +333,14 @@ class Player:
         elif how == "queue":
             self.call(number, spec.Basic.Get(queue=self.prefix + "missing"))
         elif how == "arguments":
-            other = {"x-max-length": 99}
-            self.call(number, spec.Queue.Declare(0, self.prefix + "a", exclusive=True, arguments=other))
+            self.call(number, spec.Queue.Declare(0, self.prefix + "a", arguments={"x-expires": 1}))
         else:
             self.publish(number, "m", "a", expiration="soon")
 
 
-def difference(brokers: list[Address], sequence: Sequence, pause: float) -> tuple[int, list[Seen]] | None:
+def difference(
+    brokers: list[Address], sequence: Sequence, pause: float
+) -> tuple[int, list[Seen]] | None:
     """Returns the index of the first step that the brokers answer differently, and the answers."""
     with contextlib.ExitStack() as stack:
         wires = [stack.enter_context(Wire(one, opening(0, 8192, CAPABILITIES))) for one in brokers]
@@ -339,7 +357,8 @@ def shrunk(sequence: Sequence, differs: Callable[[Sequence], bool]) -> Sequence:
     size = len(sequence.steps)
     while size := size // 2:
         for at in reversed(range(0, len(sequence.steps), size)):
-            shorter = Sequence(sequence.arguments, sequence.steps[:at] + sequence.steps[at + size :])
+            steps = sequence.steps[:at] + sequence.steps[at + size :]
+            shorter = Sequence(sequence.arguments, steps)
             sequence = shorter if differs(shorter) else sequence
     for queue, name in [(queue, name) for queue, one in sequence.arguments.items() for name in one]:
         rest = {key: value for key, value in sequence.arguments[queue].items() if key != name}
@@ -349,18 +368,23 @@ def shrunk(sequence: Sequence, differs: Callable[[Sequence], bool]) -> Sequence:
 
 
 def report(brokers: list[Address], seed: int, length: int) -> str | None:
-    """Describes the shrunk difference of a seed. A broker that was only slow makes no difference."""
+    """Describes the shrunk difference of a seed. A slow answer is no difference."""
     sequence = random_sequence(seed, length)
     if not (found := difference(brokers, sequence, 0)):
         return None
     start = Sequence(sequence.arguments, sequence.steps[: found[0] + 1])
+    if not difference(brokers, start, PATIENT_SECONDS):
+        start = sequence
+        if not difference(brokers, start, PATIENT_SECONDS):
+            return None
     small = shrunk(start, lambda one: difference(brokers, one, 0) is not None)
-    for one in small, sequence:
+    for one in small, start:
         if found := difference(brokers, one, PATIENT_SECONDS):
             index, (theirs, ours) = found
             lines = [f"seed {seed}, with {one.arguments}", *map(str, one.steps[: index + 1])]
             for kind in sorted(theirs | ours):
                 if theirs.get(kind) != ours.get(kind):
-                    lines += [f"{kind}:", f"  RabbitMQ {theirs.get(kind)}", f"  Asterias {ours.get(kind)}"]
+                    lines.append(f"{kind} in RabbitMQ: {theirs.get(kind)}")
+                    lines.append(f"{kind} in Asterias: {ours.get(kind)}")
             return "\n  ".join(lines)
-    return None
+    return f"seed {seed} differs only in some runs"

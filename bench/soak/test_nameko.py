@@ -1,4 +1,4 @@
-"""A service of nameko calls another one, with all settings but the broker's address at their defaults.
+"""A service of nameko calls another one, with the default settings.
 
 The service reads its requests and its replies on one channel, with a prefetch of 10 for each. It
 stops for good if the broker applies that prefetch to the whole channel."""
@@ -26,7 +26,7 @@ run(import_service(sys.argv[1]), dict(AMQP_URI=sys.argv[2]))"""
 @pytest.mark.soak("nameko", packages="test queues nameko")
 @pytest.mark.cluster(amqp=True)
 def test_nameko(cluster: Cluster, monkeypatch: pytest.MonkeyPatch, calls: int = 100) -> None:
-    """A service of nameko calls another under 100 calls at once; $NAMEKO_SOURCE names its source."""
+    """One service of nameko calls another, 100 times at once; $NAMEKO_SOURCE names nameko."""
     source = pathlib.Path(os.environ.get("NAMEKO_SOURCE", "/")).absolute()
     assert (source / "nameko/rpc.py").exists(), "set NAMEKO_SOURCE to a checkout of nameko 2.14.1"
     monkeypatch.setenv("PYTHONPATH", str(source))

@@ -217,7 +217,8 @@ def main():
             failed += faults
     if not units:
         reasons = " ".join(FAILURES[test] for test in failed if test in FAILURES)
-        print(f"| RabbitMQ's Java client | {VERSION} | {total - len(failed)} | {total} | {reasons} |")
+        passed = total - len(failed)
+        print(f"| RabbitMQ's Java client | {VERSION} | {passed} | {total} | {reasons} |")
     if unexplained := [test for test in failed if test not in FAILURES]:
         sys.exit(f"FAILURES does not explain: {', '.join(unexplained)}; logs: {LOGS}")
 
