@@ -264,7 +264,10 @@ void Session::on_published(const mqtt::Step& step, Fault result) {
     if (qos == 0) return;
     if (qos == 2 && is_failure(result.reason)) unreleased_ -= unreleased_ > 0;
     // Before version 5, an acknowledgement can only say yes.
-    if (is_failure(result.reason) && !(connection_.terms.is_v5() && connection_.is_open())) {
+    // A bridge repeats what a quota has refused, so its later messages must not be stored first.
+    const bool will_repeat = connection_.terms.is_bridge && result.reason == Reason::QuotaExceeded;
+    if (will_repeat ||
+        (is_failure(result.reason) && !(connection_.terms.is_v5() && connection_.is_open()))) {
         withdraws_messages = has_lost_message_ = true;
         connection_.fail(result);
     }

@@ -192,6 +192,23 @@ def test_another_node_takes_over_and_qos_2_arrives_exactly_once(cluster, other):
 
 
 @pytest.mark.cluster(nodes=1, mqtt=True)
+def test_messages_that_a_full_quota_refuses_come_later_in_their_order(cluster, other):
+    (own,), name, there = cluster.nodes, new_name(), Client(other)
+    writer = eventually(own.mqtt)
+    subscriber(own.mqtt, name, name="reader", clean=False).leave()
+    subscriber(own.mqtt, "fill", name="filled", clean=False).leave()
+    add(own, name, other, f"{name} in 2")
+    await_row(own, name, connected=True)
+    cluster.keyspace("set", "@mqtt", "--bytes-max", "1MiB")
+    poll(lambda: writer.publish("fill", 10**5 * "x"), PATIENCE, "a refusal")
+    for number in range(30):
+        there.publish(name, number, 2)
+    poll(lambda: own.metric("asterias_mqtt_bridge_failures_total"), PATIENCE, "a failure")
+    cluster.keyspace("set", "@mqtt", "--bytes-max", "1GiB")
+    assert Client(own.mqtt, "reader", clean=False).payloads(30) == list(map(str, range(30)))
+
+
+@pytest.mark.cluster(nodes=1, mqtt=True)
 def test_feeds_and_bridges_need_the_right_to_all_their_topics(cluster, other):
     (own,) = cluster.nodes
     close(cluster)

@@ -69,7 +69,7 @@ Inlet::Inlet(Parts& parts, Owner& owner, const mqtt::StoredBridge& stored) {
     auto pipe = std::make_unique<Pipe>(parts.gateway.shard, owner);
     pipe_ = pipe.get();
     connection_.emplace(parts, std::move(pipe), [] {});
-    connection_->terms = {.version = mqtt::Version::V5, .receive_max = 0};
+    connection_->terms = {.version = mqtt::Version::V5, .receive_max = 0, .is_bridge = true};
     const bool is_clean = stored.bridge.is_clean_here;
     connection_->admit({.client = mqtt::client_of_bridge(stored.bridge.name),
                         .is_clean = is_clean,
