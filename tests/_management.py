@@ -27,7 +27,8 @@ class Api:
     def ask(self, method: str, path: str, body: Any = None, **headers: str) -> Answer:
         """A body that is a text is sent as it is. An underscore in a header's name is a hyphen."""
         link = http.client.HTTPConnection(*self.address, timeout=PATIENCE)
-        fields = {"Authorization": self.login, "Content-Type": "application/json"}
+        fields = {"Content-Type": "application/json"}
+        fields |= {"Authorization": self.login} if self.login else {}
         fields |= {name.replace("_", "-"): value for name, value in headers.items()}
         try:
             text = body if body is None or isinstance(body, str) else json.dumps(body)

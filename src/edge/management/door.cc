@@ -191,6 +191,10 @@ Checked<const Row*> row_for(std::string_view method, const Words& parts) {
 Checked<> check_user(const Visit& visit, Right needs) {
     const edge::User& user = visit.user();
     const edge::Logins logins(visit.gateway.shard, visit.gateway.options.guard, "management");
+    // As on the AMQP port and for the routes of operators, this holds even while `default` is open.
+    if (const edge::DirectoryPtr known = logins.directory();
+        known && known->is_closed() && user.is_guest && user.shown_name() == users::kDefault)
+        return not_authorised("the cluster has users, so send a name and a password");
     for (const Right right : {Manage, needs}) {
         if (visit.standing.has(right)) continue;
         logins.record_refusal(visit.request.peer, {"command", "toplevel",
