@@ -21,9 +21,10 @@ NOT_PASTED = {"Clients", "Data", "Promise", "Security", "Next"}  # test_demo.py 
 
 
 def free_doors():
-    """Three ports for each port that a node can open."""
+    """Three ports for each port that a node can open. The MQTT port also serves WebSocket."""
     settings = json.loads(run("config", "--json").stdout)["settings"]
-    return {f"--{name}": free_ports(3)[0] for name in settings if name.endswith("-port")}
+    names = [name for name in settings if name.endswith("-port") and "websocket" not in name]
+    return {f"--{name}": free_ports(3)[0] for name in names}
 
 
 @contextlib.contextmanager
