@@ -91,8 +91,11 @@ bool is_usual_omission(const definitions::Entry& entry) {
 // A failure of the cluster ends the import, which can be repeated. A refusal only skips its entry.
 Job<> import_some(Visit& visit, std::span<definitions::Entry> entries, LeftOut& left_out) {
     std::vector<Words> commands;
-    for (definitions::Entry& entry : entries)
+    for (definitions::Entry& entry : entries) {
+        if (entry.kind == "user" && is_tagged_administrator(visit, entry.name))
+            definitions::follow_demotion(entry);
         commands.push_back(std::move(entry.command));
+    }
     const std::vector<edge::Answer> answers = co_await visit.run_all(commands);
     for (size_t i = 0; i < answers.size(); ++i) {
         if (!answers[i].failed()) continue;

@@ -64,6 +64,8 @@ Job<> each_policy(Visit& visit, bool of_operator, TakeRow take);
 Handler who_am_i, list_users, get_user, put_user, delete_user, delete_users, list_permissions,
     get_permission, put_permission, delete_permission;
 using TakeObject = std::function<Checked<>(std::string_view name, const json::Object&)>;
+// Whether this user exists, and has both the tag administrator and the role admin.
+bool is_tagged_administrator(const Visit& visit, std::string_view name);
 Job<> each_user(Visit& visit, TakeObject take);
 Job<> each_permission(Visit& visit, bool of_topics, TakeObject take);
 

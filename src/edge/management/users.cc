@@ -110,6 +110,12 @@ Job<Response> who_am_i(Visit& visit) {
         visit, json::Object().add("name", user.shown_name()).add("tags", json::Array::of(tags)));
 }
 
+bool is_tagged_administrator(const Visit& visit, std::string_view name) {
+    const edge::AccountPtr account = find_account(visit, name).value_or(nullptr);
+    return account && has_admin_role(account->user) &&
+           std::ranges::count(account->user.tags, kAdministrator) > 0;
+}
+
 Job<> each_user(Visit& visit, TakeObject take) {
     co_return co_await each_account(visit, [&take](const edge::Account& account) {
         return take(account.name, user_row(account));

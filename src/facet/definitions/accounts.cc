@@ -45,8 +45,10 @@ public:
                       "the user has no password; give it one, or the subject of its certificate, "
                       "with asterias user set");
         }
-        for (const std::string& tag : tags_of(given))
+        for (const std::string& tag : tags_of(given)) {
             entry.command.push_back(users::tag_rule(tag));
+            if (tag == "administrator") entry.command.emplace_back(kAdminRole);
+        }
         if (entry.reason.empty()) add_limits(entry, given["limits"]);
         if (!entry.reason.empty()) entry.command.clear();
         positions_[name] = entries.size();
@@ -86,6 +88,12 @@ private:
 };
 
 }  // namespace
+
+void follow_demotion(Entry& user) {
+    const auto rules = user.command.begin() + 3;
+    if (std::find(rules, user.command.end(), kAdminRole) == user.command.end())
+        user.command.push_back("-" + std::string(kAdminRole));
+}
 
 Result<std::vector<Entry>> read_accounts(const Export& all, const std::string& importer) {
     Accounts accounts;

@@ -19,6 +19,9 @@ inline constexpr std::string_view kKindsInOrder[] = {
 inline constexpr std::string_view kImporterStays =
     "it is the user who imports, whose password and rights have to keep working";
 
+// An administrator of RabbitMQ edits users, and so can obtain every right. It gets this rule.
+inline constexpr std::string_view kAdminRole = "role=admin";
+
 struct Entry {
     // One of kKindsInOrder. An entry that is left out may have another kind, such as "parameter".
     std::string kind;
@@ -36,6 +39,10 @@ struct Choice {
     // The user who imports. It is left out, so that its password and its rights keep working.
     std::string importer{};
 };
+
+// For the entry of a user that has the tag administrator and the role admin in the cluster. If the
+// entry lacks the tag, its command then also removes the role. Requires: it has a command.
+void follow_demotion(Entry& user);
 
 // The text may be UTF-8 or UTF-16, with or without a byte order mark. Errors: InvalidArgument, with
 // the position of the damage.

@@ -28,11 +28,14 @@ Result<std::vector<Entry>> entries_in(const std::string& path, const std::string
                 "itself");
 }
 
+bool has_rule(std::string_view line, std::string_view rule) {
+    return (std::string(line) + ' ').contains(' ' + std::string(rule) + ' ');
+}
+
 // Whether a line of ACL LIST has everything that the entry's ACL SETUSER gives.
 bool has_rules_of(const Entry& entry, std::string_view line) {
-    const std::string padded = std::string(line) + ' ';
-    return std::ranges::all_of(entry.command | std::views::drop(3), [&padded](const auto& rule) {
-        return rule.starts_with("reset") || padded.contains(' ' + rule + ' ');
+    return std::ranges::all_of(entry.command | std::views::drop(3), [line](const auto& rule) {
+        return rule.starts_with("reset") || has_rule(line, rule);
     });
 }
 
@@ -50,6 +53,11 @@ Result<size_t> keep_existing_users(Link& link, std::vector<Entry>& entries, bool
     for (const resp::Value& user : users.items)
         if (std::string_view line = user.text.view(); take_prefix(line, "user "))
             lines[line.substr(0, line.find(' '))] = line;
+    for (Entry& entry : entries)
+        if (const auto line = lines.find(entry.name);
+            is_user(entry) && line != lines.end() && has_rule(line->second, "tag=administrator") &&
+            has_rule(line->second, definitions::kAdminRole))
+            definitions::follow_demotion(entry);
     const size_t unchanged = std::erase_if(entries, [&](const Entry& entry) {
         const auto line = lines.find(entry.name);
         return is_user(entry) && line != lines.end() && has_rules_of(entry, line->second);

@@ -9,7 +9,7 @@ from _amqp import confirming, connect, refusal
 from _cli import CHECK_FAILED, REFUSED, USAGE
 from _cluster import fetch, run
 from _locks import fields, surely
-from _users import ROOT_PASSWORD, close
+from _users import ROOT_PASSWORD, close, logged_in
 
 
 @pytest.fixture(scope="module")
@@ -155,6 +155,11 @@ def test_users_keep_their_passwords_and_rights_and_the_operator_stays_in(start_c
     assert "--replace" in problems([user("ann", "new")])["ann"]
     assert problems([user("ann", "new")], "--replace") == {}
     connect(node.amqp, "ann", "new").close()
+    for tags, administers in (("administrator", True), ("management", False)):
+        assert problems([user("ann", "new", tags=tags)], "--replace") == {}
+        with logged_in(node, "root") as root:
+            (line,) = (one for one in root.call("ACL", "LIST") if one.startswith(b"user ann "))
+        assert (b"role=admin" in line) == administers
 
 
 def test_the_export_of_one_vhost_goes_where_it_is_told(node, take_in):

@@ -280,6 +280,19 @@ def test_a_user_logs_in_with_its_hash_and_has_its_permissions(api, vhost, broker
     assert Api(api.address, name, "secret").status("GET", "whoami") == 401
 
 
+def test_a_request_without_a_login_is_refused(api):
+    api.login = ""
+    assert [api.status("GET", path) for path in ("overview", "users")] == [401, 401]
+
+
+def test_an_imported_administrator_manages_vhosts_until_it_loses_its_tag(api):
+    user = {"name": new_name(), "password": "secret"}
+    for tag, status in (("administrator", 201), ("management", 401)):
+        assert api.status("POST", "definitions", {"users": [user | {"tags": [tag]}]}) == 204
+        imported = Api(api.address, user["name"], "secret")
+        assert imported.status("PUT", f"vhosts/{new_name()}", {}) == status
+
+
 def test_tags_and_permissions_decide_what_a_user_sees_and_does(api, vhost, channel):
     api.create(f"queues/{vhost}/q")
     theirs = api.await_item(f"vhosts/{vhost}/connections", len)[0]["name"]
