@@ -69,6 +69,10 @@ void add_rows(Store& store, const Survey& survey, admin::MqttSurvey& out) {
 kv::Reply apply_change(Store& store, const Change& change) {
     using enum Change::Kind;
     if (change.kind == DeleteSession) {
+        // A new session would use packet IDs again that the other broker may not have released.
+        if (intrudes_on_bridge(store, {.verb = Verb::Connect, .name = change.client}))
+            return kv::Reply::error(
+                "ERR this session belongs to a bridge; run asterias mqtt bridge remove");
         const auto session = store.find<Number>(key_of(Table::Client, change.client));
         store.begin_step();
         if (session) end_session(store, session->value);

@@ -87,6 +87,7 @@ def test_messages_cross_once_in_their_directions_with_their_prefixes(node, other
     for topic in "o/x", "i/x":
         there.publish(f"{name}/there/{topic}", "down", 2)
     assert here.receive()[:3] == (f"{name}/here/i/x", "down", 1)
+    asterias(node, "mqtt", "delete", f"$bridge/{name}", code=REFUSED)
     bridge(node, "remove", name)
 
 
