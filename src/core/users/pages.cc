@@ -32,9 +32,7 @@ Result<void> check_bytes(const Bytes& encoded) {
 // Returns the names that may have changed, for each page that has to be written.
 std::map<size_t, std::vector<std::string>> names_to_write(const Held& before,
                                                           const StoredUsers& users) {
-    std::map<size_t, std::vector<std::string>> names;
-    for (const size_t number : missing_pages(before.paging, before.pages))
-        names.try_emplace(number);
+    auto names = outdated_users(before);
     const StoredUsers none;
     users.for_each_difference(before.paging.ids.empty() ? none : before.table.users,
                               [&names](const std::string& name, const User*, const User*) {
@@ -59,6 +57,18 @@ std::vector<size_t> missing_pages(const Paging& paging, const Pages& pages) {
             missing.push_back(number);
     }
     return missing;
+}
+
+std::map<size_t, std::vector<std::string>> outdated_users(const Held& held) {
+    std::map<size_t, std::vector<std::string>> names;
+    for (const size_t number : missing_pages(held.paging, held.pages))
+        names.try_emplace(number);
+    if (names.empty()) return names;
+    for (const auto& [name, user] : held.table.users)
+        if (const auto page = names.find(page_of(name));
+            page != names.end() && !stays_in_section(name, user))
+            page->second.push_back(name);
+    return names;
 }
 
 Result<Held> with_pages(const Held& before, const Bytes& section, const Pages& arrived) {
@@ -116,7 +126,7 @@ Result<Written> written(const catalogue::Catalogue& catalogue, const Held& befor
                 (stays_in_section(name, found->second) ? rest.users[name] : page.users[name]) =
                     found->second;
         }
-        // An earlier version of a lost page may have a user that has moved or was removed since.
+        // An earlier version of a lost page may have a user that has since moved to the section.
         std::erase_if(page.users, [&](const auto& one) {
             return rest.users.contains(one.first) || !table.users.contains(one.first);
         });

@@ -30,6 +30,9 @@ struct Held {
 // Returns the numbers of the pages of which `pages` lacks the version that `paging` names.
 std::vector<size_t> missing_pages(const Paging& paging, const Pages& pages);
 
+// Returns the names of the users that are held in place of each missing page.
+std::map<size_t, std::vector<std::string>> outdated_users(const Held& held);
+
 // Returns what is held with another section and with further pages. Only these are decoded.
 // Errors: Corrupt, Unsupported.
 Result<Held> with_pages(const Held& before, const Bytes& section, const Pages& arrived);

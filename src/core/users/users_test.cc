@@ -304,7 +304,10 @@ TEST_F(ManyUsers, ALostPageIsWrittenAgainFromItsEarlierVersion) {
     store();
     held = with_pages(earlier, held.section, {}).value();
     table = held.table;
+    EXPECT_EQ(outdated_users(held).size(), 1u);
+    EXPECT_EQ(std::ranges::count(outdated_users(held).at(page_of("d7")), "d7"), 1);
     EXPECT_EQ(store().size(), 1u);
+    EXPECT_TRUE(outdated_users(held).empty());
     EXPECT_TRUE(held.table.users.at("d7").enabled);
 }
 

@@ -3,6 +3,7 @@
 #include "app/server/limits.def"
 #include "app/server/users/files.h"
 #include "app/server/users/pages.h"
+#include "base/text.h"
 #include "facet/rights/check.h"
 #include "facet/rights/permissions.h"
 #include "service/node/identity/keyspaces.h"
@@ -132,7 +133,8 @@ port::Task<> UserKeeper::follow() {
     following_.leave();
 }
 
-// A running node takes a change as a whole or not at all. A node that starts takes what it can get.
+// A running node takes a change as a whole or not at all, unless a recovery has lost a page of it.
+// A node that starts takes what it can get.
 port::Task<> UserKeeper::take_pages(Bytes section, users::Paging paging) {
     const HeldPtr before = held_;
     users::Pages arrived;
@@ -151,13 +153,16 @@ port::Task<> UserKeeper::take_pages(Bytes section, users::Paging paging) {
     const auto missing = users::missing_pages(paging, all);
     const size_t lacking = static_cast<size_t>(
         std::ranges::count_if(missing, [&](size_t number) { return paging.ids[number] != 0; }));
-    if (stops_ || (lacking > 0 && has_started_ &&
-                   (!lacks_pages_ || (fresh.empty() && section == before->section))))
-        co_return;
+    bool waits = lacking > 0 && has_started_ &&
+                 (!lacks_pages_ || (fresh.empty() && section == before->section));
+    // If the system group still names a page that it does not have, that page will never come.
+    if (waits && !lacks_pages_ && !fetched.is_in_doubt) waits = !co_await is_recorded(section);
+    if (stops_ || waits) co_return;
     if (lacking > 0)
-        parts_.log.warn(std::to_string(lacking) +
-                        " pages of the stored users are not up to date on this node. It fetches "
-                        "them when it reaches a node that has them");
+        parts_.log.warn(
+            std::to_string(lacking) +
+            " pages of the stored users are not up to date on this node. It fetches "
+            "them when it reaches a node that has them. Until then, their users have an earlier state");
     for (const auto& [number, page] : fresh)
         arrived[number] = page;
     auto next = co_await on_thread(pages_thread_, [&]() -> Result<HeldPtr> {
@@ -179,6 +184,28 @@ port::Task<> UserKeeper::take_pages(Bytes section, users::Paging paging) {
             at_hand_.erase(found);
     }
     adopt(std::move(*next));
+}
+
+port::Task<bool> UserKeeper::is_recorded(Bytes section) {
+    const auto recorded = co_await access().read_record();
+    co_return recorded && recorded->catalogue.section(Section::Users) == section;
+}
+
+// The earlier version of a page may have users and rights that were removed.
+void UserKeeper::report_lost_pages(const users::Held& held) {
+    for (const auto& [number, names] : users::outdated_users(held)) {
+        const std::string what =
+            "restore an earlier version of page " + std::to_string(number) + " of the users";
+        const std::string detail =
+            "a recovery has lost the latest changes of this page, so removed users and rights may "
+            "be back, and new users may be missing. Check these users: " +
+            without_controls(join_text(names, " ", std::identity()));
+        parts_.log.error("this node had to " + what + ": " + detail);
+        parts_.guard.with_audit([&](edge::Audit& audit) {
+            audit.add({edge::AuditEvent::Kind::Change, {"(recovery)", "", "file"}, what, detail},
+                      now());
+        });
+    }
 }
 
 // Returns the users of a section that the leader of the system group has just returned. In place
@@ -265,6 +292,8 @@ port::Task<Result<size_t>> UserKeeper::store(const users::Change& change) {
         kEnforceTime * static_cast<int64_t>(1 + stored->page_bytes / kEnforcedBytes);
     // A node that does not answer learns the change by gossip.
     std::ignore = co_await access().call_all(members, node::kUsers, generation, within);
+    // The next request to this node sees the change, however long this node takes to compile it.
+    if (is_behind()) co_await follow();
     co_return stored->removed;
 }
 
@@ -309,8 +338,11 @@ port::Task<Result<std::optional<UserKeeper::Stored>>> UserKeeper::try_to_store(
         stored.page_bytes += page.size();
         at_hand_[number] = page;
     }
-    const bool is_stored = CO_TRY(co_await store_with_pages(access(), recorded.version, written));
-    if (!is_stored) co_return std::nullopt;
+    const auto is_stored = co_await store_with_pages(access(), recorded.version, written);
+    if (is_stored ? *is_stored : is_stored.error().code == Errc::Timeout)
+        report_lost_pages(*before);
+    if (!is_stored) co_return std::unexpected(is_stored.error());
+    if (!*is_stored) co_return std::nullopt;
     if (!access().closing())
         access().first().catalogue().offer(
             node::read_catalogue(access().identity().founding, encode(written.catalogue)).value());

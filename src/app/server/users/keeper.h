@@ -75,7 +75,9 @@ private:
     void adopt(HeldPtr held);
     port::Task<> follow();
     port::Task<> take_pages(Bytes section, users::Paging paging);
+    port::Task<bool> is_recorded(Bytes section);
     port::Task<Result<HeldPtr>> held_for(Bytes section);
+    void report_lost_pages(const users::Held& held);
 
     port::Task<> answer(ShardId asker, Order order, Guard::Changed done);
     port::Task<Result<size_t>> carry_out(Order order);
