@@ -16,6 +16,9 @@ namespace {
 constexpr uint64_t kRoutePauseMsMin = 1000, kRoutePauseMsMax = 60'000;
 // The end of a delay writes a body of up to 32 MiB again, and a command writes at most 48 MiB.
 constexpr size_t kBytesBeforeEndOfDelay = 4 * 1024 * 1024;
+// With each copy, a command writes keys, a timer, the state of the queue and a notification.
+constexpr size_t kBytesBesideCopy = 1024;
+static_assert(kBytesBeforeEndOfDelay + kBodyAndCopiesBytesMax < kv::kEffectsBytesMax);
 
 // A drop-head queue drops only ready messages, so delayed ones do not count towards its limits.
 bool exceeds(const Queue& queue, uint64_t more_messages, uint64_t more_bytes) {
@@ -142,10 +145,13 @@ std::vector<uint64_t> reroute(Store& store, const Bytes& exchange, const Message
         .value_or(std::vector<uint64_t>());
 }
 
-// Each copy has the whole history, and a timer that writes too much would fail forever.
-std::vector<uint64_t> unless_too_large(std::vector<uint64_t> queues, const Message& message) {
-    if (queues.size() * (message.bytes_expected() - message.content.bytes()) > kCopiesBytesMax)
-        queues.clear();
+// Each copy has the whole history, and a timer or a parcel that writes too much would fail forever.
+// `writes_body` is true if the same command writes the content, too.
+std::vector<uint64_t> unless_too_large(std::vector<uint64_t> queues, const Message& message,
+                                       bool writes_body) {
+    const size_t copies = queues.size() * (message.bytes_expected() - message.content.bytes());
+    const size_t all = message.body_bytes + copies + queues.size() * kBytesBesideCopy;
+    if (copies > kCopiesBytesMax || (writes_body && all > kBodyAndCopiesBytesMax)) queues.clear();
     return queues;
 }
 
@@ -167,7 +173,7 @@ std::vector<uint64_t> dead_letter_queues(Store& store, const Queue& from, Messag
     auto queues = reroute(store, name.beside(message.exchange.view()), message,
                           where == DeadLetters::ToExchange);
     std::erase_if(queues, [&](uint64_t id) { return is_cycle(message, *store.queue(id)); });
-    return unless_too_large(std::move(queues), message);
+    return unless_too_large(std::move(queues), message, from.is_remote());
 }
 
 // True if an unroutable dead letter stays for a retry. One that overflowed the queue never stays.
@@ -193,7 +199,7 @@ void end_delay(Store& store, const Queue& from, Message message) {
     message.content.properties = with_negated_delay(message.content.properties);
     const Bytes exchange =
         Name::of(from.definition.name).beside(from.settings().dead_exchange.view());
-    const auto queues = unless_too_large(reroute(store, exchange, message, true), message);
+    const auto queues = unless_too_large(reroute(store, exchange, message, true), message, true);
     store.spend(queues.size());
     ++(queues.empty() ? from.state.dropped : from.state.delivered);
     if (queues.empty()) return;
