@@ -25,8 +25,7 @@ Store::Store(kv::Run& run) : FacetStore(run), budget(kBudget) {
         head.epoch += is_restored;
         // Skip ahead: consumers may have seen IDs of lost messages, and treat reuse as duplicates.
         if (is_restored || recovery::jumps_between(run.stored(0)->version, run.context.revision))
-            head.last_number = std::max(head.last_number, static_cast<uint64_t>(wall_ms) * 1000 +
-                                                              head.group * kNumbersOfGroup);
+            skip_numbers();
         const int64_t before_ms = head.now_ms;
         head.now_ms += std::max<int64_t>(0, wall_ms - std::exchange(head.wall_ms, wall_ms));
         if (!is_restored) head.stood_ms += standstill_ms(before_ms, head.armed_ms, head.now_ms);
@@ -35,9 +34,13 @@ Store::Store(kv::Run& run) : FacetStore(run), budget(kBudget) {
     head_before_ = encode(head);
 }
 
+void Store::skip_numbers() {
+    const auto wall_ms = static_cast<uint64_t>(run().context.now_ms);
+    head.last_number = std::max(head.last_number, wall_ms * 1000 + head.group * kNumbersOfGroup);
+}
+
 void Store::become(uint64_t group) {
-    head.group = group;
-    head.last_number = std::max(head.last_number, group * kNumbersOfGroup);
+    if (std::exchange(head.group, group) != group) skip_numbers();
 }
 
 void Store::finish() {

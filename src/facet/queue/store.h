@@ -66,6 +66,9 @@ public:
 
     int64_t now() const { return head.now_ms; }
     uint64_t next_number() { return ++head.last_number; }
+    // Moves the counter beyond the numbers that this group may have used before it lost data. Its
+    // peers still know those as the ids of queues, and as parcels that they have applied.
+    void skip_numbers();
     // Records which group this is, and moves the counter into the range of that group.
     void become(uint64_t group);
     Checked<> check_room_for_definition() const;

@@ -53,10 +53,11 @@ Checked<Queue> create_queue(Store& store, Definition definition) {
     TRY(check_host(store, Name::of(definition.name).host));
     TRY(store.check_room_for_definition());
     definition.home = choose_home(store, definition);
+    if (definition.home != kOwner && !std::exchange(store.head.has_placed, true))
+        store.skip_numbers();
     const Queue queue = store_queue(store, store.next_number(), std::move(definition));
     govern(store, queue);
     if (!queue.is_remote()) return queue;
-    store.head.has_placed = true;
     post_definition(store, queue.id, queue.definition);
     // Clients that wait for a message of the queue have to wait at its home from now on.
     kv::ring(store.run(), bell_of_queue(queue.definition.name.view()));

@@ -106,6 +106,23 @@ TEST_F(TwoGroups, AGroupThatHasLostAQueueGetsItAgainWithTheMessage) {
     EXPECT_EQ(home.figure("q", "ready"), 1);
 }
 
+TEST_F(TwoGroups, AGroupThatBeginsEmptyAgainReusesNoNumber) {
+    const uint64_t id = place("q");
+    for (const int64_t count : {1, 2}) {
+        home.run(Call::Put, "q m");
+        reject_next("q");
+        exchange();
+        EXPECT_EQ(owner.figure("q:dead", "ready"), count);
+        home.store.state.clear();
+        ++home.store.now_ms;
+        ask(kOwner, Call::Place, Placing{.missing = {id}});
+        exchange();
+    }
+    owner.store.state.clear();
+    ++owner.store.now_ms;
+    EXPECT_FALSE(is_miss(home, place("q")));
+}
+
 TEST_F(TwoGroups, ADeliveryThatSkipsParcelsIsRefused) {
     EXPECT_EQ(ask(1, Call::Deliver, Delivery{kOwner, 1, 7}).kind, kv::Reply::Kind::Error);
 }
