@@ -34,6 +34,9 @@ Outcome take_message(Store& store, const Step& step, bool is_owner) {
     const auto has_matched =
         publish(store, message, step.session, is_owner ? Source::Client : Source::ReplacedClient);
     if (!has_matched) return outcome_of(has_matched.error());
+    // After Success, the connection puts this step's stamp on its live messages. If a replaced one
+    // did so, the doors would drop all live messages of its successor, whose stamp is lower.
+    if (!is_owner) return {Reason::NoSubscribers};
     if (message.qos < 2) return {*has_matched ? Reason::Success : Reason::NoSubscribers};
     store.put_as(receipt, Number());
     ++store.inbox(step.session)->receipts;

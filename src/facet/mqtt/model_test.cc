@@ -246,6 +246,20 @@ TEST(Mqtt, APageSaysUpToWhichStampTheInboxIsComplete) {
     EXPECT_EQ(stamps(1).through, all.through - 1);
 }
 
+TEST(Mqtt, AReplacedConnectionPublishesWithoutGettingAPlaceInTheOrder) {
+    Bench bench;
+    const uint64_t session = bench.connect("c");
+    bench.run({.verb = Verb::Subscribe, .session = session, .name = "t"});
+    bench.run({.verb = Verb::Connect, .link = 1, .name = "c", .expiry_s = kNeverExpires});
+    Step late{.verb = Verb::Publish, .session = session, .message = message_of("t", "x", 0)};
+    EXPECT_EQ(bench.run(late).reason, Reason::NoSubscribers);
+    const Fetch asked{bench.holder, 0, {{1, session, 0, 2}}};
+    const kv::Reply reply = bench.store.run(command_of(Call::Fetch, asked));
+    EXPECT_EQ(kv::answer_in<Pages>(reply).value().pages.at(0).stamps.origins.at(0).session, 0);
+    late.is_clean = true;
+    EXPECT_EQ(bench.run(late).reason, Reason::TakenOver) << "nothing may follow a will";
+}
+
 TEST(Mqtt, ARetainedMessageThatAnEarlierVersionStoredUnderAReservedTopicCanBeDeleted) {
     Bench bench;
     const std::string before = "$SYS/brokeR/uptime", reserved = "$SYS/broker/uptime";
