@@ -412,8 +412,7 @@ void Session::on_room() {
     if (outbox_.has_more && room() > 0) parts_.holder.fetch(*this);
     if (waiting_.bytes() > 0 && !are_retained_due()) {
         waiting_.forget_outdated();
-        for (const WaitingRoom::Live& live : waiting_.take_ready())
-            write(live.message, live.manner);
+        write_waiting(waiting_.take_ready());
         connection_.count_unread();
     }
     if (outbox_.next < retained_until_ || is_replaying_ || replays_.empty()) return;
@@ -437,8 +436,7 @@ void Session::on_page(const mqtt::Page& page) {
         const mqtt::Delivery& delivery = page.deliveries[i];
         const mqtt::Origin& origin = page.stamps.origins[i];
         outbox_.next = delivery.number;
-        for (const WaitingRoom::Live& live : waiting_.take_before(origin, are_retained_due()))
-            write(live.message, live.manner);
+        write_waiting(waiting_.take_before(origin, are_retained_due()));
         parts_.relay.advance(origin);
         const bool is_outdated = !origin.session && delivery.manner.retain &&
                                  delivery.state == mqtt::Delivery::State::New &&
@@ -475,9 +473,22 @@ void Session::on_live(const mqtt::Message& message, const mqtt::Manner& manner,
     if (is_sending() && !are_retained_due() &&
         (waiting_.lets_pass(origin) || MUTANT(mqtt_live_overtakes_stored)))
         write(message, manner);
-    else if (waiting_.add({compacted(message), manner, origin}))
+    else if (waiting_.add({compacted(message), manner, origin, parts_.gateway.now()}))
         parts_.holder.fetch(*this);
     connection_.count_unread();
+}
+
+// The wait counts towards the expiry, as it does in the store.
+void Session::write_waiting(std::vector<WaitingRoom::Live> all) {
+    for (auto& [message, manner, origin, since] : all) {
+        const int64_t waited_s = message.expiry_s ? (parts_.gateway.now() - since) / seconds(1) : 0;
+        if (waited_s > 0 && waited_s >= *message.expiry_s) {
+            count_dropped();
+            continue;
+        }
+        if (message.expiry_s) *message.expiry_s -= static_cast<uint32_t>(waited_s);
+        write(message, manner);
+    }
 }
 
 bool Session::write(const mqtt::Message& message, const mqtt::Manner& manner, uint16_t id,

@@ -78,6 +78,7 @@ private:
     uint64_t room() const;
     bool are_retained_due() const;
     void send(const mqtt::Delivery& delivery);
+    void write_waiting(std::vector<WaitingRoom::Live> all);
     bool write(const mqtt::Message& message, const mqtt::Manner& manner, uint16_t id = 0,
                bool is_duplicate = false);
     void count_dropped();

@@ -21,6 +21,7 @@ public:
         mqtt::Message message;
         mqtt::Manner manner;
         mqtt::Origin origin;
+        Instant since{};
     };
 
     bool lets_pass(const mqtt::Origin& origin) const {
