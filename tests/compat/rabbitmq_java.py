@@ -44,6 +44,10 @@ FAILURES = {
         "One expects that a login of more than 8 KiB is refused."
     ),
     "UserIDHeader.impersonatedUserId": "One needs the user tag `impersonator`.",
+} | {
+    f"{unit}.{breaks}StrippedFrom{kind}Name": "Six expect that line breaks are removed from names."
+    for unit, kind in (("ExchangeDeclare", "Exchange"), ("QueueLifecycle", "Queue"))
+    for breaks in ("singleLineFeed", "multipleLineFeeds", "multipleLineFeedAndCarriageReturns")
 }
 STAND_IN = """#!/usr/bin/python3 -I
 import json, sys, urllib.request
@@ -216,7 +220,7 @@ def main():
             total += len(results)
             failed += faults
     if not units:
-        reasons = " ".join(FAILURES[test] for test in failed if test in FAILURES)
+        reasons = " ".join(dict.fromkeys(FAILURES[test] for test in failed if test in FAILURES))
         passed = total - len(failed)
         print(f"| RabbitMQ's Java client | {VERSION} | {passed} | {total} | {reasons} |")
     if unexplained := [test for test in failed if test not in FAILURES]:

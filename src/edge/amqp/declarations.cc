@@ -16,24 +16,12 @@ bool read_flags(amqp::Reader& in, Step& step, std::initializer_list<uint16_t> fl
     return bits & 1;
 }
 
-// Like RabbitMQ, declarations, deletions and bindings ignore line breaks in a name.
-Bytes without_line_breaks(Bytes name) {
-    if (name.view().find_first_of("\r\n") == std::string_view::npos) return name;
-    std::string text = name.str();
-    std::erase_if(text, [](char letter) { return letter == '\r' || letter == '\n'; });
-    return Bytes::copy(text);
-}
-
-Bytes read_full_name(Line& line, amqp::Reader& in) {
-    return line.full_name(without_line_breaks(in.short_text()));
-}
-
 std::optional<Method> unless(bool is_no_wait, Method reply) {
     return is_no_wait ? std::nullopt : std::optional(reply);
 }
 
 Checked<Declaration> read_of_exchange(Line& line, Method method, amqp::Reader& in) {
-    Declaration made{{.name = read_full_name(line, in)}};
+    Declaration made{{.name = line.full_name(in.short_text())}};
     auto& [step, command, reply] = made;
     if (method == Method::ExchangeDeclare) {
         step.verb = Verb::DeclareExchange;
@@ -53,7 +41,7 @@ Checked<Declaration> read_of_exchange(Line& line, Method method, amqp::Reader& i
         step.verb = binds ? Verb::Bind : Verb::Unbind;
         command = binds ? CommandId::ExchangeBind : CommandId::ExchangeUnbind;
         step.flags = flag::kToExchange;
-        step.other = std::exchange(step.name, read_full_name(line, in));
+        step.other = std::exchange(step.name, line.full_name(in.short_text()));
         step.key = in.short_text();
         reply = unless(in.u8() & 1, binds ? Method::ExchangeBindOk : Method::ExchangeUnbindOk);
         step.arguments = read_arguments(in);
@@ -63,7 +51,7 @@ Checked<Declaration> read_of_exchange(Line& line, Method method, amqp::Reader& i
 
 Declaration read_queue_declaration(Line& line, amqp::Reader& in, Bytes& last_queue) {
     Declaration made{{Verb::DeclareQueue}, CommandId::QueueCreate};
-    Bytes name = without_line_breaks(in.short_text());
+    Bytes name = in.short_text();
     made.reply =
         unless(read_flags(in, made.step,
                           {flag::kPassive, flag::kDurable, flag::kExclusive, flag::kAutoDelete}),
@@ -86,8 +74,7 @@ Declaration read_queue_declaration(Line& line, amqp::Reader& in, Bytes& last_que
 
 Checked<Declaration> read_of_queue(Line& line, Method method, amqp::Reader& in,
                                    const Bytes& last_queue) {
-    const Bytes given =
-        method == Method::QueuePurge ? in.short_text() : without_line_breaks(in.short_text());
+    const Bytes given = in.short_text();
     if (!in.ok()) return malformed();
     Declaration made{{.name = line.full_name(TRY(queue_or_last(given, last_queue)))}};
     auto& [step, command, reply] = made;
@@ -104,7 +91,7 @@ Checked<Declaration> read_of_queue(Line& line, Method method, amqp::Reader& in,
         const bool binds = method == Method::QueueBind;
         step.verb = binds ? Verb::Bind : Verb::Unbind;
         command = binds ? CommandId::ExchangeBind : CommandId::ExchangeUnbind;
-        step.other = std::exchange(step.name, read_full_name(line, in));
+        step.other = std::exchange(step.name, line.full_name(in.short_text()));
         step.key = in.short_text();
         if (given.empty() && step.key.empty()) step.key = last_queue;
         reply = binds ? unless(in.u8() & 1, Method::QueueBindOk) : Method::QueueUnbindOk;

@@ -277,17 +277,6 @@ def test_a_wrong_method_closes_only_its_channel(channel):
     assert drain(channel, queue) == ["kept"]
 
 
-def test_line_breaks_in_declared_names_are_ignored(addresses, channel):
-    queue, exchange = new_name(), new_name()
-    with wire_to(addresses[0]) as wire:  # pika would wait for an answer with the name that it sent
-        wire.send(method_frame(spec.Queue.Declare(queue=f"\r{queue}\n", durable=True)))
-        assert wire.await_method(spec.Queue.DeclareOk).queue == queue
-    channel.exchange_declare(f"{exchange}\n", "fanout")
-    channel.queue_bind(f"{queue}\r\n", f"\n{exchange}")
-    channel.basic_publish(exchange, "", "m")
-    assert channel.queue_delete(f"{queue}\n").method.message_count == 1
-
-
 def test_unknown_arguments_are_ignored(channel):
     unknown = {"x-team": "billing"}
     queue = new_queue(channel, unknown)

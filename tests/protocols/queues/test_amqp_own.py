@@ -125,6 +125,18 @@ def test_a_message_expires_behind_one_that_stays(channel):
     assert drain(channel, queue) == ["stays"]
 
 
+def test_a_line_break_is_a_part_of_a_name(channel):
+    plain = new_queue(channel)
+    name = f"{plain}\n"
+    assert channel.queue_declare(name, durable=True).method.queue == name
+    channel.exchange_declare(name, "fanout", auto_delete=True)
+    channel.queue_bind(name, name)
+    channel.basic_publish(name, "", "routed")
+    put(channel, name, "direct")
+    assert channel.queue_delete(name).method.message_count == 2
+    assert depth(channel, plain) == 0
+
+
 def test_arguments_without_a_meaning_here_are_refused_by_name(channel):
     queue = new_queue(channel, {"x-queue-mode": "lazy", "owner": "billing"})
     for words, action in [
