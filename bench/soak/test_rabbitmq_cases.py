@@ -13,7 +13,8 @@ def test_rabbitmq(only: str = "") -> None:
     with Rabbit(1, plugins=("rabbitmq_management", "rabbitmq_consistent_hash_exchange")) as rabbit:
         rabbit.control("add_vhost", "shop")
         rabbit.control("set_permissions", "--vhost", "shop", "guest", ".*", ".*", ".*")
-        tests = [f"tests/protocols/queues/test_{name}.py" for name in ("amqp", "policies", "management")]
+        names = "amqp", "policies", "management"
+        tests = [f"tests/protocols/queues/test_{name}.py" for name in names]
         peer, api = "%s:%d" % rabbit.addresses()[0], f"127.0.0.1:{rabbit.http_ports[0]}"
         command = [sys.executable, "-m", "pytest", *tests, "-k", only]
         output_of(*command, AMQP_PEER=peer, AMQP_PEER_HTTP=api)
