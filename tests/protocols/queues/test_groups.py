@@ -256,3 +256,11 @@ def test_a_backup_of_several_groups_is_restored_on_one_node(node, pair, start_cl
     (taken,) = surely(alone, "QUEUE.TAKE", source)
     surely(alone, "QUEUE.NACK", source, fields(taken)["receipt"], "DEAD")
     assert bodies(alone, dead) == [b"m"]
+
+
+def test_an_import_stores_its_batch_once_at_the_home_of_the_queue(nodes, pair):
+    for name in pair:
+        for one in nodes:
+            words = "QUEUE.IMPORT", name, "old", "MESSAGE", b"\0\0\2\0\0", "body", "MARK", "a"
+            assert fields(surely(one, *words))["mark"] == b"a"
+        assert bodies(nodes[0], name) == [b"body"]

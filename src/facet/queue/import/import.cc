@@ -26,6 +26,8 @@ Room room_in(const Queue& queue) {
     const auto rest = [](uint64_t limit, uint64_t used) {
         return std::min<uint64_t>(limit - std::min(limit, used), INT64_MAX);
     };
+    // A queue that is above its limit of bytes refuses even an empty body.
+    if (queue.state.bytes > queue.settings().max_bytes) return {0, 0};
     return {rest(queue.settings().max_length, queue.state.ready + queue.state.delayed),
             rest(queue.settings().max_bytes, queue.state.bytes)};
 }
