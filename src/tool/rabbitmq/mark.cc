@@ -36,8 +36,8 @@ bool has_message_id(const queue::Imported& message) {
 
 std::vector<bool> stored_already(std::span<const Delivery> deliveries, const Mark& mark) {
     std::vector<bool> stored(deliveries.size());
-    if (mark.fingerprints.empty()) return stored;
-    std::multiset<uint64_t> others(mark.fingerprints.begin(), mark.fingerprints.end() - 1);
+    std::set<uint64_t> others(mark.fingerprints.begin(), mark.fingerprints.end());
+    if (others.empty() || others.size() < mark.fingerprints.size()) return stored;
     std::vector<size_t> matches;
     for (size_t i = 0; i < deliveries.size(); ++i) {
         const queue::Imported& message = deliveries[i].message;
@@ -49,12 +49,12 @@ std::vector<bool> stored_already(std::span<const Delivery> deliveries, const Mar
             matches.push_back(i);
             continue;
         }
-        stored[i] = true;
         // A later message can overtake the witness only if it has another priority.
         const auto priority = properties_in(message)[Property::Priority];
         const bool is_unacknowledged = std::ranges::any_of(matches, [&](size_t match) {
             return properties_in(deliveries[match].message)[Property::Priority] == priority;
         });
+        stored[i] = is_unacknowledged || has_message_id(message);
         for (const size_t match : matches)
             stored[match] = stored[match] || is_unacknowledged;
         break;

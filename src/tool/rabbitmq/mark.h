@@ -7,6 +7,8 @@
 //    exists, the witness is in RabbitMQ, and it comes back before any later message like it.
 // 2. One acknowledgement covers the other messages, so they come back together or not at all.
 // 3. A batch whose messages all have a message ID needs no witness.
+// 4. The witness may expire or go to a consumer while no import runs. So a witness that comes back
+//    alone proves nothing, and neither does a batch in which the same bytes occur twice.
 // Threading: pure functions.
 #pragma once
 

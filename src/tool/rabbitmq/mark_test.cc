@@ -39,16 +39,18 @@ std::string stored_again(std::string_view batch, std::string_view head,
 
 TEST(RabbitMark, ABatchThatComesBackIsNotStoredAgain) {
     EXPECT_EQ(stored_again("abc", "abcde"), "de");
-    EXPECT_EQ(stored_again("abc", "cde"), "de");
+    EXPECT_EQ(stored_again("123", "345"), "45");
     EXPECT_EQ(stored_again("Abc", "XAbcd"), "Xd");
     EXPECT_EQ(stored_again("123", "1245"), "45");
     EXPECT_EQ(stored_again("", "ab"), "ab");
 }
 
 TEST(RabbitMark, ALaterMessageWithTheSameBytesIsNeverDropped) {
-    EXPECT_EQ(stored_again("abc", "cabc"), "abc");
-    EXPECT_EQ(stored_again("aaa", "aaaa"), "aaa");
-    EXPECT_EQ(stored_again("Ab", "Ab"), "A");
+    EXPECT_EQ(stored_again("abc", "cabc"), "cabc");
+    EXPECT_EQ(stored_again("aaa", "aaaa"), "aaaa");
+    EXPECT_EQ(stored_again("a", "aa"), "aa");
+    EXPECT_EQ(stored_again("1212", "1212"), "1212");
+    EXPECT_EQ(stored_again("Ab", "Ab"), "Ab");
     EXPECT_EQ(stored_again("abc", "ab"), "ab");
     EXPECT_EQ(stored_again("abc", "abc", false), "abc");
 }
