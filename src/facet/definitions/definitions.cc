@@ -112,11 +112,11 @@ public:
         entry.queue = entry.name;
         entry.is_quorum = given.string("type") == "quorum";
         entry.is_auto_delete = given.boolean("auto_delete");
-        if (given.boolean("exclusive"))
-            entry.reason = "an exclusive queue belongs to its connection";
-        if (given.string("type").contains("stream") ||
-            given["arguments"].string("x-queue-type") == "stream")
-            entry.reason = "streams are not supported";
+        entry.is_exclusive = given.boolean("exclusive");
+        entry.is_stream = given.string("type").contains("stream") ||
+                          given["arguments"].string("x-queue-type") == "stream";
+        if (entry.is_exclusive) entry.reason = "an exclusive queue belongs to its connection";
+        if (entry.is_stream) entry.reason = "streams are not supported";
         declare(std::move(entry), given, queue::Call::Create);
     }
 

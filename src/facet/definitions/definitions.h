@@ -29,7 +29,8 @@ struct Entry {
     std::vector<std::string> command{};  // for a user, it is ACL SETUSER with the permissions
     std::string reason{};                // why it is not imported; then it has no command
     std::string queue{};  // the name of a queue, or of the queue that a binding leads to
-    bool is_quorum = false, is_auto_delete = false;  // of a queue
+    // These describe a queue.
+    bool is_quorum = false, is_stream = false, is_exclusive = false, is_auto_delete = false;
 };
 
 struct Choice {

@@ -61,8 +61,9 @@ Result<std::string> list_at(const Job& job, const ManagementApi& api, const std:
     return std::move(answer->body);
 }
 
-// Returns why a queue that could be created is better left to its clients, or an empty string.
+// Returns why the messages of a queue are not meant to move, or an empty string.
 std::string reason_to_leave(const definitions::Entry& entry) {
+    if (entry.is_stream || entry.is_exclusive) return entry.reason;
     if (entry.is_auto_delete)
         return "an auto-delete queue ends with its consumers, which declare it again";
     if (entry.name.starts_with("mqtt-subscription-"))
@@ -89,13 +90,16 @@ Result<Topology> read_topology(Job& job, const ManagementApi& api) {
             (!entry.queue.empty() && !is_chosen_queue(job.options, entry.queue)) ||
             staying.contains(queue))
             continue;
-        if (is_queue && entry.reason.empty()) entry.reason = reason_to_leave(entry);
+        // A queue whose declaration is refused still has messages that must not be overlooked.
+        if (const std::string why = is_queue ? reason_to_leave(entry) : ""; !why.empty())
+            entry.reason = why;
+        else if (is_queue)
+            topology.queues[queue] = {.is_quorum = entry.is_quorum};
         if (!entry.reason.empty()) {
             if (is_queue) staying.insert(queue);
             job.left_out[{entry.kind, entry.vhost, entry.name}] = entry.reason;
             continue;
         }
-        if (is_queue) topology.queues[queue] = {.is_quorum = entry.is_quorum};
         topology.entries.push_back(std::move(entry));
     }
     return topology;

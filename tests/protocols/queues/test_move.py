@@ -122,6 +122,7 @@ def test_the_topology_and_the_messages_arrive_as_they_were(source, target, old, 
             entry("own", exclusive=True),
             entry("brief", auto_delete=True),
             entry("skipped"),
+            entry(odd := new_queue(old), arguments={"x-max-age": "1D"}),
         ],
         "bindings": [entry("", destination=queue, **ends) for queue in (name, "own", "skipped")],
     }
@@ -133,8 +134,12 @@ def test_the_topology_and_the_messages_arrive_as_they_were(source, target, old, 
         assert told(target, *words, "--no-messages")["waiting"] == 30
         result = told(target, *words)
         assert (result["imported"], result["waiting"], result["created"]["existing"]) == (30, 0, 4)
-        assert [one["name"] for one in result["left_out"]] == ["brief", "log", "own"]
+        assert {one["name"] for one in result["left_out"]} == {"brief", "log", "own", odd}
         assert told(target, *words, "--compare")["equal"]
+        put(old, odd, "0")
+        for more in ([], ["--compare"]):
+            (problem,) = told(target, *words, *more, code=CHECK_FAILED)["problems"]
+            assert problem["name"] == odd and "1 message" in problem["reason"]
     for number in sorted(range(30), key=lambda number: -(number % 3)):
         method, properties, body = new.basic_get(name, auto_ack=True)
         assert (method.exchange, method.routing_key) == (exchange, f"order.{number}")
@@ -183,7 +188,7 @@ def test_a_source_that_is_the_target_or_is_absent_moves_nothing(target, new):
         ("abcdefg", False, 4, "abcdefg"),
         ("abcdefg", True, 5, "abcdefg"),
         ("abcdefg", False, 5, "abcdeefg"),
-        ("aaaaaaa", False, 4, 10 * "a"),
+        ("aaaaaaa", False, 4, 11 * "a"),
     ],
 )
 def test_a_kill_loses_nothing_and_duplicates_only_as_the_manual_says(
@@ -214,6 +219,13 @@ def test_follow_waits_for_the_last_consumer_and_for_room(source, target, old, ne
         run.terminate()
         result = json.loads(run.communicate(timeout=60)[0])
     assert (run.returncode, result["imported"], result["caught_up"]) == (DONE, 4, True)
+
+
+def test_a_queue_above_its_limit_of_bytes_has_no_room_for_an_empty_body(target):
+    surely(target, "QUEUE.PUT", name := new_name(), "long")
+    surely(target, "QUEUE.CREATE", name, "MAXBYTES", 1)
+    words = "QUEUE.IMPORT", name, "old", "MESSAGE", b"\0\0\2\0\0", "", "MARK", "a"
+    assert surely(target, *words) == [b"mark", b"", b"room", 0, b"room_bytes", 0]
 
 
 def test_a_repeated_or_late_command_stores_nothing(target, new):
