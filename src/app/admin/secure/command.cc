@@ -35,7 +35,14 @@ Result<catalogue::Catalogue> closed_to_guests(const AdminTarget& target,
     users::UserMap configured;
     for (const auto& [name, account] : known->accounts())
         if (target.settings.settings.users.contains(name)) configured[name] = account->user;
-    TRY(users::check_administrator_stays(before, after, {rights::vocabulary(), configured, 0}));
+    const auto stays =
+        users::check_administrator_stays(before, after, {rights::vocabulary(), configured, 0});
+    if (!stays && !before.paging.ids.empty())
+        return fail(Errc::Conflict,
+                    "nothing was done: no administrator with the role admin could log in "
+                    "afterwards. In a cluster that has had more than 128 users, rules such as "
+                    "+@all do not count. Add one first: asterias user add NAME --role admin");
+    TRY(stays);
     return next;
 }
 
