@@ -5,6 +5,7 @@
 #include "core/store/fence.h"
 #include "core/store/well_formed.h"
 #include "core/transaction/step.h"
+#include "facet/queue/groups/places.h"
 #include "service/execute/fingerprint.h"
 
 namespace asterias::replica {
@@ -23,6 +24,7 @@ int64_t result_deadline(const kv::Command& command, const kv::Context& context) 
 bool is_for_now(const kv::Reply& reply) {
     return reply.kind == kv::Reply::Kind::Error &&
            (reply.text.view() == kv::kNotReleased || reply.text.view() == kv::kUnknownEra ||
+            reply.text.view() == queue::kElsewhereError ||
             reply.text.view().starts_with(kv::kInternalError));
 }
 
