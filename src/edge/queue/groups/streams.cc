@@ -40,16 +40,18 @@ void Streams::begin_wave(Id id) {
     }
     Inquiry inquiry;
     std::vector<queue::Route> cached;
-    bool is_cached = true;
+    bool is_cached = true, may_miss = false;
     size_t questions = 0;
     const size_t most = std::min({stream.held.size(), stream.wave_max, kRequestsOfWave});
     for (stream.wave = 0; stream.wave < most;) {
-        Held& held = stream.held[stream.wave++];
+        Held& held = stream.held[stream.wave];
         const kv::Command& command = held.request.command;
+        // A command on keys would overtake an earlier request that meets a stale place.
+        if (may_miss && !has_queue_command(command)) break;
+        may_miss = has_queue_command(command);
+        ++stream.wave;
         const Placed& placed = held.placed.emplace(command, inquiry);
-        // A group would store its refusal as the result of a named request.
-        const bool may_guess =
-            placed.is_simple() && held.misses == 0 && command.request.client.empty();
+        const bool may_guess = placed.is_simple() && held.misses == 0;
         is_cached &= may_guess || placed.answers_needed() == 0;
         if (is_cached && placed.answers_needed() > questions) {
             const auto place = directory_.cached(command.values[0]);
