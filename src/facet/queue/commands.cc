@@ -164,6 +164,9 @@ Checked<Reply> create(Store& store, const Request& request) {
     change_settings(definition.settings, request);
     govern(store, queue);
     note_use(store, queue);
+    // The timer of an unused queue is at its home, where a definition starts it anew.
+    if (!is_new && queue.is_remote() && queue.settings().unused_ms != kNone)
+        post_definition(store, queue.id, queue.definition);
     store.want(Chore::Serve, queue.id);
     return reply_with(is_new);
 }
@@ -208,7 +211,7 @@ Reply queue_retry(Run& run) { return with_request(run, queue::retry_named); }
 
 Reply queue_import(Run& run) {
     return with_request(run, [](queue::Store& store, const queue::Request& request) {
-        return queue::import_messages(store, request.step.name, request.import);
+        return queue::import_messages(store, request.step.name, request.imported);
     });
 }
 

@@ -20,7 +20,6 @@ enum class Kind : char {
     Link = 'L',          // by peer: how far the parcels to and from another group have come
     Parcel = 'M',        // by peer and number: the outbox (groups/parcels.h)
     Tombstone = 'T',     // by queue: it is deleted, and the owner has not confirmed that
-    Marks = 'I',         // by queue: how far the imports have come (import/import.h)
     Listener = 'a',      // by queue, rank and order: each consumer of a queue
     Binding = 'b',       // by exchange, words of the pattern, destination and fingerprint
     Content = 'c',       // by number

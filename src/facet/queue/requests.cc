@@ -130,9 +130,9 @@ Result<> add_imported(Request& request, const Given& given) {
     message->body = given.words[1];
     if (const auto checked = check_imported(*message); !checked)
         return refuse(checked.error().context);
-    if (request.import.messages.size() == kCountMax)
+    if (request.imported.size() == kCountMax)
         return refuse("a command takes at most 1000 messages (queue-count-max)");
-    request.import.messages.push_back(std::move(*message));
+    request.imported.push_back(std::move(*message));
     return {};
 }
 
@@ -266,12 +266,7 @@ constexpr Argument kPolicyOptions[] = {
 };
 constexpr Argument kPolicyDeleteOptions[] = {kOfOperator};
 constexpr Argument kPolicyListOptions[] = {kListOptions[0], kOfOperator, kAfter, kPageSize};
-constexpr grammar::Type kMarkText{Takes::Text, 0, kArgumentsBytesMax, "a mark has at most 16384 bytes (queue-arguments-bytes-max)"};
-constexpr Argument kImportSource{"source", "source", {Takes::Text, 1, kNameBytesMax, "the name of a source has 1 to 255 bytes"},
-                                 kInto<&Request::import, &Import::source>, "Name of the broker that the messages come from"};
 constexpr Argument kImportOptions[] = {
-    {"PREVIOUS mark", "previous", kMarkText, kInto<&Request::import, &Import::previous>, "The mark that the queue must have for this source"},
-    {"MARK mark", "mark", kMarkText, kInto<&Request::import, &Import::mark>, "The new mark; without it, nothing is stored"},
     {"MESSAGE head body", "message", grammar::kPair, kInto<add_imported>, "A message; the head has its encoded exchange, routing key and properties"},
 };
 
@@ -288,7 +283,7 @@ constexpr grammar::Command kCommands[] = {
     {CommandId::QueuePeek, {kQueueName}, kPeekOptions, "queue peek", {"/v1/queue/peek", "messages", "", "properties"}},
     {CommandId::QueueInfo, {kQueueName}, {}, "queue describe", {"/v1/queue/info", "", "", "arguments effective_policy"}},
     {CommandId::QueueList, {}, kListOptions, "queue list", {"/v1/queue/list", "queues", "name"}},
-    {CommandId::QueueImport, {kQueueName, kImportSource}, kImportOptions},
+    {CommandId::QueueImport, {kQueueName}, kImportOptions},
     {CommandId::ExchangeCreate, {kExchangeName, kExchangeType}, kExchangeOptions, "queue exchange create", {"/v1/exchange/create"}},
     {CommandId::ExchangeDelete, {kExchangeName}, kExchangeDeleteOptions, "queue exchange delete", {"/v1/exchange/delete"}},
     {CommandId::ExchangeBind, {kExchangeName, kDestination, kPattern}, kBindOptions, "queue exchange bind", {"/v1/exchange/bind"}},

@@ -29,7 +29,7 @@ struct Request {
         max_bytes{}, max_age_ms{}, dedup_ms{};
     std::optional<Overflow> overflow{};
     Bytes dead_queue{};  // the name includes the virtual host (names.h)
-    Import import{};
+    std::vector<Imported> imported{};
     Policy policy{};
     bool is_operator = false;
 };

@@ -296,7 +296,6 @@ uint64_t delete_queue(Store& store, const Queue& queue) {
     if (queue.state.consumers > 0) store.want(Chore::Dismiss, id);
     if (const Bytes& owner = queue.definition.owner; !owner.empty())
         store.remove(key_of(Kind::Owned, owner, id));
-    if (const std::string marks = key_of(Kind::Marks, id); store.get(marks)) store.remove(marks);
     post_deletion(store, queue);
     store.want(Chore::Unbind, id);
     --store.head.definitions;

@@ -197,7 +197,7 @@ Result<> Connection::read_delivery(const Answer& answer, Wanted wanted, Taken& t
     if (answer.method == Method::BasicDeliver) in.short_text();
     Delivery delivery{.tag = in.u64()};
     queue::Imported& message = delivery.message;
-    delivery.is_redelivered = in.u8() & 1;
+    in.u8();  // the flag `redelivered`
     message.exchange = in.short_text();
     message.routing_key = in.short_text();
 

@@ -33,7 +33,6 @@ struct Depth {
 
 struct Delivery {
     uint64_t tag = 0;
-    bool is_redelivered = false;
     queue::Imported message{};
     uint64_t body_bytes = 0;
     bool has_body() const { return message.body.size() == body_bytes; }

@@ -264,9 +264,6 @@ private:
         });
         std::string sentence = tally_.sentence();
         if (moves) sentence += " Moved " + count_text(moved.messages, "message") + ".";
-        if (moved.recognized > 0)
-            sentence +=
-                " An interrupted import had stored " + std::to_string(moved.recognized) + " more.";
         sentence += left == 0 ? " No message waits in these queues of RabbitMQ."
                               : " Still waiting in RabbitMQ: " + count_text(left, "message") + ".";
         if (!job_.problems.empty())
@@ -274,7 +271,6 @@ private:
         print(sentence, json::Object()
                             .add("caught_up", has_caught_up)
                             .add("imported", moved.messages)
-                            .add("already_there", moved.recognized)
                             .add("waiting", left)
                             .add("created", tally_.fields()));
         return (has_caught_up || !moves) && job_.problems.empty() ? kDone : kCheckFailed;

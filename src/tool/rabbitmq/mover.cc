@@ -1,7 +1,6 @@
 #include "tool/rabbitmq/mover.h"
 
 #include <algorithm>
-#include <random>
 #include <thread>
 
 #include "client/console/text.h"
@@ -10,6 +9,7 @@
 #include "tool/rabbitmq/limits.def"
 #include "tool/transfer/stop_signal.h"
 #include "wire/errors/kinds.h"
+#include "wire/members.h"
 
 namespace asterias::app::from_rabbitmq {
 namespace {
@@ -18,7 +18,7 @@ using Clock = std::chrono::steady_clock;
 using amqp::Code;
 
 constexpr uint64_t kBatchMessages = 500, kBatchBytes = 4 * 1024 * 1024;
-constexpr uint64_t kBytesBesideMessage = 64;  // in a command, with its part of the marks
+constexpr uint64_t kBytesBesideMessage = 64;  // in a command
 constexpr uint64_t kReturnsMost = 3;
 constexpr Duration kReconnectPause = milliseconds(200);
 // RabbitMQ requeues messages in the background. Until it has done so, later ones would overtake.
@@ -55,11 +55,6 @@ void note_refusal(Lane& lane, const amqp::Fault& fault) {
 }
 
 }  // namespace
-
-Mover::Mover(Job& job, Link& link) : job_(job), link_(link), connections_(job.broker) {
-    std::random_device random;
-    run_ = uint64_t{random()} << 32 | random();
-}
 
 Result<> Mover::with_source(const Subject& queue, Lane& lane, bool moves) {
     const auto end = Clock::now() + job_.timeout;
@@ -110,16 +105,11 @@ Result<> Mover::take_turn(Turn turn, bool moves) {
         return {};
     }
 
-    const std::string origin = source.cluster_name().substr(0, queue::kNameBytesMax);
-    Target target{{"QUEUE.IMPORT", queue::Name{queue.vhost, queue.name}.full().str(), origin}};
+    Target target{{"QUEUE.IMPORT", queue::Name{queue.vhost, queue.name}.full().str()}};
     if (!TRY(ask_target(lane, target, {}))) return {};
-    const Mark mark = members::decode<Mark>(Bytes::copy(target.mark)).value_or(Mark());
-    const uint64_t unsettled = std::min<uint64_t>(mark.fingerprints.size(), kBatchMessages);
     uint64_t count = std::min({lane.count, target.room_messages,
                                std::max<uint64_t>(1, target.room_bytes / lane.largest_bytes)});
     if (target.room_bytes < lane.needed_bytes) count = 0;
-    // A queue with priorities may deliver newer messages before those of the mark.
-    if (unsettled > 0) count = std::max(unsettled, std::min(2 * unsettled, target.room_messages));
     if (count == 0) {
         lane.obstacle = kFull;
         return {};
@@ -136,11 +126,11 @@ Result<> Mover::take_turn(Turn turn, bool moves) {
     lane.largest_bytes = std::max(largest_bytes, lane.largest_bytes / 2);
     lane.count = std::clamp<uint64_t>(std::min(4 * lane.count, kBatchBytes / lane.largest_bytes), 1,
                                       kBatchMessages);
-    const uint64_t before = moved_.messages + moved_.recognized;
+    const uint64_t before = moved_.messages;
     const Result<bool> stored = store_all(turn, target, deliveries);
     if (lane.source.is_quorum) lane.may_count_us_until = Clock::now() + kSettleTime;
     const bool is_complete = TRY(stored);
-    const uint64_t settled = moved_.messages + moved_.recognized - before;
+    const uint64_t settled = moved_.messages - before;
     lane.waiting -= std::min(lane.waiting, settled);
     // If RabbitMQ has counted messages that it does not deliver, they have expired.
     *lane.owed -= deliveries.empty() ? *lane.owed : std::min(*lane.owed, settled);
@@ -156,12 +146,11 @@ Result<> Mover::take_turn(Turn turn, bool moves) {
 // Returns how many of the deliveries from `from` on fit into one command and into the queue. If
 // not even one does, the lane gets the reason.
 size_t Mover::batch_size(Lane& lane, const Target& target, std::span<const Delivery> deliveries,
-                         const std::vector<bool>& is_stored, size_t from) const {
+                         size_t from) const {
     const uint64_t value_bytes_max = link_.cluster().value_bytes_max;
     uint64_t messages = 0, body_bytes = 0, command_bytes = 0;
     size_t end = from;
     for (; end < deliveries.size(); ++end) {
-        if (is_stored[end]) continue;
         const Delivery& next = deliveries[end];
         body_bytes += next.body_bytes;
         command_bytes += next.message.bytes() + kBytesBesideMessage;
@@ -182,53 +171,40 @@ size_t Mover::batch_size(Lane& lane, const Target& target, std::span<const Deliv
 
 // Returns whether all deliveries are stored and acknowledged.
 Result<bool> Mover::store_all(Turn turn, Target& target, std::span<const Delivery> deliveries) {
-    const std::vector<bool> is_stored = stored_already(
-        deliveries, members::decode<Mark>(Bytes::copy(target.mark)).value_or(Mark()));
     uint64_t refusals = 0;
     for (size_t from = 0; from < deliveries.size();) {
-        const size_t size = batch_size(turn.lane, target, deliveries, is_stored, from);
+        const size_t size = batch_size(turn.lane, target, deliveries, from);
         if (size == 0) return false;
-        Mark mark;
         Link::Command messages;
         Moved moved = moved_;
         for (size_t i = from; i < from + size; ++i) {
             const queue::Imported& message = deliveries[i].message;
-            mark.fingerprints.push_back(fingerprint_of(message));
-            ++(is_stored[i] ? moved.recognized : moved.messages);
-            if (is_stored[i]) continue;
+            ++moved.messages;
             moved.bytes += message.body.size();
             messages.insert(messages.end(),
                             {"MESSAGE", members::encode(message).str(), message.body.str()});
         }
         // Publishers of the cluster may have used the room. Then a smaller batch may still fit.
-        if (!TRY(write(turn.lane, target, std::move(mark), std::move(messages)))) {
+        if (!TRY(ask_target(turn.lane, target, std::move(messages))) || target.stored != size) {
             if (turn.lane.obstacle.empty() && ++refusals < kReturnsMost) continue;
             return false;
         }
         moved_ = moved;
         turn.lane.needed_bytes = 0;
-        TRY(settle(turn, target, deliveries.subspan(from, size)));
         from += size;
+        TRY(turn.source.acknowledge(deliveries[from - 1].tag));
+        // The answer shows that RabbitMQ has the acknowledgement before the next batch is stored.
+        TRY(turn.source.depth_of(turn.queue.name));
     }
     return true;
 }
 
-// Acknowledges a stored batch, in the order that mark.h requires.
-Result<> Mover::settle(Turn turn, Target& target, std::span<const Delivery> batch) {
-    const bool has_witness = !std::ranges::all_of(batch, has_message_id, &Delivery::message);
-    if (const size_t count = batch.size() - has_witness; count > 0) {
-        TRY(turn.source.acknowledge(batch[count - 1].tag));
-        TRY(turn.source.depth_of(turn.queue.name));
-    }
-    TRY(write(turn.lane, target, {}, {}));
-    if (has_witness) TRY(turn.source.acknowledge(batch.back().tag));
-    return {};
-}
-
 // Returns false, and gives the lane the reason, if the cluster refuses this queue.
-Result<bool> Mover::ask_target(Lane& lane, Target& target, Link::Command options) {
-    options.insert(options.begin(), target.command.begin(), target.command.end());
-    const resp::Value reply = TRY(link_.ask(std::move(options)));
+Result<bool> Mover::ask_target(Lane& lane, Target& target, Link::Command messages) {
+    Link::Command command = target.command;
+    std::ranges::move(messages, std::back_inserter(command));
+    const resp::Value reply =
+        TRY(messages.empty() ? link_.ask(std::move(command)) : link_.ask_once(std::move(command)));
     if (errors::is(reply, errors::NotFound, errors::Locked)) {
         lane.obstacle = "the cluster answers: " + std::string(errors::sentence(reply.text.view()));
         lane.paused_until = Clock::now() + kRequeueTime;
@@ -236,23 +212,10 @@ Result<bool> Mover::ask_target(Lane& lane, Target& target, Link::Command options
     }
     if (reply.is_error() || part_of(reply, "room").kind != resp::ValueKind::Integer)
         return refusal(reply);
-    target.mark = text_in(reply, "mark");
+    target.stored = static_cast<uint64_t>(part_of(reply, "stored").integer);
     target.room_messages = static_cast<uint64_t>(part_of(reply, "room").integer);
     target.room_bytes = static_cast<uint64_t>(part_of(reply, "room_bytes").integer);
     return true;
-}
-
-// Stores the messages together with the mark. Returns false if nothing was stored.
-Result<bool> Mover::write(Lane& lane, Target& target, Mark mark, Link::Command messages) {
-    mark.run = run_;
-    mark.number = ++marks_;
-    const std::string previous = target.mark, next = members::encode(mark).str();
-    messages.insert(messages.end(), {"PREVIOUS", previous, "MARK", next});
-    if (!TRY(ask_target(lane, target, std::move(messages)))) return false;
-    if (target.mark == next || target.mark == previous) return target.mark == next;
-    return fail(Errc::Conflict, "another import moves the messages of the queue '" +
-                                    shown(target.command[1]) +
-                                    "'. No message is lost; run one import for a queue at a time");
 }
 
 }  // namespace asterias::app::from_rabbitmq

@@ -4,13 +4,16 @@
 // 3. The mover takes no more than fits into the cluster's queue, and gives up on a queue whose
 //    messages it has had to give back three times in a row. A quorum queue counts each return, and
 //    drops a message at its delivery limit.
+// 4. Every delivery is stored, because equal bytes do not show that two messages are the same. So
+//    an interruption can duplicate the one command whose messages are not acknowledged yet.
 // Threading: one thread.
 #pragma once
 
 #include <chrono>
+#include <span>
 
+#include "tool/rabbitmq/connection.h"
 #include "tool/rabbitmq/job.h"
-#include "tool/rabbitmq/mark.h"
 #include "tool/rabbitmq/topology.h"
 #include "tool/transfer/transfer_link.h"
 
@@ -32,12 +35,11 @@ struct Lane {
 
 struct Moved {
     uint64_t messages = 0, bytes = 0;
-    uint64_t recognized = 0;  // messages that an interrupted import had stored already
 };
 
 class Mover {
 public:
-    Mover(Job& job, Link& link);
+    Mover(Job& job, Link& link) : job_(job), link_(link), connections_(job.broker) {}
 
     // Reads how many messages wait in RabbitMQ.
     Result<> look(const Subject& queue, Lane& lane) { return with_source(queue, lane, false); }
@@ -50,8 +52,8 @@ public:
 private:
     // The queue of the cluster, as QUEUE.IMPORT describes it.
     struct Target {
-        Link::Command command;  // without options
-        std::string mark{};
+        Link::Command command;  // without messages
+        uint64_t stored = 0;    // by the last command
         uint64_t room_messages = 0, room_bytes = 0;
     };
     struct Turn {
@@ -64,15 +66,12 @@ private:
     Result<> take_turn(Turn turn, bool moves);
     Result<bool> store_all(Turn turn, Target& target, std::span<const Delivery> deliveries);
     size_t batch_size(Lane& lane, const Target& target, std::span<const Delivery> deliveries,
-                      const std::vector<bool>& is_stored, size_t from) const;
-    Result<> settle(Turn turn, Target& target, std::span<const Delivery> batch);
-    Result<bool> ask_target(Lane& lane, Target& target, Link::Command options);
-    Result<bool> write(Lane& lane, Target& target, Mark mark, Link::Command messages);
+                      size_t from) const;
+    Result<bool> ask_target(Lane& lane, Target& target, Link::Command messages);
 
     Job& job_;
     Link& link_;
     Connections connections_;
-    uint64_t run_, marks_ = 0;
     Moved moved_;
 };
 

@@ -150,9 +150,15 @@ Result<resp::Value> Link::demand(Command command) {
     return reply;
 }
 
-Result<resp::Value> Link::demand_once(Command command) {
+Result<resp::Value> Link::ask_once(Command command) {
     command.insert(command.begin(), {"ASTERIAS.REQUEST", client_id_, std::to_string(++sequence_)});
-    return demand(std::move(command));
+    return ask(std::move(command));
+}
+
+Result<resp::Value> Link::demand_once(Command command) {
+    auto reply = ask_once(std::move(command));
+    if (reply && reply->is_error()) return refusal(*reply);
+    return reply;
 }
 
 void add_link_options(cli::Command& command, TransferOptions& options) {

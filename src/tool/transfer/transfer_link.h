@@ -37,7 +37,8 @@ public:
     Result<resp::Value> ask(Command command);
     // Like ask(), but turns an error reply into Conflict.
     Result<resp::Value> demand(Command command);
-    // Like demand(), for a write that must take effect exactly once.
+    // Like ask() and demand(), for a write that must take effect exactly once.
+    Result<resp::Value> ask_once(Command command);
     Result<resp::Value> demand_once(Command command);
     // The count increases whenever connection state, such as WATCH, is lost.
     uint64_t connections_lost() const { return connections_lost_; }

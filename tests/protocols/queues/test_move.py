@@ -182,25 +182,15 @@ def test_a_source_that_is_the_target_or_is_absent_moves_nothing(target, new):
 
 
 # The first batch has the delivery 1, and the second batch has the deliveries 2 to 5.
-@pytest.mark.parametrize(
-    "bodies, has_ids, tag, arrived",
-    [
-        ("abcdefg", False, 4, "abcdefg"),
-        ("abcdefg", True, 5, "abcdefg"),
-        ("abcdefg", False, 5, "abcdeefg"),
-        ("aaaaaaa", False, 4, 11 * "a"),
-    ],
-)
-def test_a_kill_loses_nothing_and_duplicates_only_as_the_manual_says(
-    source, target, old, new, bodies, has_ids, tag, arrived
-):
+@pytest.mark.parametrize("bodies, arrived", [("abcdefg", "abcdebcdefg"), ("aaaaaaa", 11 * "a")])
+def test_a_kill_loses_nothing_and_duplicates_one_batch(source, target, old, new, bodies, arrived):
     name = twins(old, new)
     for body in bodies:
-        put(old, name, body, message_id=body if has_ids else None)
-    with AckSwallower(source.amqp, tag) as relay:
+        put(old, name, body, message_id=body)
+    with AckSwallower(source.amqp, 5) as relay:
         with Child(line_of(target, *words_for(relay.address, name))):
             assert relay.has_stopped.wait(60)
-    await_depth(old, name, 6 if has_ids or tag == 4 else 3)
+    await_depth(old, name, 6)
     told(target, *words_for(source.amqp, name))
     assert ("".join(drain(new, name)), depth(old, name)) == (arrived, 0)
 
@@ -224,23 +214,14 @@ def test_follow_waits_for_the_last_consumer_and_for_room(source, target, old, ne
 def test_a_queue_above_its_limit_of_bytes_has_no_room_for_an_empty_body(target):
     surely(target, "QUEUE.PUT", name := new_name(), "long")
     surely(target, "QUEUE.CREATE", name, "MAXBYTES", 1)
-    words = "QUEUE.IMPORT", name, "old", "MESSAGE", b"\0\0\2\0\0", "", "MARK", "a"
-    assert surely(target, *words) == [b"mark", b"", b"room", 0, b"room_bytes", 0]
+    words = "QUEUE.IMPORT", name, "MESSAGE", b"\0\0\2\0\0", ""
+    assert surely(target, *words) == [b"stored", 0, b"room", 0, b"room_bytes", 0]
 
 
-def test_a_repeated_or_late_command_stores_nothing(target, new):
+def test_equal_messages_are_all_stored_unless_the_request_is_the_same(target, new):
     name = new_queue(new)
-    message = "MESSAGE", b"\0\0\2\0\0", "body"
-
-    def mark_after(previous, mark):
-        words = "QUEUE.IMPORT", name, "old", *message, "PREVIOUS", previous, "MARK", mark
-        return surely(target, *words)[1]
-
-    assert [mark_after(*marks) for marks in (("", "a"), ("", "a"), ("a", "b"), ("", "a"))] == [
-        b"a",
-        b"a",
-        b"b",
-        b"b",
-    ]
+    words = "QUEUE.IMPORT", name, "MESSAGE", b"\0\0\2\0\0", "body"
+    for sequence in 1, 1, 2:
+        assert surely(target, "ASTERIAS.REQUEST", name, sequence, *words)[:2] == [b"stored", 1]
     assert drain(new, name) == ["body", "body"]
-    assert surely(target, "QUEUE.IMPORT", name, "old", "MESSAGE", "\x7f", "").code == "ERR"
+    assert surely(target, "QUEUE.IMPORT", name, "MESSAGE", "\x7f", "").code == "ERR"

@@ -85,6 +85,19 @@ TEST_F(TwoGroups, ARetrySendsADeadLetterBackToAnotherGroup) {
     EXPECT_EQ(home.figure("q", "ready"), 1);
 }
 
+TEST_F(TwoGroups, AnUnchangedCreationReachesTheHomeOfAQueueThatExpires) {
+    place("q");
+    const auto create = [this] {
+        owner.store.run(command_of(Call::Create, {Bytes::literal("q"), Bytes::literal("ARGUMENTS"),
+                                                  Bytes::literal(R"({"x-expires":60000})")}));
+    };
+    create();
+    exchange();
+    ASSERT_TRUE(collect(kOwner).parcels.empty());
+    create();
+    EXPECT_EQ(collect(kOwner).parcels.size(), 1U);
+}
+
 TEST_F(TwoGroups, ALateDefinitionDoesNotBringADeletedQueueBack) {
     const uint64_t id = place("q");
     owner.run(Call::Create, "q MAXLEN 5");

@@ -9,15 +9,6 @@
 namespace asterias::queue {
 namespace {
 
-struct MarkOfSource {
-    Bytes source{}, mark{};
-    WIRE_FIELDS(source, mark)
-};
-struct Marks {
-    std::vector<MarkOfSource> all{};  // the latest last
-    WIRE_FIELDS(all)
-};
-
 struct Room {
     uint64_t messages, bytes;
 };
@@ -67,32 +58,25 @@ Result<> check_imported(const Imported& message) {
     return {};
 }
 
-Checked<kv::Reply> import_messages(Store& store, const Bytes& name, const Import& import) {
+Checked<kv::Reply> import_messages(Store& store, const Bytes& name,
+                                   std::span<const Imported> messages) {
     const Queue queue = TRY(find_queue(store, name, {}));
-    const std::string key = key_of(Kind::Marks, queue.id);
-    Marks marks = store.get_as<Marks>(key).value_or(Marks());
-    const auto known = std::ranges::find(marks.all, import.source, &MarkOfSource::source);
-    Bytes mark = known == marks.all.end() ? Bytes() : known->mark;
     uint64_t bytes = 0;
-    for (const Imported& message : import.messages)
+    for (const Imported& message : messages)
         bytes += message.body.size();
-    if (const Room room = room_in(queue); !import.mark.empty() && mark == import.previous &&
-                                          import.messages.size() <= room.messages &&
-                                          bytes <= room.bytes) {
+    int64_t stored = 0;
+    if (const Room room = room_in(queue);
+        !messages.empty() && messages.size() <= room.messages && bytes <= room.bytes) {
         const Name own = Name::of(name);
-        for (const Imported& message : import.messages)
+        for (const Imported& message : messages)
             put_into(store, {queue.id}, step_of_imported(message, own), IfFull::RefuseAll);
-        if (known != marks.all.end()) marks.all.erase(known);
-        if (marks.all.size() >= kSourcesMax) marks.all.erase(marks.all.begin());
-        mark = import.mark;
-        marks.all.push_back({import.source, mark});
-        store.put(key, encode(marks));
+        stored = std::ssize(messages);
         note_use(store, queue);
     }
     const Room room = room_in(queue);
     kv::Reply reply = kv::Reply::list(kv::Reply::Kind::Map);
     const auto text = [](std::string_view word) { return kv::Reply::bulk(Bytes::literal(word)); };
-    reply.items = {text("mark"),       kv::Reply::bulk(mark),
+    reply.items = {text("stored"),     kv::Reply::number(stored),
                    text("room"),       kv::Reply::number(static_cast<int64_t>(room.messages)),
                    text("room_bytes"), kv::Reply::number(static_cast<int64_t>(room.bytes))};
     return reply;
