@@ -1,5 +1,4 @@
 """MQTT over WebSocket: the handshake, frames, back-pressure, TLS, and the rule for web pages."""
-import os
 import socket
 import struct
 import threading
@@ -30,7 +29,7 @@ FOREIGN = {"Origin": "https://other.test"}
 
 
 def frame(payload, first=FINAL | BINARY):
-    mask, size = os.urandom(4), len(payload)
+    mask, size = b"mask", len(payload)
     length = bytes([128 | size]) if size < 126 else struct.pack(">BQ", 255, size)
     key = int.from_bytes((mask * (size // 4 + 1))[:size], "big")
     masked = (int.from_bytes(payload, "big") ^ key).to_bytes(size, "big")

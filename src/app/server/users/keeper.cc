@@ -162,7 +162,8 @@ port::Task<> UserKeeper::take_pages(Bytes section, users::Paging paging) {
         parts_.log.warn(
             std::to_string(lacking) +
             " pages of the stored users are not up to date on this node. It fetches "
-            "them when it reaches a node that has them. Until then, their users have an earlier state");
+            "them when it reaches a node that has them. Until then, their users have an "
+            "earlier state");
     for (const auto& [number, page] : fresh)
         arrived[number] = page;
     auto next = co_await on_thread(pages_thread_, [&]() -> Result<HeldPtr> {
