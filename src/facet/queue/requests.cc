@@ -124,6 +124,8 @@ Result<> set_metadata(Request& request, const Given& given) {
     return {};
 }
 
+void import_nothing(Request&, const Given&) {}
+
 Result<> add_imported(Request& request, const Given& given) {
     auto message = decode<Imported>(given.words[0]);
     if (!message) return refuse("the head of a message cannot be read; use asterias import");
@@ -267,7 +269,9 @@ constexpr Argument kPolicyOptions[] = {
 constexpr Argument kPolicyDeleteOptions[] = {kOfOperator};
 constexpr Argument kPolicyListOptions[] = {kListOptions[0], kOfOperator, kAfter, kPageSize};
 constexpr Argument kImportOptions[] = {
-    {"MESSAGE head body", "message", grammar::kPair, kInto<add_imported>, "A message; the head has its encoded exchange, routing key and properties"},
+    {"ROOM", "room", kSwitch, kInto<import_nothing>, "Store nothing, and only return the room"},
+    {"MESSAGE head body", "message", grammar::kPair, kInto<add_imported>, "A message; the head has its encoded exchange, routing key and properties",
+     {.is_alternative = true}},
 };
 
 constexpr grammar::Command kCommands[] = {
