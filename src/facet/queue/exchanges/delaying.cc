@@ -32,7 +32,10 @@ Bytes with_negated_delay(const Bytes& properties) {
     if (!read) return properties;
     amqp::Table headers = read->headers();
     const auto delay_ms = static_cast<int64_t>(delay_ms_in(headers));
-    set_field(headers, amqp::Field::of_integer(kDelayHeader, -delay_ms));
+    amqp::Field negated = amqp::Field::of_integer(kDelayHeader, -delay_ms);
+    // pika reads an integer of 64 bits as unsigned, so the shorter type is used where it fits.
+    if (delay_ms <= INT32_MAX) negated = {negated.name, 'I', negated.value.suffix(4)};
+    set_field(headers, std::move(negated));
     (*read)[amqp::Property::Headers] = amqp::write_table(headers);
     return read->write();
 }
