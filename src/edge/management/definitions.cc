@@ -1,6 +1,7 @@
 // The export and the import of definitions. `asterias import` shares facet/definitions.
 #include <set>
 
+#include "core/users/users.h"
 #include "edge/management/handlers.h"
 #include "edge/management/pieces.h"
 #include "wire/json/document.h"
@@ -41,8 +42,9 @@ private:
 };
 
 Job<> export_cluster(Visit& visit, Export& out) {
-    const TakeObject add = [&out](std::string_view, const json::Object& row) {
-        return out.add(row);
+    // An import refuses the user `default`, which stands for the clients without a password.
+    const TakeObject add = [&out](std::string_view user, const json::Object& row) {
+        return user == users::kDefault ? Checked<>() : out.add(row);
     };
     out.begin("users");
     CO_TRY(co_await each_user(visit, add));
