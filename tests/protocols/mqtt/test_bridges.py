@@ -202,11 +202,13 @@ def test_messages_that_a_full_quota_refuses_come_later_in_their_order(cluster, o
     await_row(own, name, connected=True)
     cluster.keyspace("set", "@mqtt", "--bytes-max", "1MiB")
     poll(lambda: writer.publish("fill", 10**5 * "x"), PATIENCE, "a refusal")
-    for number in range(30):
-        there.publish(name, number, 2)
+    # The quota has room for the small messages, which must not overtake the large one.
+    sent = [2 * 10**5 * "x", *map(str, range(30))]
+    for payload in sent:
+        there.publish(name, payload, 2)
     poll(lambda: own.metric("asterias_mqtt_bridge_failures_total"), PATIENCE, "a failure")
     cluster.keyspace("set", "@mqtt", "--bytes-max", "1GiB")
-    assert Client(own.mqtt, "reader", clean=False).payloads(30) == list(map(str, range(30)))
+    assert Client(own.mqtt, "reader", clean=False).payloads(len(sent)) == sent
 
 
 @pytest.mark.cluster(nodes=1, mqtt=True)
