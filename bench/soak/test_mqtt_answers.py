@@ -75,6 +75,10 @@ class Peer:
         self.wire.send(packet(SUBSCRIBE, start + text(topic) + bytes([options])))
 
 
+def is_will(event: Event) -> bool:
+    return bool(event[0] == "PUBLISH" and event[2].startswith("will"))
+
+
 class Side:
     """The clients of one broker. `seen` has what each has received since the last comparison."""
 
@@ -143,6 +147,9 @@ class Side:
         wire.send(packet(CONNECT, text("MQTT") + bytes([version, flags]) + u16(0) + rest))
         if name in self.peers:
             self.await_end(name)
+            # Difference: the own will, which Mosquitto sends to the replaced connection.
+            last = self.seen.pop(name, [])
+            self.seen[name] = [one for one in last if not is_will(one)]
         peer = self.peers[name] = Peer(wire, version & 0x7F, version > 0x7F)
         self.read_until(name, (CONNECT + 1,))
         peer.subscribe(self.root + "mark/#", 0, MARK_ID)
