@@ -166,6 +166,8 @@ class Side:
             messages = [one for one in events if one[0] == "PUBLISH"]
             retained = sorted(one for one in messages if one[4])
             others = [one for one in events if one[0] not in ("PUBLISH", "PUBREL")]
+            if name == "the group":  # its members are read one after the other
+                others.sort()
             releases = sum(one[0] == "PUBREL" for one in events)
             taken[name] = [one for one in messages if not one[4]], retained, others, releases
         self.seen = {}
