@@ -37,7 +37,7 @@ from _tap import poll
 VERSION = "5.26.0"
 SUITE = "src/test/java/com/rabbitmq/client/test/functional/FunctionalTestSuite.java"
 LOGS = ROOT / "build/compat/rabbitmq-java"
-SECONDS_MAX = 900  # for one class
+SECONDS_MAX = 900  # for one test
 MANAGEMENT_PORT = 15672
 FAILURES = {
     "FrameMax.rejectLargeFramesDuringConnectionNegotiation": (
@@ -123,7 +123,7 @@ class Control:
 
 
 @contextlib.contextmanager
-def rabbitmqctl(cluster):
+def rabbitmqctl(cluster, logs):
     """Yields the path of the stand-in. The name of a node is its index."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
@@ -142,7 +142,7 @@ def rabbitmqctl(cluster):
             pass
 
     with http.server.ThreadingHTTPServer((HOST, 0), Handler) as server:
-        path = LOGS / "rabbitmqctl"
+        path = logs / "rabbitmqctl"
         path.write_text(STAND_IN.format(*server.server_address))
         path.chmod(0o755)
         threading.Thread(target=server.serve_forever, daemon=True).start()
@@ -175,27 +175,29 @@ def built_classes(checkout):
     return {name: ".".join(paths[name].with_suffix("").parts) for name in names if name in paths}
 
 
-def run_class(checkout, name, full_name, control):
+def run_classes(checkout, classes, control, logs):
     """Returns {test: None if it passed, else why not}."""
-    target, reports = checkout / "target", LOGS / name
+    target = checkout / "target"
     jars = (target / "classpath.txt").read_text().strip()
-    shutil.rmtree(reports, ignore_errors=True)
     command = ["java", "-cp", f"{target}/classes:{target}/test-classes:{jars}"]
-    command += ["-XX:TieredStopAtLevel=1", f"-Drabbitmqctl.bin={control}"]
+    command += ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", f"-Drabbitmqctl.bin={control}"]
     command += ["-Dtest-broker.A.nodename=0", "-Dtest-broker.B.nodename=1"]
-    command += ["org.junit.platform.console.ConsoleLauncher", "--select-class", full_name]
-    command += ["--include-engine", "junit-jupiter", "--reports-dir", str(reports)]
-    with open(f"{reports}.log", "w") as log, contextlib.suppress(subprocess.TimeoutExpired):
-        subprocess.run(command, stdout=log, stderr=log, timeout=SECONDS_MAX, check=False)
-    report = reports / "TEST-junit-jupiter.xml"
+    command += [f"-Djunit.jupiter.execution.timeout.default={SECONDS_MAX}"]
+    command += ["org.junit.platform.console.ConsoleLauncher", "--details=verbose"]
+    command += ["--include-engine", "junit-jupiter", "--reports-dir", str(logs)]
+    command += [f"--select-class={name}" for name in classes]
+    with open(logs / "junit.log", "w") as log:
+        subprocess.run(command, stdout=log, stderr=log, check=False)
+    report = logs / "TEST-junit-jupiter.xml"
     if not report.exists():
-        return {name: "the class did not run to its end"}
+        sys.exit(f"the tests did not run to their end; logs: {logs}")
     results = {}
     for case in ElementTree.parse(report).iter("testcase"):
         if case.find("skipped") is None:
             faults = [one for one in case if one.tag in ("failure", "error")]
             why = faults[0].text.strip().splitlines()[0][:200] if faults else None
-            results[f"{name}.{case.get('name').removesuffix('()')}"] = why
+            unit = case.get("classname").rpartition(".")[2]
+            results[f"{unit}.{case.get('name').removesuffix('()')}"] = why
     return results
 
 
@@ -213,23 +215,21 @@ def main():
     classes, units = built_classes(checkout), [value for name, value in given if name == "unit"]
     if unknown := set(units) - classes.keys():
         sys.exit(f"the suite has no built class {', '.join(sorted(unknown))}")
-    LOGS.mkdir(parents=True, exist_ok=True)
-    total, failed = 0, []
-    with brokers() as cluster, rabbitmqctl(cluster) as control:
-        for name in units or classes:
-            results = run_class(checkout, name, classes[name], control)
-            faults = {test: why for test, why in results.items() if why is not None}
-            print(f"{name}: {len(results) - len(faults)} of {len(results)}", flush=True)
-            for test, why in faults.items():
-                print(f"  not ok {test}: {FAILURES.get(test, why)}", flush=True)
-            total += len(results)
-            failed += faults
+    logs = LOGS / (units[0] if units else "all")
+    shutil.rmtree(logs, ignore_errors=True)
+    logs.mkdir(parents=True)
+    with brokers() as cluster, rabbitmqctl(cluster, logs) as control:
+        results = run_classes(checkout, [classes[name] for name in units or classes], control, logs)
+    failed = [test for test, why in results.items() if why is not None]
+    for test in failed:
+        print(f"not ok {test}: {FAILURES.get(test, results[test])}")
+    passed, total = len(results) - len(failed), len(results)
+    print(f"{passed} of {total} tests passed")
     if not units:
         reasons = " ".join(dict.fromkeys(FAILURES[test] for test in failed if test in FAILURES))
-        passed = total - len(failed)
         print(f"| RabbitMQ's Java client | {VERSION} | {passed} | {total} | {reasons} |")
     if unexplained := [test for test in failed if test not in FAILURES]:
-        sys.exit(f"FAILURES does not explain: {', '.join(unexplained)}; logs: {LOGS}")
+        sys.exit(f"FAILURES does not explain: {', '.join(unexplained)}; logs: {logs}")
 
 
 if __name__ == "__main__":
