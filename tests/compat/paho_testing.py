@@ -29,7 +29,10 @@ from _mqtt import eventually
 from _table import record
 
 UNITS, TOTAL, TEST_SECONDS = ("client_test", "client_test5"), 37, 90
-EXPLAINED = {"client_test5.test_subscribe_failure": "It expects the code 0x80, and gets 0x87."}
+EXPLAINED = {
+    "client_test5.test_subscribe_failure": "It expects the code 0x80, and gets 0x87.",
+    "client_test5.test_flow_control2": "It still writes 5 s after the node has disconnected it.",
+}
 # These tests expect a broker with certain settings, which would fail other tests.
 SETTINGS = {"test_server_keep_alive": "keep-alive", "test_subscribe_failure": "rights"}
 # The files read their address only as programs, and client_test.py then passes it on to unittest.
