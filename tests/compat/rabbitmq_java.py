@@ -73,8 +73,8 @@ def api(method, *path, body=None):
 class Control:
     """Each method is a command of rabbitmqctl for one node, and returns its output."""
 
-    def __init__(self, cluster, node):
-        self.cluster, self.node = cluster, node
+    def __init__(self, cluster, node, logs):
+        self.cluster, self.node, self.logs = cluster, node, logs
 
     def stop_app(self):
         self.node.terminate(60)
@@ -114,7 +114,8 @@ class Control:
     def set_vm_memory_high_watermark(self, share):
         """A full quota blocks publishers, as a memory alarm does."""
         blocks = float(share) < 0.001
-        self.cluster.keyspace("set", "@queues", "--bytes-max", "1" if blocks else "1024GiB")
+        login = "--user", "guest", "--password-file", self.logs / "password"
+        self.cluster.keyspace("set", "@queues", "--bytes-max", "1" if blocks else "1024GiB", *login)
 
         def has_effect():
             return (code_of(surely(self.node, "QUEUE.PUT", "alarm", "m")) == "OOM") == blocks
@@ -131,7 +132,8 @@ def rabbitmqctl(cluster, logs):
             words = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
             _, node, command, *arguments = words
             try:
-                output = getattr(Control(cluster, cluster.nodes[int(node)]), command)(*arguments)
+                control = Control(cluster, cluster.nodes[int(node)], logs)
+                output = getattr(control, command)(*arguments)
             except Exception as error:
                 return self.send_error(500, ascii(f"{command}: {error}"))
             self.send_response(200)
@@ -145,6 +147,8 @@ def rabbitmqctl(cluster, logs):
         path = logs / "rabbitmqctl"
         path.write_text(STAND_IN.format(*server.server_address))
         path.chmod(0o755)
+        (logs / "password").write_text("guest")
+        (logs / "password").chmod(0o600)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         yield path
         server.shutdown()
