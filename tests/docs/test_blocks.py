@@ -48,6 +48,8 @@ from _tap import poll
 
 pytestmark = [pytest.mark.together, pytest.mark.long]
 
+# Sessions run in threads, while pytest changes os.environ. So they use this copy.
+ENVIRONMENT = {k: v for k, v in os.environ.items() if not k.startswith("ASTERIAS")}
 SECONDS_MAX = 240  # only a command that hangs takes this long
 UNTIL_SECONDS_MAX = 30
 # Most sessions have three nodes. Together they must not delay a command beyond its timeout of 5 s.
@@ -209,7 +211,7 @@ class Session:
         for name, text in ("bin/asterias", PROGRAM), ("bin/redis-cli", CLIENT), ("place/dev", DEV):
             (self.directory / name).write_text(text % values)
             (self.directory / name).chmod(0o755)
-        self.environment = {k: v for k, v in os.environ.items() if not k.startswith("ASTERIAS")}
+        self.environment = dict(ENVIRONMENT)
         self.environment |= {"PATH": f"{self.directory}/bin:/usr/bin:/bin", "LC_ALL": "C"}
         self.environment["XDG_CONFIG_HOME"] = f"{self.directory}/config"
         self.shell = self.spawn(["bash", "--norc"], subprocess.PIPE, subprocess.PIPE)
