@@ -124,7 +124,8 @@ Result<> set_metadata(Request& request, const Given& given) {
     return {};
 }
 
-void import_nothing(Request&, const Given&) {}
+constexpr const char* kOtherNumberOfMessages =
+    "the number of messages is not the one that is given";
 
 Result<> add_imported(Request& request, const Given& given) {
     auto message = decode<Imported>(given.words[0]);
@@ -132,8 +133,7 @@ Result<> add_imported(Request& request, const Given& given) {
     message->body = given.words[1];
     if (const auto checked = check_imported(*message); !checked)
         return refuse(checked.error().context);
-    if (request.imported.size() == kCountMax)
-        return refuse("a command takes at most 1000 messages (queue-count-max)");
+    if (request.imported.size() == request.count) return refuse(kOtherNumberOfMessages);
     request.imported.push_back(std::move(*message));
     return {};
 }
@@ -268,10 +268,10 @@ constexpr Argument kPolicyOptions[] = {
 };
 constexpr Argument kPolicyDeleteOptions[] = {kOfOperator};
 constexpr Argument kPolicyListOptions[] = {kListOptions[0], kOfOperator, kAfter, kPageSize};
+constexpr Argument kImportCount{"nummessages", "count", {Takes::Count, 0, kCountMax, "a command takes at most 1000 messages (queue-count-max)"},
+                                kInto<&Request::count>, "Number of messages that follow; 0 only asks for the room"};
 constexpr Argument kImportOptions[] = {
-    {"ROOM", "room", kSwitch, kInto<import_nothing>, "Store nothing, and only return the room"},
-    {"MESSAGE head body", "message", grammar::kPair, kInto<add_imported>, "A message; the head has its encoded exchange, routing key and properties",
-     {.is_alternative = true}},
+    {"MESSAGE head body", "message", grammar::kPair, kInto<add_imported>, "A message; the head has its encoded exchange, routing key and properties"},
 };
 
 constexpr grammar::Command kCommands[] = {
@@ -287,7 +287,7 @@ constexpr grammar::Command kCommands[] = {
     {CommandId::QueuePeek, {kQueueName}, kPeekOptions, "queue peek", {"/v1/queue/peek", "messages", "", "properties"}},
     {CommandId::QueueInfo, {kQueueName}, {}, "queue describe", {"/v1/queue/info", "", "", "arguments effective_policy"}},
     {CommandId::QueueList, {}, kListOptions, "queue list", {"/v1/queue/list", "queues", "name"}},
-    {CommandId::QueueImport, {kQueueName}, kImportOptions},
+    {CommandId::QueueImport, {kQueueName, kImportCount}, kImportOptions},
     {CommandId::ExchangeCreate, {kExchangeName, kExchangeType}, kExchangeOptions, "queue exchange create", {"/v1/exchange/create"}},
     {CommandId::ExchangeDelete, {kExchangeName}, kExchangeDeleteOptions, "queue exchange delete", {"/v1/exchange/delete"}},
     {CommandId::ExchangeBind, {kExchangeName, kDestination, kPattern}, kBindOptions, "queue exchange bind", {"/v1/exchange/bind"}},
@@ -320,6 +320,8 @@ Verb verb_of(Call call) {
 // clang-format on
 
 Result<> complete(Call call, Reading& request) {
+    if (call == Call::Import && request.imported.size() != request.count)
+        return refuse(kOtherNumberOfMessages);
     Step& step = request.step;
     amqp::Properties& properties = request.properties;
     step.delay_ms = request.delay_ms.value_or(0);

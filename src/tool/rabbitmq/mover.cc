@@ -202,7 +202,7 @@ Result<bool> Mover::store_all(Turn turn, Target& target, std::span<const Deliver
 // Returns false, and gives the lane the reason, if the cluster refuses this queue.
 Result<bool> Mover::ask_target(Lane& lane, Target& target, Link::Command messages) {
     Link::Command command = target.command;
-    if (messages.empty()) command.emplace_back("ROOM");
+    command.push_back(std::to_string(messages.size() / 3));  // each has three words
     std::ranges::move(messages, std::back_inserter(command));
     const resp::Value reply =
         TRY(messages.empty() ? link_.ask(std::move(command)) : link_.ask_once(std::move(command)));

@@ -261,6 +261,6 @@ def test_a_backup_of_several_groups_is_restored_on_one_node(node, pair, start_cl
 def test_an_import_stores_its_batch_once_at_the_home_of_the_queue(nodes, pair):
     for name in pair:
         for one in nodes:
-            words = "QUEUE.IMPORT", name, "MESSAGE", b"\0\0\2\0\0", "body"
+            words = "QUEUE.IMPORT", name, 1, "MESSAGE", b"\0\0\2\0\0", "body"
             assert fields(surely(one, "ASTERIAS.REQUEST", name, 1, *words))["stored"] == 1
         assert bodies(nodes[0], name) == [b"body"]

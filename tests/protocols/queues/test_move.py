@@ -214,14 +214,14 @@ def test_follow_waits_for_the_last_consumer_and_for_room(source, target, old, ne
 def test_a_queue_above_its_limit_of_bytes_has_no_room_for_an_empty_body(target):
     surely(target, "QUEUE.PUT", name := new_name(), "long")
     surely(target, "QUEUE.CREATE", name, "MAXBYTES", 1)
-    words = "QUEUE.IMPORT", name, "MESSAGE", b"\0\0\2\0\0", ""
+    words = "QUEUE.IMPORT", name, 1, "MESSAGE", b"\0\0\2\0\0", ""
     assert surely(target, *words) == [b"stored", 0, b"room", 0, b"room_bytes", 0]
 
 
 def test_equal_messages_are_all_stored_unless_the_request_is_the_same(target, new):
     name = new_queue(new)
-    words = "QUEUE.IMPORT", name, "MESSAGE", b"\0\0\2\0\0", "body"
+    words = "QUEUE.IMPORT", name, 1, "MESSAGE", b"\0\0\2\0\0", "body"
     for sequence in 1, 1, 2:
         assert surely(target, "ASTERIAS.REQUEST", name, sequence, *words)[:2] == [b"stored", 1]
     assert drain(new, name) == ["body", "body"]
-    assert surely(target, "QUEUE.IMPORT", name, "MESSAGE", "\x7f", "").code == "ERR"
+    assert surely(target, "QUEUE.IMPORT", name, 1, "MESSAGE", "\x7f", "").code == "ERR"
