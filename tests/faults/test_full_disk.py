@@ -99,6 +99,9 @@ def test_a_full_node_survives_kills_and_resumes_after_del_expiry_and_flushall(sm
     small.resumes("DEL of every eighth key")
 
     small.fill("b")
+    # A change of users is refused like any write, unless a compaction has just made room.
+    is_added = small.accepts("ACL", "SETUSER", "shop", "on")
+    assert (small.call("ACL", "GETUSER", "shop") is not None) == is_added
     for key in list(small.kept)[:5]:
         small.node.kill()
         small.restart()

@@ -4,6 +4,7 @@
 #include <span>
 
 #include "service/cluster/calls.h"
+#include "wire/errors/kinds.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -15,6 +16,9 @@ constexpr size_t kStagedBytes = size_t{2} * 1024 * 1024;
 constexpr Duration kPageTime = seconds(5);
 // A writer that needs several commands sets this key, and writes only while it keeps its version.
 constexpr std::string_view kWriterKey = "users.writer";
+constexpr const char* kNoRoom =
+    "nothing was done: the disk of the leader is full, so no user can be changed or removed. "
+    "Delete keys, or make room on that disk";
 
 kv::Command on_system_key(kv::Op op, std::string_view key, int64_t number = 0) {
     kv::Command command;
@@ -40,6 +44,7 @@ port::Task<Result<kv::Reply>> run_in_system(node::ClusterAccess& access,
     if (!outcome) co_return fail(Errc::Unavailable, "nothing was done: this node is stopping");
     const auto is_error = [](const kv::Reply& one) { return one.kind == kv::Reply::Kind::Error; };
     const kv::Reply& reply = outcome->reply;
+    if (errors::is(reply, errors::DiskFull)) co_return fail(Errc::Unavailable, kNoRoom);
     const auto inner = std::ranges::find_if(reply.items, is_error);
     if (!is_error(reply) && inner == reply.items.end()) co_return std::move(outcome->reply);
     co_return fail(Errc::Unavailable, "nothing was done: the keyspace system has answered " +
@@ -157,6 +162,7 @@ port::Task<Result<bool>> store_with_pages(node::ClusterAccess& access, int64_t v
             on_system_key(kv::Op::Del, users::page_key(number, users::id_of_page(page) ^ 1)));
     commands.push_back(setting_of(catalogue::kRecordKey, catalogue::encode(written.catalogue)));
     const auto stored = co_await run_in_system(access, std::move(commands));
+    if (!stored && stored.error().context == kNoRoom) co_return std::unexpected(stored.error());
     if (!stored)
         co_return fail(Errc::Timeout,
                        "the change may or may not take effect; the list of users shows it");
