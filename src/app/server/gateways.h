@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "app/config/load.h"
-#include "app/server/management/census.h"
 #include "app/server/machine/descriptors.h"
+#include "app/server/management/census.h"
 #include "app/server/parameters.h"
 #include "app/server/records.h"
 #include "edge/all/doors.h"
