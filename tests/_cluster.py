@@ -15,6 +15,7 @@ import sys
 import tempfile
 import time
 import urllib.request
+from typing import Any
 
 from _resp import Error, Resp
 from _tap import Failure, poll
@@ -23,6 +24,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 ASTERIAS = os.environ.get("ASTERIAS", str(ROOT / "build/release/asterias"))
 BUILD = os.environ.get("TEST_BUILD", str(pathlib.Path(ASTERIAS).parent))
 HOST = "127.0.0.1"
+CLOSED: Any = ()  # stands for the address of a door that is not open
 # The optional ports.
 DOORS = ("etcd", "dns", "amqp", "management", "mqtt", "kafka", "proxy", "s3", "sql", "sql_read")
 
@@ -96,8 +98,8 @@ class Node:
         self.http = (host, ports[1])
         self.peer = (host, ports[2])
         # The addresses of DOORS, for those that are open.
-        self.etcd = self.dns = self.amqp = self.mqtt = self.kafka = self.proxy = self.s3 = ()
-        self.management = self.sql = self.sql_read = ()
+        self.etcd = self.dns = self.amqp = self.mqtt = self.kafka = self.proxy = self.s3 = CLOSED
+        self.management = self.sql = self.sql_read = CLOSED
         self.join = None  # the node that introduces it
         self.options = options
         self.program = ASTERIAS
