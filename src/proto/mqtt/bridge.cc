@@ -177,9 +177,9 @@ std::string BridgedTopic::describe() const {
                : text.contains(' ') ? '"' + text + '"'
                                     : text;
     };
-    const std::string text = word(pattern) + " " +
-                             std::string(kDirections[std::to_underlying(direction)]) + " " +
-                             std::to_string(qos);
+    std::string text = word(pattern) + " " +
+                       std::string(kDirections[std::to_underlying(direction)]) + " " +
+                       std::to_string(qos);
     if (local_prefix.empty() && remote_prefix.empty()) return text;
     return text + " " + word(local_prefix) + " " + word(remote_prefix);
 }
