@@ -10,6 +10,7 @@ import pika  # type: ignore
 import pytest
 from _background import beside
 from _cluster import Cluster, Node
+from _growth import command, listed
 from _locks import fields, surely
 from _resp import Error, Resp
 from _tap import equal, expect, poll
@@ -281,7 +282,7 @@ def test_queues_flood(claims: Claims, chosen: argparse.Namespace, window: int) -
 
 def busiest_micros_per_message(chosen: argparse.Namespace, nodes: int, queues: int) -> float:
     """Each queue has a publisher and a consumer, and their connections go to all nodes in turn."""
-    shape = ("--queues", queues, "--connections", queues, "--pipeline", WINDOW)
+    shape = ("--queues", queues, "--connections", queues, "--pipeline", WINDOW, "--timeout", 10)
 
     def run(cluster: Cluster, seconds: float) -> int:
         with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -294,10 +295,16 @@ def busiest_micros_per_message(chosen: argparse.Namespace, nodes: int, queues: i
             expect(not figures["failed"], figures["first_failure"])
         return int(sum(figures["acknowledged"] for figures in both)) // 2
 
-    with new_cluster(chosen, nodes=nodes, amqp=True) as cluster:
+    with new_cluster(chosen, amqp=True) as cluster:
+        first = cluster.nodes[0]
+        command(first, "config", "set", "balance-after", "1s")
+        for _ in range(nodes - 3):
+            cluster.add_node("--shards", "1", *chosen.serve.split(), doors=["amqp"])
         for number in range(queues):
-            surely(cluster.nodes[0], "QUEUE.PUT", f"jobs-{number}", "first")
+            surely(first, "QUEUE.PUT", f"jobs-{number}", "first")
+        poll(lambda: listed(first)["settled"], 300, "the end of all moves")
         run(cluster, 5)
+        print(f"  terms and leaders: {cluster.groups()}")
         before = [processor_seconds(node) for node in cluster.nodes]
         messages = run(cluster, chosen.seconds or 20)
         used = [processor_seconds(node) - start for node, start in zip(cluster.nodes, before)]

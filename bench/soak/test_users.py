@@ -19,7 +19,7 @@ CHANGES = 100
 
 
 def import_passwords(node: Node, path: pathlib.Path) -> None:
-    order(node, "user", "import", path, "--format", "mosquitto", timeout=600)
+    order(node, "user", "import", path, "--format", "mosquitto")
 
 
 def written_bytes(node: Node) -> int:
