@@ -262,7 +262,12 @@ void Session::on_error(std::string_view error) {
     if (error == queue::kSessionLost) {
         const amqp::Fault lost{amqp::Code::ConnectionForced,
                                "the store has ended this session; connect again"};
-        return end(is_closing_ ? nullptr : &lost);
+        if (sent_steps_ == 0 || !items_.front().joint) return end(is_closing_ ? nullptr : &lost);
+        // The error may come from another group. Then this session still exists, and has to close.
+        command_.reset();
+        is_in_doubt_ = false;
+        fail(lost);
+        return flush_later();
     }
     bool is_full = false;
     std::optional<amqp::Fault> fault;  // if unset, the methods are retried
