@@ -10,7 +10,7 @@ import pika  # type: ignore
 import pytest
 from _background import beside
 from _cluster import Cluster, Node
-from _growth import command, listed
+from _growth import command as operate, listed
 from _locks import fields, surely
 from _resp import Error, Resp
 from _tap import equal, expect, poll
@@ -297,7 +297,7 @@ def busiest_micros_per_message(chosen: argparse.Namespace, nodes: int, queues: i
 
     with new_cluster(chosen, amqp=True) as cluster:
         first = cluster.nodes[0]
-        command(first, "config", "set", "balance-after", "1s")
+        operate(first, "config", "set", "balance-after", "1s")
         for _ in range(nodes - 3):
             cluster.add_node("--shards", "1", *chosen.serve.split(), doors=["amqp"])
         for number in range(queues):
