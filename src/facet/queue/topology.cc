@@ -131,7 +131,7 @@ void drop_binding(Store& store, std::string_view key, uint64_t destination) {
         drop_exchange(store, source, exchange->name);
 }
 
-// Of a delayed exchange, it returns the routing of its argument x-delayed-type.
+// For a delayed exchange, returns the routing that the argument x-delayed-type names.
 Checked<Routing> routing_of(Store& store, const Step& step) {
     const bool is_delayed = step.other.view() == kDelayedType;
     const amqp::Table arguments = amqp::read_table(step.arguments);

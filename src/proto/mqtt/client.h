@@ -27,7 +27,7 @@ Checked<Verdict> read_verdict(const Frame& frame, const Terms& terms);
 // Returns a text such as "not authorized (0x87)".
 std::string describe(Reason reason);
 
-// What is needed to skip and acknowledge a PUBLISH that cannot be taken.
+// The parts of a PUBLISH that a client needs to skip and acknowledge it without reading it.
 struct Outline {
     size_t bytes = 0;
     uint8_t qos = 0;
