@@ -3,6 +3,7 @@
 #include <cmath>
 #include <cstdlib>
 
+#include "core/store/leaving.h"
 #include "facet/algebra/limits.def"
 #include "facet/hash/hash.h"
 #include "facet/list/list.h"
@@ -188,7 +189,10 @@ private:
         }
         if (pattern.size() - 1 + element.size() > kKeyBytesMax) return std::nullopt;
         const std::string name = std::string(pattern).replace(star, 1, element.view());
-        if (!run_.elements.serves(name)) error_ = kOtherKeyspace;
+        if (!run_.elements.serves(name)) {
+            if (run_.context.scripts) leave_group(run_.context);
+            error_ = kOtherKeyspace;
+        }
         const Bytes key = data_key(run_.keyspace(), run_.c.database, name);
         const auto stored = error_.empty() ? run_.elements.get(key) : std::nullopt;
         if (!stored) return std::nullopt;

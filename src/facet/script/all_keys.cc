@@ -1,10 +1,11 @@
 // DBSIZE, KEYS, RANDOMKEY and SCAN in a script. They see the keys of the script's group, including
-// its own writes. They abort the script if the reply could depend on keys of another group.
+// its own writes. The script leaves its group if the reply could depend on keys of another one.
 #include <charconv>
 
 #include "base/glob.h"
 #include "base/hash.h"
 #include "base/prng.h"
+#include "core/store/leaving.h"
 #include "core/store/span.h"
 #include "facet/rights/check.h"
 #include "facet/script/script_run.h"
@@ -60,17 +61,12 @@ bool serves_all_of_user(const ScriptRun& script, const Stem& asked) {
     return true;
 }
 
-// Aborts the script if `command` could miss keys of another group. KEYS and SCAN pass a pattern.
-void require_all_keys(const ScriptRun& script, resp::CommandId command,
-                      std::optional<std::string_view> pattern = {}) {
+// Leaves the group if the command could miss keys of another one. KEYS and SCAN pass a pattern.
+void require_all_keys(const ScriptRun& script, std::optional<std::string_view> pattern = {}) {
     if (script.host.is_on_loop) throw MustWait{};
     const Stem stem = stem_of(pattern.value_or("*"));
-    if (serves_all(script.host, stem) || (pattern && serves_all_of_user(script, stem))) return;
-    throw Aborted{error_of(
-        "CROSSKEYSPACE nothing was done: the '" + std::string(resp::command_spec(command).name) +
-        "' of the script would miss the keys of another keyspace or partition. Send it as a "
-        "command of its own, or use a pattern that begins with the keyspace and the hash tag of "
-        "the script's KEYS")};
+    if (!serves_all(script.host, stem) && !(pattern && serves_all_of_user(script, stem)))
+        leave_group(script.context);
 }
 
 // Calls `take` with each matching key. Returns the user key to resume at, or nullopt at the end.
@@ -112,7 +108,7 @@ std::optional<Bytes> walk_keys(ScriptRun& script, Walk walk, Take take) {
 std::pair<Reply, std::optional<Bytes>> list_keys(ScriptRun& script, resp::CommandId command,
                                                  const Walk& walk) {
     if (walk.pattern.size() > limits::kGlobBytesMax) return {Reply::error(kGlobTooLong), {}};
-    require_all_keys(script, command, walk.pattern);
+    require_all_keys(script, walk.pattern);
     Reply keys = Reply::list();
     size_t bytes = 0;
     auto next = walk_keys(script, walk, [&](const Bytes& key) {
@@ -160,6 +156,7 @@ Reply scan_keys(ScriptRun& script, const resp::Request& words) {
             return Reply::error(kSyntaxError);
         }
     }
+    require_all_keys(script, walk.pattern);  // the cursor may be that of a coordinator
     auto place = take_place(script.host, cursor);
     if (!place) return Reply::error(kLostPlace);
     walk.from = std::move(*place);
@@ -179,7 +176,7 @@ Reply read_all_keys(ScriptRun& script, const resp::CommandSpec& spec, const resp
     if (spec.id == resp::CommandId::Scan) return scan_keys(script, words);
     if (spec.id == resp::CommandId::Keys)
         return list_keys(script, spec.id, {.pattern = words[1].view()}).first;
-    if (spec.id == resp::CommandId::DbSize) require_all_keys(script, spec.id);
+    if (spec.id == resp::CommandId::DbSize) require_all_keys(script);
     Prng random(script.seed());
     uint64_t count = 0;
     Reply chosen = Reply::nil();
@@ -187,7 +184,7 @@ Reply read_all_keys(ScriptRun& script, const resp::CommandSpec& spec, const resp
         if (random.below(++count) == 0) chosen = Reply::bulk(key);
     });
     // RANDOMKEY may return any local key, but nil would be wrong if another group has keys.
-    if (count == 0) require_all_keys(script, spec.id);
+    if (count == 0) require_all_keys(script);
     return spec.id == resp::CommandId::DbSize ? Reply::number(static_cast<int64_t>(count)) : chosen;
 }
 

@@ -19,7 +19,8 @@ public:
     Reply call(const resp::Request& words) override;
     std::optional<bool> may_call(const resp::Request&) override { return false; }
     void log(bool is_warning, std::string_view text) final;
-    uint64_t seed() final { return context.random + host.work; }
+    // The work depends on what is compiled already, so it would differ between repeated runs.
+    uint64_t seed() final { return context.random + (host.reach ? 0 : host.work); }
 
     lua::Interpreter& interpreter(bool reads_only) const;
 

@@ -9,6 +9,7 @@
 #include "base/time.h"
 #include "facet/lua/interpreter.h"
 #include "facet/parse/sequence.h"
+#include "facet/script/reach.h"
 
 namespace asterias::kv {
 
@@ -33,6 +34,7 @@ struct ScriptHost {
     std::function<bool(std::string_view prefix)> serves_all_with{};
     std::function<uint64_t(const Published&)> count_listeners{};
     std::shared_ptr<const ScanPlaces> known_places{};
+    Reach* reach = nullptr;  // null at a leader
 
     Sequence* sequence = nullptr;  // set by evaluate()
     uint64_t work = 0;

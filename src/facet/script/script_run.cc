@@ -1,5 +1,6 @@
 #include "facet/script/script_run.h"
 
+#include "core/store/leaving.h"
 #include "facet/rights/check.h"
 #include "facet/script/shebang.h"
 #include "facet/stream/blocking.h"
@@ -29,20 +30,14 @@ Reply why_unresolved(const resp::Request& words) {
                              : "ERR Unknown Redis command called from script");
 }
 
-[[noreturn]] void refuse_foreign_key(const Bytes& key) {
-    std::string shown = excerpt_of(key.view());
-    std::ranges::replace_if(shown, [](char c) { return c < ' ' || c == 0x7f; }, '?');
-    throw Aborted{error_of(
-        "CROSSKEYSPACE nothing was done: the script uses the key '" + shown +
-        "' of another keyspace or partition. A script runs in the keyspace of its KEYS, or in "
-        "default if it has none. A hash tag keeps keys in one partition")};
-}
-
 }  // namespace
 
 // Rights that cannot be read allow nothing.
 ScriptRun::ScriptRun(const Run& run)
-    : TimedHost(run, "script"), keyspace(run.keyspace()), database(run.c.database) {
+    : TimedHost(run, "script"),
+      keyspace(run.keyspace()),
+      database(run.c.database),
+      script_(run.c.whole) {
     if (limits.rights.empty()) return;
     const auto selectors = users::decode_selectors(Bytes::copy(limits.rights));
     rules.emplace(selectors.value_or(users::Selectors()), rights::vocabulary());
@@ -86,8 +81,12 @@ Reply ScriptRun::call_on_keys(const resp::CommandSpec& spec, const resp::Request
     if (spec.lists_streams() && stream_timeout(command))
         return error_of("ERR " + std::string(spec.name) +
                         " command is not allowed with BLOCK option from scripts");
+    if (command.facet != Facet::None) {
+        if (!host.reach) leave_group(context);
+        return host.reach->call(script_, command, words);
+    }
     for (const Bytes& key : command.keys)
-        if (!sequence.records().serves(key.view())) refuse_foreign_key(key);
+        if (!sequence.records().serves(key.view())) leave_group(context);
     return sequence.run(std::get<Translated>(translated));
 }
 
@@ -129,10 +128,7 @@ Reply ScriptRun::flush(const resp::CommandSpec& spec, const resp::Request& words
     if (words.size() > 2 ||
         (words.size() == 2 && !is_word(words[1], "sync") && !is_word(words[1], "async")))
         return Reply::error(kSyntaxError);
-    if (!host.serves_all_keys)
-        throw Aborted{Reply::error(
-            "CROSSKEYSPACE nothing was done: a script can flush only while there is a single "
-            "keyspace without partitions; send the flush as a command of its own")};
+    if (!host.serves_all_keys) leave_group(context);
     return host.sequence->run(
         {{.op = Op::Flush, .database = database, .number = spec.id == CommandId::FlushAll}});
 }
@@ -159,8 +155,9 @@ Reply ScriptRun::select(const Bytes& number) {
 
 // As in Redis, TIME goes on during a script, but keys expire by the time at which it began.
 Reply ScriptRun::time() const {
-    const int64_t micros = std::max(host.made_at_micros, context.now_ms * 1000) +
-                           host.since(host.made_at) / microseconds(1);
+    int64_t micros = std::max(host.made_at_micros, context.now_ms * 1000) +
+                     host.since(host.made_at) / microseconds(1);
+    if (host.reach) micros = host.reach->repeated_time(micros);
     Reply reply = Reply::list();
     for (const int64_t part : {micros / 1'000'000, micros % 1'000'000})
         reply.items.push_back(Reply::bulk(Bytes::copy(std::to_string(part))));

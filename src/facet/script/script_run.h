@@ -26,6 +26,8 @@ private:
     Reply publish(const resp::CommandSpec& spec, const resp::Request& words);
     Reply select(const Bytes& number);
     Reply time() const;
+
+    const Command& script_;
 };
 
 // DBSIZE, KEYS, RANDOMKEY and SCAN, over the keys of the script's keyspace.

@@ -3,6 +3,7 @@
 #include "core/catalogue/results.h"
 #include "core/store/command.h"
 #include "core/store/fence.h"
+#include "core/store/leaving.h"
 #include "core/store/well_formed.h"
 #include "core/transaction/step.h"
 #include "facet/queue/groups/places.h"
@@ -24,7 +25,8 @@ int64_t result_deadline(const kv::Command& command, const kv::Context& context) 
 bool is_for_now(const kv::Reply& reply) {
     return reply.kind == kv::Reply::Kind::Error &&
            (reply.text.view() == kv::kNotReleased || reply.text.view() == kv::kUnknownEra ||
-            reply.text.view() == queue::kElsewhereError ||
+            reply.text.view() == queue::kElsewhereError || kv::leaves_group(reply) ||
+            reply.text.view() == kv::kMayNotLeaveYet ||
             reply.text.view().starts_with(kv::kInternalError));
 }
 
