@@ -123,14 +123,13 @@ private:
 Result<std::unique_ptr<port::Listener>> EpollNet::serve_datagrams(const port::Address& address,
                                                                   size_t reply_bytes_max,
                                                                   port::DatagramHandler& handler) {
-    const auto numeric = numeric_address(address);
-    if (!numeric)
-        return fail(Errc::InvalidArgument,
-                    "listen on " + address.describe() + ": give a numeric address, localhost or *");
-    auto fd = TRY(shard_.common().listens->listen(*numeric, SOCK_DGRAM));
-    auto socket = std::make_unique<DatagramSocket>(shard_, std::move(fd), reply_bytes_max, handler);
-    TRY(socket->start());
-    return socket;
+    return with_localhost(address, [&](const SocketAddress& at) -> Listened {
+        auto fd = TRY(shard_.common().listens->listen(at, SOCK_DGRAM));
+        auto socket =
+            std::make_unique<DatagramSocket>(shard_, std::move(fd), reply_bytes_max, handler);
+        TRY(socket->start());
+        return socket;
+    });
 }
 
 }  // namespace asterias::runtime

@@ -12,14 +12,20 @@ constexpr int kBacklog = 1024;
 constexpr int kAcceptsPerTurn = 64;
 constexpr Duration kAcceptPause = milliseconds(100);  // when there are no descriptors left
 
+// What the sockets of one listener share, so that its limits count the connections of all.
+struct ListenService {
+    Listening how;
+    port::AcceptHandler accept;
+    Socket::Count count = std::make_shared<size_t>(0);  // sockets may outlive this
+};
+
 class ListenSocket final : public Pollable, public std::enable_shared_from_this<ListenSocket> {
 public:
-    ListenSocket(EpollNet& net, Fd fd, Listening how, port::AcceptHandler accept)
+    ListenSocket(EpollNet& net, Fd fd, std::shared_ptr<ListenService> service)
         : net_(net),
           fd_(std::move(fd)),
           address_(local_address(fd_.get()).to_address()),
-          how_(std::move(how)),
-          accept_(std::move(accept)) {}
+          service_(std::move(service)) {}
 
     Result<void> start() {
         token_ = TRY(net_.shard().poller().add(fd_.get(), EPOLLIN, *this));
@@ -111,7 +117,7 @@ private:
         if (plain && how_.of_clients) net_.add_plain_client(socket, may_be_refused);
         if (how_.of_clients) socket.mark_as_client();
         ++net_.shard().counts().accepts;
-        plain ? how_.plain(socket.admit(count_)) : accept_(socket.admit(count_));
+        plain ? how_.plain(socket.admit(count_)) : service_->accept(socket.admit(count_));
     }
 
     bool full() const {
@@ -145,9 +151,9 @@ private:
     Fd fd_;
     Token token_ = 0;
     const port::Address address_;
-    const Listening how_;
-    const Socket::Count count_ = std::make_shared<size_t>(0);  // sockets may outlive this
-    port::AcceptHandler accept_;
+    const std::shared_ptr<ListenService> service_;
+    const Listening& how_ = service_->how;
+    const Socket::Count& count_ = service_->count;
     port::TimerId timer_;
     LogGate gate_;
 };
@@ -160,6 +166,16 @@ public:
 
 private:
     std::shared_ptr<ListenSocket> socket_;
+};
+
+class ListenerPair final : public port::Listener {
+public:
+    ListenerPair(std::unique_ptr<port::Listener> first, std::unique_ptr<port::Listener> second)
+        : first_(std::move(first)), second_(std::move(second)) {}
+    port::Address address() const override { return first_->address(); }
+
+private:
+    const std::unique_ptr<port::Listener> first_, second_;
 };
 
 }  // namespace
@@ -296,16 +312,31 @@ void EpollNet::forget_dirty(Socket& socket) {
 Result<std::unique_ptr<port::Listener>> EpollNet::listen(const port::Address& address,
                                                          Listening how,
                                                          port::AcceptHandler accept) {
+    const auto service = std::make_shared<ListenService>(std::move(how), std::move(accept));
+    return with_localhost(address, [&](const SocketAddress& at) -> Listened {
+        auto fd = TRY(shard_.common().listens->listen(at));
+        auto socket = std::make_shared<ListenSocket>(*this, std::move(fd), service);
+        auto handle = std::make_unique<ListenHandle>(socket);
+        TRY(socket->start());
+        return handle;
+    });
+}
+
+Listened EpollNet::with_localhost(const port::Address& address,
+                                  const std::function<Listened(const SocketAddress&)>& open) {
     const auto numeric = numeric_address(address);
     if (!numeric)
         return fail(Errc::InvalidArgument,
                     "listen on " + address.describe() + ": give a numeric address, localhost or *");
-    auto fd = TRY(shard_.common().listens->listen(*numeric));
-    auto socket =
-        std::make_shared<ListenSocket>(*this, std::move(fd), std::move(how), std::move(accept));
-    auto handle = std::make_unique<ListenHandle>(socket);
-    TRY(socket->start());
-    return handle;
+    auto first = TRY(open(*numeric));
+    const port::Address bound = first->address();
+    if (bound.host != "127.0.0.1" && bound.host != "0.0.0.0") return first;
+    auto second = open(numeric_address({"::1", bound.port}).value());
+    if (second) return std::make_unique<ListenerPair>(std::move(first), std::move(*second));
+    // Any other error means that the machine has no IPv6.
+    if (second.error().code == Errc::AlreadyExists && shard_.id() == ShardId(0))
+        shard_.log().warn(second.error().context + ". Clients of localhost may reach that process");
+    return first;
 }
 
 }  // namespace asterias::runtime

@@ -29,6 +29,8 @@ private:
     std::map<std::pair<port::Address, int>, size_t> listeners_;  // with the type of the socket
 };
 
+using Listened = Result<std::unique_ptr<port::Listener>>;
+
 class EpollNet final : public port::Net {
 public:
     explicit EpollNet(EpollShard& shard);
@@ -88,6 +90,10 @@ public:
 
 private:
     struct Lookup;
+    // Calls `open` for the address. If that covers 127.0.0.1, it also tries ::1 with the same port,
+    // because `localhost` resolves to either.
+    Listened with_localhost(const port::Address& address,
+                            const std::function<Listened(const SocketAddress&)>& open);
     port::Task<Result<std::vector<SocketAddress>>> resolve(port::Address address, Duration timeout);
     port::Task<Result<Fd>> dial(SocketAddress to, Duration timeout);
     port::Task<Result<std::unique_ptr<port::Connection>>> connect_one(SocketAddress to,
