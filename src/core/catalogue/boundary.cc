@@ -36,7 +36,8 @@ bool is_element(const Bytes& key) {
 
 // A request may have results in several sources, and the latest one counts.
 bool is_superseded(const kv::Write& item, const kv::RequestResult& result, kv::View& view) {
-    const auto stored = result.deadline_ms ? std::nullopt : view.get(item.key);
+    const bool is_keyed = result.deadline_ms != 0 && !result.is_numbered();
+    const auto stored = is_keyed ? std::nullopt : view.get(item.key);
     if (!stored) return false;
     const auto other = kv::decode_request_result(*stored);
     return other && other->sequence > result.sequence;

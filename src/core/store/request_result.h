@@ -15,6 +15,9 @@ struct RequestResult {
     // The prefix of the request's keys, or empty if they have none. Requires a deadline.
     std::optional<Bytes> prefix{};
     std::optional<uint32_t> slot{};  // the slot of the request's first key; requires a prefix
+
+    // False for the result of an Idempotency-Key, whose sequence is a hash with the top bit set.
+    bool is_numbered() const { return sequence >> 63 == 0; }
 };
 
 // A deadline needs Level::Collections, a prefix Level::Overtaking, and a slot Level::Sections.

@@ -1,4 +1,4 @@
-// The results of requests with an Idempotency-Key stay for a day, and are deleted then.
+// The results of requests stay for a day with an Idempotency-Key, and for a week with a number.
 #include "service/execute/fingerprint.h"
 #include "service/replica/replica_test_bench.h"
 
@@ -54,6 +54,19 @@ TEST_F(Results, OneWalkDeletesThousandsAndSparesYoungerAndNumberedOnes) {
     EXPECT_EQ(stored(), 2u);
     EXPECT_FALSE(takes_effect("numbered", 1));
     EXPECT_FALSE(takes_effect("order-2-younger"));
+}
+
+TEST_F(Results, ANumberedResultHoldsForAWeekAndThatOfAnAgentLonger) {
+    b.allowed = kv::Level::Sections;
+    ASSERT_TRUE(takes_effect("before-the-upgrade", 1));
+    b.allowed = kv::Level::Packs;
+    ASSERT_TRUE(takes_effect("shop", 1));
+    ASSERT_TRUE(takes_effect("user ann 3 agent-17", 1));
+    pass_hours(7 * 24 - 1);
+    EXPECT_FALSE(takes_effect("shop", 1));
+    pass_hours(2);
+    EXPECT_EQ(stored(), 2u);
+    EXPECT_TRUE(takes_effect("shop", 1));
 }
 
 TEST_F(Results, ALaterLeaderDeletesWhatAnEarlierOneStored) {
