@@ -117,7 +117,12 @@ private:
                                                : std::pair(all[later], all[earlier]);
                 ports(one.first, one.second, other.first, other.second);
             }
-        if (s.gateway.cluster_port_offset) cluster_port();
+        const uint16_t sentinel = s.gateway.sentinel_port_offset;
+        offset_port("cluster-port-offset", s.gateway.cluster_port_offset, "cluster");
+        offset_port("sentinel-port-offset", sentinel, "Sentinel");
+        if (sentinel != 0 && sentinel == s.gateway.cluster_port_offset)
+            find({"sentinel-port-offset", "cluster-port-offset"},
+                 "sentinel-port-offset and cluster-port-offset are equal; change one of them");
         if (s.sql.read_port != 0 && s.sql.address.port == 0)
             find({"sql-read-port", "sql-port"}, "sql-read-port needs sql-port; set that one, too");
         if (s.mqtt.websocket_port != 0 && s.mqtt.address.port == 0)
@@ -134,19 +139,19 @@ private:
         return all;
     }
 
-    void cluster_port() {
+    void offset_port(const char* setting, uint16_t offset, const std::string& clients) {
         const auto& s = settings_;
-        const int port = s.resp_port + s.gateway.cluster_port_offset;
+        if (offset == 0) return;
+        const int port = s.resp_port + offset;
         std::string why = s.resp_port == 0    ? "but other nodes could not know that port"
                           : port > UINT16_MAX ? "which is above 65535"
                                               : "";
         for (const auto& [name, other] : all_ports())
             if (why.empty() && other == port) why = std::string("which is ") + name;
         if (why.empty()) return;
-        find({"cluster-port-offset", "resp-port"},
-             with_value("cluster-port-offset") + " and " + with_value("resp-port") +
-                 " give cluster clients the port " + std::to_string(port) + ", " + why +
-                 "; change one of them");
+        find({setting, "resp-port"},
+             with_value(setting) + " and " + with_value("resp-port") + " give " + clients +
+                 " clients the port " + std::to_string(port) + ", " + why + "; change one of them");
     }
 
     void ports(const char* a, uint16_t first, const char* b, uint16_t second) {

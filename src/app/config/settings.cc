@@ -57,6 +57,15 @@ Result<std::string> checked_domains(std::string_view text) {
     return std::string(text);
 }
 
+// The message of +switch-master separates its fields with blanks.
+Result<std::string> checked_master_names(std::string_view text) {
+    if (text.empty() || std::ranges::any_of(text, [](char c) { return c <= ' ' || c > '~'; }))
+        return fail(
+            Errc::InvalidArgument,
+            "takes names such as mymaster,cache without blanks, not '" + std::string(text) + "'");
+    return std::string(text);
+}
+
 Result<std::string> checked_job_paths(std::string_view text) {
     TRY(edge_job::read_paths(text));
     return std::string(text);
@@ -75,7 +84,7 @@ Result<std::string> checked_election_timeout(std::string_view text) {
 #define AT(member) +[](Settings& s) -> auto& { return s.member; }
 const Row kRows[] = {
     {"Node", "data", Kind::Text, 0, 0, "", kStart, "Data directory of the node", AT(data)},
-    {"Node", "host", Kind::Text, 0, 0, "", kStart, "Address on which the node listens, and at which clients and other nodes reach it", AT(host)},
+    {"Node", "host", Kind::Text, 0, 0, "", kStart, "Address on which the node listens, and at which clients and other nodes reach it; with 127.0.0.1 or 0.0.0.0, the node also listens on ::1", AT(host)},
     {"Node", "resp-port", Kind::Number, 0, 65535, "", kStart, "Port for the Redis protocol", AT(resp_port)},
     {"Node", "http-port", Kind::Number, 0, 65535, "", kStart, "Port for the HTTP API, metrics, status, health checks and operator commands", AT(http_port)},
     {"Node", "peer-port", Kind::Number, 0, 65535, "", kStart, "Port for other nodes", AT(peer_port)},
@@ -104,6 +113,10 @@ const Row kRows[] = {
     {"Redis port", "maxclients", Kind::Number, 1, 1'000'000, "", kStart, "Maximum number of client connections to the node; the limit is lower if the process has too few file descriptors", AT(gateway.connections_max)},
     {"Redis port", "databases", Kind::Number, 1, 16, "", kStart, "Number of databases for SELECT, numbered from 0", AT(gateway.databases)},
     {"Redis port", "cluster-port-offset", Kind::Number, 0, 65535, "", kStart, "Offset from resp-port to a second port for Redis Cluster clients, or 0 for none; it must be the same on all nodes", AT(gateway.cluster_port_offset)},
+    {"Redis port", "sentinel-port-offset", Kind::Number, 0, 65535, "", kStart, "Offset from resp-port to a port for Sentinel clients, usually 20000, or 0 for none; it must be the same on all nodes", AT(gateway.sentinel_port_offset)},
+    {"Redis port", "sentinel-masters", Kind::Text, 0, 0, "", kStart, "Names under which Sentinel clients ask for the master, separated by commas", AT(gateway.sentinel_masters), checked_master_names},
+    {"Redis port", "sentinel-without-login", Kind::Flag, 0, 0, "", kStart, "Lets clients of the Sentinel port learn the addresses of the nodes without a password", AT(gateway.sentinel_without_login)},
+    {"Redis port", "no-majority", Kind::Choice, 0, 0, "close|error", kStart, "What follows a Redis command that finds no leader with a majority: the node closes the connection, so that workers reconnect, or answers CLUSTERDOWN or UNKNOWN", AT(no_majority)},
     {"Redis port", "command-timeout", Kind::Time, 10, kHour, "", kRunning, "Time after which an unanswered command is answered with an error", AT(gateway.command_timeout)},
     {"Redis port", "script-timeout", Kind::Time, 10, 60'000, "", kRunning, "Time after which a script that was sent to this node is aborted without any effect; keep it below command-timeout", AT(gateway.script_timeout)},
     {"Redis port", "auth-timeout", Kind::Time, 100, kHour, "", kRunning, "Time after which a connection that has not authenticated is closed, if users are configured", AT(gateway.auth_timeout)},

@@ -54,6 +54,7 @@ struct Settings : edge::DoorSettings {
     std::string read_only_users;                         // names, with commas
     std::string aclfile, audit_file, master_key_file;
     std::string enable_debug_command = "no";
+    std::string no_majority = "close";
     std::string cut_links_file;
     edge::Options gateway;
     node::Options node;

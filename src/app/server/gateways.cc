@@ -91,6 +91,7 @@ edge::Doors& Gateways::open(ShardId shard) {
     options.records = &records_;
     options.cipher = &parts_.cipher;
     options.debug = parse_debug(parts_.settings.enable_debug_command);
+    options.closes_without_majority = parts_.settings.no_majority == "close";
     auto& [gateway, doors] = opened_[shard.value];
     gateway = std::make_unique<edge::Gateway>(parts_.node.member(shard).shard(),
                                               parts_.node.strategy(shard), about(shard), options,
@@ -165,6 +166,8 @@ edge::About Gateways::about(ShardId shard) {
     about.find_cursor = std::bind_front(&Gateways::find_cursor, this, shard);
     about.ask_census = std::bind_front(&Gateways::ask_census, this, shard);
     about.layout = [&member] { return layout_of(member); };
+    about.groups = [&member] { return groups_in_use(member); };
+    about.ask_copies = std::bind_front(ask_copies, std::ref(member));
     about.is_of_default = [&member](std::string_view key) {
         return member.router().catalogue().of(key).id == catalogue::kDefault;
     };

@@ -25,14 +25,14 @@ void adopt(Client& client, const resp::HelloOptions& options) {
 }
 
 void greet(const Client& client, resp::ReplyWriter& out) {
-    out.map(7);
+    out.map(client.is_sentinel ? 6 : 7);
     // Clients use "server" and "version" to decide which commands they can send.
     out.bulk("server"), out.bulk("redis");
     out.bulk("version"), out.bulk(edge::kRedisVersion);
     out.bulk("proto"), out.integer(static_cast<int64_t>(client.version));
     out.bulk("id"), out.integer(static_cast<int64_t>(client.id));
-    out.bulk("mode"), out.bulk(client.mode_name());
-    out.bulk("role"), out.bulk("master");
+    out.bulk("mode"), out.bulk(client.is_sentinel ? "sentinel" : client.mode_name());
+    if (!client.is_sentinel) out.bulk("role"), out.bulk("master");
     out.bulk("modules"), out.array(0);
 }
 
@@ -58,6 +58,10 @@ void Authenticator::reset() {
     authenticated_ = client_.is_logged_in = false;
     client_.user = {edge::kDefaultUser};
     parser_.set_authenticated(false);
+    if (client_.is_sentinel && gateway_.options.sentinel_without_login) {
+        authenticated_ = was_user_ = true;  // but it is no user, and its requests stay small
+        return;
+    }
     if (!timeout_.running()) timeout_.start(gateway_.options.auth_timeout, [this] { timed_out(); });
 }
 

@@ -14,8 +14,13 @@ namespace asterias::edge_resp {
 
 class Client : public edge::Client {
 public:
-    Client(DoorParts& parts, std::unique_ptr<port::Connection> accepted)
-        : edge::Client(parts.gateway), door(parts), connection(std::move(accepted)) {}
+    Client(DoorParts& parts, std::unique_ptr<port::Connection> accepted, Port kind)
+        : edge::Client(parts.gateway),
+          door(parts),
+          connection(std::move(accepted)),
+          is_sentinel(kind == Port::Sentinel) {
+        follows_slots = kind == Port::Cluster;
+    }
 
     // Runs a command that has passed all checks.
     virtual void perform(const resp::CommandSpec& spec, resp::Request&& request) = 0;
@@ -52,6 +57,9 @@ public:
 
     DoorParts& door;
     const std::unique_ptr<port::Connection> connection;
+    const bool is_sentinel;  // connected to the Sentinel port
+    // The client was written for Asterias, so it knows the errors of a lost majority.
+    bool knows_asterias = false;
     resp::ProtocolVersion version = resp::ProtocolVersion::Resp2;
     ReplyMode mode;
     Replies replies{gateway, *this};

@@ -38,6 +38,9 @@ Metrics::Metrics(Registry& registry)
           registry.counter("asterias_resp_crowded_total",
                            "Times that a large request had to wait because requests-bytes-max was "
                            "reached.")),
+      no_majority(registry.counter("asterias_resp_no_majority_closed_total",
+                                   "Connections closed because no leader with a majority could be "
+                                   "reached.")),
       unfinished(
           registry.gauge("asterias_resp_unfinished_bytes",
                          "Memory held by requests that have not arrived completely, in bytes.")) {}
@@ -64,9 +67,9 @@ port::Address Door::address() const { return parts_->gateway.redis_address; }
 size_t Door::connections() const { return parts_->sessions.size(); }
 limits::Uses Door::uses() const { return {{"requests-bytes-max", parts_->request_budget.bytes()}}; }
 
-edge::Acceptor Door::acceptor(bool follows_slots) {
+edge::Acceptor Door::acceptor(Port kind) {
     Gateway& gateway = parts_->gateway;
-    return {.accept = std::bind_front(&Door::accept, this, follows_slots),
+    return {.accept = std::bind_front(&Door::accept, this, kind),
             .connections_max =
                 std::min(gateway.options.connections_max, gateway.options.shard_connections_max),
             .refuse =
@@ -80,17 +83,25 @@ edge::Acceptor Door::acceptor(bool follows_slots) {
 
 Result<void> Door::listen() {
     Gateway& gateway = parts_->gateway;
-    listener_ = TRY(options_.listener(gateway.shard, acceptor(false)));
+    listener_ = TRY(options_.listener(gateway.shard, acceptor(Port::Redis)));
     gateway.redis_address = listener_->address();
-    if (!gateway.options.cluster_port_offset) return {};
-    edge::DoorOptions second = options_;
-    second.address.port = gateway.redis_address.port + gateway.options.cluster_port_offset;
-    auto listener = second.listener(gateway.shard, acceptor(true));
-    if (!listener)
-        return fail(listener.error().code,
-                    listener.error().context + ". That port is resp-port + cluster-port-offset");
-    cluster_listener_ = std::move(*listener);
+    const edge::Options& options = gateway.options;
+    cluster_listener_ =
+        TRY(listen_beside(Port::Cluster, options.cluster_port_offset, "cluster-port-offset"));
+    sentinel_listener_ =
+        TRY(listen_beside(Port::Sentinel, options.sentinel_port_offset, "sentinel-port-offset"));
     return {};
+}
+
+Result<std::unique_ptr<port::Listener>> Door::listen_beside(Port kind, uint16_t offset,
+                                                            std::string_view setting) {
+    if (offset == 0) return nullptr;
+    edge::DoorOptions other = options_;
+    other.address.port = parts_->gateway.redis_address.port + offset;
+    auto listener = other.listener(parts_->gateway.shard, acceptor(kind));
+    if (listener) return listener;
+    return fail(listener.error().code,
+                listener.error().context + ". That port is resp-port + " + std::string(setting));
 }
 
 bool Door::take_seat() {
@@ -103,7 +114,10 @@ bool Door::take_seat() {
     return false;
 }
 
-void Door::accept(bool follows_slots, std::unique_ptr<port::Connection> connection) {
+void Door::accept(Port kind, std::unique_ptr<port::Connection> connection) {
+    // Every library asks the next Sentinel after a lost connection, but not after an error.
+    if (kind == Port::Sentinel && parts_->sentinel.is_cut_off())
+        return parts_->metrics.no_majority.add();
     const edge::Metrics& metrics = parts_->gateway.metrics;
     if (!take_seat()) {
         metrics.refused.add();
@@ -113,8 +127,7 @@ void Door::accept(bool follows_slots, std::unique_ptr<port::Connection> connecti
     }
     metrics.accepted.add();
     metrics.connected.add(1);
-    auto session = std::make_unique<Session>(*parts_, std::move(connection));
-    session->follows_slots = follows_slots;
+    auto session = std::make_unique<Session>(*parts_, std::move(connection), kind);
     const uint64_t id = session->id;
     parts_->sessions.emplace(id, std::move(session)).first->second->open();
 }
@@ -130,6 +143,7 @@ void Door::remove(uint64_t session) {
 port::Task<> Door::close() {
     listener_.reset();
     cluster_listener_.reset();
+    sentinel_listener_.reset();
     if (parts_->sessions.empty()) co_return;
     for (auto& [id, session] : parts_->sessions)
         session->stop_reading();

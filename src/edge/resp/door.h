@@ -2,8 +2,8 @@
 // to the gateway, and writes the replies back in the order of the
 // requests. Contract: a connection's commands are executed in the order sent, many at a time
 // (pipelining); its replies keep that order. A connection that does not read its replies is not
-// read from beyond Options::pipeline_max and Options::unsent_bytes_max. It may listen on a second
-// port, for cluster clients. Threading: one shard.
+// read from beyond Options::pipeline_max and Options::unsent_bytes_max. It may listen on two more
+// ports, for the clients of Redis Cluster and of Sentinel. Threading: one shard.
 #pragma once
 
 #include <memory>
@@ -19,6 +19,8 @@ class Gateway;
 namespace asterias::edge_resp {
 
 struct DoorParts;
+
+enum class Port : uint8_t { Redis, Cluster, Sentinel };
 
 class Door final : public edge::Door {
 public:
@@ -37,13 +39,16 @@ public:
     void remove(uint64_t session);
 
 private:
-    edge::Acceptor acceptor(bool follows_slots);
+    edge::Acceptor acceptor(Port kind);
+    // Returns null for the offset 0.
+    Result<std::unique_ptr<port::Listener>> listen_beside(Port kind, uint16_t offset,
+                                                          std::string_view setting);
     bool take_seat();
-    void accept(bool follows_slots, std::unique_ptr<port::Connection> connection);
+    void accept(Port kind, std::unique_ptr<port::Connection> connection);
     void end_idle();
 
     const edge::DoorOptions options_;
-    std::unique_ptr<port::Listener> listener_, cluster_listener_;
+    std::unique_ptr<port::Listener> listener_, cluster_listener_, sentinel_listener_;
     const std::unique_ptr<DoorParts> parts_;
     port::Signal emptied_;
     edge::Timer drain_timer_, idle_timer_;

@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "edge/resp/budgets.h"
+#include "edge/resp/sentinel.h"
 #include "edge/resp/tracking.h"
 
 namespace asterias::edge_resp {
@@ -19,6 +20,7 @@ struct DoorParts : Context {
     UnreadBudget unread_budget{*this};
     edge::WrongPasswordLog wrong_password_log{log};
     TrackingTable tracking{gateway};
+    Sentinel sentinel{gateway};
     std::map<uint64_t, std::unique_ptr<Session>> sessions;  // by id
 };
 

@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "edge/resp/client.h"
+#include "edge/resp/outage.h"
 
 namespace asterias::edge_resp {
 
@@ -157,6 +158,8 @@ void Replies::write_ready() {
     if (client_.ending) client_.refusals.stop();  // nothing follows
     while (!empty() && slots_.front().ready) {
         Slot& slot = slots_.front();
+        if (slot.reply.kind == kv::Reply::Kind::Error && closes_instead(client_, slot.reply))
+            return;
         if (!client_.refusals.lets_pass(first_, slot)) break;
         if (slot.pending) {
             slot.ready = slot.pending->write(slot);

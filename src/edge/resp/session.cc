@@ -1,5 +1,6 @@
 #include "edge/resp/session.h"
 
+#include "edge/resp/outage.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/messages.h"
 #include "edge/shared/users/permits.h"
@@ -24,10 +25,17 @@ resp::Limits parser_limits(size_t request_bytes_max) {
             .request_bytes_max = request_bytes_max};
 }
 
+std::string only_listens(const resp::CommandSpec& spec) {
+    return "ERR Can't execute '" + std::string(spec.name) +
+           "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
+           "context";
+}
+
 }  // namespace
 
-Session::Session(DoorParts& parts, std::unique_ptr<port::Connection> accepted)
-    : Client(parts, std::move(accepted)), parser_(parser_limits(gateway.request_bytes_max())) {}
+Session::Session(DoorParts& parts, std::unique_ptr<port::Connection> accepted, Port kind)
+    : Client(parts, std::move(accepted), kind),
+      parser_(parser_limits(gateway.request_bytes_max())) {}
 
 port::Consumed Session::on_data(const Bytes& available) {
     size_t at = 0;
@@ -93,12 +101,12 @@ void Session::run(resp::Request&& request) {
         return replies.error(spec.id == CommandId::Exec ? kExecUnauthenticated
                                                         : authenticator_.why_not());
     }
+    if (is_sentinel) [[unlikely]]
+        return run_as_sentinel(spec, std::move(request));
     if (const auto error = refusal(spec, request)) return reject(request, *error);
     last_command = &spec;
     if (subscriber_.only_listens() && !Subscriber::may_while_listening(spec))
-        return reject(request, "ERR Can't execute '" + std::string(spec.name) +
-                                   "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT "
-                                   "/ RESET are allowed in this context");
+        return reject(request, only_listens(spec));
     if (spec.id == CommandId::Debug && !may_debug(*this)) {
         gateway.recorder.reject(request);
         return transaction_.refuse(edge::kNoDebug);
@@ -114,6 +122,20 @@ void Session::run(resp::Request&& request) {
     if (gateway.command_budget.refuses()) return reject(request, execute::kBusyMemory);
     intake.hold(Hold::Pause);
     postponed.keep(spec, request);
+}
+
+// The commands of the Sentinel port reach no data, so they need no right, and ignore CLIENT PAUSE.
+void Session::run_as_sentinel(const resp::CommandSpec& spec, resp::Request&& request) {
+    if (const auto error = Sentinel::refusal(spec)) return reject(request, *error);
+    last_command = &spec;
+    if (subscriber_.only_listens() && !Subscriber::may_while_listening(spec))
+        return reject(request, only_listens(spec));
+    const bool describes = spec.container == CommandId::Sentinel || spec.id == CommandId::Info ||
+                           spec.id == CommandId::Role;
+    if (!describes) return perform(spec, std::move(request));
+    ending = door.sentinel.is_cut_off();
+    if (ending) return door.metrics.no_majority.add();
+    run_here(spec, request);
 }
 
 void Session::resume(const resp::CommandSpec& spec, resp::Request&& request) {
@@ -157,6 +179,8 @@ void Session::perform(const resp::CommandSpec& spec, resp::Request&& request) {
 }
 
 void Session::dispatch(const resp::CommandSpec& spec, resp::Request&& request) {
+    if (is_of_asterias(gateway, spec, request)) [[unlikely]]
+        knows_asterias = true;
     if (transaction_.queues(spec)) return transaction_.queue(spec, request);
     if (spec.by == CommandClass::Message)
         if (const auto wrong = edge::check_names(spec, request); !wrong.empty())
@@ -212,6 +236,10 @@ void Session::write_local(const resp::CommandSpec& spec, const resp::Request& re
                           resp::ReplyWriter& out) {
     if (spec.container == CommandId::Command)
         return resp::write_command_reply(out, spec, request, kv::syntax_of);
+    if (spec.container == CommandId::Sentinel ||
+        (is_sentinel && (spec.id == CommandId::Info || spec.id == CommandId::Role)))
+        return write_reply(out, door.sentinel.answer(*this, spec, request),
+                           edge::show_of_local(spec));
     if (request.size() <= edge::kLocalArgumentsMax) {
         switch (spec.id) {
             case CommandId::Ping:
@@ -285,7 +313,7 @@ void Session::on_end() {
 void Session::on_rights() {
     authenticator_.on_rights();
     const users::Rights* rules = user.restrictions();
-    if (!rules) return;
+    if (!rules || is_sentinel) return;
     const bool may_monitor =
         !monitoring || !rights::check(*rules, resp::command_spec(CommandId::Monitor), {});
     if (!may_monitor || !subscriber_.is_within(*rules)) end();
@@ -295,7 +323,7 @@ void Session::reset() {
     version = resp::ProtocolVersion::Resp2;
     database = 0;
     name.clear();
-    reads_anywhere = false;
+    reads_anywhere = knows_asterias = false;
     consistency.reset();
     mode.turn_on();
     subscriber_.leave_all();

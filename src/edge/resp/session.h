@@ -13,7 +13,7 @@ namespace asterias::edge_resp {
 
 class Session final : public Client, private port::ConnectionHandler {
 public:
-    Session(DoorParts& parts, std::unique_ptr<port::Connection> accepted);
+    Session(DoorParts& parts, std::unique_ptr<port::Connection> accepted, Port kind);
 
     void open() { connection->start(*this); }
     // Takes no more requests, and ends when every reply is out.
@@ -37,6 +37,7 @@ private:
 
     void keep_rate();
     void run(resp::Request&& request);
+    void run_as_sentinel(const resp::CommandSpec& spec, resp::Request&& request);
     bool shares_refusal(const resp::CommandSpec& spec) const;
     bool is_paused(const resp::CommandSpec& spec, const resp::Request& request) const {
         return gateway.pause.holds(edge::acting_row(spec, request), transaction_.queued()) &&

@@ -1,5 +1,7 @@
 #include "edge/resp/subscriber.h"
 
+#include "base/glob.h"
+#include "edge/resp/limits.def"
 #include "edge/shared/commands/messages.h"
 #include "facet/rights/check.h"
 
@@ -35,6 +37,9 @@ Verb verb_of(CommandId id) {
 constexpr std::string_view kNamesFull =
     "ERR the subscriptions of this shard take too much memory (pubsub-names-bytes-max)";
 
+constexpr std::string_view kSentinelNamesFull =
+    "ERR too many subscriptions on the Sentinel port (sentinel-subscriptions-max)";
+
 void notice(resp::ReplyWriter& out, std::string_view verb, const Bytes* name, int64_t count) {
     out.push(3);
     out.bulk(verb);
@@ -67,7 +72,16 @@ int64_t Subscriber::count_of(Kind kind) {
 void Subscriber::leave_all() {
     for (const Kind kind : {Kind::Channel, Kind::Pattern, Kind::Shard})
         for (const auto& name : std::exchange(names_of(kind), {}))
-            gateway_.about.messages->unsubscribe(client_.id, kind, name);
+            forget(kind, name);
+    client_.door.sentinel.remove(client_.id);
+}
+
+void Subscriber::forget(Kind kind, std::string_view name) {
+    if (!client_.is_sentinel) gateway_.about.messages->unsubscribe(client_.id, kind, name);
+}
+
+std::string_view Subscriber::why_full() const {
+    return client_.is_sentinel ? kSentinelNamesFull : kNamesFull;
 }
 
 bool Subscriber::is_within(const users::Rights& rules) const {
@@ -139,7 +153,7 @@ void Subscriber::InTurn::reply(resp::ReplyWriter& out) {
     if (!verb.begins)
         subscriber_.stop_listening(spec->id, request, out);
     else if (notices_.empty())
-        out.error(kNamesFull);
+        out.error(subscriber_.why_full());
     for (size_t i = 0; i < notices_.size(); ++i)
         notice(out, verb.name, &request[i + 1], notices_[i]);
     client_.pushes.release();
@@ -195,9 +209,16 @@ pubsub::Messages::Taken Subscriber::listen(Kind kind, const resp::Request& reque
     std::vector<std::string> names;
     for (const auto& name : request.arguments().subspan(1))
         names.push_back(name.str());
-    const auto taken =
-        gateway_.about.messages->subscribe(client_.id, *this, kind, names, std::move(known));
-    if (taken == pubsub::Messages::Taken::Full) return taken;
+    using enum pubsub::Messages::Taken;
+    auto taken = Known;
+    if (!client_.is_sentinel)
+        taken =
+            gateway_.about.messages->subscribe(client_.id, *this, kind, names, std::move(known));
+    else if (count(Kind::Channel) + count(Kind::Pattern) + names.size() > kSentinelSubscriptionsMax)
+        taken = Full;
+    if (taken == Full) return taken;
+    if (client_.is_sentinel || std::ranges::count(names, kSwitchChannel) > 0)
+        client_.door.sentinel.add(client_.id, *this);
     for (auto& name : names) {
         names_of(kind).insert(std::move(name));
         counts.push_back(count_of(kind));
@@ -217,8 +238,7 @@ void Subscriber::stop_listening(CommandId id, const resp::Request& request,
             names.push_back(Bytes::copy(name));
     if (names.empty()) notice(out, verb.name, nullptr, count_of(verb.kind));
     for (const auto& name : names) {
-        if (mine.erase(name.str()) > 0)
-            gateway_.about.messages->unsubscribe(client_.id, verb.kind, name.view());
+        if (mine.erase(name.str()) > 0) forget(verb.kind, name.view());
         notice(out, verb.name, &name, count_of(verb.kind));
     }
 }
@@ -226,7 +246,7 @@ void Subscriber::stop_listening(CommandId id, const resp::Request& request,
 // Not in the middle of a reply, nor ahead of the notice that a subscription stands.
 void Subscriber::on_message(const pubsub::Message& message, const std::string* pattern) {
     if (client_.ended) return;
-    const users::Rights* rules = client_.user.restrictions();
+    const users::Rights* rules = client_.is_sentinel ? nullptr : client_.user.restrictions();
     if (rules && !rights::may_receive(*rules, message.channel.view(), message.payload.view()))
         return;
     const bool shard = message.kind == Kind::Shard;
@@ -237,6 +257,24 @@ void Subscriber::on_message(const pubsub::Message& message, const std::string* p
     out.bulk(message.channel);
     out.bulk(message.payload);
     client_.pushes.enforce_limit();
+}
+
+// On the Redis port, a pattern stands for the channels of applications.
+void Subscriber::on_switch(const Bytes& message) {
+    const pubsub::Message event{Kind::Channel, Bytes::literal(kSwitchChannel), message};
+    if (names_of(Kind::Channel).contains(std::string(kSwitchChannel))) on_message(event, nullptr);
+    if (!client_.is_sentinel) return;
+    for (const std::string& pattern : names_of(Kind::Pattern))
+        if (Glob(pattern).matches(kSwitchChannel)) on_message(event, &pattern);
+}
+
+// A library that listens to only one Sentinel then turns to another.
+void Subscriber::on_cut_off() {
+    if (client_.ended) return;
+    if (!client_.is_sentinel && !names_of(Kind::Channel).contains(std::string(kSwitchChannel)))
+        return;
+    client_.door.metrics.no_majority.add();
+    client_.end();
 }
 
 }  // namespace asterias::edge_resp

@@ -1,5 +1,6 @@
 // edge/resp/subscriber.h: the subscriptions of one connection (SUBSCRIBE and its like), and the
-// place of PUBLISH and PUBSUB among its other commands.
+// place of PUBLISH and PUBSUB among its other commands. The subscriptions of the Sentinel port are
+// not those of the cluster: they receive only what Sentinel announces.
 #pragma once
 
 #include <array>
@@ -10,7 +11,7 @@
 
 namespace asterias::edge_resp {
 
-class Subscriber final : private pubsub::Listener {
+class Subscriber final : private pubsub::Listener, private Sentinel::Listener {
 public:
     explicit Subscriber(Client& client) : gateway_(client.gateway), client_(client) {}
     ~Subscriber() override { leave_all(); }
@@ -41,6 +42,10 @@ private:
     class InTurn;
 
     void on_message(const pubsub::Message& message, const std::string* pattern) override;
+    void on_switch(const Bytes& message) override;
+    void on_cut_off() override;
+    void forget(pubsub::Kind kind, std::string_view name);
+    std::string_view why_full() const;
     pubsub::Messages::Taken listen(pubsub::Kind kind, const resp::Request& request,
                                    std::vector<int64_t>& counts, port::Callback known);
     void stop_listening(resp::CommandId id, const resp::Request& request, resp::ReplyWriter& out);

@@ -17,6 +17,11 @@ constexpr std::string_view kTooManyWatched =
     "watched-keys-bytes-max)";
 constexpr std::string_view kNotInTransaction = "ERR Command not allowed inside a transaction";
 
+constexpr std::string_view kWatchLost =
+    "TRYAGAIN this attempt did nothing, because its WATCH has failed; send the transaction again";
+
+bool numbers_transaction(const Queued& part) { return part.spec->id == CommandId::AsteriasRequest; }
+
 // Redis refuses these commands with kNotInTransaction, whatever else is wrong with them.
 bool never_queued(const resp::Request& request) {
     return std::ranges::any_of(std::array{"shutdown", "psync", "sync"}, [&](const char* name) {
@@ -209,6 +214,9 @@ void Transaction::exec(const resp::Request& request) {
         gateway_.command_budget.release(t.queue.bytes);
         if (gateway_.monitors.any())
             gateway_.monitors.show(shown_exec(client_, t.queue.commands, request).itself);
+        // The null reply would say that no attempt of the request has taken effect.
+        if (!t.failed && std::ranges::any_of(t.queue.commands, numbers_transaction))
+            return client_.replies.error(kWatchLost);
         if (!t.failed) return client_.replies.now([](resp::ReplyWriter& out) { out.null_array(); });
         return client_.replies.error("EXECABORT Transaction discarded because of previous errors.");
     }

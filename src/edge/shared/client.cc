@@ -4,6 +4,7 @@
 
 #include "core/store/fence.h"
 #include "edge/shared/bulk/commands.h"
+#include "edge/shared/cluster/wait_command.h"
 #include "edge/shared/commands/client_search.h"
 #include "edge/shared/feed/feed_command.h"
 #include "edge/shared/gateway.h"
@@ -122,8 +123,11 @@ bool Client::start(const resp::CommandSpec& spec, const resp::Request& request) 
     else if (spec.id == resp::CommandId::Info && Info::tells_keyspaces(request) &&
              !gateway.command_budget.full())
         run_info(*this, request);
+    else if (spec.id == resp::CommandId::Wait || spec.id == resp::CommandId::WaitAof)
+        wait_for_copies(*this, spec, request);
     else
-        return false;
+        return (spec.id == resp::CommandId::Info || spec.id == resp::CommandId::Role) &&
+               start_with_report(*this, spec, request);
     if (wait) waits_with = std::make_unique<Queued>(Queued{&spec, compacted(request)});
     return true;
 }
@@ -185,23 +189,34 @@ void Client::start_fenced(const resp::Request& request, kv::ClientRequest* ident
     start_on_keys(*spec, inner, identity, std::move(*fence));
 }
 
-// Starts "ASTERIAS.REQUEST client sequence command...", which runs exactly once even if resent.
-void Client::start_numbered(const resp::Request& request) {
+std::variant<kv::ClientRequest, Refused> identity_of(const User& user,
+                                                     const resp::Request& request) {
     auto sequence = resp::integer_argument(request[2]);
-    if (auto* error = std::get_if<resp::ArgumentError>(&sequence)) return refuse(error->text);
-    if (std::get<int64_t>(sequence) <= 0 || request[1].empty() || request[1].size() > 256)
-        return refuse(
-            "ERR ASTERIAS.REQUEST takes a client id of 1 to 256 bytes and a sequence above 0");
-    const resp::Request inner = wrapped_in(resp::CommandId::AsteriasRequest, request);
-    const resp::CommandSpec* spec = admit_wrapped(inner);
-    if (!spec) return;
+    if (auto* error = std::get_if<resp::ArgumentError>(&sequence)) return Refused{error->text};
+    const std::string_view given = request[1].view();
+    if (std::get<int64_t>(sequence) <= 0 || given.empty() || given.size() > 256)
+        return Refused{
+            "ERR ASTERIAS.REQUEST takes a client id of 1 to 256 bytes and a sequence above 0"};
     kv::ClientRequest identity{request[1], static_cast<uint64_t>(std::get<int64_t>(sequence))};
     // No user may receive another user's stored replies, or use up that user's sequence numbers.
-    const std::string_view given = request[1].view();
     if (const std::string prefix = user.request_prefix(); !prefix.empty())
         identity.client = Bytes::copy(prefix + std::string(given));
     else if (user.restrictions() && (given.starts_with("user ") || given.starts_with("http:")))
-        return refuse("NOPERM client ids that begin with 'user ' or 'http:' belong to other users");
+        return Refused{
+            "NOPERM client ids that begin with 'user ' or 'http:' belong to other users"};
+    return identity;
+}
+
+// Starts "ASTERIAS.REQUEST client sequence command...", which runs exactly once even if resent.
+void Client::start_numbered(const resp::Request& request) {
+    auto named = identity_of(user, request);
+    if (const auto* refused = std::get_if<Refused>(&named)) return refuse(refused->text);
+    if (request.size() == 3)
+        return refuse("ERR outside MULTI, ASTERIAS.REQUEST needs a command behind its sequence");
+    const resp::Request inner = wrapped_in(resp::CommandId::AsteriasRequest, request);
+    const resp::CommandSpec* spec = admit_wrapped(inner);
+    if (!spec) return;
+    auto& identity = std::get<kv::ClientRequest>(named);
     if (spec->id == resp::CommandId::AsteriasFence) return start_fenced(inner, &identity);
     if (spec->by == resp::CommandClass::Keyed && is_audited(*spec))
         record_admin_command(*this, *spec, inner);

@@ -159,4 +159,8 @@ private:
     const Consistency::WishPtr* request_wish_ = nullptr;
 };
 
+// The identity in "ASTERIAS.REQUEST client sequence", as it is stored for this user.
+std::variant<kv::ClientRequest, Refused> identity_of(const User& user,
+                                                     const resp::Request& request);
+
 }  // namespace asterias::edge

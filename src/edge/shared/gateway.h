@@ -11,6 +11,7 @@
 
 #include "edge/shared/call.h"
 #include "edge/shared/client.h"
+#include "edge/shared/cluster/replication.h"
 #include "edge/shared/cluster/slot_map.h"
 #include "edge/shared/commands/info.h"
 #include "edge/shared/commands/script_sources.h"
@@ -67,6 +68,7 @@ public:
     Readers readers{*this};
     Notifications notifications{*this};
     SlotMap slots{*this};
+    Replication replication{*this};
     Monitors monitors{*this};
     Stamps stamps{shard};
     Cursors cursors{about.node, shard.id(), options.cursors_max, options.cursors_bytes_max};

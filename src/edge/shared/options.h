@@ -11,6 +11,7 @@
 #include "edge/shared/tuning.h"
 #include "port/cipher.h"
 #include "port/engine.h"
+#include "service/execute/execute.h"
 #include "service/pubsub/messages.h"
 
 namespace asterias::feed {
@@ -40,7 +41,11 @@ struct Options : Live {
     size_t cursors_max = Cursors::kMost;             // scan-cursors-max
     size_t cursors_bytes_max = Cursors::kBytesMost;  // scan-cursors-bytes-max
     uint16_t databases = 16;
-    uint16_t cluster_port_offset = 0;  // cluster-port-offset; 0: no port for cluster clients
+    uint16_t cluster_port_offset = 0;   // cluster-port-offset; 0: no port for cluster clients
+    uint16_t sentinel_port_offset = 0;  // sentinel-port-offset, or 0 for no Sentinel port
+    std::string sentinel_masters = "mymaster";  // names, with commas
+    bool sentinel_without_login = false;
+    bool closes_without_majority = false;             // no-majority
     Duration lifecycle_day = std::chrono::hours(24);  // s3-lifecycle-day
     DebugFor debug = DebugFor::Nobody;
     Duration drain_timeout =
@@ -97,6 +102,10 @@ struct About {
     // As this shard knows them. Options::cluster_port_offset requires these two.
     std::function<Layout()> layout;
     std::function<bool(std::string_view key)> is_of_default;
+    // The groups of all keyspaces and facets, except those of the mode `ap`.
+    std::function<std::vector<GroupId>()> groups;
+    // Sends execute::copies_question() to the leader of a group. If this is empty, so is `groups`.
+    std::function<void(GroupId group, Duration within, execute::Completion done)> ask_copies;
     // Whether the keyspace of the key has the mode `ap`. Empty: none has.
     std::function<bool(std::string_view key)> is_of_ap;
     // The groups with the keys of a keyspace; none if users have no keyspace of this name.

@@ -11,13 +11,11 @@ constexpr std::string_view kUnsupportedSlots =
     "nodes and slots are managed with the commands asterias node and asterias keyspace";
 constexpr std::string_view kKeysOfSlot = "keys are not stored by slot";
 constexpr std::string_view kSentinel =
-    "there is no Sentinel, because every keyspace elects its own leader";
+    "Sentinel has nothing to manage, because every keyspace elects its own leader";
 constexpr std::string_view kReplication =
     "replication is managed with the command asterias replica, not by clients";
 constexpr std::string_view kSaved =
     "a write is already on disk when it is answered; asterias backup makes a copy";
-constexpr std::string_view kWait =
-    "a write is on the copies that its keyspace promises when it is answered, so leave WAIT out";
 constexpr std::string_view kModules = "there are no modules";
 constexpr std::string_view kSwap =
     "databases cannot be swapped, because each stored key contains the number of its database";
@@ -50,42 +48,30 @@ constexpr UnsupportedCommand kUnsupportedTable[] = {
     {"cluster|set-config-epoch", kUnsupportedSlots},
     {"cluster|setslot", kUnsupportedSlots},
     {"cluster|slaves", kUnsupportedSlots},
-    {"sentinel", kSentinel},
-    {"sentinel|ckquorum", kSentinel},
     {"sentinel|config", kSentinel},
     {"sentinel|debug", kSentinel},
     {"sentinel|failover", kSentinel},
     {"sentinel|flushconfig", kSentinel},
-    {"sentinel|get-master-addr-by-name", kSentinel},
-    {"sentinel|help", kSentinel},
     {"sentinel|info-cache", kSentinel},
     {"sentinel|is-master-down-by-addr", kSentinel},
-    {"sentinel|master", kSentinel},
-    {"sentinel|masters", kSentinel},
     {"sentinel|monitor", kSentinel},
-    {"sentinel|myid", kSentinel},
     {"sentinel|pending-scripts", kSentinel},
     {"sentinel|remove", kSentinel},
-    {"sentinel|replicas", kSentinel},
     {"sentinel|reset", kSentinel},
-    {"sentinel|sentinels", kSentinel},
     {"sentinel|set", kSentinel},
     {"sentinel|simulate-failure", kSentinel},
-    {"sentinel|slaves", kSentinel},
     {"failover", kReplication},
     {"migrate", kReplication},
     {"psync", kReplication},
     {"replconf", kReplication},
     {"replicaof", kReplication},
     {"restore-asking", kReplication},
-    {"role", kReplication},
     {"slaveof", kReplication},
     {"sync", kReplication},
     {"bgrewriteaof", kSaved},
     {"bgsave", kSaved},
     {"lastsave", kSaved},
     {"save", kSaved},
-    {"wait", kWait},
     {"module", kModules},
     {"module|help", kModules},
     {"module|list", kModules},

@@ -130,6 +130,9 @@ void Streams::on_outcome(Id id, Held& held, execute::Outcome outcome) {
     if (reply.kind == kv::Reply::Kind::Error || reply.kind == kv::Reply::Kind::Nil ||
         !has_queue_command(held.request.command))
         return answer({});
+    // The stored reply to another request with the same ID may have any shape.
+    if (held.request.command.op == kv::Op::Batch && reply.kind != kv::Reply::Kind::Array)
+        return answer({});
     reply = placed.merge(std::move(reply));
     const size_t steps = placed.redefined.size() + placed.senders.size() + placed.lists.size();
     if (steps == 0) return answer({});

@@ -18,13 +18,7 @@ class ClusterReplies {
 public:
     explicit ClusterReplies(const Gateway& gateway) : gateway_(gateway), map_(gateway.slots) {}
 
-    // Forty hexadecimal digits, of which the last are the number of the node.
-    std::string name_of(NodeId node) const {
-        char text[41];
-        std::snprintf(text, sizeof text, "%016" PRIx64 "%024" PRIx64,
-                      stable_hash(gateway_.about.cluster), uint64_t{node.value});
-        return text;
-    }
+    std::string name_of(NodeId node) const { return redis_id_of(gateway_.about, node); }
     kv::Reply slots() const;
     kv::Reply shards() const;
     std::string nodes() const;
@@ -140,6 +134,13 @@ std::string ClusterReplies::info() const {
 }
 
 }  // namespace
+
+std::string redis_id_of(const About& about, NodeId node) {
+    char text[41];
+    std::snprintf(text, sizeof text, "%016" PRIx64 "%024" PRIx64, stable_hash(about.cluster),
+                  uint64_t{node.value});
+    return text;
+}
 
 kv::Reply cluster_command(Client& client, const resp::CommandSpec& spec,
                           const resp::Request& request) {

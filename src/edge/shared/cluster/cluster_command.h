@@ -6,6 +6,9 @@
 
 namespace asterias::edge {
 
+// Forty hexadecimal digits, of which the last are the number of the node.
+std::string redis_id_of(const About& about, NodeId node);
+
 kv::Reply cluster_command(Client& client, const resp::CommandSpec& spec,
                           const resp::Request& request);
 

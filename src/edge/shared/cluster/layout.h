@@ -16,11 +16,13 @@ struct Layout {
         port::Address redis;
         uint16_t peer_port = 0;
         bool is_connected = false;  // true for this node
+        bool is_alive = false;      // it is reached, and its beats arrive; true for this node
     };
     struct Run {
         kv::Slots slots;
         KeyspaceId partition;
         NodeId leader;  // 0 if none is known
+        GroupId group{};
     };
 
     uint64_t generation = 0;  // of the catalogue

@@ -5,6 +5,7 @@
 
 #include "base/glob.h"
 #include "edge/shared/cluster/cluster_command.h"
+#include "edge/shared/cluster/wait_command.h"
 #include "edge/shared/commands/client_search.h"
 #include "edge/shared/gateway.h"
 #include "edge/shared/users/acl.h"
@@ -149,6 +150,11 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
             return gateway.stamps.stamp_after(request.size() > 1 ? request[1].view() : "0");
         case CommandId::Info:
             return bulk_of(gateway.info.text(client, request));
+        case CommandId::Role:
+            return gateway.replication.role();
+        case CommandId::Wait:
+        case CommandId::WaitAof:
+            return count_copies(client, spec, request);
         case CommandId::Lolwut:
             return lolwut(gateway, request);
         case CommandId::Acl:
@@ -183,6 +189,7 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         case CommandId::XInfo:
             return help_of(spec.container);
         case CommandId::AsteriasFence:
+        case CommandId::AsteriasRequest:
         case CommandId::Unwatch:  // only in a transaction, whose EXEC has already unwatched
             return kv::Reply::ok();
         default:

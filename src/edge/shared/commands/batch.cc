@@ -26,6 +26,9 @@ std::string too_long(size_t bytes_max) {
 constexpr std::string_view kTooMuchAboutNode =
     "ERR the transaction may have at most 64 commands about the node "
     "(transaction-local-commands-max)";
+constexpr std::string_view kIdentityReused =
+    "REUSED nothing was done: this client id and sequence were used for a different request. Give "
+    "each request its own sequence";
 constexpr std::string_view kRepliesTooLong =
     "ERR not executed: the replies before it are too long (transaction-local-bytes-max)";
 
@@ -59,6 +62,22 @@ kv::Translation translate_part(const Queued& part, uint16_t database,
     return kv::Translated{std::move(std::get<SpanAsked>(flush).command)};
 }
 
+// Gives the transaction the fence or the identity, if the part is one of them.
+std::optional<Refused> take_guard(const Client& client, const Queued& part, kv::Command& whole) {
+    if (part.spec->id == CommandId::AsteriasFence) {
+        if (!whole.fence.empty())
+            return Refused{"ERR nothing was done: a transaction has one ASTERIAS.FENCE"};
+        whole.fence = *kv::make_fence(part.request[1].view(), part.request[2].view());
+    } else if (part.spec->id == CommandId::AsteriasRequest) {
+        if (!whole.request.client.empty())
+            return Refused{"ERR nothing was done: a transaction has one ASTERIAS.REQUEST"};
+        auto named = identity_of(client.user, part.request);
+        if (auto* refused = std::get_if<Refused>(&named)) return std::move(*refused);
+        whole.request = std::move(std::get<kv::ClientRequest>(named));
+    }
+    return std::nullopt;
+}
+
 }  // namespace
 
 size_t content_bytes(const kv::Command& command) {
@@ -77,6 +96,10 @@ std::optional<std::string> Queue::refusal(const resp::CommandSpec& spec,
             return "ERR inside MULTI, ASTERIAS.FENCE takes no command, and guards all of them";
         const auto fence = kv::make_fence(request[1].view(), request[2].view());
         return fence ? std::nullopt : std::optional(fence.error().context);
+    }
+    if (spec.id == CommandId::AsteriasRequest) {
+        if (request.size() == 3) return std::nullopt;
+        return "ERR inside MULTI, ASTERIAS.REQUEST takes no command, and covers all of them";
     }
     const bool reads_all = spec.by == CommandClass::Span && !(spec.flags & resp::kWrite);
     if (reads_all || awaits_users(spec) || joining_of(spec).joins == Joins::Never ||
@@ -136,11 +159,7 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
                 if (const auto* number = std::get_if<int64_t>(&n))
                     database = static_cast<uint16_t>(*number);
             }
-            if (part.spec->id == CommandId::AsteriasFence) {
-                if (!command.fence.empty())
-                    return Refused{"ERR nothing was done: a transaction has one ASTERIAS.FENCE"};
-                command.fence = *kv::make_fence(part.request[1].view(), part.request[2].view());
-            }
+            if (auto refused = take_guard(client, part, command)) return std::move(*refused);
             batch.sleep_ = std::min(batch.sleep_ + sleep_of(*part.spec, part.request), kSleepMost);
             batch.local_bytes_ += part.bytes();
             batch.parts_.emplace_back(std::move(part));
@@ -160,10 +179,18 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
         command.batch.push_back(std::move(made.command));
     }
     if (queue.rider) command.batch.push_back(std::move(*queue.rider));
+    batch.is_numbered_ = !command.request.client.empty();
     return prepared;
 }
 
-bool Batch::ran(Client& client, const kv::Reply& stored) {
+bool Batch::ran(Client& client, kv::Reply& stored) {
+    using enum kv::Reply::Kind;
+    if (std::exchange(is_numbered_, false) && stored.kind != Error && stored.kind != Nil) {
+        const auto asked = std::ranges::count_if(
+            parts_, [](const auto& part) { return std::holds_alternative<Stored>(part); });
+        if (stored.kind != Array || std::cmp_not_equal(stored.items.size(), asked))
+            stored = kv::Reply::error(kIdentityReused);
+    }
     const bool done = stored.kind == kv::Reply::Kind::Array;
     const Shown shown = std::exchange(shown_, {});
     if (done) client.gateway.monitors.show(shown.queued);

@@ -64,7 +64,7 @@ public:
     Duration take_sleep() { return std::exchange(sleep_, {}); }
     // Whether the answer of the store says that the commands ran; else that answer is the reply.
     // The first call shows the transaction to the monitors.
-    bool ran(Client& client, const kv::Reply& stored);
+    bool ran(Client& client, kv::Reply& stored);
     // Takes the replies out of `stored`. Each of them is recorded with the time of the whole step.
     // Returns false if asking() waits for Client::on_answer(); the next call continues there.
     bool emit(Client& client, kv::Reply& stored, uint64_t micros, Output& output);
@@ -82,7 +82,8 @@ private:
 
     std::vector<std::variant<Stored, NotRun, Queued>> parts_;
     Duration sleep_{};
-    size_t local_bytes_ = 0;  // of the commands that are not for the store
+    bool is_numbered_ = false;  // so the answer may be the stored one of another request
+    size_t local_bytes_ = 0;    // of the commands that are not for the store
     Shown shown_;
     size_t next_ = 0, next_stored_ = 0;
     size_t emitted_ = 0;  // bytes, by the commands that are not for the store

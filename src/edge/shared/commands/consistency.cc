@@ -58,6 +58,7 @@ void Consistency::reset() {
     earlier_ = {};
     latest_ = {};
     evidence_ = {};
+    weak_writes_ = {};
 }
 
 std::string Consistency::text() const {
@@ -98,6 +99,8 @@ Result<Consistency::WishPtr> Consistency::wish_with(std::string_view text) {
 void Consistency::on_outcome(uint32_t tag, bool is_write, const execute::Outcome& outcome) {
     const execute::Evidence& evidence = outcome.evidence;
     writes_ -= is_write;
+    if (evidence.mode != dial::Mode::Cp && is_write) [[unlikely]]
+        note_weak_write(evidence);
     if (tag == last_tag_) evidence_ = evidence;
     if (evidence.group) {
         if (evidence.group == latest_.group && evidence.index <= latest_.index) return;
@@ -114,6 +117,13 @@ void Consistency::on_outcome(uint32_t tag, bool is_write, const execute::Outcome
         latest_ = {};
     }
     if (chosen_ && chosen_->words.is_own) chosen_->has_news = true;
+}
+
+void Consistency::note_weak_write(const execute::Evidence& evidence) {
+    if (evidence.mode == dial::Mode::Async)
+        weak_writes_.async_terms.try_emplace(evidence.group, evidence.term);
+    if (evidence.mode == dial::Mode::Ap && evidence.copies > 0)
+        weak_writes_.ap_copies = std::min<size_t>(weak_writes_.ap_copies, evidence.copies);
 }
 
 dial::Token Consistency::token() const {

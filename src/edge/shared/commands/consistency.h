@@ -6,6 +6,8 @@
 // Threading: one shard.
 #pragma once
 
+#include <map>
+
 #include "core/dial/words.h"
 #include "proto/resp/request.h"
 #include "service/execute/execute.h"
@@ -43,6 +45,14 @@ public:
     // It stands for all answered commands, and for the tokens that choose() was given.
     dial::Token token() const;
 
+    // What WAIT has to know of the writes that were acknowledged without a majority.
+    struct WeakWrites {
+        // Of each group of the mode `async`, the term of the first write that may be uncommitted.
+        std::map<GroupId, Term> async_terms;
+        size_t ap_copies = SIZE_MAX;  // the fewest copies that confirmed a write in the mode `ap`
+    };
+    WeakWrites& weak_writes() { return weak_writes_; }
+
 private:
     struct Chosen {
         dial::Words words{};  // without a token
@@ -53,6 +63,7 @@ private:
         WishPtr request_wish{};
     };
 
+    void note_weak_write(const execute::Evidence& evidence);
     WishPtr renewed_wish();
     WishPtr wish_of(const dial::Words& words) const;
 
@@ -60,6 +71,7 @@ private:
     dial::Token earlier_;  // with `latest_`, which is empty or of the last group, the token
     dial::Token::Mark latest_{};
     execute::Evidence evidence_;
+    WeakWrites weak_writes_;
     uint32_t last_tag_ = 0, writes_ = 0;
 };
 

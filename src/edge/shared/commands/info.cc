@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "edge/shared/client.h"
 #include "edge/shared/commands/admin.h"
+#include "edge/shared/gateway.h"
 
 namespace asterias::edge {
 
@@ -98,6 +98,12 @@ private:
     const resp::Request& request_;
 };
 
+bool asks_for(const resp::Request& request, std::string_view section) {
+    const Wanted wanted(request);
+    return request.size() <= kLocalArgumentsMax &&
+           (wanted.fallback || wanted.all || wanted.named(section));
+}
+
 enum class Told : unsigned char { Always, InAll, InEverything };
 
 }  // namespace
@@ -171,10 +177,10 @@ void Info::reset_figures() {
     });
 }
 
-bool Info::tells_keyspaces(const resp::Request& request) {
-    const Wanted wanted(request);
-    return request.size() <= kLocalArgumentsMax &&
-           (wanted.fallback || wanted.all || wanted.named("keyspace"));
+bool Info::tells_keyspaces(const resp::Request& request) { return asks_for(request, "keyspace"); }
+
+bool Info::tells_replication(const resp::Request& request) {
+    return asks_for(request, "replication");
 }
 
 // Of all keyspaces together, as DBSIZE counts; of deadlines nobody keeps an average.
@@ -222,8 +228,7 @@ std::string Info::text(const Client& client, const resp::Request& request) {
     };
     section("Stats", [&] { return with([this](const Records& r) { return info_stats(r); }); });
     section("Replication", [this] {
-        return line("role", "master") + line("connected_slaves", uint64_t{0}) +
-               line("master_repl_offset", uint64_t{0}) +
+        return gateway_.self.replication.info_lines() +
                line("asterias_cluster", gateway_.about.cluster) +
                line("asterias_node", gateway_.about.node) +
                (gateway_.about.replication ? gateway_.about.replication() : std::string());

@@ -18,6 +18,7 @@ public:
     std::string text(const Client& client, const resp::Request& request);
     // Whether the text has the section Keyspace, for which the keys are counted first.
     static bool tells_keyspaces(const resp::Request& request);
+    static bool tells_replication(const resp::Request& request);
     // Without figures, the last ones are shown as stale.
     void counted(std::optional<KeyspaceFigures> figures);
     // CONFIG RESETSTAT

@@ -315,6 +315,9 @@ void run_span(Client& client, const resp::CommandSpec& spec, const resp::Request
 // INFO counts the keys of all databases like DBSIZE, so that both agree. If that takes too long,
 // because no majority can be reached, it shows the last known numbers.
 void run_info(Client& client, const resp::Request& request) {
+    // This question leaves before the keys are counted, so its answer is there in time.
+    Replication& replication = client.gateway.replication;
+    if (Info::tells_replication(request)) replication.renew(replication.main_group());
     SpanProgress span;
     span.command.op = kv::Op::Count;
     span.command.number = 1;

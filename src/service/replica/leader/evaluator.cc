@@ -521,7 +521,9 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
     if (asks_position(command)) {
         // In the mode `async`, entries that are not committed have acknowledged writes, too.
         const bool is_alone = group_.mode == dial::Mode::Async;
-        kv::Reply lacking = tally_.answer(command);
+        kv::Reply lacking = command.flags & execute::kAsksCopies
+                                ? copies_of(group_.core->status(), group_.mode).reply()
+                                : tally_.answer(command);
         round.read_bytes += lacking.content_bytes();
         round.reads.push_back({request.origin,
                                is_alone ? round.index.prev() : group_.core->commit(),

@@ -4,8 +4,9 @@
 
 #include <deque>
 
-#include "core/store/calls.h"
-#include "core/store/command.h"
+#include "core/dial/dial.h"
+#include "core/raft/core.h"
+#include "service/execute/copies.h"
 
 namespace asterias::replica {
 
@@ -18,6 +19,9 @@ inline kv::Command position_question(KeyspaceId keyspace, LogIndex own) {
 inline bool asks_position(const kv::Command& command) {
     return command.op == kv::Op::Call && command.number == kv::kPositionCall;
 }
+
+// The answer to execute::copies_question(). Requires: `raft` is the status of a leader.
+execute::Copies copies_of(const raft::Status& raft, dial::Mode mode);
 
 // Counts the client writes in the latest entries of the current leader's term.
 class WriteTally {
