@@ -89,15 +89,17 @@ void Layer::forget_range(const Bytes& from, const Bytes& to) {
 }
 
 void Layer::move_to(Layer& other) {
-    for (auto& [from, to] : std::exchange(removed_, {}))
+    for (auto& [from, to] : removed_)
         other.remove_range(from, std::move(to));
-    for (auto& [key, value] : changes_)
-        other.changes_.insert_or_assign(key, std::move(value));
-    changes_.clear();
+    removed_.clear();
+    while (!changes_.empty()) {
+        auto [place, is_new, node] = other.changes_.insert(changes_.extract(changes_.begin()));
+        if (!is_new) place->second = std::move(node.mapped());
+    }
 }
 
 void Layer::move_to(std::vector<Write>& writes) {
-    writes.reserve(writes.size() + removed_.size() + changes_.size());
+    writes.reserve(writes.size() + size());
     for (auto& [from, to] : removed_)
         writes.push_back({from, {}, std::move(to)});
     removed_.clear();

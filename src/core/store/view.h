@@ -56,8 +56,9 @@ template <typename Changes, typename ValueOf, typename Under>
 std::vector<Pair> merged_range(const Changes& changes, ValueOf value_of, Bytes from, Bytes to,
                                size_t limit, Direction direction, Under under) {
     const bool up = direction == Direction::Up;
-    const auto begin = changes.lower_bound(from), end = changes.lower_bound(to);
-    if (begin == end) return under(from, to, limit);
+    const auto begin = changes.lower_bound(from);
+    if (begin == changes.end() || begin->first >= to) return under(from, to, limit);
+    const auto end = changes.lower_bound(to);
     const auto before = [up](const Bytes& a, const Bytes& b) { return up ? a < b : b < a; };
     std::vector<Pair> merged;
     auto next_up = begin;
@@ -113,7 +114,8 @@ public:
         changes_.clear();
         removed_.clear();
     }
-    size_t bytes() const;  // of its changes
+    size_t bytes() const;                                              // of its changes
+    size_t size() const { return removed_.size() + changes_.size(); }  // as writes
     // Drops this layer's changes in [from, to); reads fall through to the base.
     void forget_range(const Bytes& from, const Bytes& to);
     // Adds its changes to those of the other layer, or to the writes, and forgets them.
