@@ -31,7 +31,8 @@ REPLIES_OF_7 = {
 # In a transaction 8.0 sends no reply for a failed login, so that the reply to EXEC is incomplete.
 UNANSWERED_IN_TRANSACTION = ([b"auth", b"nobody", b"z"], [b"hello", b"2", b"auth", b"nobody", b"z"])
 ARITY_OF_7 = {b"command|getkeys": -4, b"zrank": 3, b"zrevrank": 3}
-NO_SCRIPT_IN_7 = (b"blmove", b"blpop", b"brpop", b"brpoplpush", b"bzpopmax", b"bzpopmin")
+# Scripts may call these commands here and in 8.0.
+NO_SCRIPT_IN_7 = b"blmove blpop brpop brpoplpush bzpopmax bzpopmin wait".split()
 NOT_WHILE_LOADING_IN_7 = (b"cluster|shards", b"cluster|slots")
 # 8.0 passes a script's number to a command in its shortest form, and 7.0 with 17 digits.
 OTHER_EXPRESSIONS = ("redis.call('echo', 0.1)",)
@@ -85,7 +86,6 @@ def comparable(commands, replies):
 
 
 def described_as_in_7(name, arity, flags, *rest):
-    flags = sorted([*flags, "noscript"]) if name in NO_SCRIPT_IN_7 else flags
     if name in NOT_WHILE_LOADING_IN_7:
         flags = [flag for flag in flags if flag != "loading"]
     return [ARITY_OF_7.get(name, arity), flags, *rest]

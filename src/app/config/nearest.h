@@ -10,11 +10,10 @@ namespace asterias::config {
 struct Word {
     std::string_view redis, ours;
 };
-inline constexpr Word kSettingsOfRedis[] = {{"bind", "host"},
-                                            {"dir", "data"},
-                                            {"loglevel", "log-level"},
-                                            {"port", "resp-port"},
-                                            {"proto-max-bulk-len", "value-bytes-max"}};
+inline constexpr Word kSettingsOfRedis[] = {
+    {"bind", "host"},          {"dir", "data"},
+    {"loglevel", "log-level"}, {"lua-time-limit", "busy-reply-threshold"},
+    {"port", "resp-port"},     {"proto-max-bulk-len", "value-bytes-max"}};
 
 // What users of Redis call otherwise, if it is among `names`; else the nearest of them by letters
 // put in, taken out or changed, without regard to capitals, and with _ as -; the first of equals.

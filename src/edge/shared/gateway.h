@@ -14,6 +14,7 @@
 #include "edge/shared/cluster/replication.h"
 #include "edge/shared/cluster/slot_map.h"
 #include "edge/shared/commands/info.h"
+#include "edge/shared/commands/script_questions.h"
 #include "edge/shared/commands/script_sources.h"
 #include "edge/shared/commands/stamps.h"
 #include "edge/shared/commands/waiting.h"
@@ -64,6 +65,7 @@ public:
     TurnBudget turn_budget;
     Pause pause{*this, turn_budget};
     ScriptSources script_sources{*this};
+    ScriptQuestions script_questions{*this};
     Waiters waiters{*this};
     Readers readers{*this};
     Notifications notifications{*this};

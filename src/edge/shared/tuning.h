@@ -10,15 +10,17 @@
 #include <vector>
 
 #include "base/time.h"
+#include "service/execute/script_gateway.h"
 
 namespace asterias::edge {
 
 // A gateway has a copy of its own.
 struct Live {
     Duration command_timeout = seconds(5);  // command-timeout
-    Duration script_timeout = seconds(1);   // script-timeout
-    Duration auth_timeout = seconds(10);    // auth-timeout: who is no user for so long is closed
-    uint32_t idle_timeout = 0;              // timeout: seconds without a command; 0: for ever
+    Duration script_timeout = seconds(30);  // script-timeout
+    execute::ScriptSettings scripts;
+    Duration auth_timeout = seconds(10);  // auth-timeout: who is no user for so long is closed
+    uint32_t idle_timeout = 0;            // timeout: seconds without a command; 0: for ever
     // pubsub-unsent-bytes-max: unsent bytes at which who listens is cut off
     size_t pubsub_unsent_bytes_max = 32 * 1024 * 1024;
     int64_t slowlog_slower_than = 10'000;  // slowlog-log-slower-than, in microseconds; -1: nothing

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <array>
 #include <iterator>
-#include <map>
 #include <optional>
 
 #include "base/check.h"
 #include "core/store/calls.h"
 #include "core/store/run.h"
 #include "core/store/span.h"
+#include "facet/all/key_states.h"
 #include "facet/all/notices.h"
 #include "facet/all/translate.h"
 #include "facet/ap/orders.h"
@@ -102,6 +102,12 @@ View& view_of(const Context& context) {
 constexpr size_t kFlushesOfScriptMost = 4096;  // of ranges
 constexpr uint64_t kFlushWork = 16;            // of each key that a flush in a batch meets
 
+constexpr size_t kNoticesMost = 1024 * 1024;  // of a script, before repeated ones are dropped
+
+size_t bytes_held(const Published& message) {
+    return sizeof message + message.channel.size() + message.payload.size();
+}
+
 uint64_t work_of(const Allowance& left) {
     return (kLcsCellsMax - left.lcs_cells) * sizeof(uint32_t);
 }
@@ -135,7 +141,7 @@ public:
              const std::vector<const Record*>& records, const Context& context)
         : batch_(batch), context_(context), under_(view_of(context)), elements_(*this) {
         for (size_t i = 0; i < keys.size(); ++i)
-            state_[keys[i]].record = records[i];
+            state_.find_or_add(keys[i]).first->record = records[i];
     }
 
     Evaluation run_with_scripts() {
@@ -152,8 +158,8 @@ public:
     // The rows of such a command say whether it grows, whatever its steps do.
     Evaluation run_on_copy() {
         context_.sequence = this;
-        const std::vector<Bytes> keys{state_.begin()->first};
-        const std::vector<const Record*> records{state_.begin()->second.record};
+        const std::vector<Bytes> keys{state_.all().front().key};
+        const std::vector<const Record*> records{state_.all().front().record};
         try {
             Evaluation out = concluded(step(batch_, handle, keys, records));
             out.grows = false;
@@ -167,8 +173,8 @@ public:
     Evaluation run() {
         // DEL only has to know whether a field is left. The elements become garbage anyway.
         if (batch_.op == Op::Del) allowance_.fields = 0;
-        for (const auto& [key, now] : state_)
-            if (has_fields_due(now.record, context_)) expire_fields_of(key, batch_);
+        for (size_t i = 0; i < state_.all().size(); ++i)
+            expire_fields_of(state_.all()[i], batch_);
         Evaluation out = batch_.op == Op::Batch ? in_turn() : concluded(one(batch_));
         out.expired = allowance_.expired;
         out.work = work_of(allowance_) + written_ + answered_ + flushed_over_ * kFlushWork;
@@ -179,8 +185,11 @@ private:
     // The view under the elements, with the keys that were written so far.
     std::optional<Bytes> get(const Bytes& key) override {
         if (key[0] != static_cast<uint8_t>(Space::Data)) return under_.get(key);
-        if (const auto it = state_.find(key); it != state_.end() && it->second.written)
-            return it->second.written->empty() ? std::nullopt : it->second.written;
+        if (const KeyState* now = state_.find(key); now && now->written)
+            return now->written->empty() ? std::nullopt : now->written;
+        return get_unwritten(key);
+    }
+    std::optional<Bytes> get_unwritten(const Bytes& key) {
         return is_under_flush(key) ? std::nullopt : under_.get(key);
     }
     std::vector<Pair> range(const Bytes& from, const Bytes& to, size_t limit,
@@ -201,19 +210,20 @@ private:
     }
     // Adds the keys from `first` to before `end`, of which the view under this one has `stored`.
     void add_with_writes(const std::vector<Pair>& stored, const Bytes& first, const Bytes& end,
-                         size_t limit, std::vector<Pair>& found) const {
+                         size_t limit, std::vector<Pair>& found) {
+        const KeyStates::Ordered& ordered = state_.ordered();
         auto old = stored.begin();
-        auto now = state_.lower_bound(first);
+        auto now = ordered.lower_bound(first.view());
         while (found.size() < limit) {
-            const bool has_now = now != state_.end() && now->first < end;
+            const bool has_now = now != ordered.end() && now->first < end.view();
             if (!has_now && old == stored.end()) return;
-            if (!has_now || (old != stored.end() && old->key < now->first)) {
+            if (!has_now || (old != stored.end() && old->key.view() < now->first)) {
                 found.push_back(*old++);
                 continue;
             }
-            if (const auto& written = now->second.written) {
-                if (!written->empty()) found.push_back({now->first, *written});
-                old += old != stored.end() && old->key == now->first;
+            if (const auto& written = now->second->written) {
+                if (!written->empty()) found.push_back({now->second->key, *written});
+                old += old != stored.end() && old->key.view() == now->first;
             }
             ++now;
         }
@@ -232,55 +242,77 @@ private:
     Reply run(const Translated& translated) override {
         const Command& command = translated.command;
         const size_t written_before = written_;
-        if (!is_blind(command)) read_unnamed_keys(command);
+        read_unnamed_keys(command);
         ++context_.random;
         grows_ |= command.grows();
-        Reply reply = one(command);
-        expect(written_ - written_before);
+        Reply reply = step(command, handle, keys_, records_);
+        if (written_ > written_before) expect(written_ - written_before);
         check_script_limits();
         return presented(std::move(reply), translated.show);
     }
     void publish(Published message) override {
-        written_ += sizeof message + message.channel.size() + message.payload.size();
+        written_ += bytes_held(message);
         published_.push_back(std::move(message));
         check_script_limits();
     }
     Layer& records() override { return elements_; }
 
-    // The leader has looked up only the keys that a script names.
+    // Prepares a step as one() does. The leader has looked up only the keys that a script names.
     void read_unnamed_keys(const Command& command) {
-        std::vector<Bytes> keys;
-        append_keys(command, batch_.keyspace, keys);
-        for (const Bytes& key : keys) {
-            if (state_.contains(key)) continue;
-            const std::optional<Bytes> stored = get(key);
-            Now& now = state_[key];
-            read_ += key.size() + (stored ? stored->size() : 0);
-            if (!stored) continue;
-            auto record = decode_record(*stored);
-            CHECK(record.has_value(), "the record of a key can be decoded");
-            now.subkey = std::move(*record);
-            now.record = &now.subkey;
-            if (has_fields_due(now.record, context_)) expire_fields_of(key, command);
+        keys_.clear();
+        found_.clear();
+        records_.clear();
+        if (is_blind(command)) return;
+        append_keys(command, batch_.keyspace, keys_);
+        for (Bytes& key : keys_) {
+            const auto [now, is_new] = state_.find_or_add(key);
+            found_.push_back(now);
+            if (!is_new) {
+                key = now->key;  // so the notices of a key share its bytes
+                continue;
+            }
+            const Bytes stored = get_unwritten(key).value_or(Bytes());
+            read_ += key.size() + stored.size();
+            now->hold(stored);
+            expire_fields_of(*now, command);
         }
+        for (const KeyState* now : found_)
+            records_.push_back(now->record);
     }
 
-    // A record that a script writes again and again counts once.
-    void check_script_limits() const {
+    // A record that a script writes again and again counts once. That is cheap to follow for keys.
+    // Elements are weighed anew now and then, and the leader checks the exact size at the end.
+    bool has_written_too_much() {
+        if (written_ - overwritten_ <= weighs_at_) return false;
+        size_t bytes = elements_.bytes();
+        for (const KeyState& now : state_.all())
+            if (now.written) bytes += now.key.size() + now.written->size();
+        for (const Published& message : published_)
+            bytes += bytes_held(message);
+        overwritten_ = written_ - std::min(bytes, written_);
+        weighs_at_ = std::max(kEffectsBytesMax, bytes + kEffectsBytesMax / 8);
+        return bytes > kEffectsBytesMax;
+    }
+
+    void check_script_limits() {
         constexpr uint16_t kCollectionsMost = 60'000;  // their ids have 16 bits for the number
-        if (written_ - overwritten_ > kEffectsBytesMax || allowance_.collections > kCollectionsMost)
+        if (has_written_too_much() || allowance_.collections > kCollectionsMost)
             throw Aborted{Reply::error(kEffectsTooLong)};
         if (flushed_over_ > kFlushedOverMax || flushed_.size() > kFlushesOfScriptMost)
             throw Aborted{Reply::error(kFlushedTooMuch)};
-        if (read_ + state_.size() * sizeof(Now) > lua::kScriptMemoryMax)
+        if (context_.scripts &&
+            read_ + state_.all().size() * sizeof(KeyState) > context_.scripts->memory_max)
             throw Aborted{Reply::error(lua::kOutOfMemory)};
+        if (notices_.size() < thins_notices_at_) return;
+        drop_repeated(notices_);
+        thins_notices_at_ = notices_.size() + kNoticesMost;
     }
 
     // A collection that contradicts itself can still be deleted. A step that throws has no effect.
-    void expire_fields_of(const Bytes& key, const Command& before) {
-        keys_ = {key};
+    void expire_fields_of(const KeyState& now, const Command& before) {
+        if (!has_fields_due(now.record, context_)) return;
         try {
-            step(batch_, run_due);
+            step(batch_, run_due, {now.key}, {now.record});
         } catch (const std::exception&) {
             if (!deletes(before)) throw;
         }
@@ -310,20 +342,19 @@ private:
 
     Evaluation concluded(Reply reply) {
         Evaluation out{std::move(reply), std::move(flushed_)};
-        for (auto& [key, now] : state_)
-            if (now.written) out.writes.push_back({key, std::move(*now.written)});
+        std::vector<KeyState*> written;
+        for (KeyState& now : state_.all())
+            if (now.written) written.push_back(&now);
+        std::ranges::sort(written, {}, [](const KeyState* now) { return now->key.view(); });
+        out.writes.reserve(out.writes.size() + written.size() + elements_.size());
+        for (KeyState* now : written)
+            out.writes.push_back({now->key, std::move(*now->written)});
         elements_.move_to(out.writes);
         out.published = std::move(published_);
         out.grows = grows_;
         out.notices = std::move(notices_);
         return out;
     }
-
-    struct Now {
-        const Record* record = nullptr;
-        Record subkey;                 // what `record` points to once it was written here
-        std::optional<Bytes> written;  // encoded; empty: deleted
-    };
 
     // A script is no step itself: its error takes back none of the steps that it has made.
     Reply script(const Command& command) {
@@ -339,21 +370,19 @@ private:
     Reply one(const Command& command) {
         if (runs_script(command)) return script(command);
         keys_.clear();
-        if (!is_blind(command)) append_keys(command, batch_.keyspace, keys_);
-        return step(command, handle);
-    }
-
-    Reply step(const Command& command, Reply (*function)(Run&)) {
+        found_.clear();
         records_.clear();
-        for (const auto& key : keys_)
-            records_.push_back(state_[key].record);
-        return step(command, function, keys_, records_);
+        if (!is_blind(command)) append_keys(command, batch_.keyspace, keys_);
+        for (const Bytes& key : keys_)
+            records_.push_back(found_.emplace_back(state_.find_or_add(key).first)->record);
+        return step(command, handle, keys_, records_);
     }
 
     Reply step(const Command& command, Reply (*function)(Run&), const std::vector<Bytes>& keys,
                const std::vector<const Record*>& records) {
         Layer elements(static_cast<View&>(elements_));  // over them, and no copy of them
         Run run(command, batch_.keyspace, keys, records, context_, allowance_, elements);
+        run.writes = std::move(writes_);
         Reply reply = function(run);
         run.finish(reply);
         function == run_due ? add_due_notices(run, notices_) : add_notices(run, notices_);
@@ -364,15 +393,18 @@ private:
             written_ += write.key.size() + write.record.size();
             apply(std::move(write));
         }
+        writes_ = std::move(run.writes);
+        writes_.clear();
         return reply;
     }
 
     // What it deletes is done first, in the entry: of the writes in its range the later ones stay.
     void flush(Write range) {
-        const auto end = state_.lower_bound(range.until);
-        for (auto it = state_.lower_bound(range.key); it != end; ++it) {
-            it->second.record = nullptr;
-            it->second.written.reset();
+        const KeyStates::Ordered& ordered = state_.ordered();
+        const auto end = ordered.lower_bound(range.until.view());
+        for (auto it = ordered.lower_bound(range.key.view()); it != end; ++it) {
+            it->second->record = nullptr;
+            it->second->written.reset();
             ++flushed_over_;
         }
         elements_.forget_range(range.key, range.until);
@@ -381,15 +413,9 @@ private:
 
     void apply(Write write) {
         if (!write.until.empty()) return flush(std::move(write));
-        Now& now = state_[write.key];
-        if (write.record.empty()) {
-            now.record = nullptr;
-        } else {
-            auto record = decode_record(write.record);
-            CHECK(record.has_value(), "it was encoded a moment ago");
-            now.subkey = std::move(*record);
-            now.record = &now.subkey;
-        }
+        const bool is_first_key = !found_.empty() && found_.front()->key == write.key;
+        KeyState& now = is_first_key ? *found_.front() : *state_.find_or_add(write.key).first;
+        now.hold(write.record);
         if (is_in_script_ && now.written) overwritten_ += write.key.size() + now.written->size();
         now.written = std::move(write.record);
     }
@@ -398,16 +424,20 @@ private:
     Context context_;
     View& under_;
     Allowance allowance_;
-    std::map<Bytes, Now> state_;  // of records of keys, by engine key
+    KeyStates state_;
     Layer elements_;
     std::vector<Write> flushed_;
+    std::vector<Write> writes_;  // empty; the steps pass on its memory
     std::vector<Notice> notices_;
+    // The keys of the present step, their states, and their records.
     std::vector<Bytes> keys_;
+    std::vector<KeyState*> found_;
     std::vector<const Record*> records_;
     size_t written_ = 0, answered_ = 0, flushed_over_ = 0;
     // Of scripts.
     std::vector<Published> published_;
     size_t read_ = 0, overwritten_ = 0;
+    size_t weighs_at_ = kEffectsBytesMax, thins_notices_at_ = kNoticesMost;
     bool is_in_script_ = false, grows_ = false;
 };
 

@@ -48,6 +48,7 @@ struct Touched {
     const Record* before = nullptr;  // null if the key was absent, expired or not read
     const Write* write = nullptr;    // the last write to the key, or null
     bool expired = false;
+    mutable bool is_named = false, is_named_deleted = false;  // by a notice
 
     bool is_gone() const { return write && write->record.empty(); }
     bool has_changed() const { return write && !(is_gone() && expired); }
@@ -80,9 +81,9 @@ public:
         if (run_.notices.empty() && run_.c.keys.size() == 2) name_pair();
         for (const Touched* key : written_) {
             if (!key->has_changed()) continue;
-            if (!named_.contains(key)) name_key(*key);
+            if (!key->is_named) name_key(*key);
             const bool moved = run_.c.op == Op::Rename || run_.c.op == Op::Copy;
-            if (key->is_gone() && !moved && !deleted_.contains(key)) add(*key, "del");
+            if (key->is_gone() && !moved && !key->is_named_deleted) add(*key, "del");
         }
     }
 
@@ -104,8 +105,8 @@ private:
     void add(const Touched& key, std::string_view name) {
         if (!key.has_changed()) return;
         notices_.push_back({key.write->key, name, family_of(name, key.type())});
-        named_.insert(&key);
-        if (name == "del") deleted_.insert(&key);
+        key.is_named = true;
+        key.is_named_deleted |= name == "del";
     }
 
     // Names the events of commands that move or copy data from their first key to their second.
@@ -185,7 +186,6 @@ private:
     std::vector<Notice>& notices_;
     std::map<std::string_view, Touched> keys_;
     std::vector<const Touched*> written_;  // in the order of their first writes
-    std::set<const Touched*> named_, deleted_;
 };
 
 }  // namespace
@@ -196,6 +196,14 @@ void add_notices(const Run& run, std::vector<Notice>& notices) {
     if (run.c.op == Op::Set && !run.c.flags && run.keys.empty() && run.writes.size() == 1)
         return notices.push_back({run.writes[0].key, "set", '$'});
     Namer(run, notices).name_command();
+}
+
+void drop_repeated(std::vector<Notice>& notices) {
+    std::set<std::pair<Bytes, std::string_view>> seen;
+    std::vector<Notice> kept;
+    for (auto notice = notices.rbegin(); notice != notices.rend(); ++notice)
+        if (seen.emplace(notice->key, notice->name).second) kept.push_back(std::move(*notice));
+    notices.assign(std::make_move_iterator(kept.rbegin()), std::make_move_iterator(kept.rend()));
 }
 
 void add_due_notices(const Run& run, std::vector<Notice>& notices) {

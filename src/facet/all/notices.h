@@ -11,5 +11,7 @@ namespace asterias::kv {
 void add_notices(const Run& run, std::vector<Notice>& notices);
 // The same for a run of TypeOperations::on_due.
 void add_due_notices(const Run& run, std::vector<Notice>& notices);
+// Keeps only the last notice of each name for each key.
+void drop_repeated(std::vector<Notice>& notices);
 
 }  // namespace asterias::kv

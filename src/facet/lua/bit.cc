@@ -20,6 +20,7 @@ int push_bits(lua_State* lua, uint32_t bits) {
 
 template <typename Operation>
 int combine_bits(lua_State* lua) {
+    if (lua_gettop(lua) > 2) spend_on_arguments(lua);
     uint32_t bits = bits_at(lua, 1);
     for (int i = 2; i <= lua_gettop(lua); ++i)
         bits = Operation()(bits, bits_at(lua, i));

@@ -14,10 +14,15 @@ constexpr int kJsonDepthMost = 1000;
 constexpr uint64_t kJsonValueWork = 64;
 constexpr std::string_view kEscaped = "\"\\/\b\f\n\r\t", kEscapes = "\"\\/bfnrt";
 
+// The functions of a table from cjson.new() have their own settings as an upvalue.
+JsonSettings& json_settings(lua_State* lua) {
+    auto* own = static_cast<JsonSettings*>(lua_touserdata(lua, lua_upvalueindex(1)));
+    return own ? *own : machine_of(lua).settings.json;
+}
+
 class JsonEncoder {
 public:
-    explicit JsonEncoder(lua_State* lua)
-        : lua_(lua), settings_(machine_of(lua).settings.json), out_(lua) {}
+    explicit JsonEncoder(lua_State* lua) : lua_(lua), settings_(json_settings(lua)), out_(lua) {}
 
     // The value on top of the stack.
     void encode(int depth) {
@@ -30,6 +35,7 @@ public:
         if (type != LUA_TTABLE) refuse(type, "type not supported");
         if (++depth > settings_.encode_depth || !lua_checkstack(lua_, 4))
             fail_with(lua_, "Cannot serialise, excessive nesting (" + std::to_string(depth) + ")");
+        if (is_marked_as_array()) return add_array(static_cast<int>(lua_objlen(lua_, -1)), depth);
         const int length = array_length();
         length > 0 ? add_array(length, depth) : add_object(depth);
     }
@@ -72,6 +78,15 @@ private:
             {text, std::to_chars(text, std::end(text), number, format, settings_.precision).ptr});
     }
 
+    bool is_marked_as_array() const {
+        if (!lua_getmetatable(lua_, -1)) return false;
+        push_field(lua_, lua_gettop(lua_), kArrayMark);
+        lua_rawgeti(lua_, LUA_REGISTRYINDEX, machine_of(lua_).array_mark);
+        const bool is_marked = lua_toboolean(lua_, -2) || lua_rawequal(lua_, -1, -3);
+        lua_pop(lua_, 3);
+        return is_marked;
+    }
+
     // 0 if the table is an object.
     int array_length() const {
         double highest = 0, count = 0;
@@ -92,8 +107,9 @@ private:
     }
 
     void add_array(int length, int depth) {
+        out_.add('[');
         for (int i = 1; i <= length; ++i, lua_pop(lua_, 1)) {
-            out_.add(i == 1 ? '[' : ',');
+            if (i > 1) out_.add(',');
             lua_rawgeti(lua_, -1, i);
             encode(depth);
         }
@@ -130,7 +146,7 @@ class JsonDecoder {
 public:
     // Requires: a zero byte follows the text, as it does in Lua.
     JsonDecoder(lua_State* lua, std::string_view text)
-        : lua_(lua), settings_(machine_of(lua).settings.json), text_(text) {}
+        : lua_(lua), settings_(json_settings(lua)), text_(text) {}
 
     void push_document() {
         spend(lua_, text_.size());
@@ -174,6 +190,10 @@ private:
 
     void push_array(int depth) {
         open_table(depth);
+        if (settings_.marks_arrays) {
+            lua_rawgeti(lua_, LUA_REGISTRYINDEX, machine_of(lua_).array_mark);
+            lua_setmetatable(lua_, -2);
+        }
         if (take("]")) return;
         int count = 0;
         do {
@@ -306,18 +326,32 @@ void exchange_switch(lua_State* lua, int index, int& setting) {
 template <int JsonSettings::* kSetting, int kMost = 0>
 int set_json(lua_State* lua) {
     lua_settop(lua, 1);
-    int& setting = machine_of(lua).settings.json.*kSetting;
+    int& setting = json_settings(lua).*kSetting;
     kMost ? exchange_number(lua, 1, setting, 1, kMost) : exchange_switch(lua, 1, setting);
     return 1;
 }
 
 int set_sparse_arrays(lua_State* lua) {
     lua_settop(lua, 3);
-    JsonSettings& settings = machine_of(lua).settings.json;
+    JsonSettings& settings = json_settings(lua);
     exchange_switch(lua, 1, settings.sparse_converts);
     exchange_number(lua, 2, settings.sparse_ratio, 0, INT32_MAX);
     exchange_number(lua, 3, settings.sparse_safe, 0, INT32_MAX);
     return 3;
+}
+
+int new_cjson(lua_State* lua) {
+    lua_settop(lua, 0);
+    new (lua_newuserdata(lua, sizeof(JsonSettings))) JsonSettings;
+    push_cjson(lua);
+    for (lua_pushnil(lua); lua_next(lua, 2); lua_pop(lua, 1)) {
+        if (!lua_iscfunction(lua, -1)) continue;
+        lua_pushvalue(lua, -2);
+        lua_pushvalue(lua, 1);
+        lua_pushcclosure(lua, lua_tocfunction(lua, -3), 1);
+        lua_rawset(lua, 2);
+    }
+    return 1;
 }
 
 }  // namespace
@@ -326,12 +360,14 @@ void push_cjson(lua_State* lua) {
     lua_newtable(lua);
     set_functions(lua, {{"encode", encode_json},
                         {"decode", decode_json},
+                        {"new", new_cjson},
                         {"encode_max_depth", set_json<&JsonSettings::encode_depth, kJsonDepthMost>},
                         {"decode_max_depth", set_json<&JsonSettings::decode_depth, kJsonDepthMost>},
                         {"encode_number_precision", set_json<&JsonSettings::precision, 14>},
                         {"encode_invalid_numbers", set_json<&JsonSettings::encodes_invalid>},
                         {"decode_invalid_numbers", set_json<&JsonSettings::decodes_invalid>},
                         {"encode_keep_buffer", set_json<&JsonSettings::keeps_buffer>},
+                        {"decode_array_with_array_mt", set_json<&JsonSettings::marks_arrays>},
                         {"encode_sparse_array", set_sparse_arrays}});
     lua_pushlightuserdata(lua, nullptr);
     lua_setfield(lua, -2, "null");

@@ -23,31 +23,16 @@ const char* next_piece(lua_State* lua, void* source, size_t* size) {
     return piece.data();
 }
 
-// Pushes the compiled function with the globals `view`; or pushes an error, and returns false.
-bool push_compiled(lua_State* lua, std::string_view text, const char* name, int view) {
-    if (text.starts_with("#!")) text.remove_prefix(std::min(text.find('\n'), text.size()));
-    if (text.starts_with(LUA_SIGNATURE[0])) {
-        lua_pushliteral(lua, "precompiled code is not accepted");
-        return false;
-    }
-    // The collector could free the name of the chunk while the compiler uses it (CVE-2025-49844).
-    lua_gc(lua, LUA_GCSTOP, 0);
-    const int status = lua_load(lua, next_piece, &text, name);
-    lua_gc(lua, LUA_GCRESTART, 0);
-    leave_if_stopped(lua);
-    if (status != 0) return false;
-    lua_rawgeti(lua, LUA_REGISTRYINDEX, view);
-    lua_setfenv(lua, -2);
-    return true;
-}
-
 // Runs while the functions of the script are still on the stack.
 int note_place(lua_State* lua) {
     lua_Debug frame;
     for (int level = 1; level <= 2 && lua_getstack(lua, level, &frame); ++level) {
         lua_getinfo(lua, "Sl", &frame);
         if (frame.currentline < 0) continue;
-        machine_of(lua).failed_at = frame.source + (":" + std::to_string(frame.currentline));
+        // The source of a function from loadstring is its whole text.
+        const char* source = frame.source[0] == '@' ? frame.source : frame.short_src;
+        machine_of(lua).failed_at =
+            std::string(source).substr(0, LUA_IDSIZE) + ":" + std::to_string(frame.currentline);
         break;
     }
     return 1;
@@ -151,6 +136,23 @@ kv::Reply run_function(lua_State* lua, Source library, const Invocation& invocat
 }
 
 }  // namespace
+
+bool push_compiled(lua_State* lua, std::string_view text, const char* name, int view) {
+    if (text.starts_with("#!")) text.remove_prefix(std::min(text.find('\n'), text.size()));
+    if (text.starts_with(LUA_SIGNATURE[0])) {
+        lua_pushliteral(lua, "precompiled code is not accepted");
+        return false;
+    }
+    // The collector could free the name of the chunk while the compiler uses it (CVE-2025-49844).
+    lua_gc(lua, LUA_GCSTOP, 0);
+    const int status = lua_load(lua, next_piece, &text, name);
+    lua_gc(lua, LUA_GCRESTART, 0);
+    leave_if_stopped(lua);
+    if (status != 0) return false;
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, view);
+    lua_setfenv(lua, -2);
+    return true;
+}
 
 Interpreter::Interpreter() = default;
 Interpreter::~Interpreter() = default;

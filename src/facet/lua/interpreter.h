@@ -1,4 +1,4 @@
-// facet/lua/interpreter.h: Lua 5.1 in a sandbox, with the libraries that scripts have in Redis 7.0
+// facet/lua/interpreter.h: Lua 5.1 in a sandbox, with the libraries that scripts have in Redis 8
 // (docs/internals/adr/0031-lua.md).
 //
 // 1. A script reaches nothing but its Host. It cannot change what another script sees, except for
@@ -24,14 +24,21 @@
 namespace asterias::lua {
 
 inline constexpr std::string_view kOutOfMemory =
-    "ERR nothing was done: the script needs more than 134217728 bytes of memory "
-    "(script-memory-max); let it work on less data at a time";
+    "ERR nothing was done: the script needs too much memory (script-memory-max); let it work on "
+    "less data at a time, or raise the setting";
 
 inline constexpr std::string_view kRedisVersion = "7.0.15";  // the version that scripts see
 inline constexpr std::string_view kNoFunction = "ERR Function not found";
 
+struct Allowed {
+    size_t memory_bytes = size_t{128} * 1024 * 1024;
+    // The script has a thread of its own, so its work may be reported less often.
+    bool has_own_thread = false;
+};
+
 class Host {
 public:
+    virtual Allowed allowed() const { return {}; }
     // A unit of work takes about a nanosecond.
     virtual void spend(uint64_t work) = 0;
     // Runs a command. Requires: `words` is not empty.
@@ -40,6 +47,8 @@ public:
     virtual std::optional<bool> may_call(const resp::Request& words) = 0;
     virtual void log(bool is_warning, std::string_view text) = 0;
     virtual uint64_t seed() = 0;
+    // What os.clock() returns.
+    virtual double seconds_used() const { return 0; }
 
 protected:
     ~Host() = default;

@@ -1,4 +1,4 @@
-// The budgets of a Lua state: its allocator, and its hook for instructions and calls.
+// The budgets of a Lua state: its allocator, and its hook for instructions.
 #include <algorithm>
 #include <bit>
 #include <cstdlib>
@@ -10,33 +10,33 @@
 namespace asterias::lua {
 namespace {
 
-constexpr uint64_t kInstructionWork = 4, kDigitWork = 16, kDearestArgumentWorkMost = 512;
+constexpr uint64_t kInstructionWork = 4, kDigitWork = 16;
 constexpr uint64_t kAllocatedBetweenReports = 256 * 1024;
 
 // One instruction may compare two long strings, or walk a large table. So the more memory a script
 // has, the more often the host has a chance to end it.
 int interval_for(const Machine& machine) {
+    const size_t patience = machine.allowed.has_own_thread ? 8 : 1;
     // Lua compares zero bytes one call of strcoll() at a time, some 40 MB in a second.
-    const size_t by_block = (size_t{1} << 22) / (machine.largest_block + 1);
-    const size_t by_total = (size_t{1} << 30) / (machine.used + 1);
-    // A large block is mostly a table, and a script that fills one must not crawl.
-    const size_t least = machine.largest_block >= size_t{1} << 24 ? 2 : 8;
-    return static_cast<int>(std::clamp<size_t>(std::min(by_block, by_total), least, 1000));
+    const size_t by_string = (patience << 22) / (machine.longest_string + 1);
+    const size_t by_total = (patience << 30) / (machine.used + 1);
+    return static_cast<int>(std::clamp<size_t>(std::min(by_string, by_total), 2, 1000));
 }
 
 size_t room_of(const Machine& machine) {
-    return kScriptMemoryMax - std::min(machine.used, kScriptMemoryMax);
+    return machine.allowed.memory_bytes - std::min(machine.used, machine.allowed.memory_bytes);
 }
 
 // Lua lets its memory double between collections, and cannot collect when an allocation fails.
 void collect_near_the_limit(lua_State* lua, Machine& machine) {
     if (machine.used < machine.collects_at) return;
     lua_gc(lua, LUA_GCCOLLECT, 0);
-    machine.collects_at = machine.used + std::max(room_of(machine) / 4, kScriptMemoryMax / 64);
+    machine.collects_at =
+        machine.used + std::max(room_of(machine) / 4, machine.allowed.memory_bytes / 64);
     spend(lua, machine.used);
 }
 
-void on_instructions(lua_State* lua) {
+void on_instructions(lua_State* lua, lua_Debug*) {
     Machine& machine = machine_of(lua);
     machine.unreported += kInstructionWork * static_cast<uint64_t>(machine.interval);
     if (!machine.settle()) leave_if_stopped(lua);
@@ -49,47 +49,19 @@ uint64_t work_of_reading(std::string_view text) {
     return text.size() * (!text.empty() && kBeginsNumber.contains(text[0]) ? kDigitWork : 1);
 }
 
-// A function in C may convert each of its arguments to a number, and cannot be ended meanwhile, so
-// it pays in advance. The dearest argument is nearly free, because s:byte(i) reads little of it.
-// For that one, and for tables, the call counts as an instruction does: see interval_for(). This
-// also holds where no instruction runs between the calls, as in table.foreach(t, tonumber).
-void on_call(lua_State* lua, lua_Debug* frame) {
-    lua_getinfo(lua, "f", frame);
-    const bool is_in_c = lua_iscfunction(lua, -1);
-    lua_pop(lua, 1);
-    if (!is_in_c) return;
-    uint64_t work = kWorkBetweenReports / static_cast<uint64_t>(machine_of(lua).interval);
-    uint64_t dearest = 0;
-    for (int i = lua_gettop(lua); i > 0; --i) {
-        const uint64_t one = lua_type(lua, i) == LUA_TSTRING ? work_of_reading(text_at(lua, i)) : 0;
-        work += kInstructionWork + one;
-        dearest = std::max(dearest, one);
-    }
-    spend(lua, work - dearest + std::min(dearest, kDearestArgumentWorkMost));
-}
-
-void on_event(lua_State* lua, lua_Debug* frame) {
-    frame->event == LUA_HOOKCOUNT ? on_instructions(lua) : on_call(lua, frame);
-}
-
-bool may_grow(Machine& machine, size_t block, size_t growth) {
+bool may_grow(Machine& machine, size_t growth) {
     if (machine.stopped) return false;
     if (growth > room_of(machine)) {
         machine.stopped = std::make_exception_ptr(kv::Aborted{kv::Reply::error(kOutOfMemory)});
         return false;
     }
     machine.unreported += growth;
-    if (block > machine.largest_block) {
-        machine.largest_block = block;
-        if (interval_for(machine) < machine.interval) machine.watch(machine.running);
-    }
     return machine.unreported < kAllocatedBetweenReports || machine.settle();
 }
 
 void* allocate(void* owner, void* block, size_t old_size, size_t size) {
     Machine& machine = *static_cast<Machine*>(owner);
-    if (size > old_size && machine.host && !may_grow(machine, size, size - old_size))
-        return nullptr;
+    if (size > old_size && machine.host && !may_grow(machine, size - old_size)) return nullptr;
     void* moved = nullptr;
     if (size == 0)
         std::free(block);
@@ -97,7 +69,6 @@ void* allocate(void* owner, void* block, size_t old_size, size_t size) {
         return nullptr;
     machine.used += size - old_size;
     if (old_size > 0) --machine.blocks[std::bit_width(old_size)];
-    machine.largest_block = std::max(machine.largest_block, size);
     if (size > 0) ++machine.blocks[std::bit_width(size)];
     return moved;
 }
@@ -113,6 +84,7 @@ Machine::Machine() {
     main = running = lua_newstate(allocate, this);
     CHECK(main, "there is memory for a Lua state");
     const auto open = [](lua_State* lua) {
+        check_string_table(lua);
         open_sandbox(lua);
         return 0;
     };
@@ -127,12 +99,13 @@ Machine::~Machine() {
 void Machine::begin(Host& of_script) {
     host = &of_script;
     unreported = 0;
-    collects_at = kScriptMemoryMax / 4;
-    // Garbage counts too: a script that makes the same string again gets it without an allocation.
+    allowed = host->allowed();
+    collects_at = allowed.memory_bytes / 4;
+    // A string of an earlier script may still be there, but none is longer than the largest block.
     size_t bits = blocks.size() - 1;
     while (bits > 0 && blocks[bits] == 0)
         --bits;
-    largest_block = std::min(largest_block, size_t{1} << bits);
+    longest_string = std::min(longest_string, size_t{1} << bits);
     if (settings.objects_named > 0) {
         lua_pushboolean(main, false);
         lua_rawseti(main, LUA_REGISTRYINDEX, object_names);
@@ -149,14 +122,30 @@ bool Machine::settle() noexcept {
     } catch (...) {
         stopped = std::current_exception();
     }
-    if (interval_for(*this) != interval) watch(running);
+    // To watch starts the count anew. If that happened at each report, the hook might never run.
+    if (const int wanted = interval_for(*this); wanted < interval / 2 || wanted > 2 * interval)
+        watch(running);
     return !stopped;
 }
 
 void Machine::watch(lua_State* thread) {
     running = thread;
     interval = interval_for(*this);
-    lua_sethook(thread, on_event, LUA_MASKCOUNT | LUA_MASKCALL, interval);
+    lua_sethook(thread, on_instructions, LUA_MASKCOUNT, interval);
+}
+
+void Machine::note_string(size_t bytes) {
+    if (bytes <= longest_string) return;
+    longest_string = bytes;
+    if (host && interval_for(*this) < interval / 2) watch(running);
+}
+
+void spend_on_arguments(lua_State* lua) {
+    uint64_t work = 0;
+    for (int i = lua_gettop(lua); i > 0; --i)
+        work += kInstructionWork +
+                (lua_type(lua, i) == LUA_TSTRING ? work_of_reading(text_at(lua, i)) : 0);
+    spend(lua, work);
 }
 
 void fail_with(lua_State* lua, std::string_view text) {
@@ -206,7 +195,7 @@ void set_functions(lua_State* lua, std::initializer_list<luaL_Reg> functions) {
 // Lua needs as much again to take the string.
 void Text::make_room(size_t bytes) {
     Machine& machine = machine_of(lua_);
-    if (bytes > std::min(kScriptMemoryMax / 2 - text_.size(), room_of(machine)))
+    if (bytes > std::min(machine.allowed.memory_bytes / 2 - text_.size(), room_of(machine)))
         abort_script(lua_, kOutOfMemory);
     spend(lua_, 8 + bytes);
     machine.used += bytes;

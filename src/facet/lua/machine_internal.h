@@ -16,8 +16,11 @@ struct JsonSettings {
     int encode_depth = 1000, decode_depth = 1000, precision = 14;
     int sparse_converts = 0, sparse_ratio = 2, sparse_safe = 10;
     int encodes_invalid = 0;  // 1: as text; 2: as null
-    int decodes_invalid = 1, keeps_buffer = 1;
+    int decodes_invalid = 1, keeps_buffer = 1, marks_arrays = 0;
 };
+
+// cjson encodes a table as an array, also if it is empty, if its metatable has this field.
+inline constexpr const char* kArrayMark = "__is_cjson_array";
 
 // What a library has registered. The references are into the registry of Lua.
 struct Library {
@@ -43,6 +46,7 @@ struct Machine {
     bool settle() noexcept;
     // Makes the thread the one that runs, and counts its instructions.
     void watch(lua_State* thread);
+    void note_string(size_t bytes);
 
     lua_State* main = nullptr;
     lua_State* running = nullptr;
@@ -50,7 +54,8 @@ struct Machine {
     std::exception_ptr stopped;  // why the script has to end
     uint64_t unreported = 0;     // work
     size_t used = 0;
-    size_t largest_block = 0;  // of those that the script can reach, or more
+    Allowed allowed;
+    size_t longest_string = 0;  // of those that the script can reach, or more
     // How many blocks exist, by the number of bits of their size.
     std::array<uint32_t, 65> blocks{};
     size_t collects_at = 0;  // of `used`, which includes every Text
@@ -58,7 +63,7 @@ struct Machine {
 
     // References into the registry. Scripts see the globals only through a read-only view.
     int globals = LUA_NOREF, script_view = LUA_NOREF, library_view = LUA_NOREF;
-    int loading_globals = LUA_NOREF, object_names = LUA_NOREF;
+    int loading_globals = LUA_NOREF, object_names = LUA_NOREF, array_mark = LUA_NOREF;
 
     std::map<std::string, int, std::less<>> scripts;  // references, by digest
     std::map<std::string, Library, std::less<>> libraries;
@@ -88,6 +93,10 @@ inline void spend(lua_State* lua, uint64_t work) {
     machine.unreported += work;
     if (machine.unreported >= kWorkBetweenReports && !machine.settle()) leave_if_stopped(lua);
 }
+
+// A function in C cannot be ended while it converts strings to numbers. So one that takes any
+// number of arguments pays for them in advance.
+void spend_on_arguments(lua_State* lua);
 
 // Lua would catch an exception of the host, and take it for an error that pcall may handle.
 // Requires: `ask` does not call Lua.
@@ -154,6 +163,13 @@ private:
 // Requires: at most 8 bytes.
 uint64_t number_in(std::string_view bytes, bool big_endian);
 
+// strings.cc
+void check_string_table(lua_State* lua);
+
+// interpreter.cc
+// Pushes the compiled function with the globals `view`; or pushes an error, and returns false.
+bool push_compiled(lua_State* lua, std::string_view text, const char* name, int view);
+
 // sandbox.cc
 void open_sandbox(lua_State* lua);
 // Lets library code see the globals for loading, or those for running.
@@ -166,6 +182,9 @@ void push_cmsgpack(lua_State* lua);
 void push_struct(lua_State* lua);
 void push_redis(lua_State* lua);
 void push_redis_for_loading(lua_State* lua);
+// Adds load, loadstring, collectgarbage and gcinfo to the table on top of the stack.
+void set_runtime_functions(lua_State* lua);
+void push_os(lua_State* lua);
 // Adds find, match, gmatch and gsub to the table on top of the stack.
 void set_pattern_functions(lua_State* lua);
 

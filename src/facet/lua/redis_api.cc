@@ -36,12 +36,15 @@ std::string_view take_words(lua_State* lua, resp::Request& words) {
         if (type == LUA_TSTRING) spend(lua, lua_objlen(lua, i));
         words.push_back(type == LUA_TNUMBER ? word_of_number(lua_tonumber(lua, i))
                                             : Bytes::copy(text_at(lua, i)));
-        if (words.content_bytes() > kScriptMemoryMax / 2) abort_script(lua, kOutOfMemory);
+        if (words.content_bytes() > machine_of(lua).allowed.memory_bytes / 2)
+            abort_script(lua, kOutOfMemory);
     }
     return {};
 }
 
 int call_command(lua_State* lua, bool raises) {
+    constexpr uint64_t kCallWork = 512, kWordWork = 128;
+    spend(lua, kCallWork + kWordWork * static_cast<uint64_t>(lua_gettop(lua)));
     resp::Request words;
     const std::string_view wrong = take_words(lua, words);
     const kv::Reply reply = wrong.empty()
@@ -53,6 +56,7 @@ int call_command(lua_State* lua, bool raises) {
 }
 
 int check_command(lua_State* lua) {
+    spend(lua, 512 + 128 * static_cast<uint64_t>(lua_gettop(lua)));
     resp::Request words;
     if (const std::string_view wrong = take_words(lua, words); !wrong.empty())
         fail_as_reply(lua, wrong);
@@ -121,12 +125,21 @@ int set_protocol(lua_State* lua) {
 
 constexpr int kReplicateAll = 3;
 
+// Scripts use this to save the replication of temporary keys. Here every write is replicated.
 int set_replication(lua_State* lua) {
-    if (lua_gettop(lua) != 1 || lua_tonumber(lua, 1) != kReplicateAll)
-        fail_as_reply(lua,
-                      "ERR Invalid replication flags. Every write is replicated here, so only "
-                      "redis.REPL_ALL is supported.");
+    if (lua_gettop(lua) != 1) fail_as_reply(lua, "ERR redis.set_repl() requires one argument.");
+    if (const int64_t flags = truncated(lua_tonumber(lua, 1)); flags < 0 || flags > kReplicateAll)
+        fail_as_reply(
+            lua,
+            "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
     return 0;
+}
+
+// These belong to the debugger, and do nothing outside it.
+int return_nothing(lua_State*) { return 0; }
+int return_false(lua_State* lua) {
+    lua_pushboolean(lua, false);
+    return 1;
 }
 
 int return_true(lua_State* lua) {
@@ -242,6 +255,8 @@ void push_redis(lua_State* lua) {
                         {"sha1hex", digest_of},
                         {"setresp", set_protocol},
                         {"set_repl", set_replication},
+                        {"breakpoint", return_false},
+                        {"debug", return_nothing},
                         {"replicate_commands", return_true}});
     set_numbers(lua, {{"REPL_NONE", 0},
                       {"REPL_AOF", 1},

@@ -78,11 +78,37 @@ int guard_rawget(lua_State* lua) {
     return call_original(lua);
 }
 
+int guard_arguments(lua_State* lua) {
+    spend_on_arguments(lua);
+    return call_original(lua);
+}
+
+// The upvalue is a function in C, which is called with no instruction in between.
+int call_counted(lua_State* lua) {
+    spend(lua, 64);
+    spend_on_arguments(lua);
+    lua_pushvalue(lua, lua_upvalueindex(1));
+    lua_insert(lua, 1);
+    lua_call(lua, lua_gettop(lua) - 1, 1);
+    return 1;
+}
+
+int guard_foreach(lua_State* lua) {
+    if (!lua_iscfunction(lua, 2)) return call_original(lua);
+    lua_settop(lua, 2);
+    lua_pushcclosure(lua, call_counted, 1);
+    return call_original(lua);
+}
+
+double memory_allowed(lua_State* lua) {
+    return static_cast<double>(machine_of(lua).allowed.memory_bytes);
+}
+
 // The length of a table with holes says nothing about its memory, nor does a position.
 void spend_on_shift(lua_State* lua, int position_at) {
     constexpr double kElementBytes = 16;
     const double count = static_cast<double>(lua_objlen(lua, 1)) - luaL_checkint(lua, position_at);
-    if (count * kElementBytes > kScriptMemoryMax) abort_script(lua, kOutOfMemory);
+    if (count * kElementBytes > memory_allowed(lua)) abort_script(lua, kOutOfMemory);
     if (count > 0) spend(lua, static_cast<uint64_t>(count * kElementBytes));
 }
 
@@ -98,23 +124,17 @@ int guard_remove(lua_State* lua) {
     return call_original(lua);
 }
 
-// The upvalue is the comparison of the script, or nil.
 int compare_counted(lua_State* lua) {
-    spend(lua, 64 + (lua_type(lua, 1) == LUA_TSTRING ? lua_objlen(lua, 1) : 0));
-    if (lua_isnil(lua, lua_upvalueindex(1))) {
-        lua_pushboolean(lua, lua_lessthan(lua, 1, 2));
-        return 1;
-    }
-    lua_pushvalue(lua, lua_upvalueindex(1));
-    lua_insert(lua, 1);
-    lua_call(lua, 2, 1);
+    spend(lua, 32 + (lua_type(lua, 1) == LUA_TSTRING ? lua_objlen(lua, 1) : 0));
+    lua_pushboolean(lua, lua_lessthan(lua, 1, 2));
     return 1;
 }
 
+// A comparison in Lua is counted by its instructions.
 int guard_sort(lua_State* lua) {
-    if (!lua_isnoneornil(lua, 2)) luaL_checktype(lua, 2, LUA_TFUNCTION);
-    lua_settop(lua, 2);
-    lua_pushcclosure(lua, compare_counted, 1);
+    if (!lua_isnoneornil(lua, 2)) return guard_foreach(lua);
+    lua_settop(lua, 1);
+    lua_pushcfunction(lua, compare_counted);
     return call_original(lua);
 }
 
@@ -149,6 +169,7 @@ int bounded_unpack(lua_State* lua) {
     const int64_t count = last - first + 1;
     if (count > LUAI_MAXCSTACK || !lua_checkstack(lua, static_cast<int>(count)))
         fail_with(lua, "too many results to unpack");
+    spend(lua, 4 * static_cast<uint64_t>(count));
     for (int64_t i = first; i <= last; ++i)
         lua_rawgeti(lua, 1, static_cast<int>(i));
     return static_cast<int>(count);
@@ -157,7 +178,7 @@ int bounded_unpack(lua_State* lua) {
 int bounded_rep(lua_State* lua) {
     const std::string_view piece = checked_text(lua, 1);
     const double count = piece.empty() ? 0 : std::trunc(luaL_checknumber(lua, 2));
-    if (count * static_cast<double>(piece.size()) > kScriptMemoryMax)
+    if (count * static_cast<double>(piece.size()) > memory_allowed(lua))
         abort_script(lua, kOutOfMemory);
     Text text(lua);
     if (piece.size() == 1 && count > 0) text.add(piece[0], static_cast<size_t>(count));
@@ -287,6 +308,7 @@ void push_base(lua_State* lua) {
         {"_VERSION", "assert", "error", "getmetatable", "ipairs", "next", "pairs", "rawequal",
          "rawget", "rawset", "select", "setmetatable", "tonumber", "tostring", "type", "xpcall"});
     set_functions(lua, {{"pcall", protected_call}, {"unpack", bounded_unpack}});
+    set_runtime_functions(lua);
     guard(lua, {{"rawget", guard_rawget},
                 {"rawset", guard_change},
                 {"setmetatable", guard_change},
@@ -309,19 +331,25 @@ void push_math(lua_State* lua) {
                   "floor", "fmod", "frexp", "huge", "ldexp", "log",  "log10", "max",  "min", "mod",
                   "modf",  "pi",   "pow",   "rad",  "sin",   "sinh", "sqrt",  "tan",  "tanh"});
     set_functions(lua, {{"random", seeded_random}, {"randomseed", seed_random}});
+    guard(lua, {{"max", guard_arguments}, {"min", guard_arguments}});
 }
 
 void push_string(lua_State* lua) {
     push_part_of(lua, "string",
                  {"byte", "char", "format", "len", "lower", "reverse", "sub", "upper"});
     set_functions(lua, {{"rep", bounded_rep}});
+    guard(lua, {{"char", guard_arguments}, {"format", guard_arguments}});
     set_pattern_functions(lua);
 }
 
 void push_table(lua_State* lua) {
     push_part_of(lua, "table",
                  {"concat", "foreach", "foreachi", "getn", "insert", "maxn", "remove", "sort"});
-    guard(lua, {{"insert", guard_insert}, {"remove", guard_remove}, {"sort", guard_sort}});
+    guard(lua, {{"foreach", guard_foreach},
+                {"foreachi", guard_foreach},
+                {"insert", guard_insert},
+                {"remove", guard_remove},
+                {"sort", guard_sort}});
 }
 
 // The methods of strings are those of the new library.
@@ -360,7 +388,8 @@ void open_sandbox(lua_State* lua) {
     constexpr std::pair<const char*, void (*)(lua_State*)> kLibraries[] = {
         {"bit", push_bit},       {"cjson", push_cjson},   {"cmsgpack", push_cmsgpack},
         {"math", push_math},     {"redis", push_redis},   {"coroutine", push_coroutine},
-        {"string", push_string}, {"struct", push_struct}, {"table", push_table}};
+        {"string", push_string}, {"struct", push_struct}, {"table", push_table},
+        {"os", push_os}};
     for (const auto& [name, push] : kLibraries) {
         push(lua);
         make_view(lua, facade);
@@ -380,6 +409,13 @@ void open_sandbox(lua_State* lua) {
     lua_setfield(lua, -2, "redis");
     refuse_unknown_names(lua);
     machine.loading_globals = luaL_ref(lua, LUA_REGISTRYINDEX);
+
+    // The metatable of the arrays that cjson decodes. All scripts share it, so it is a view.
+    lua_newtable(lua);
+    lua_pushboolean(lua, true);
+    lua_setfield(lua, -2, kArrayMark);
+    make_view(lua, facade);
+    machine.array_mark = luaL_ref(lua, LUA_REGISTRYINDEX);
 
     lua_pushboolean(lua, false);
     machine.object_names = luaL_ref(lua, LUA_REGISTRYINDEX);

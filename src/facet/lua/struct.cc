@@ -96,6 +96,7 @@ void pack_integer(Text& out, double number, size_t bytes, bool big_endian) {
 }
 
 int pack_struct(lua_State* lua) {
+    spend_on_arguments(lua);
     Format format(lua);
     Text out(lua);
     int at = 1;

@@ -7,9 +7,14 @@ namespace {
 
 // The counted work normally moves a script off the loop long before this.
 constexpr Duration kOnLoopMost = milliseconds(10);
-// More than a machine does, so that the clock decides where there is one.
+// Where time stands still during an evaluation, counted work takes the place of the clock.
 constexpr uint64_t kWorkInMillisecond = 4'000'000;
 constexpr size_t kLogLinesMost = 16;
+
+Duration time_used(const ScriptHost& host) {
+    if (host.clock) return host.since(host.began_at);
+    return microseconds(host.work / (kWorkInMillisecond / 1000));
+}
 
 }  // namespace
 
@@ -22,16 +27,19 @@ TimedHost::TimedHost(const Run& run, std::string_view activity)
 void TimedHost::spend(uint64_t work) {
     host.work += work;
     host.sequence->records().expect(work);
-    const Duration taken = host.since(host.began_at);
+    const Duration taken = time_used(host);
     if (host.is_on_loop && taken > kOnLoopMost) throw MustWait{.is_long = true};
-    if (taken <= milliseconds(limits.script_timeout_ms) &&
-        host.work <= kWorkInMillisecond * limits.script_timeout_ms)
-        return;
+    if (host.is_killed.load(std::memory_order_relaxed)) throw Aborted{Reply::error(kKilled)};
+    if (taken <= milliseconds(limits.script_timeout_ms)) return;
     host.timed_out = true;
     throw Aborted{error_of("ERR " + std::string(activity_) +
                            " timeout: nothing was done, because it " + "ran for more than " +
                            std::to_string(limits.script_timeout_ms) +
                            " ms (script-timeout). Let it do less at a time, or raise the setting")};
+}
+
+double TimedHost::seconds_used() const {
+    return std::chrono::duration<double>(time_used(host)).count();
 }
 
 Reply TimedHost::call(const resp::Request&) {

@@ -1,5 +1,5 @@
 // facet/script/budget.h: the part of lua::Host that every use of Lua has. It moves long work off
-// the event loop, and ends it at script-timeout. All scripts of a transaction share that time.
+// the event loop, and ends it at script-timeout or SCRIPT KILL. All scripts of a transaction share that time.
 #pragma once
 
 #include "core/store/run.h"
@@ -14,6 +14,7 @@ public:
     TimedHost(const Run& run, std::string_view activity);
     virtual ~TimedHost() = default;
 
+    lua::Allowed allowed() const final { return {host.memory_max, !host.is_on_loop}; }
     // Throws MustWait and Aborted.
     void spend(uint64_t work) final;
     Reply call(const resp::Request& words) override;
@@ -21,6 +22,7 @@ public:
     void log(bool is_warning, std::string_view text) final;
     // The work depends on what is compiled already, so it would differ between repeated runs.
     uint64_t seed() final { return context.random + (host.reach ? 0 : host.work); }
+    double seconds_used() const final;
 
     lua::Interpreter& interpreter(bool reads_only) const;
 

@@ -61,6 +61,12 @@ Translation parse_load(const CommandWords& asked) {
     return made;
 }
 
+Translation parse_kill(const CommandWords& asked) {
+    if (!asked.limits.reads_only) return as_call(asked);
+    return Refused{"NOPERM this user has no permissions to run the '" +
+                   std::string(asked.spec.name) + "' command"};
+}
+
 Command ask_for_source(const Command& call) {
     using enum resp::CommandId;
     return command_of_row(named_by(call) == NamedBy::Function ? FunctionShow : ScriptShow,

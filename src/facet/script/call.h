@@ -7,6 +7,7 @@
 
 #include <algorithm>
 
+#include "base/time.h"
 #include "facet/parse/request.h"
 #include "facet/script/limits.def"
 
@@ -15,6 +16,11 @@ namespace asterias::kv {
 inline constexpr std::string_view kScriptTooLong =
     "ERR the script or library is longer than 1048576 bytes (script-bytes-max)";
 inline constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";
+inline constexpr std::string_view kNotBusy = "NOTBUSY No scripts in execution right now.";
+inline constexpr std::string_view kKilled =
+    "ERR Script killed by user with SCRIPT KILL or FUNCTION KILL; nothing was done";
+// The time that a script's command has for its commit and its reply, after the script has ended.
+inline constexpr Duration kAfterScriptMost = seconds(5);
 
 // The indexes into the values of a script command. The script's ARGV starts at kScriptArguments.
 enum ScriptValue : uint8_t {
@@ -42,6 +48,13 @@ inline bool runs_script(const Command& command) {
 inline bool uses_scripts(const Command& command) {
     if (command.op == Op::Batch) return std::ranges::any_of(command.batch, uses_scripts);
     return is_script_call(command, ScriptCall::ScriptShow);
+}
+
+// Returns true for SCRIPT KILL and FUNCTION KILL.
+inline bool kills_script(const Command& command) {
+    return command.op == Op::Call &&
+           (command.number == std::to_underlying(ScriptCall::ScriptKill) ||
+            command.number == std::to_underlying(ScriptCall::FunctionKill));
 }
 
 // How a command identifies its script. named_by() requires runs_script(command).

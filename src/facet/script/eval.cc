@@ -77,6 +77,7 @@ Reply run_script(const Run& run, bool asked_to_read) {
     lua::Interpreter& interpreter = script.interpreter(asked_to_read);
     const NamedBy by = named_by(command);
     const bool is_function = by == NamedBy::Function;
+    script.host.has_called_function |= is_function;
     std::optional<Bytes> text = Bytes();
     if (by == NamedBy::Text || !interpreter.has(found->digest, is_function))
         text = found->read_text();

@@ -111,9 +111,7 @@ Reply function_flush(Run& run) {
     return Reply::ok();
 }
 
-Reply function_kill(Run&) {
-    return Reply::error("NOTBUSY No scripts in execution right now. script-timeout ends each one.");
-}
+Reply function_kill(Run&) { return Reply::error(kNotBusy); }
 
 Reply function_list(Run& run) {
     if (!run.context.scripts->stores_sources) return Reply::error(kStoredElsewhere);

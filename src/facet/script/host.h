@@ -2,6 +2,7 @@
 // learns from it. Threading: the thread of that evaluation.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
@@ -9,6 +10,7 @@
 #include "base/time.h"
 #include "facet/lua/interpreter.h"
 #include "facet/parse/sequence.h"
+#include "facet/script/questions.h"
 #include "facet/script/reach.h"
 
 namespace asterias::kv {
@@ -28,17 +30,20 @@ struct ScriptHost {
     Instant made_at{}, began_at{};  // by that clock: this object, and the evaluation
     int64_t made_at_micros = 0;     // wall time
     bool is_on_loop = false;
-    bool stores_sources = true;   // the keyspace is `default`
-    bool serves_all_keys = true;  // there is no other keyspace
+    size_t memory_max = lua::Allowed().memory_bytes;
+    std::atomic<bool> is_killed = false;  // any thread may set it
+    bool stores_sources = true;           // the keyspace is `default`
+    bool serves_all_keys = true;          // there is no other keyspace
     // Whether the group has every key that begins so. Null if it has all keys, and on the loop.
     std::function<bool(std::string_view prefix)> serves_all_with{};
-    std::function<uint64_t(const Published&)> count_listeners{};
     std::shared_ptr<const ScanPlaces> known_places{};
     Reach* reach = nullptr;  // null at a leader
 
     Sequence* sequence = nullptr;  // set by evaluate()
     uint64_t work = 0;
     bool timed_out = false;
+    bool has_called_function = false;
+    Questions questions{};
     struct LogLine {
         bool is_warning;
         std::string text;

@@ -3,7 +3,6 @@
 #include "core/store/leaving.h"
 #include "facet/rights/check.h"
 #include "facet/script/shebang.h"
-#include "facet/stream/blocking.h"
 
 namespace asterias::kv {
 namespace {
@@ -19,6 +18,22 @@ bool is_publish(const resp::CommandSpec& spec) {
 
 bool changes_something(const resp::CommandSpec& spec) {
     return spec.flags & resp::kWrite || is_publish(spec);
+}
+
+// What PUBSUB NUMSUB returns if no channel has a subscriber.
+Reply without_listeners(std::span<const Bytes> channels) {
+    Reply counts = Reply::list();
+    for (const Bytes& channel : channels) {
+        counts.items.push_back(Reply::bulk(channel));
+        counts.items.push_back(Reply::number(0));
+    }
+    return counts;
+}
+
+bool is_about_node(const resp::CommandSpec& spec) {
+    using enum CommandId;
+    constexpr CommandId kContainers[] = {Cluster, Command, Info, Lolwut, Memory, PubSub, SlowLog};
+    return std::ranges::count(kContainers, spec.container) > 0 || spec.name.ends_with("|help");
 }
 
 Reply why_unresolved(const resp::Request& words) {
@@ -51,13 +66,11 @@ Reply ScriptRun::call(const resp::Request& words) {
     if (spec.flags & resp::kNoScript) return Reply::error(kNotFromScript);
     if (const auto denial = rules ? rights::check(*rules, spec, words) : std::nullopt)
         return error_of(denial->error_in_script());
-    if (reads_only && changes_something(spec))
+    if ((reads_only && changes_something(spec)) || (limits.reads_only && spec.flags & resp::kAdmin))
         return limits.reads_only
                    ? error_of("NOPERM this user has no permissions to run the '" +
                               std::string(spec.name) + "' command")
                    : Reply::error("ERR Write commands are not allowed from read-only scripts.");
-    constexpr uint64_t kCallWork = 512, kWordWork = 128;
-    spend(kCallWork + kWordWork * words.size());
     return spec.by == resp::CommandClass::Keyed ? call_on_keys(spec, words)
                                                 : call_other(spec, words);
 }
@@ -78,9 +91,6 @@ Reply ScriptRun::call_on_keys(const resp::CommandSpec& spec, const resp::Request
     const Translation translated = sequence.translate({spec, words, database, limits});
     if (const auto* refused = std::get_if<Refused>(&translated)) return error_of(refused->text);
     const Command& command = std::get<Translated>(translated).command;
-    if (spec.lists_streams() && stream_timeout(command))
-        return error_of("ERR " + std::string(spec.name) +
-                        " command is not allowed with BLOCK option from scripts");
     if (command.facet != Facet::None) {
         if (!host.reach) leave_group(context);
         return host.reach->call(script_, command, words);
@@ -97,13 +107,6 @@ Reply ScriptRun::call_other(const resp::CommandSpec& spec, const resp::Request& 
             return words.size() == 1 ? Reply::status("PONG") : Reply::bulk(words[1]);
         case CommandId::Echo:
             return Reply::bulk(words[1]);
-        case CommandId::Info:
-            if (std::ranges::any_of(words.arguments(),
-                                    [](const Bytes& word) { return is_word(word, "keyspace"); }))
-                return Reply::error("ERR INFO keyspace is not allowed from script; use DBSIZE");
-            return Reply::bulk(
-                Bytes::copy("# Server\r\nredis_version:" + std::string(lua::kRedisVersion) +
-                            "\r\nredis_mode:standalone\r\n"));
         case CommandId::Time:
             return time();
         case CommandId::Select:
@@ -119,9 +122,29 @@ Reply ScriptRun::call_other(const resp::CommandSpec& spec, const resp::Request& 
         case CommandId::RandomKey:
         case CommandId::Scan:
             return read_all_keys(*this, spec, words);
+        case CommandId::Asking:
+        case CommandId::ReadOnly:
+        case CommandId::ReadWrite:
+            return ask_node(spec, words);
         default:
-            return Reply::error(kNotFromScript);
+            return is_about_node(spec) ? ask_node(spec, words) : Reply::error(kNotFromScript);
     }
+}
+
+Reply ScriptRun::ask_node(const resp::CommandSpec& spec, const resp::Request& words) {
+    constexpr uint64_t kQuestionWork = 4096, kAnswerByteWork = 8;
+    const bool counts =
+        spec.id == CommandId::PubSubNumSub || spec.id == CommandId::PubSubShardNumSub;
+    std::optional<Reply> guess;
+    if (counts) guess = without_listeners(words.arguments().subspan(2));
+    Reply answer = host.questions.ask({words.begin(), words.end()}, std::move(guess));
+    spend(kQuestionWork + kAnswerByteWork * answer.content_bytes());
+    if (rules &&
+        (spec.id == CommandId::PubSubChannels || spec.id == CommandId::PubSubShardChannels))
+        std::erase_if(answer.items, [this](const Reply& channel) {
+            return !rules->allows(users::Space::Channel, users::kAny, channel.text.view());
+        });
+    return answer;
 }
 
 Reply ScriptRun::flush(const resp::CommandSpec& spec, const resp::Request& words) {
@@ -141,9 +164,13 @@ Reply ScriptRun::publish(const resp::CommandSpec& spec, const resp::Request& wor
         return error_of("ERR value is longer than value-bytes-max (" +
                         std::to_string(limits.value_bytes_max) + " bytes)");
     Published message{spec.id == CommandId::SPublish, words[1], words[2]};
-    const uint64_t listeners = host.count_listeners ? host.count_listeners(message) : 0;
+    const Bytes subcommand = Bytes::literal(message.to_shard_channel ? "shardnumsub" : "numsub");
     host.sequence->publish(std::move(message));
-    return Reply::number(static_cast<int64_t>(listeners));
+    // A script that publishes to very many channels does not fail for the sake of this count.
+    if (!host.questions.has_room()) return Reply::number(0);
+    const Reply counts = host.questions.ask({Bytes::literal("pubsub"), subcommand, words[1]},
+                                            without_listeners({&words[1], 1}));
+    return Reply::number(counts.items.empty() ? 0 : counts.items.back().integer);
 }
 
 Reply ScriptRun::select(const Bytes& number) {

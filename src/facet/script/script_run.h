@@ -24,6 +24,7 @@ private:
     Reply call_other(const resp::CommandSpec& spec, const resp::Request& words);
     Reply flush(const resp::CommandSpec& spec, const resp::Request& words);
     Reply publish(const resp::CommandSpec& spec, const resp::Request& words);
+    Reply ask_node(const resp::CommandSpec& spec, const resp::Request& words);
     Reply select(const Bytes& number);
     Reply time() const;
 

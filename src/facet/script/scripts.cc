@@ -27,10 +27,8 @@ Reply script_flush(Run& run) {
     return Reply::ok();
 }
 
-// A script that writes has ended when its group gets to this command.
-Reply script_kill(Run&) {
-    return Reply::error("NOTBUSY No scripts in execution right now. script-timeout ends each one.");
-}
+// Outside a transaction, the leader answers this command without evaluating it.
+Reply script_kill(Run&) { return Reply::error(kNotBusy); }
 
 Reply script_load(Run& run) {
     if (!run.context.scripts->stores_sources) return Reply::error(kStoredElsewhere);

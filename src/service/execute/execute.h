@@ -14,6 +14,7 @@
 #include "base/time.h"
 #include "core/dial/dial.h"
 #include "core/store/command.h"
+#include "service/execute/script_gateway.h"
 
 namespace asterias::execute {
 
@@ -91,7 +92,8 @@ using StreamId = TaggedId<struct StreamIdTag>;
 struct Request {
     kv::Command command;
     Demand demand{};
-    Duration remaining = seconds(5);  // above 0; the completion is called at most a tick later
+    // Above 0. The completion is called at most a tick later, unless the command's script still runs.
+    Duration remaining = seconds(5);
     StreamId stream;
 };
 
@@ -120,6 +122,8 @@ public:
     // True if more than half of the commands that the strategy accepts at a time are unanswered. A
     // caller with many of them should then wait, before further ones are refused. Cheap.
     virtual bool crowded() const { return false; }
+
+    ScriptGateway* script_gateway = nullptr;  // set by the gateway of the shard, while there is one
 };
 
 // Errors that say whether a command took effect. No other errors are used for these two cases.
@@ -154,6 +158,10 @@ inline constexpr std::string_view kBusyMemory =
 inline constexpr std::string_view kBusyLeader =
     "TRYAGAIN nothing was done: the leader has too much unfinished work (replica-queue-max, "
     "replica-queue-bytes-max, rpc-unsent-bytes-max); send the command again";
+// It begins as in Redis.
+inline constexpr std::string_view kBusyScript =
+    "BUSY Redis is busy running a script. You can only call SCRIPT KILL or FUNCTION KILL, or wait "
+    "for script-timeout. Nothing was done, and other keyspaces and partitions are served";
 inline constexpr std::string_view kContended =
     "TRYAGAIN nothing was done: the keys of the transaction were not all free in time "
     "(command-timeout). Run asterias transaction list to see who holds them";

@@ -69,6 +69,9 @@ struct Answer {
         Busy = 5,     // as Refused, because there was no room for it or for its answer
         Full = 6,     // as Refused, because a disk is full and it would take more of it
         Short = 7,    // as Refused, because the group needs every copy, and one does not answer
+        // The next two are sent from Level::Packs on.
+        BehindScript = 8,  // as Refused, because a long script holds the group
+        Running = 9,       // no answer yet: a script runs, which is the command or lies before it
     };
     Kind kind = Kind::Refused;
     NodeId leader;

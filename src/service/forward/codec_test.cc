@@ -124,9 +124,9 @@ TEST(Codec, ForwardedCommandsRoundTripAndEveryTruncationIsRefused) {
 }
 
 TEST(Codec, AnswersRoundTripAndEveryTruncationIsRefused) {
-    for (auto kind :
-         {Answer::Kind::Done, Answer::Kind::NotLeader, Answer::Kind::Lost, Answer::Kind::Refused,
-          Answer::Kind::Busy, Answer::Kind::Full, Answer::Kind::Short}) {
+    for (auto kind : {Answer::Kind::Done, Answer::Kind::NotLeader, Answer::Kind::Lost,
+                      Answer::Kind::Refused, Answer::Kind::Busy, Answer::Kind::Full,
+                      Answer::Kind::Short, Answer::Kind::BehindScript, Answer::Kind::Running}) {
         wire::Writer out;
         const bool done = kind == Answer::Kind::Done;
         write_answered(out, {3,

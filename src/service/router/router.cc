@@ -8,6 +8,7 @@
 #include "core/catalogue/catalogue.h"
 #include "core/catalogue/ring_load.h"
 #include "core/store/items.h"
+#include "facet/script/call.h"
 
 namespace asterias::router {
 
@@ -82,6 +83,8 @@ void Router::execute(execute::Request request, execute::Completion done) {
             return rings_->run(std::move(request), std::move(done));
         return execute_in(group, std::move(request), std::move(done));
     }
+    if (kv::kills_script(request.command)) [[unlikely]]
+        return kill_scripts(std::move(request), std::move(done));
     commands_.add();
     const uint64_t serial = next_serial_++;
     Parked what{shard_.clock().now() + request.remaining, request.stream,
@@ -280,7 +283,13 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered&& answered)
         case Answer::Kind::Busy:
         case Answer::Kind::Full:
         case Answer::Kind::Short:
+        case Answer::Kind::BehindScript:
             return refused(g, index, answered);
+        case Answer::Kind::Running:
+            if (answered.epoch == g.epoch) accepted(g);
+            if (kv::uses_scripts(f.command))
+                f.deadline = std::max(f.deadline, shard_.clock().now() + kv::kAfterScriptMost);
+            return;
         case Answer::Kind::NotLeader:
             if (answered.epoch == f.epoch) f.refused = true;
             break;
@@ -297,6 +306,7 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered&& answered)
 std::string_view Router::why_refused(const Flight& f, Answer::Kind kind) const {
     if (kind == Answer::Kind::Busy) return execute::kBusyLeader;
     if (kind == Answer::Kind::Full) return execute::kDiskFull;
+    if (kind == Answer::Kind::BehindScript) return execute::kBusyScript;
     if (kind == Answer::Kind::Short) return execute::kCopyMissing;
     if (f.deadline <= shard_.clock().now()) return execute::kOverdue;
     return f.unheard ? execute::kSilentLeader : execute::kTryAgain;

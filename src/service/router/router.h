@@ -193,6 +193,7 @@ private:
     void look_again(execute::StreamId stream);
     void settle(execute::StreamId stream);
     void release(uint64_t serial, Parked&& what, const Wanted& wanted);
+    void kill_scripts(execute::Request request, execute::Completion done);
     void cross(uint64_t serial, Parked what);
     void expire_parked(Instant now);
     // modes.cc

@@ -107,6 +107,8 @@ constexpr Phrase kPhrases[] = {
 };
 
 Kind general_kind(std::string_view error) {
+    // This refusal has the code word of Redis, and means what TRYAGAIN does.
+    if (error.starts_with("BUSY Redis is busy running a script.")) return TryAgain;
     const std::string_view word = code_word(error);
     for (const auto& [known, kind] : kCodeWords)
         if (word == known) return kind;

@@ -55,6 +55,7 @@ TEST(ErrorKinds, ClientsRepeatNoCommandAfterABareCodeWord) {
 
 TEST(ErrorKinds, TheErrorsThatNodesProduceHaveTheirSpecificKinds) {
     EXPECT_TRUE(is(execute::kBusy, Overloaded));
+    EXPECT_TRUE(is_passing(execute::kBusyScript));
     EXPECT_TRUE(is(execute::kBusyMemory, Overloaded));
     EXPECT_TRUE(is(execute::kBusyLeader, Overloaded));
     EXPECT_TRUE(is(execute::kTryAgain, LeaderChanged));

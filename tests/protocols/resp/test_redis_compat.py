@@ -392,6 +392,8 @@ def test_commands_have_the_arity_flags_keys_and_categories_of_redis(ours, theirs
         return found
 
     wanted = described(theirs)
+    for name in _redis8.NO_SCRIPT_IN_7:
+        wanted[name][1] = [flag for flag in wanted[name][1] if flag != "noscript"]
     if _redis8.IS_PEER:
         wanted = {name: _redis8.described_as_in_7(name, *one) for name, one in wanted.items()}
     for name, found in described(ours).items():

@@ -84,8 +84,8 @@ private:
     void publish(const kv::Published& message) override {
         messages_.publish({kind_of(message), message.channel, message.payload}, [](uint64_t) {});
     }
-    uint64_t count_listeners(const kv::Published& message) const override {
-        return messages_.listeners(kind_of(message), message.channel.view());
+    execute::ScriptGateway* script_gateway() const override {
+        return context_.router.script_gateway;
     }
     NodeId self() const override { return self_; }
     std::optional<uint64_t> copy_rate() const override { return copy_rate_; }

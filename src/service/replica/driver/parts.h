@@ -80,7 +80,8 @@ public:
     // Sends a message, which may be lost. The host must encode or copy `message`. If `to` is 0, the
     // message names no replica and goes to the group's replica on every other node.
     virtual void send(NodeId to, GroupId group, const raft::Message& message) = 0;
-    // Called exactly once per submitted request, possibly from inside submit(). A retried request
+    // Called exactly once per submitted request, apart from answers of the kind Running, and
+    // possibly from inside submit(). A retried request
     // is answered only at its newest origin, and requests open at close() are not answered. Must
     // not call the replica.
     virtual void answer(GroupId group, const Origin& origin, Answer answer) = 0;
@@ -104,7 +105,8 @@ public:
     virtual NodeId self() const = 0;
     // Delivers a message that a script has published. Must not call the replica.
     virtual void publish(const kv::Published&) {}
-    virtual uint64_t count_listeners(const kv::Published&) const { return 0; }
+    // Returns null if the shard has no gateway. The gateway may read the status of the replica.
+    virtual execute::ScriptGateway* script_gateway() const { return nullptr; }
     // Called repeatedly while a transaction is unfinished and its coordinator is silent. Must not
     // call the replica.
     virtual void on_doubt(GroupId, const txn::Unfinished&) {}

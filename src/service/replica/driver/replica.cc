@@ -421,6 +421,7 @@ Status Replica::status() const {
 
 port::Task<> Replica::close() {
     scope_.request_stop();
+    evaluator_->scripting().long_scripts().kill_all();
     outgoing_->end("the node is stopping");
     installer_->drop_snapshot();
     co_await scope_.close();

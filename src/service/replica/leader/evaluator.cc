@@ -142,6 +142,7 @@ void Evaluator::submit(Incoming&& request) {
     if (kv::is_backup_step(command, kv::CutStep::Release) ||
         kv::is_backup_step(command, kv::ViewStep::Close))
         spans_.backup_views().hold().end(command.number2);
+    if (kv::kills_script(command) && scripting_.long_scripts().take_kill(request.origin)) return;
     request.arrived = group_.now();
     queue_.submit(std::move(request));
 }
@@ -162,7 +163,9 @@ void Evaluator::answer(const raft::Output& output) {
 }
 
 void Evaluator::tick() {
-    const auto pruned = queue_.prune(lookups_.is_fetching());
+    LongScripts& long_scripts = scripting_.long_scripts();
+    long_scripts.tick(queue_.all());
+    const auto pruned = queue_.prune(lookups_.is_fetching(), long_scripts.refuses_until());
     if (pruned != Queue::Pruned::Nothing) lookups_.look_ahead_anew();
     if (pruned == Queue::Pruned::Head) lookups_.advance();
     recall();
@@ -192,7 +195,7 @@ void Evaluator::lose_leadership() {
     answers_.lose(lost);
     spans_.lose(lost);
     offload_.lose(lost);
-    scripting_.lose();
+    scripting_.lose(lost);
     unnamed_writer_.reset();
     queue_.lose();
     lookups_.lose();
@@ -547,7 +550,8 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
         }
         answered = std::move(*before);
     }
-    if (request.work && (answered || !request.work->is_current(pointers))) {
+    if (request.work && (answered || !request.work->is_current(pointers) ||
+                         (recorder_.is_wanted() && !request.work->context.wants_notices))) {
         request.work = nullptr;
         ++request.spoiled;
     }
@@ -744,7 +748,8 @@ Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv:
                                            context_of(request, round), overlay_,
                                            served_keys(request.command), is_long);
         if (request.command.op == kv::Op::Boundary) work->boundary = bounds();
-        work->context.wants_notices = true;  // a stream may open meanwhile
+        // A stream may open meanwhile. A script, whose notices are dear, then runs again.
+        work->context.wants_notices |= !kv::uses_scripts(request.command);
         work->context.random = group_.parts.shard.entropy().next();
         work->scripts = scripting_.lend(request.command, bounds(), false);
         if (reads) {
@@ -758,7 +763,7 @@ Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv:
         ++round.commands;  // the revision is that of the work
         request.work = work;
         if (writes_unnamed) unnamed_writer_ = work;
-        offload_.evaluate(std::move(work));
+        offload_.evaluate(request.origin, std::move(work));
     }
     if (exclusive) lookups_.look_ahead();
     const Need thread = needs_long_thread ? Need::LongThread : Need::Thread;

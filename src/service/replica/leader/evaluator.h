@@ -23,6 +23,7 @@ public:
     Answers& answers() { return answers_; }
     Spans& spans() { return spans_; }
     Removals& removals() { return removals_; }
+    Scripting& scripting() { return scripting_; }
     const Scripting& scripting() const { return scripting_; }
     Quota& quota() { return quota_; }
     Locks& locks() { return locks_; }

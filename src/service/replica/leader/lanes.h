@@ -39,6 +39,7 @@ public:
         return !lanes_.empty() && !request.lane && (exclusive_ || !request.stream);
     }
     bool has(Need need) const;
+    bool has_exclusive() const { return exclusive_ != nullptr; }
     // The lane that the command has to wait in, or nullptr.
     Lane* lane_for(const Incoming& request);
     void append(Lane& lane, Incoming request);

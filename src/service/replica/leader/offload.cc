@@ -66,7 +66,8 @@ void Work::evaluate(port::EngineSnapshot& engine) {
     context.view = &elements;
     context.deletions = &deletions;
     context.scripts = scripts.get();
-    if (scripts && scripts->clock) scripts->began_at = scripts->clock();
+    // script-timeout covers all runs of a script.
+    if (scripts && scripts->clock && scripts->work == 0) scripts->began_at = scripts->clock();
     std::vector<const kv::Record*> found(records.size());
     for (size_t i = 0; i < records.size(); ++i)
         if (present[i]) found[i] = &records[i];
@@ -77,6 +78,7 @@ void Work::evaluate(port::EngineSnapshot& engine) {
     } catch (const FrozenView::Damaged& damaged) {
         damage = damaged.error;
     }
+    if (scripts && !scripts->questions.open.empty()) return;  // it may run again
     // To free many pages takes time, which the shard has not.
     if (!frozen.has_grown || frozen.has_overflowed) frozen = {};
 }
@@ -103,13 +105,17 @@ bool Offload::has_thread(bool is_long) const {
 }
 
 void Offload::read(Incoming request, LogIndex depends_on, std::shared_ptr<Work> work) {
+    const Origin origin = request.origin;
     long_reads_.emplace(next_read_, LongRead{std::move(request), depends_on});
-    start(std::move(work), next_read_++);
+    start(origin, std::move(work), next_read_++);
 }
 
-void Offload::evaluate(std::shared_ptr<Work> work) { start(std::move(work), 0); }
+void Offload::evaluate(const Origin& origin, std::shared_ptr<Work> work) {
+    start(origin, std::move(work), 0);
+}
 
-void Offload::start(std::shared_ptr<Work> work, uint64_t read) {
+void Offload::start(const Origin& origin, std::shared_ptr<Work> work, uint64_t read) {
+    if (work->scripts) scripting_.long_scripts().add(origin, {work, work->scripts.get()});
     started_.add();
     ++running_;
     running_long_ += work->is_long;
@@ -123,9 +129,21 @@ void Offload::lose(const Answer& lost) {
 }
 
 port::Task<> Offload::run(std::shared_ptr<Work> work, uint64_t read) {
-    co_await group_.parts.engine.visit(
-        group_.parts.shard, std::move(work->view),
-        [work](port::EngineSnapshot& engine) { work->evaluate(engine); });
+    kv::ScriptHost* const scripts = work->scripts.get();
+    std::shared_ptr<port::EngineSnapshot> view = std::move(work->view);
+    for (bool runs = true; runs;) {
+        auto visited = scripts ? view : std::move(view);  // a script may run again
+        co_await group_.parts.engine.visit(
+            group_.parts.shard, std::move(visited),
+            [work](port::EngineSnapshot& engine) { work->evaluate(engine); });
+        runs = scripts && !work->damage && !scripts->questions.open.empty();
+        if (runs) runs = co_await scripting_.node().answer(*scripts);
+    }
+    if (scripts) {
+        // Also if it has ended by itself, because SCRIPT KILL has answered OK.
+        if (scripts->is_killed) work->evaluation = {kv::Reply::error(kv::kKilled), {}};
+        scripting_.long_scripts().remove(*scripts);
+    }
     --running_;
     running_long_ -= work->is_long;
     if (work->damage && !group_.stopped())

@@ -70,7 +70,7 @@ public:
     bool has_thread(bool is_long) const;
     void read(Incoming request, LogIndex depends_on, std::shared_ptr<Work> work);
     // The group is woken when the work is done.
-    void evaluate(std::shared_ptr<Work> work);
+    void evaluate(const Origin& origin, std::shared_ptr<Work> work);
     void lose(const Answer& lost);
 
 private:
@@ -79,7 +79,7 @@ private:
         LogIndex depends_on;
     };
     // `read` is the number in long_reads_, or 0.
-    void start(std::shared_ptr<Work> work, uint64_t read);
+    void start(const Origin& origin, std::shared_ptr<Work> work, uint64_t read);
     port::Task<> run(std::shared_ptr<Work> work, uint64_t read);
     void conclude_read(uint64_t number, kv::Evaluation evaluation, int64_t now_ms);
 

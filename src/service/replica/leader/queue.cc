@@ -4,7 +4,9 @@
 #include <set>
 
 #include "base/mutant.h"
+#include "facet/script/call.h"
 #include "service/execute/execute.h"
+#include "service/replica/leader/offload.h"
 
 namespace asterias::replica {
 namespace {
@@ -144,12 +146,17 @@ bool Queue::admit(Incoming& request, Round& round) {
 // Drops what expired in the queue, however long the evaluation waits (for the engine, a quorum, a
 // disk). Of a session's writes only those with nothing of the session left before them: to refuse a
 // number for good speaks for all lower ones too. And only while the session table is complete.
-Queue::Pruned Queue::prune(bool keep_head) {
+Queue::Pruned Queue::prune(bool keep_head, std::optional<Instant> behind_script) {
     const Instant now = group_.now();
     if (queue_.empty() || now < next_prune_ || group_.stopped()) return Pruned::Nothing;
     next_prune_ = now + kPruneInterval;
-    if (std::ranges::none_of(queue_, [now](const auto& r) { return r.deadline < now; }))
-        return Pruned::Nothing;
+    const auto is_behind_script = [&](const Incoming& request) {
+        return behind_script && lanes_.has_exclusive() && request.deadline <= *behind_script &&
+               !request.lane && !request.concluded && !request.command.for_group() &&
+               !request.command.is_step();
+    };
+    const auto is_over = [&](const Incoming& r) { return r.deadline < now || is_behind_script(r); };
+    if (std::ranges::none_of(queue_, is_over)) return Pruned::Nothing;
     const bool table_complete = group_.core->ready_to_lead();
     std::set<session::SessionId> waiting;
     port::PooledDeque<Incoming> kept;
@@ -159,14 +166,16 @@ Queue::Pruned Queue::prune(bool keep_head) {
         Incoming& request = queue_[i];
         const bool decidable =
             !request.sequence || (table_complete && !waiting.contains(request.session));
-        if (now <= request.deadline || !decidable || (i == 0 && keep_head)) {
+        if (!is_over(request) || !decidable || (i == 0 && keep_head)) {
             waiting.insert(request.session);
             kept.push_back(std::move(request));
             continue;
         }
         if (i == 0) pruned = Pruned::Head;
         release(request);
-        CHECK(!admit(request, none), "what has expired is never admitted");
+        if (!admit(request, none)) continue;
+        CHECK(now <= request.deadline, "what has expired is never admitted");
+        decline(request, Answer::Kind::BehindScript);
     }
     queue_ = std::move(kept);
     return pruned;
@@ -277,7 +286,12 @@ void Queue::hold(bool exclusive, Need need) { lanes_.hold(take_head(), exclusive
 
 void Queue::recall(const IsThere& is_there) {
     if (!queue_.empty() && queue_.front().lane) return;
-    if (auto request = lanes_.next(is_there)) queue_.push_front(std::move(*request));
+    auto request = lanes_.next(is_there);
+    if (!request) return;
+    // Its gateway has waited for as long as its script ran (long_scripts.h).
+    if (request->work && request->work->scripts && request->work->scripts->clock)
+        request->deadline = std::max(request->deadline, group_.now() + kv::kAfterScriptMost);
+    queue_.push_front(std::move(*request));
 }
 
 void Queue::pop() {

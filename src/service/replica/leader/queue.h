@@ -71,7 +71,9 @@ public:
     bool waits_for(Need need) const { return lanes_.has(need); }
 
     enum class Pruned : uint8_t { Nothing, BehindHead, Head };
-    Pruned prune(bool keep_head);
+    // If an exclusive lane holds up the queue, the commands of clients whose deadline is not later
+    // than `behind_script` are refused, too.
+    Pruned prune(bool keep_head, std::optional<Instant> behind_script);
     void lose();
 
 private:

@@ -7,7 +7,6 @@ namespace asterias::replica {
 namespace {
 
 constexpr size_t kIdleInterpretersMost = 3;  // one for the shard and one per long command
-constexpr size_t kCountedChannelsMost = 64;
 constexpr Duration kTimeoutRemembered = seconds(300);
 
 // `bounds` may name a new keyspace that is not yet in this node's catalogue.
@@ -40,6 +39,7 @@ std::unique_ptr<kv::ScriptHost> Scripting::lend(const kv::Command& command,
     if (host->clock) host->made_at = host->began_at = host->clock();
     host->made_at_micros = clock.wall().micros;
     host->is_on_loop = on_loop;
+    node_.lend(*host);
     host->stores_sources = group_.keyspace == catalogue::kDefault;
     const auto known = group_.parts.host.known_catalogue();
     const auto takes_no_keys = [](const catalogue::Keyspace& k) {
@@ -53,24 +53,14 @@ std::unique_ptr<kv::ScriptHost> Scripting::lend(const kv::Command& command,
         host->serves_all_with = [known, bounds, own = group_.keyspace](std::string_view prefix) {
             return has_all_keys_with(prefix, own, bounds, known.get());
         };
-        host->count_listeners = [counted = listeners_](const kv::Published& message) {
-            const auto found = counted.find(message.channel);
-            return found == counted.end() ? 0 : found->second;
-        };
-        return host;
     }
-    listeners_.clear();
-    host->count_listeners = [this](const kv::Published& message) {
-        const uint64_t count = group_.parts.host.count_listeners(message);
-        if (listeners_.size() < kCountedChannelsMost) listeners_[message.channel] = count;
-        return count;
-    };
     return host;
 }
 
 void Scripting::take_back(kv::ScriptHost& host, bool is_done) {
     if (host.interpreters && idle_.size() < kIdleInterpretersMost)
         idle_.push_back(std::move(host.interpreters));
+    node_.take_back(host, is_done);
     if (!is_done) return;
     if (!host.lines.empty()) write_log(host);
     if (!host.places.empty()) remember_places(host.places);
@@ -101,7 +91,8 @@ void Scripting::remember_places(const kv::ScanPlaces& places) {
     places_ = std::make_shared<const kv::ScanPlaces>(std::move(next));
 }
 
-void Scripting::lose() {
+void Scripting::lose(const Answer& lost) {
+    long_scripts_.lose(lost);
     idle_.clear();
     places_ = nullptr;
     cursors_.clear();

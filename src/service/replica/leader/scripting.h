@@ -1,5 +1,5 @@
 // service/replica/leader/scripting.h: a leader's state for scripts, namely the Lua interpreters,
-// the positions of scan cursors, and the time of the last script timeout. Threading: one shard. A
+// the scripts that run on other threads, the positions of scan cursors, and the time of the last script timeout. Threading: one shard. A
 // lent kv::ScriptHost belongs to the evaluating thread until take_back().
 #pragma once
 
@@ -9,6 +9,7 @@
 #include "core/catalogue/boundary.h"
 #include "facet/script/host.h"
 #include "service/replica/driver/group.h"
+#include "service/replica/leader/long_scripts.h"
 
 namespace asterias::replica {
 
@@ -41,7 +42,9 @@ public:
                                          const catalogue::Boundary& bounds, bool on_loop);
     // `is_done` means that the evaluation has finished and will not be repeated on another thread.
     void take_back(kv::ScriptHost& host, bool is_done);
-    void lose();
+    void lose(const Answer& lost);
+    questions::NodeAnswers& node() { return node_; }
+    LongScripts& long_scripts() { return long_scripts_; }
 
     // Whether a script has timed out in the last five minutes.
     bool has_timed_out() const;
@@ -54,9 +57,9 @@ private:
     std::vector<std::shared_ptr<kv::Interpreters>> idle_;
     std::shared_ptr<const kv::ScanPlaces> places_;
     std::deque<uint64_t> cursors_;  // the keys of places_, oldest first
-    // The subscriber counts of the channels to which the last script on the shard published. They
-    // are cached because other threads cannot count subscribers.
-    std::map<Bytes, uint64_t> listeners_;
+    questions::NodeAnswers node_{group_.parts.shard,
+                                 [this] { return group_.parts.host.script_gateway(); }};
+    LongScripts long_scripts_{group_, node_};
     std::optional<Instant> timed_out_at_;
     Instant logged_since_;
     size_t logged_ = 0;

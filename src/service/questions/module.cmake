@@ -1,0 +1,1 @@
+module(DEPS base port facet/script service/execute)
