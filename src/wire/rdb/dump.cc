@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "wire/rdb/document.h"
 #include "wire/rdb/output.h"
 #include "wire/rdb/value.h"
 
@@ -18,7 +19,9 @@ Result<Dump> Dump::open(std::string_view payload) {
     const auto encoding = static_cast<Encoding>(payload[0]);
     const auto type = type_of(encoding, version);
     if (body.empty() || !type) return fail(Errc::Unsupported, "the encoding is unknown");
-    return Dump{*type, encoding, body.substr(1)};
+    const std::string_view value = body.substr(1);
+    return Dump{type == Type::Module ? type_of_module(Input(value).length()) : *type, encoding,
+                value};
 }
 
 Result<> Dump::read(size_t bytes_max, const Visitor& visit) const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "wire/rdb/document.h"
 #include "wire/rdb/value.h"
 
 namespace asterias::rdb {
@@ -52,6 +53,7 @@ Result<std::optional<Key>> FileReader::next() {
             key.type = *type;
             in_.take_too_long();
             in_.string(key.name);
+            if (type == Type::Module) key.type = type_of_module(module_ = in_.length());
             if (in_.ok()) return key;
         } else if (static_cast<Opcode>(byte) == Opcode::End) {
             read_end();
@@ -64,7 +66,8 @@ Result<std::optional<Key>> FileReader::next() {
 }
 
 Result<bool> FileReader::value(const Visitor& visit) {
-    read_value(in_, encoding_, visit);
+    encoding_ == Encoding::Module ? read_module_value(in_, module_, visit)
+                                  : read_value(in_, encoding_, visit);
     if (!in_.ok()) return std::unexpected(in_.status().error());
     return !in_.take_too_long();
 }

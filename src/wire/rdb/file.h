@@ -53,6 +53,7 @@ private:
     uint16_t version_ = 0;
     uint64_t database_ = 0;
     Encoding encoding_{};
+    uint64_t module_ = 0;  // the id, if the value of the last key is that of a module
     Rest rest_;
 };
 

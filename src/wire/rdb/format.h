@@ -63,7 +63,7 @@ inline constexpr uint8_t kInt8 = 0xc0, kInt16 = 0xc1, kInt32 = 0xc2, kCompressed
 inline constexpr uint16_t kRedis5 = 9, kRedis7 = 10, kRedis74 = 12, kValkey9 = 80;
 
 // Values of the last two types are only skipped.
-enum class Type : uint8_t { String, List, Set, SortedSet, Hash, Stream, Array, Module };
+enum class Type : uint8_t { String, List, Set, SortedSet, Hash, Stream, Json, Array, Module };
 
 struct StreamId {
     uint64_t ms = 0, sequence = 0;
@@ -83,7 +83,7 @@ struct StreamPart {
 };
 inline constexpr uint64_t kUnknownCount = UINT64_MAX;
 
-// A part of a value. A string has exactly one.
+// A part of a value. A string has exactly one, and so has a JSON document: its text.
 struct Element {
     std::string_view name{};  // of a field, a member, a consumer group or a consumer
     // Of a field, an element of a list, or a string. Of the entry of a stream: its fields and their

@@ -45,6 +45,8 @@ public:
 
     // Whether string() has skipped one since the last call.
     bool take_too_long() { return std::exchange(too_long_, false); }
+    void note_too_long() { too_long_ = true; }
+    size_t bytes_max() const { return bytes_max_; }
     bool at_end() { return at_ == piece_.size() && !refill(); }
     uint64_t offset() const { return before_ + at_; }
     uint64_t checksum() const;  // of the bytes before offset()

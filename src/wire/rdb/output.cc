@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "wire/rdb/document.h"
 
 namespace asterias::rdb {
 namespace {
@@ -34,8 +35,8 @@ void write_widest(wire::Writer& out, uint64_t length) {
 }  // namespace
 
 Encoding plain_encoding(Type type) {
-    constexpr Encoding kOfType[] = {String, List, Set, SortedSet, Hash, Stream2};
-    CHECK(type <= Type::Stream, "other types are not written");
+    constexpr Encoding kOfType[] = {String, List, Set, SortedSet, Hash, Stream2, Module};
+    CHECK(type <= Type::Json, "other types are not written");
     return kOfType[std::to_underlying(type)];
 }
 
@@ -64,12 +65,18 @@ void write_string(wire::Writer& out, std::string_view text) {
 
 void write_head(wire::Writer& out, Encoding encoding, uint64_t count, Width width) {
     if (encoding == String) return;
+    if (encoding == Module) return write_length(out, kDocumentModule);
     // A field has its deadline minus this time, plus one.
     if (encoding == HashDeadlines) out.u64(1);
     width == Width::Fixed ? write_widest(out, count) : write_length(out, count);
 }
 
 void write_element(wire::Writer& out, Encoding encoding, const Element& element) {
+    if (encoding == Module) {
+        write_string(out.u8(kModuleString), element.value);
+        out.u8(kModuleEnd);
+        return;
+    }
     if (encoding == HashDeadlines) write_length(out, element.deadline_ms);
     if (encoding != String && encoding != List) write_string(out, element.name);
     if (encoding != Set && encoding != SortedSet) write_string(out, element.value);

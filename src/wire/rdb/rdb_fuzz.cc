@@ -1,7 +1,9 @@
-// Any bytes as a file, and as a payload of RESTORE with a correct checksum. A value that can be
+// Any bytes as a file, as CBOR, and as a payload of RESTORE with a correct checksum. A value that can be
 // read is written, and must be read as the same again.
 #include <cstdlib>
 
+#include "wire/json/json.h"
+#include "wire/rdb/document.h"
 #include "wire/rdb/dump.h"
 #include "wire/rdb/file.h"
 
@@ -13,7 +15,7 @@ constexpr size_t kMost = 1024 * 1024;
 
 Result<Bytes> rewritten(std::string_view payload) {
     const Dump dump = TRY(Dump::open(payload));
-    DumpBuilder builder(dump.type > Type::Stream ? Type::Hash : dump.type);
+    DumpBuilder builder(dump.type > Type::Json ? Type::Hash : dump.type);
     TRY(dump.read(kMost, [&](const Element& element) {
         builder.add(element);
         return builder.bytes() < 64 * kMost;
@@ -38,6 +40,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
         const auto once = rewritten(payload.u64(crc64(payload.view())).view());
         if (once && rewritten(once->view()).value_or(Bytes()) != *once) std::abort();
     }
+    if (const auto document = text_of_cbor(text, kMost); document && !json::is_utf8(*document))
+        std::abort();
     const auto in_pieces = [left = text]() mutable {
         const std::string_view piece = left.substr(0, 7);
         left.remove_prefix(piece.size());

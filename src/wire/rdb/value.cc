@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cmath>
 
+#include "wire/rdb/document.h"
 #include "wire/rdb/packed.h"
 #include "wire/rdb/stream.h"
 
@@ -50,8 +51,7 @@ public:
             case ListListpacks:
                 return in_.repeat([this] { list_node(); });
             case Module:
-                in_.length();  // which one
-                return skip_module_data(in_);
+                return read_module_value(in_, in_.length(), visit_);
             case Array:
                 return skip_array(in_);
             default:

@@ -9,7 +9,8 @@
 
 namespace asterias::rdb {
 
-// Nothing if the encoding is unknown in that version of the format.
+// Nothing if the encoding is unknown in that version of the format. For Type::Module, the id of the
+// module says more (document.h).
 std::optional<Type> type_of(Encoding encoding, uint16_t version);
 
 // Reads a value whose encoding is known. If the visitor returns false, the input stops as
