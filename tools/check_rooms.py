@@ -41,6 +41,7 @@ HEAVY = {
     "lz4frame.h": {"proto/records"},
     "snappy-c.h": {"proto/records"},
     "re2/": {"proto/regex"},
+    "nlohmann/": {"facet/json"},
     "lua5.1/": {"facet/lua"},
     "nghttp2/": {"proto/grpc"},
     "protozero/": {"proto/etcd"},

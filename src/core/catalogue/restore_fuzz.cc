@@ -171,9 +171,14 @@ constexpr std::string_view kStreamCalls[] = {
 constexpr std::string_view kStringCalls[] = {
     "dump K", "setbit K N 1", "getbit K N", "bitcount K N N bit", "bitpos K 0 N", "bitop O K O xor",
     "bitfield K incrby i64 N N get u7 N", "pfadd K M", "pfcount K O"};
+constexpr std::string_view kJsonCalls[] = {
+    "dump K", "json.get K", "json.get K $..*", "json.set K $.m1 N", "json.set K $.new [1]", "json.del K $.m2",
+    "json.del K $.*", "json.merge K $ {\"m3\":null}", "json.arrinsert K $.* N N", "json.arrtrim K $.* N N",
+    "json.strappend K $..* \"x\"", "json.numincrby K $..* N", "json.clear K", "json.resp K"};
 constexpr std::span<const std::string_view> kCallsByType[] = {
     kStringCalls, kHashCalls, kListCalls, kSetCalls, kSortedSetCalls, kStreamCalls,
-    kStringCalls};  // no command is made for Type::Internal
+    kStringCalls,  // no command is made for Type::Internal
+    kJsonCalls};
 // clang-format on
 static_assert(std::size(kCallsByType) == std::size(kTypeRows), "every type has its commands");
 constexpr int64_t kNumbers[] = {0,  1,   -1,  2,    -2,     5,         33,
@@ -254,9 +259,19 @@ constexpr Recipe kRecipes[] = {
     {Type::SortedSet, 200, 6000, "zremrangebyrank K 5 100"},  // leaves leftovers
     {Type::Stream, 5, 1100, "xdel K 2"},
     {Type::Stream, 160, 0, "xclaim K g m1 0 1 2 50 130 force"},
+    {Type::Json, 5},
+    {Type::Json, 160, 40},
 };
 
 Command adding(const Recipe& recipe, size_t number) {
+    if (recipe.type == Type::Json) {
+        Command merge = call("json.merge");
+        const std::string value = "[1,\"" + std::string(recipe.padding, 'x') + "\"]";
+        merge.keys = {Bytes::literal("k")};
+        merge.values = {Bytes::literal("$"),
+                        Bytes::copy("{\"" + member(number) + "\":" + value + "}")};
+        return merge;
+    }
     constexpr std::string_view kNames[] = {"", "hset", "rpush", "sadd", "zadd", "xadd"};
     Command command = recipe.type == Type::String
                           ? Command{.op = Op::Append}

@@ -47,7 +47,7 @@ struct TypeRow {
     bool is_due;
 };
 inline constexpr TypeRow kTypeRows[] = {
-#define DATA_TYPE(number, id, name, level, is_due) {Type::id, #name, Level::level, is_due},
+#define DATA_TYPE(number, id, name, level, is_due, shown) {Type::id, shown, Level::level, is_due},
 #include "facet/types/types.def"
 #undef DATA_TYPE
 };

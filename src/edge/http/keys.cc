@@ -162,9 +162,10 @@ port::Task<Response> list_keys(Calls& calls, Request& request) {
         query["limit"].empty() ? kPageKeys : http::number_of(query["limit"]).value_or(0);
     if (limit == 0 || limit > kPageKeysMax)
         co_return problem(400, "ERR limit takes a number from 1 to 10000 (http-page-keys-max)");
-    constexpr std::string_view kTypes[] = {"", "string", "hash", "list", "set", "zset", "stream"};
+    constexpr std::string_view kTypes[] = {"",    "string", "hash",   "list",
+                                           "set", "zset",   "stream", "rejson-rl"};
     if (std::ranges::count(kTypes, http::lower(query["type"])) == 0)
-        co_return problem(400, "ERR type takes string, hash, list, set, zset or stream");
+        co_return problem(400, "ERR type takes string, hash, list, set, zset, stream or ReJSON-RL");
     const std::string pattern = pattern_of(query["prefix"], query["match"]);
     std::string cursor = query["cursor"].empty() ? "0" : query["cursor"];
     json::Array keys;

@@ -5,6 +5,7 @@
 
 #include "edge/resp/client.h"
 #include "edge/resp/limits.def"
+#include "edge/resp/write.h"
 #include "edge/shared/commands/admin.h"
 #include "proto/resp/errors.h"
 
@@ -33,7 +34,8 @@ void greet(const Client& client, resp::ReplyWriter& out) {
     out.bulk("id"), out.integer(static_cast<int64_t>(client.id));
     out.bulk("mode"), out.bulk(client.is_sentinel ? "sentinel" : client.mode_name());
     if (!client.is_sentinel) out.bulk("role"), out.bulk("master");
-    out.bulk("modules"), out.array(0);
+    out.bulk("modules");
+    client.is_sentinel ? out.array(0) : write_reply(out, edge::list_of_modules(), kv::Show::AsIs);
 }
 
 }  // namespace

@@ -143,6 +143,8 @@ void Client::start_on_keys(const resp::CommandSpec& spec, const resp::Request& r
     if ((spec.id == resp::CommandId::Restore || spec.id == resp::CommandId::AsteriasXMerge) &&
         !command.values.empty())
         spend(command.values[0].size());  // the cost of decompressing the value
+    if (spec.depends_on_protocol()) [[unlikely]]
+        command.number2 = details().protocol;
     if (identity) command.request = std::move(*identity);
     command.fence = std::move(fence);
     if (Feature* feature = gateway.feature_of(spec)) [[unlikely]]

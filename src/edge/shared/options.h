@@ -24,6 +24,7 @@ class View;
 namespace asterias::edge {
 
 inline constexpr std::string_view kRedisVersion = "7.0.15";  // whose commands these are
+inline constexpr int64_t kJsonModuleVersion = 80800;  // RedisJSON 8.8.0, whose commands these are
 
 // Whom DEBUG obeys: enable-debug-command.
 enum class DebugFor : unsigned char { Nobody, Loopback, Everybody };

@@ -28,8 +28,9 @@ constexpr std::string_view kGenericNames[] = {"del",       "expire",    "persist
 
 char family_of(std::string_view name, Type type) {
     if (std::ranges::count(kGenericNames, name) > 0) return 'g';
-    constexpr std::pair<std::string_view, char> kFamilies[] = {
-        {"hash", 'h'}, {"list", 'l'}, {"set", 's'}, {"zset", 'z'}, {"stream", 't'}};
+    constexpr std::pair<std::string_view, char> kFamilies[] = {{"hash", 'h'},   {"list", 'l'},
+                                                               {"set", 's'},    {"zset", 'z'},
+                                                               {"stream", 't'}, {"ReJSON-RL", 'd'}};
     for (const auto& [type_name, family] : kFamilies)
         if (type_name == name_of(type)) return family;
     return '$';
@@ -106,7 +107,7 @@ private:
         if (!key.has_changed()) return;
         notices_.push_back({key.write->key, name, family_of(name, key.type())});
         key.is_named = true;
-        key.is_named_deleted |= name == "del";
+        key.is_named_deleted |= name == "del" || name == "json.del";
     }
 
     // Names the events of commands that move or copy data from their first key to their second.

@@ -23,8 +23,9 @@ constexpr std::string_view kBadPayload = "ERR Bad data format";
 // Returns the value of a string payload, or the uncompressed payload of a collection, whose size
 // then shows its real cost. The text of an error is the reply to the client.
 Result<Bytes> inflated(const rdb::Dump& dump, size_t bytes_max) {
-    if (dump.type > rdb::Type::Stream)
-        return fail(Errc::Unsupported, "ERR arrays and values of modules cannot be restored");
+    if (dump.type > rdb::Type::Json)
+        return fail(Errc::Unsupported,
+                    "ERR arrays and values of modules other than JSON cannot be restored");
     Bytes text;
     rdb::DumpBuilder plain(dump.type);
     const char* limit = nullptr;
@@ -155,7 +156,9 @@ Translation parse_restore(const CommandWords& asked) {
         if (options.replace) return Refused{std::string(resp::kWrongDump)};
         return asked.on_key(Op::Exists, Show::BusyOrWrong);
     }
-    auto value = inflated(*dump, asked.limits.value_bytes_max);
+    // Only the leader reads a JSON document, because it can do so off the event loop.
+    auto value = dump->type == rdb::Type::Json ? Result<Bytes>(asked.words[3])
+                                               : inflated(*dump, asked.limits.value_bytes_max);
     if (!value) return Refused{std::move(value.error().context)};
     Translated made = asked.on_key(Op::Set, Show::BusyKey);
     Command& command = made.command;

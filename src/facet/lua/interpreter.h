@@ -50,6 +50,8 @@ public:
     // What os.clock() returns.
     virtual double seconds_used() const { return 0; }
 
+    int protocol = 2;  // the version of RESP in which call() is asked
+
 protected:
     ~Host() = default;
 };

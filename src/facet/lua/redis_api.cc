@@ -47,9 +47,13 @@ int call_command(lua_State* lua, bool raises) {
     spend(lua, kCallWork + kWordWork * static_cast<uint64_t>(lua_gettop(lua)));
     resp::Request words;
     const std::string_view wrong = take_words(lua, words);
-    const kv::Reply reply = wrong.empty()
-                                ? ask_host(lua, [&words](Host& host) { return host.call(words); })
-                                : kv::Reply::error(wrong);
+    const kv::Reply reply =
+        wrong.empty() ? ask_host(lua,
+                                 [&](Host& host) {
+                                     host.protocol = machine_of(lua).settings.is_resp3 ? 3 : 2;
+                                     return host.call(words);
+                                 })
+                      : kv::Reply::error(wrong);
     lua_settop(lua, 0);
     push_reply(lua, reply);
     return raises && reply.kind == kv::Reply::Kind::Error ? lua_error(lua) : 1;

@@ -161,6 +161,8 @@ void push_reply(lua_State* lua, const kv::Reply& reply) {
             return is_resp3 ? lua_pushnil(lua) : lua_pushboolean(lua, false);
         case Kind::Integer:
             return lua_pushnumber(lua, static_cast<double>(reply.integer));
+        case Kind::Boolean:  // only in RESP3
+            return lua_pushboolean(lua, reply.integer != 0);
         case Kind::Double:
             if (!is_resp3) return push_text(lua, reply.text.view());
             lua_pushnumber(lua, std::strtod(reply.text.str().c_str(), nullptr));

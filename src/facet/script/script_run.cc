@@ -88,9 +88,10 @@ std::optional<bool> ScriptRun::may_call(const resp::Request& words) {
 // A command that would wait answers as it does in a transaction.
 Reply ScriptRun::call_on_keys(const resp::CommandSpec& spec, const resp::Request& words) {
     Sequence& sequence = *host.sequence;
-    const Translation translated = sequence.translate({spec, words, database, limits});
+    Translation translated = sequence.translate({spec, words, database, limits});
     if (const auto* refused = std::get_if<Refused>(&translated)) return error_of(refused->text);
-    const Command& command = std::get<Translated>(translated).command;
+    Command& command = std::get<Translated>(translated).command;
+    if (spec.depends_on_protocol()) command.number2 = protocol;
     if (command.facet != Facet::None) {
         if (!host.reach) leave_group(context);
         return host.reach->call(script_, command, words);

@@ -208,7 +208,7 @@ void write_list(ReplyWriter& out, const Request& request) {
     const Glob glob(pattern ? what : "", GlobCase::Ignored);
     const auto wanted = [&](const CommandSpec& spec) {
         if (all) return true;
-        if (module) return false;
+        if (module) return what == "ReJSON" && spec.group == CommandGroup::Json;
         if (pattern) return glob.matches(spec.name);
         for (const auto name : categories(spec))
             if (equals_ignoring_case(name.substr(1), what)) return true;

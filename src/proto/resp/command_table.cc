@@ -4,6 +4,7 @@
 #include <array>
 #include <numeric>
 
+#include "base/ascii.h"
 #include "base/check.h"
 #include "proto/resp/arguments.h"
 #include "proto/resp/errors.h"
@@ -121,6 +122,9 @@ constexpr std::array<CommandSpec, kCommandCount> kListed = {{
     {MemoryHelp, "memory|help", 2, kAlways, 0, 0, 0, kServer, kLocal, "Lists the subcommands", Memory},
     {MemoryStats, "memory|stats", 2, 0, 0, 0, 0, kServer, kLocal, "Returns how much memory the clients of this node use", Memory},
     {MemoryUsage, "memory|usage", -3, kReadOnly, 2, 2, 1, kServer, kKeyed, "Estimates how many bytes a key and its value take in storage", Memory},
+    {Module, "module", -2, 0, 0, 0, 0, kServer, kLocal, "Groups commands about the modules of Redis whose commands are built in", Module},
+    {ModuleHelp, "module|help", 2, kAlways, 0, 0, 0, kServer, kLocal, "Lists the subcommands", Module},
+    {ModuleList, "module|list", 2, kAdmin | kNoScript, 0, 0, 0, kServer, kLocal, "Returns the modules whose commands are built in, which is only ReJSON", Module},
     {Monitor, "monitor", 1, kAdmin | kSession, 0, 0, 0, kServer, kLocal, "Shows the commands that clients send to this node", Monitor},
     {Multi, "multi", 1, kSession | kFast | kAllowBusy, 0, 0, 0, kTransactions, kBatch, "Begins a transaction, whose commands are queued until EXEC", Multi},
     {Object, "object", -2, 0, 0, 0, 0, kGeneric, kLocal, "Groups commands about how a value is stored", Object},
@@ -231,9 +235,7 @@ CommandRefused unknown_command(const Request& request) {
 CommandRefused unknown_subcommand(const CommandSpec& container, const Request& request) {
     const std::string name = std::string(container.name) + '|' + request[1].str();
     if (const auto* known = find_unsupported(name)) return {not_supported(*known)};
-    std::string upper(container.name);
-    for (char& c : upper)
-        c = static_cast<char>(c - 32);
+    const std::string upper = upper_case(container.name);
     std::string text = "ERR unknown subcommand '";
     text.append(shown(request[1], kShownMost)).append("'. Try ").append(upper).append(" HELP.");
     return {text};

@@ -107,6 +107,9 @@ enum class CommandId : uint16_t {
     MemoryHelp,
     MemoryStats,
     MemoryUsage,
+    Module,
+    ModuleHelp,
+    ModuleList,
     Monitor,
     Multi,
     Object,
@@ -244,6 +247,8 @@ struct CommandSpec {
     }
     // Where the wrapped command begins among the words.
     size_t wrapped_at() const { return id == CommandId::AsteriasWith ? 2 : 3; }
+    // Its evaluation needs the client's version of RESP, as Command::number2.
+    constexpr bool depends_on_protocol() const { return group == CommandGroup::Json; }
     constexpr bool is_subcommand() const { return container != id; }
     constexpr bool arity_fits(size_t arguments) const {
         const auto n = static_cast<int64_t>(arguments);

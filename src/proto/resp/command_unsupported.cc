@@ -16,7 +16,8 @@ constexpr std::string_view kReplication =
     "replication is managed with the command asterias replica, not by clients";
 constexpr std::string_view kSaved =
     "a write is already on disk when it is answered; asterias backup makes a copy";
-constexpr std::string_view kModules = "there are no modules";
+constexpr std::string_view kModules =
+    "modules cannot be loaded; the commands of RedisJSON are built in";
 constexpr std::string_view kSwap =
     "databases cannot be swapped, because each stored key contains the number of its database";
 constexpr std::string_view kAllocator = "clients have no access to the memory allocator";
@@ -72,9 +73,6 @@ constexpr UnsupportedCommand kUnsupportedTable[] = {
     {"bgsave", kSaved},
     {"lastsave", kSaved},
     {"save", kSaved},
-    {"module", kModules},
-    {"module|help", kModules},
-    {"module|list", kModules},
     {"module|load", kModules},
     {"module|loadex", kModules},
     {"module|unload", kModules},

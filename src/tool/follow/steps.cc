@@ -61,7 +61,7 @@ void assign_keys(const std::string& name, std::vector<KeyName> keys, Step& step)
     step.written = keys;
     if (is_among(name, {"PEXPIREAT", "PERSIST", "EXPIRE", "PEXPIRE", "EXPIREAT", "GETEX"}))
         step.probe = {{"PEXPIRETIME", keys[0].key}, 0};
-    if (keys.size() < 2) return;
+    if (keys.size() < 2 || name == "JSON.MSET") return;
     if (name.ends_with("STORE") || is_among(name, {"BITOP", "PFMERGE"})) {
         step.read.assign(keys.begin() + 1, keys.end());
         step.written.resize(1);
@@ -211,6 +211,9 @@ Plan Planner::plan_named(const std::string& name, psync::Command command) {
                    ? plan_each_key(cluster_, database_, std::move(words), deletes ? 1 : 2)
                    : refused_plan("a value is longer than value-bytes-max");
     if (name == "XADD" || name == "XTRIM") drop_trim_limit(words);
+    // FORMAT only shapes the reply, and needs RESP3.
+    if (name == "JSON.ARRPOP" && words.size() > 3 && upper_case(words[2]) == "FORMAT")
+        words.erase(words.begin() + 2, words.begin() + 4);
     return plan_write(cluster_, name, {.database = database_, .words = std::move(words)},
                       command.is_whole);
 }

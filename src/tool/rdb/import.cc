@@ -11,6 +11,7 @@
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "facet/hash/hash.h"
+#include "facet/json/limits.def"
 #include "facet/stream/stream.h"
 #include "tool/rdb/import_value.h"
 #include "tool/rdb/limits.def"
@@ -410,14 +411,15 @@ rdb::FileReader reader_of(const TransferFile& file) {
 
 const char* obstacle(const rdb::Key& key, const Link::Cluster& cluster) {
     if (key.type == Type::Array) return "arrays are not supported";
-    if (key.type == Type::Module) return "values of modules are not supported";
+    if (key.type == Type::Module)
+        return "values of modules are not supported, other than documents of RedisJSON 2.0 or later";
     if (key.database >= cluster.databases) return "the cluster has fewer databases";
     return key.name.size() > cluster.key_bytes_max ? "the key is longer than key-bytes-max"
                                                    : nullptr;
 }
 
 const char* obstacle(Type type, const rdb::Element& element, const Link::Cluster& cluster) {
-    // A stream entry is sent inside a payload, which must fit into one argument.
+    // A stream entry or a document is sent inside a payload, which must fit into one argument.
     constexpr size_t kPayloadBytes = 256;
     if (type == Type::Stream && !element.value.empty()) {
         if (!kv::fits_an_entry(element.value))
@@ -425,6 +427,10 @@ const char* obstacle(Type type, const rdb::Element& element, const Link::Cluster
         if (element.value.size() + kPayloadBytes > cluster.value_bytes_max)
             return "an entry is longer than value-bytes-max";
     }
+    if (type == Type::Json && element.value.size() > rejson::kDocumentBytesMax)
+        return "the document is longer than document-bytes-max";
+    if (type == Type::Json && element.value.size() + kPayloadBytes > cluster.value_bytes_max)
+        return kValueTooLong;
     if (element.name.size() > kv::kKeyBytesMax)
         return "a field or member is longer than member-bytes-max";
     const size_t longest = std::max(element.name.size(), element.value.size());

@@ -56,6 +56,10 @@ Result<> ImportedValue::add(const rdb::Element& element) {
         text_ = element.value;
         return {};
     }
+    if (key_.type == Type::Json) {
+        part_.add(element);
+        return {};
+    }
     const size_t bytes =
         element.name.size() + element.value.size() + consumer_.name.size() + kElementBytes;
     if (part_.count() > 0 && part_bytes_ + bytes > part_bytes_max()) TRY(send_part());

@@ -87,7 +87,8 @@ public:
                                                                 {"hash", Type::Hash}};
         for (const auto& [name, type] : kTypes)
             if (reply.items[0].text.view() == name) return take_(i, {type, deadline_in(reply), {}});
-        return dump(i, i + 1, attempt + 1);  // the key is a string, or was just deleted
+        return dump(i, i + 1,
+                    attempt + 1);  // the key is a string or a document, or was just deleted
     }
 
 private:

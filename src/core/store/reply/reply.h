@@ -29,7 +29,7 @@ struct Reply {
         Set = 10,
         NilArray = 12,  // the nil reply of a command that otherwise returns an array
         Pairs = 11,     // `items` holds consecutive pairs, sent as an array of arrays in RESP3
-        // Only scripts return Boolean, BigNumber and Verbatim.
+        // Only scripts return BigNumber and Verbatim.
         Boolean = 13,    // stored in `integer`
         BigNumber = 14,  // stored in `text`
         Verbatim = 15,   // the text begins with kVerbatimFormatBytes that name its format

@@ -122,6 +122,14 @@ kv::Reply help_of(CommandId container) {
         [=](auto& writer) { resp::write_help(writer, resp::command_spec(container)); });
 }
 
+kv::Reply list_of_modules() {
+    kv::Reply json = list_of({bulk_of("name"), bulk_of("ReJSON"), bulk_of("ver"),
+                              kv::Reply::number(kJsonModuleVersion), bulk_of("path"), bulk_of(""),
+                              bulk_of("args"), kv::Reply::list()});
+    json.kind = kv::Reply::Kind::Map;
+    return kv::Reply::array(std::move(json));
+}
+
 kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::Request& request) {
     Gateway& gateway = client.gateway;
     // COMMAND is exempt from this limit on arguments, because it has limits of its own.
@@ -184,6 +192,9 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         case CommandId::ReadOnly:
         case CommandId::ReadWrite:
             return cluster_command(client, spec, request);
+        case CommandId::Module:
+            return spec.id == CommandId::ModuleList ? list_of_modules() : help_of(spec.container);
+        case CommandId::JsonDebug:
         case CommandId::Object:
         case CommandId::XGroup:
         case CommandId::XInfo:

@@ -21,6 +21,8 @@ Show show_of_local(const resp::CommandSpec& spec);
 size_t work_of(const Gateway& gateway, const resp::CommandSpec& spec, size_t written);
 
 kv::Reply help_of(resp::CommandId container);
+// The reply to MODULE LIST, by which clients find out that the JSON commands exist.
+kv::Reply list_of_modules();
 kv::Reply client_command(Client& client, const resp::CommandSpec& spec,
                          const resp::Request& request);
 // Returns the client's line in CLIENT LIST, without the newline.

@@ -172,6 +172,7 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
             continue;
         }
         auto& made = std::get<kv::Translated>(translated);
+        if (part.spec->depends_on_protocol()) made.command.number2 = client.details().protocol;
         content += content_bytes(made.command);
         if (content > transaction_bytes_max(gateway))
             return Refused{too_long(transaction_bytes_max(gateway))};

@@ -81,12 +81,11 @@ std::string info_latencies(const Records& records) {
 
 // What somebody asked for.
 struct Wanted {
-    bool fallback = false, all = false, everything = false;
+    bool fallback = false, all = false;
 
     explicit Wanted(const resp::Request& request) : request_(request) {
         fallback = request.size() == 1 || named("default");
-        everything = named("everything");
-        all = everything || named("all");
+        all = named("everything") || named("all");
     }
     bool named(std::string_view name) const {
         return std::ranges::any_of(request_.arguments().subspan(1), [name](const Bytes& word) {
@@ -104,7 +103,7 @@ bool asks_for(const resp::Request& request, std::string_view section) {
            (wanted.fallback || wanted.all || wanted.named(section));
 }
 
-enum class Told : unsigned char { Always, InAll, InEverything };
+enum class Told : unsigned char { Always, InAll };
 
 }  // namespace
 
@@ -201,9 +200,8 @@ std::string Info::text(const Client& client, const resp::Request& request) {
     const Wanted wanted(request);
     std::string out;
     const auto section = [&](std::string_view name, auto lines, Told told = Told::Always) {
-        const bool meant = wanted.named(name) || wanted.everything ||
-                           (wanted.all && told != Told::InEverything) ||
-                           (wanted.fallback && told == Told::Always);
+        const bool meant =
+            wanted.named(name) || wanted.all || (wanted.fallback && told == Told::Always);
         if (!meant) return;
         if (!out.empty()) out += "\r\n";
         out.append("# ").append(name).append("\r\n").append(lines());
@@ -234,7 +232,10 @@ std::string Info::text(const Client& client, const resp::Request& request) {
                (gateway_.about.replication ? gateway_.about.replication() : std::string());
     });
     section("CPU", [&] { return info_cpu(process()); });
-    section("Modules", [] { return std::string(); }, Told::InEverything);
+    section("Modules", [] {
+        return line("module", "name=ReJSON,ver=" + std::to_string(kJsonModuleVersion) +
+                                  ",api=1,filters=0,usedby=[],using=[],options=[]");
+    });
     section("Commandstats", [&] { return with(info_commands); }, Told::InAll);
     section("Errorstats", [&] { return with(info_errors); });
     section("Latencystats", [&] { return with(info_latencies); }, Told::InAll);

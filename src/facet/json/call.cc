@@ -1,0 +1,99 @@
+#include "facet/json/call.h"
+
+namespace asterias::rejson {
+
+using kv::Reply;
+
+void Call::refuse_arity() const { refuse(kv::wrong_arity(run).text.view()); }
+
+std::string_view Call::word(size_t at) const {
+    if (at >= values.size()) refuse_arity();
+    return values[at].view();
+}
+
+int64_t Call::integer(size_t at) const {
+    int64_t number = 0;
+    if (!kv::parse_integer(word(at), number)) refuse("Couldn't parse as integer");
+    return number;
+}
+
+std::optional<Shape> Call::format(size_t at, std::string_view plain) const {
+    if (word(at) == "EXPAND") return Shape::Native;
+    if (word(at) == "EXPAND1") return Shape::Shallow;
+    if (word(at) != plain) refuse("ERR wrong reply format");
+    return std::nullopt;
+}
+
+Document& Call::document() { return document_ ? *document_ : document_.emplace(run, 0, work); }
+
+Document& Call::existing() {
+    if (!document().exists()) refuse(kNoKey);
+    return document();
+}
+
+Reply Call::read_each(const Path& path, std::optional<Kind> kind, LegacyErrors errors,
+                      const Action& action) {
+    const auto fits = [kind](const Match& match) { return !kind || match.value.is(*kind); };
+    if (path.is_legacy) {
+        const auto steps =
+            errors.no_match.empty() ? compile_if_valid(work, path) : compile(work, path);
+        const Matches matches = steps ? rejson::select(existing(), *steps) : Matches();
+        if (matches.empty() && errors.no_match.empty()) return Reply::nil();
+        if (matches.empty()) refuse(errors.no_match);
+        if (!fits(matches[0])) refuse(errors.other_kind);
+        return action(matches[0]);
+    }
+    Reply all = Reply::list();
+    for (const Match& match : select(path)) {
+        work.answer(0);
+        all.items.push_back(fits(match) ? action(match) : Reply::nil());
+    }
+    return all;
+}
+
+Reply Call::change_each(const Path& path, Kind kind, std::string_view legacy_error,
+                        const Action& action) {
+    const Matches matches = select(path);
+    std::vector<size_t> order;
+    for (size_t i = 0; i < matches.size(); ++i) {
+        work.answer(0);
+        if (matches[i].value.is(kind)) order.push_back(i);
+    }
+    const bool wants_one = path.is_legacy && !legacy_error.empty();
+    if (wants_one && order.empty()) refuse(legacy_error);
+    const size_t last = order.empty() ? 0 : order.back();
+    // An inner array is changed before the array around it, which may then remove it.
+    if (kind == Kind::Array)
+        std::ranges::sort(order, {},
+                          [&matches](size_t i) { return std::pair(~matches[i].depth, i); });
+    Reply all = Reply::list();
+    all.items.resize(matches.size());
+    bool is_changed = false;
+    for (const size_t i : order) {
+        Match match = matches[i];
+        if (!match.value.node) match.value = document().at(*match.parent, match.position);
+        const bool was_empty = match.value.node && match.value.node->count == 0;
+        all.items[i] = action(match);
+        is_changed |= !was_empty || match.value.node->count > 0;
+    }
+    if (is_changed) document().store();
+    if (wants_one) return std::move(all.items[last]);
+    return all;
+}
+
+Reply answer(kv::Run& run, Reply (*command)(Call&)) {
+    try {
+        Call call(run);
+        return command(call);
+    } catch (const Refusal& refusal) {
+        // JSON.MSET may have stored its first documents. The deletions of expired keys stay.
+        std::erase_if(run.writes, [](const kv::Write& write) { return !write.record.empty(); });
+        return kv::error_of(refusal.what());
+    }
+}
+
+void check_depth(size_t depth, const Parsed& parsed) {
+    if (depth + parsed.depth > kDepthMax) refuse(kTooDeep);
+}
+
+}  // namespace asterias::rejson

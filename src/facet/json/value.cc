@@ -1,0 +1,70 @@
+#include "facet/json/value.h"
+
+#include <charconv>
+#include <cmath>
+
+#include "core/store/evaluation.h"
+
+namespace asterias::rejson {
+
+void refuse(std::string_view error) { throw Refusal(std::string(error)); }
+
+Number number_in(std::string_view text) {
+    Number number;
+    const char* const end = text.data() + text.size();
+    const auto [stop, error] = std::from_chars(text.data(), end, number.integer);
+    number.is_integer = error == std::errc{} && stop == end;
+    if (number.is_integer)
+        number.real = static_cast<double>(number.integer);
+    else if (std::from_chars(text.data(), end, number.real).ec != std::errc{})
+        number.real = NAN;
+    return number;
+}
+
+void Workspace::announce() {
+    work_ += unannounced_;
+    if (work_ > kWorkMax)
+        refuse(
+            "ERR nothing was done: the command takes too long; use a narrower path (document-work-max)");
+    view_.expect(std::exchange(unannounced_, 0));
+}
+
+void Workspace::hold(size_t bytes) {
+    held_ += bytes;
+    if (held_ > kMemoryBytesMax)
+        refuse(
+            "ERR nothing was done: the command has too many JSON values; use a narrower path or "
+            "several keys (document-memory-bytes-max)");
+    spend(bytes);
+}
+
+void Workspace::answer(size_t bytes) {
+    answered_ += kv::reply_bytes(bytes);
+    if (answered_ > kv::kReplyBytesMax) refuse(kv::kReplyTooLong);
+    spend(2 * kValueWork + bytes);
+}
+
+Node& Workspace::node() {
+    hold(sizeof(Node));
+    return nodes_.emplace_back();
+}
+
+Value Workspace::container(std::string_view text, std::vector<Value> items) {
+    Node& made = node();
+    made.count = items.size();
+    made.items = std::move(items);
+    return {.text = text, .node = &made};
+}
+
+std::string_view Workspace::keep(std::string_view text) {
+    hold(text.size());
+    auto* const copy = static_cast<char*>(texts_.allocate(text.size() + 1, 1));
+    return {copy, text.copy(copy, text.size())};
+}
+
+std::string_view Workspace::keep(Bytes bytes) {
+    hold(bytes.size());
+    return records_.emplace_back(std::move(bytes)).view();
+}
+
+}  // namespace asterias::rejson
