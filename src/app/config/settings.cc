@@ -111,7 +111,7 @@ const Row kRows[] = {
     {"Log", "audit-file", Kind::Text, 0, 0, "", kStart, "File that receives one JSON line for each event of the audit log; without it, the lines go to the log at level info", AT(audit_file)},
 
     {"Redis port", "maxclients", Kind::Number, 1, 1'000'000, "", kStart, "Maximum number of client connections to the node; the limit is lower if the process has too few file descriptors", AT(gateway.connections_max)},
-    {"Redis port", "databases", Kind::Number, 1, 16, "", kStart, "Number of databases for SELECT, numbered from 0", AT(gateway.databases)},
+    {"Redis port", "databases", Kind::Number, 1, 4096, "", kStart, "Number of databases for SELECT, numbered from 0", AT(gateway.databases)},
     {"Redis port", "cluster-port-offset", Kind::Number, 0, 65535, "", kStart, "Offset from resp-port to a second port for Redis Cluster clients, or 0 for none; it must be the same on all nodes", AT(gateway.cluster_port_offset)},
     {"Redis port", "sentinel-port-offset", Kind::Number, 0, 65535, "", kStart, "Offset from resp-port to a port for Sentinel clients, usually 20000, or 0 for none; it must be the same on all nodes", AT(gateway.sentinel_port_offset)},
     {"Redis port", "sentinel-masters", Kind::Text, 0, 0, "", kStart, "Names under which Sentinel clients ask for the master, separated by commas", AT(gateway.sentinel_masters), checked_master_names},
