@@ -42,6 +42,7 @@ HEAVY = {
     "snappy-c.h": {"proto/records"},
     "re2/": {"proto/regex"},
     "nlohmann/": {"facet/json"},
+    "xxhash.h": {"wire/xxh3"},
     "lua5.1/": {"facet/lua"},
     "nghttp2/": {"proto/grpc"},
     "protozero/": {"proto/etcd"},

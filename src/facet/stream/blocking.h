@@ -19,7 +19,8 @@
 
 namespace asterias::kv {
 
-// The indexes into the values of a translated XREAD or XREADGROUP. One id per key follows.
+// The indexes into the values of a translated XREAD or XREADGROUP. One id per key follows, and
+// then the idle time of CLAIM, if that is given.
 enum StreamReadValue : uint8_t {
     kReadCount,     // a number, or 0 for no limit
     kReadBlock,     // milliseconds, or empty without BLOCK
@@ -30,7 +31,8 @@ enum StreamReadValue : uint8_t {
     kReadIds,
 };
 // A first try that finds nothing replies with an Array of the ids to resume from. A later try that
-// finds nothing replies with NilArray.
+// finds nothing replies with NilArray. With CLAIM, both reply with an Integer: the milliseconds
+// after which a pending entry may have become idle for long enough.
 inline constexpr std::string_view kFirstTry = "first", kLaterTry = "later";
 
 // The functions below require a translated XREAD or XREADGROUP.
@@ -38,6 +40,8 @@ inline constexpr std::string_view kFirstTry = "first", kLaterTry = "later";
 // Returns nullopt if the command does not block, and zero if it blocks without a timeout.
 std::optional<std::chrono::milliseconds> stream_timeout(const Command& command);
 void begin_stream_wait(Command& command);
+// Returns the time after which to try again even without a write, if the reply to a try has one.
+std::optional<std::chrono::milliseconds> pause_before_claim(const Reply& reply);
 // Returns true if no entries have arrived yet. `command` then becomes the next try, and `reply` the
 // reply to send on a timeout. Otherwise `reply` goes to the client.
 bool must_wait_for_stream(Command& command, Reply& reply);

@@ -1,4 +1,6 @@
 // Commands on the entries of a stream: XADD, XTRIM, XDEL, XSETID, XLEN, XRANGE and XREVRANGE.
+#include "facet/stream/producers.h"
+#include "facet/stream/references.h"
 #include "facet/stream/replies.h"
 
 namespace asterias::kv {
@@ -11,6 +13,7 @@ struct TrimOptions {
     int64_t length = 0;
     StreamId id;
     std::optional<int64_t> limit;  // 0 for none
+    std::optional<Deletion> how;
 };
 
 // The options of XTRIM, or those of XADD before its id.
@@ -20,7 +23,13 @@ public:
 
     // Takes an option of trimming. False if the next word is none, or after an error.
     bool take_trimming() {
-        if (error || at + 1 >= values_.size()) return false;
+        if (error || at >= values_.size()) return false;
+        if (const auto how = deletion_named(values_[at]); how && !trim.how) {
+            trim.how = how;
+            ++at;
+            return true;
+        }
+        if (at + 1 == values_.size()) return false;
         if (is_word(values_[at], "maxlen")) return take_threshold(TrimOptions::By::Length);
         if (is_word(values_[at], "minid")) return take_threshold(TrimOptions::By::Id);
         if (!is_word(values_[at], "limit")) return false;
@@ -28,6 +37,29 @@ public:
             return refuse(kNotInteger);
         at += 2;
         return *trim.limit >= 0 || refuse("ERR The LIMIT argument must be >= 0.");
+    }
+
+    // Takes an option that only XADD has. False if the next word is none, or after an error.
+    bool take_adding() {
+        if (error || at >= values_.size()) return false;
+        if (is_word(values_[at], "nomkstream")) {
+            may_create = false;
+            ++at;
+            return true;
+        }
+        const size_t more = values_.size() - at - 1;
+        const bool is_automatic = more > 0 && is_word(values_[at], "idmpauto");
+        if (!is_automatic && !(more > 1 && is_word(values_[at], "idmp"))) return false;
+        if (message) return refuse("ERR syntax error, IDMP/IDMPAUTO specified multiple times");
+        message = {values_[at + 1], is_automatic ? Bytes() : values_[at + 2]};
+        at += is_automatic ? 2 : 3;
+        if (message->producer.empty())
+            return refuse(is_automatic
+                              ? "ERR syntax error, IDMPAUTO requires a non-empty producer ID"
+                              : "ERR syntax error, IDMP requires a non-empty producer ID");
+        if (is_too_long(message->producer) || is_too_long(message->id)) return refuse(kNameTooLong);
+        return is_automatic || !message->id.empty() ||
+               refuse("ERR syntax error, IDMP requires a non-empty idempotent ID");
     }
 
     // Behind the last option.
@@ -41,6 +73,8 @@ public:
 
     size_t at = 0;
     TrimOptions trim;
+    bool may_create = true;
+    std::optional<Producers::Message> message;  // with IDMPAUTO, its id is empty
     std::optional<Reply> error;
 
 private:
@@ -87,8 +121,25 @@ uint64_t trim_stream(Stream& stream, const TrimOptions& options) {
         const uint64_t in_block = (stream.head.added - size + count) % stream.block_entries();
         if (count < size) count -= std::min(count, in_block);
     }
-    if (count > 0) stream.trim(count);
+    if (count == 0) return 0;
+    References references(stream, options.how.value_or(Deletion::KeepsPending));
+    const bool is_by_id = options.by == TrimOptions::By::Id;
+    count =
+        references.trim(count, is_by_id ? id_before(options.id).value_or(StreamId{}) : kLargestId);
+    references.store();
     return count;
+}
+
+// Returns the id of the entry that already has the message ID, and counts the repetition.
+std::optional<StreamId> find_repeated(Run& run, Stream& stream, const Producers::Message& message) {
+    if (!stream.exists()) return std::nullopt;
+    Producers producers(stream, run.context.now_ms);
+    const auto known = producers.find(message);
+    if (!known) return std::nullopt;
+    ++producers.figures.duplicates;
+    producers.store();
+    stream.store("");
+    return known;
 }
 
 // What XADD says of the id: "*", "MS-*", or all of it.
@@ -138,17 +189,16 @@ Reply read_range(Run& run, Direction direction) {
 Reply xadd(Run& run) {
     const auto& values = run.c.values;
     OptionParser options(values);
-    bool may_create = true;
-    while (options.at < values.size() && !options.error) {
-        if (options.take_trimming()) continue;
-        if (options.error || !is_word(values[options.at], "nomkstream")) break;
-        may_create = false;
-        ++options.at;
+    while (options.take_trimming() || options.take_adding()) {
     }
     if (options.error) return *options.error;
     const bool has_id = options.at < values.size();
     const auto wanted = has_id ? parse_wanted_id(values[options.at++].view()) : WantedId{};
     if (!wanted) return Reply::error(kInvalidId);
+    auto& message = options.message;
+    if (message && wanted->ms)
+        return Reply::error(
+            "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
     options.check_limit();
     if (options.error) return *options.error;
     const auto fields = std::span(values).subspan(options.at);
@@ -158,7 +208,11 @@ Reply xadd(Run& run) {
 
     Stream stream(run, 0);
     if (stream.is_other_type()) return Reply::error(kWrongType);
-    if (!stream.exists() && !may_create) return Reply::nil();
+    if (!stream.exists() && !options.may_create) return Reply::nil();
+    if (message && !stream.has_newer_formats()) return Reply::error(kNotReleased);
+    if (message && message->id.empty()) message->id = message_id_of(fields);
+    if (const auto known = message ? find_repeated(run, stream, *message) : std::nullopt)
+        return id_reply(*known);
     if (stream.head.last_id == kLargestId)
         return Reply::error(
             "ERR The stream has exhausted the last possible ID, unable to add more items");
@@ -170,6 +224,11 @@ Reply xadd(Run& run) {
     if (!packed) return Reply::error(kEntryTooLong);
     if (!stream.exists()) stream.create();
     stream.append({id, std::move(*packed)});
+    if (message) {
+        Producers producers(stream, run.context.now_ms);
+        producers.remember(*message, id);
+        producers.store();
+    }
     const uint64_t trimmed = trim_stream(stream, options.trim);
     stream.store("xadd");
     if (trimmed > 0) run.notify(0, "xtrim");

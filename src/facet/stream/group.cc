@@ -1,5 +1,6 @@
 #include "facet/stream/group.h"
 
+#include "base/big_endian.h"
 #include "base/check.h"
 
 namespace asterias::kv {
@@ -17,20 +18,12 @@ Bytes numbered(const Bytes& prefix, char kind, uint64_t number) {
     return out.raw(prefix.view()).u8(static_cast<uint8_t>(kind)).varint(number).take();
 }
 
-Delivery delivery_of(StreamId id, const Bytes& record) {
-    wire::Reader in(record);
-    Delivery delivery{.id = id, .consumer = {}, .at_ms = static_cast<int64_t>(in.varint())};
-    delivery.count = in.varint();
-    delivery.consumer = in.raw(in.remaining());
-    return delivery;
-}
-
 }  // namespace
 
 // --- sets of ids ---------------------------------------------------------------------------------
 
-IdSet::IdSet(Layer& records, Bytes prefix, wire::Reader& in)
-    : records_(records), prefix_(std::move(prefix)), size_(in.varint()) {
+void IdSet::read(wire::Reader& in) {
+    size_ = in.varint();
     if (size_ > 0) bounds_ = {read_id(in), read_id(in)};
 }
 
@@ -95,11 +88,18 @@ ConsumerGroup::ConsumerGroup(Stream& stream, Bytes name, uint64_t number, wire::
       name_(std::move(name)),
       number_(number),
       prefix_(numbered(stream.order_prefix(), 'h', number)),
-      pending_(stream.elements(), key_of("p"), in) {
+      pending_(stream.elements(), key_of("p"), in),
+      returned_(stream.elements(), key_of("r")) {
     last_id = read_id(in);
     entries_read = in.varint() - 1;
     consumers_ = in.varint();
     consumers_made_ = in.varint();
+    if (in.at_end()) return;
+    returned_.read(in);
+    returns_ = in.varint();
+    if (in.at_end()) return;
+    timed_up_to_ = read_id(in);
+    timed_from_ = in.bytes();
 }
 
 std::optional<ConsumerGroup> ConsumerGroup::find(Stream& stream, const Bytes& name) {
@@ -116,15 +116,17 @@ ConsumerGroup ConsumerGroup::create(Stream& stream, const Bytes& name) {
     return {stream, name, ++stream.head.groups_made, wire::Reader(Bytes())};
 }
 
-void ConsumerGroup::visit_all(Stream& stream, const std::function<bool(ConsumerGroup&)>& visitor) {
+void ConsumerGroup::visit_all(Stream& stream, const std::function<bool(ConsumerGroup&)>& visitor,
+                              std::string_view from) {
     if (stream.head.groups == 0) return;
     const Bytes prefix = group_key(stream, "");
-    for_each(stream.elements(), prefix, after_prefix(prefix), [&](const Pair& pair) {
-        wire::Reader in(pair.value);
-        const uint64_t number = in.varint();
-        ConsumerGroup group(stream, pair.key.suffix(prefix.size()), number, std::move(in));
-        return visitor(group);
-    });
+    for_each(stream.elements(), element_key(prefix, from), after_prefix(prefix),
+             [&](const Pair& pair) {
+                 wire::Reader in(pair.value);
+                 const uint64_t number = in.varint();
+                 ConsumerGroup group(stream, pair.key.suffix(prefix.size()), number, std::move(in));
+                 return visitor(group);
+             });
 }
 
 uint64_t ConsumerGroup::estimated_bytes(Layer& records, const Bytes& order_prefix) {
@@ -154,20 +156,30 @@ void ConsumerGroup::store() {
         wire::Writer out;
         out.varint(consumer.number).varint(static_cast<uint64_t>(consumer.seen_ms));
         consumer.pending.write(out);
+        if (stream_.has_newer_formats()) out.varint(static_cast<uint64_t>(consumer.active_ms) + 1);
         stream_.elements().put(key_of("c", name.view()), out.take());
     }
     wire::Writer out;
     pending_.write(out.varint(number_));
     write_id(out, last_id);
     out.varint(entries_read + 1).varint(consumers_).varint(consumers_made_);
+    if (returns_ > 0 || timed_up_to_) {
+        returned_.write(out);
+        out.varint(returns_);
+    }
+    if (timed_up_to_) {
+        write_id(out, *timed_up_to_);
+        out.bytes(timed_from_);
+    }
     stream_.elements().put(group_key(stream_, name_.view()), out.take());
 }
 
 void ConsumerGroup::destroy() {
     Layer& records = stream_.elements();
-    if (consumers_ + 2 * pending_.size() >= kCutLeast) {
+    if (consumers_ + 2 * pending_.size() >= kCutLeast || timed_up_to_) {
         records.remove_range(prefix_, after_prefix(prefix_));
     } else {
+        returned_.clear();
         visit_consumers([&](Consumer& consumer) {
             consumer.pending.clear();
             records.remove(key_of("c", consumer.name.view()));
@@ -220,8 +232,11 @@ std::optional<int64_t> ConsumerGroup::lag() {
 
 Consumer ConsumerGroup::consumer_of(Bytes name, uint64_t number, wire::Reader in) const {
     const auto seen_ms = static_cast<int64_t>(in.varint());
-    return {std::move(name), number, seen_ms,
-            IdSet(stream_.elements(), numbered(prefix_, 'q', number), in)};
+    Consumer consumer{std::move(name), number, seen_ms,
+                      IdSet(stream_.elements(), numbered(prefix_, 'q', number), in)};
+    // Earlier versions stored only one time.
+    consumer.active_ms = in.at_end() ? seen_ms : static_cast<int64_t>(in.varint() - 1);
+    return consumer;
 }
 
 std::optional<Consumer> ConsumerGroup::find_consumer(const Bytes& name) const {
@@ -233,10 +248,11 @@ std::optional<Consumer> ConsumerGroup::find_consumer(const Bytes& name) const {
     return consumer_of(name, number, std::move(in));
 }
 
-void ConsumerGroup::visit_consumers(const std::function<bool(Consumer&)>& visitor) const {
+void ConsumerGroup::visit_consumers(const std::function<bool(Consumer&)>& visitor,
+                                    std::string_view from) const {
     if (consumers_ == 0) return;
     const Bytes prefix = key_of("c");
-    for_each(stream_.elements(), prefix, after_prefix(prefix), [&](const Pair& pair) {
+    for_each(stream_.elements(), key_of("c", from), after_prefix(prefix), [&](const Pair& pair) {
         wire::Reader in(pair.value);
         const uint64_t number = in.varint();
         Consumer consumer = consumer_of(pair.key.suffix(prefix.size()), number, std::move(in));
@@ -251,14 +267,18 @@ Consumer& ConsumerGroup::open_consumer(const Bytes& name) {
     CHECK(!is_too_long(name), "commands refuse a name that cannot be part of a key");
     ++consumers_;
     Consumer made = consumer_of(name, ++consumers_made_, wire::Reader(Bytes()));
+    made.active_ms = -1;
     return open_.emplace(name, std::move(made)).first->second;
 }
 
 void ConsumerGroup::remove_consumer(Consumer& consumer) {
     if (consumer.pending.size() == pending_.size()) {
         pending_.clear();
+        if (timed_up_to_) stream_.elements().remove_range(key_of("t"), after_prefix(key_of("t")));
     } else {
         consumer.pending.visit({}, [this](StreamId id, const Bytes&) {
+            if (const auto timed = timed_up_to_ ? find_delivery(id) : std::nullopt)
+                remove_from_time_index(*timed);
             pending_.erase(id);
             return true;
         });
@@ -269,6 +289,16 @@ void ConsumerGroup::remove_consumer(Consumer& consumer) {
 }
 
 // --- pending entries -----------------------------------------------------------------------------
+
+Delivery ConsumerGroup::delivery_of(StreamId id, const Bytes& record) const {
+    wire::Reader in(record);
+    Delivery delivery{.id = id, .consumer = {}, .at_ms = static_cast<int64_t>(in.varint())};
+    delivery.count = in.varint();
+    delivery.consumer = in.raw(in.remaining());
+    if (const auto turn = delivery.consumer.empty() ? returned_.find(id) : std::nullopt)
+        delivery.turn = wire::Reader(*turn).varint();
+    return delivery;
+}
 
 std::optional<Delivery> ConsumerGroup::find_delivery(StreamId id) const {
     const auto record = pending_.find(id);
@@ -288,21 +318,85 @@ void ConsumerGroup::visit_deliveries(IdRange range, const Consumer* owner,
     });
 }
 
+void ConsumerGroup::leave_owner(const Delivery& delivery) {
+    (delivery.is_returned() ? returned_ : open_consumer(delivery.consumer).pending)
+        .erase(delivery.id);
+}
+
 void ConsumerGroup::deliver(const Delivery& delivery, const std::optional<Delivery>& before) {
-    if (!before || before->consumer != delivery.consumer) {
-        if (before) open_consumer(before->consumer).pending.erase(delivery.id);
-        open_consumer(delivery.consumer).pending.insert(delivery.id, kPresent);
+    if (before) remove_from_time_index(*before);
+    if (!before || before->consumer != delivery.consumer || before->turn != delivery.turn) {
+        if (before) leave_owner(*before);
+        if (delivery.is_returned())
+            returned_.insert(delivery.id, wire::Writer().varint(delivery.turn).take());
+        else
+            open_consumer(delivery.consumer).pending.insert(delivery.id, kPresent);
     }
     wire::Writer out;
     out.varint(static_cast<uint64_t>(delivery.at_ms)).varint(delivery.count);
     Bytes record = out.raw(delivery.consumer.view()).take();
     before ? pending_.replace(delivery.id, std::move(record))
            : pending_.insert(delivery.id, std::move(record));
+    if (timed_up_to_ >= delivery.id) add_to_time_index(delivery);
 }
 
 void ConsumerGroup::release(const Delivery& delivery) {
-    open_consumer(delivery.consumer).pending.erase(delivery.id);
+    remove_from_time_index(delivery);
+    leave_owner(delivery);
     pending_.erase(delivery.id);
+}
+
+void ConsumerGroup::take_back(StreamId id, uint64_t deliveries,
+                              const std::optional<Delivery>& before) {
+    deliver({.id = id, .consumer = {}, .count = deliveries, .turn = ++returns_}, before);
+}
+
+// --- the index by time ---------------------------------------------------------------------------
+
+Bytes ConsumerGroup::time_key(const Delivery& delivery) const {
+    std::string place = big_endian(static_cast<uint64_t>(std::max<int64_t>(delivery.at_ms, 0)));
+    place += big_endian(delivery.turn);
+    place += IdKey(delivery.id).view();
+    return key_of("t", place);
+}
+
+void ConsumerGroup::add_to_time_index(const Delivery& delivery) {
+    Bytes key = time_key(delivery);
+    timed_from_ = std::min(timed_from_, key.suffix(prefix_.size() + 1));
+    stream_.elements().put(std::move(key), kPresent);
+}
+
+void ConsumerGroup::remove_from_time_index(const Delivery& delivery) {
+    if (timed_up_to_ >= delivery.id) stream_.elements().remove(time_key(delivery));
+}
+
+bool ConsumerGroup::extend_time_index() {
+    constexpr size_t kStepEntries = 20'000;
+    const auto first = timed_up_to_ ? id_after(*timed_up_to_) : std::optional(StreamId{});
+    if (!first) return false;
+    timed_up_to_ = kLargestId;
+    size_t left = kStepEntries;
+    visit_deliveries({.first = *first}, nullptr, [&](const Delivery& delivery) {
+        add_to_time_index(delivery);
+        if (--left == 0) timed_up_to_ = delivery.id;
+        return left > 0;
+    });
+    return true;
+}
+
+std::vector<Delivery> ConsumerGroup::longest_idle(size_t count) {
+    std::vector<Delivery> found;
+    const Bytes prefix = key_of("t");
+    for (const Pair& pair : stream_.elements().range(key_of("t", timed_from_.view()),
+                                                     after_prefix(prefix), count, Direction::Up)) {
+        if (found.empty()) timed_from_ = pair.key.suffix(prefix.size());
+        auto delivery = find_delivery(id_in(pair.key.view()));
+        CHECK(delivery.has_value(), "the index by time has only pending entries");
+        found.push_back(std::move(*delivery));
+    }
+    // A key has more bytes than this bound, and begins with a time that is not negative.
+    if (found.empty()) timed_from_ = Bytes::literal("\xff");
+    return found;
 }
 
 }  // namespace asterias::kv

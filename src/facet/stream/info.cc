@@ -1,6 +1,7 @@
 // The subcommands of XINFO. Their first value is the subcommand.
 #include "core/store/reply/map.h"
 #include "facet/stream/group.h"
+#include "facet/stream/producers.h"
 #include "facet/stream/replies.h"
 
 namespace asterias::kv {
@@ -37,6 +38,14 @@ Fields counters_of(Stream& stream) {
         .add("max-deleted-entry-id", id_reply(stream.head.max_deleted))
         .add("entries-added", count_reply(stream.head.added))
         .add("recorded-first-entry-id", id_reply(stream.edge_id(Direction::Up)));
+    // Some clients fail on fields that they do not know, so these appear only if they are in use.
+    if (const Producers producers(stream, 0); producers.is_used())
+        fields.add("idmp-duration", count_reply(producers.figures.duration_s))
+            .add("idmp-maxsize", count_reply(producers.figures.ids_most))
+            .add("pids-tracked", count_reply(producers.figures.producers))
+            .add("iids-tracked", count_reply(producers.remembered()))
+            .add("iids-added", count_reply(producers.figures.added))
+            .add("iids-duplicates", count_reply(producers.figures.duplicates));
     return fields;
 }
 
@@ -78,6 +87,7 @@ struct FullDescription {
             consumers.items.push_back(Fields()
                                           .add("name", Reply::bulk(consumer.name))
                                           .add("seen-time", Reply::number(consumer.seen_ms))
+                                          .add("active-time", Reply::number(consumer.active_ms))
                                           .add("pel-count", count_reply(consumer.pending.size()))
                                           .add("pending", deliveries(group, &consumer))
                                           .take());
@@ -85,8 +95,10 @@ struct FullDescription {
         });
         Fields fields;
         add_position(fields.add("name", Reply::bulk(group.name())), group);
-        return fields.add("pel-count", count_reply(group.pending().size()))
-            .add("pending", deliveries(group, nullptr))
+        fields.add("pel-count", count_reply(group.pending().size()));
+        if (group.returned().size() > 0)
+            fields.add("nacked-count", count_reply(group.returned().size()));
+        return fields.add("pending", deliveries(group, nullptr))
             .add("consumers", std::move(consumers))
             .take();
     }
@@ -144,11 +156,14 @@ Reply xinfo_consumers(Run& run) {
         if (!group) return no_group(run, run.c.values[1]);
         Reply consumers = Reply::list();
         group->visit_consumers([&](const Consumer& consumer) {
+            const int64_t inactive_ms =
+                consumer.active_ms < 0 ? -1 : idle_ms(run, consumer.active_ms);
             return room.add(consumers,
                             Fields()
                                 .add("name", Reply::bulk(consumer.name))
                                 .add("pending", count_reply(consumer.pending.size()))
                                 .add("idle", Reply::number(idle_ms(run, consumer.seen_ms)))
+                                .add("inactive", Reply::number(inactive_ms))
                                 .take());
         });
         return consumers;

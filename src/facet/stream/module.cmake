@@ -1,2 +1,2 @@
-module(DEPS base wire wire/rdb core/store core/collection proto/resp facet/parse
+module(DEPS base wire wire/rdb wire/xxh3 core/store core/collection proto/resp facet/parse
        TEST_DEPS facet/all)

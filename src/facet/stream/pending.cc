@@ -62,13 +62,17 @@ public:
             has_changed = true;
             return Result::Deleted;
         }
-        if (before && idle_ms(run_, before->at_ms) < options_.idle_least_ms) return Result::Left;
+        if (before && !before->is_returned() &&
+            idle_ms(run_, before->at_ms) < options_.idle_least_ms)
+            return Result::Left;
         if (!room.take(consumer_.size()) ||
             !room.add(claimed, options_.ids_only ? id_reply(id) : entry_reply(*stream_.find(id))))
             return Result::NoRoom;
-        uint64_t deliveries = (before ? before->count : 1) + (options_.ids_only ? 0 : 1);
+        uint64_t deliveries = before ? before->count : 1;
+        if (!options_.ids_only) deliveries = one_more(deliveries);
         if (options_.deliveries >= 0) deliveries = static_cast<uint64_t>(options_.deliveries);
-        group_.open_consumer(consumer_).seen_ms = run_.context.now_ms;
+        Consumer& owner = group_.open_consumer(consumer_);
+        owner.seen_ms = owner.active_ms = run_.context.now_ms;
         group_.deliver({id, consumer_, options_.delivered_ms, deliveries}, before);
         has_changed = true;
         return Result::Claimed;
@@ -170,8 +174,8 @@ Reply xpending(Run& run) {
         if (count <= 0 || (has_owner && !owner)) return found;
         ReplyRoom room;
         group.visit_deliveries(range, owner ? &*owner : nullptr, [&](const Delivery& delivery) {
-            const int64_t idle = idle_ms(run, delivery.at_ms);
-            if (idle < idle_least_ms) return true;
+            const int64_t idle = shown_idle_ms(run, delivery);
+            if (!delivery.is_returned() && idle < idle_least_ms) return true;
             return room.add(found,
                             Reply::array(id_reply(delivery.id), Reply::bulk(delivery.consumer),
                                          Reply::number(idle), count_reply(delivery.count))) &&

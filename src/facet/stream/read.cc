@@ -19,7 +19,7 @@ Refused only_for_groups(std::string_view option) {
 
 // Returns the position of the first key.
 std::variant<size_t, Refused> parse_read_options(const resp::Request& words, bool for_group,
-                                                 std::vector<Bytes>& values) {
+                                                 std::vector<Bytes>& values, Bytes& claim) {
     bool has_group = false;
     for (size_t at = 1; at < words.size(); ++at) {
         const size_t more = words.size() - at - 1;
@@ -32,6 +32,12 @@ std::variant<size_t, Refused> parse_read_options(const resp::Request& words, boo
         } else if (is_word(words[at], "count") && more > 0) {
             if (!parse_integer(words[++at].view(), number)) return refused(kNotInteger);
             values[kReadCount] = words[at];
+        } else if (is_word(words[at], "claim") && more > 0) {
+            if (!for_group) return only_for_groups("CLAIM");
+            claim = words[++at];
+            if (!parse_integer(claim.view(), number))
+                return refused("ERR min-idle-time is not an integer or out of range");
+            if (number < 0) return refused("ERR min-idle-time must be a positive integer");
         } else if (is_word(words[at], "streams") && more > 0) {
             if (more % 2 != 0)
                 return refused(
@@ -61,7 +67,12 @@ public:
 
     Reply read() {
         int64_t count = 0;
-        if (values_.size() != kReadIds + run_.keys.size()) return Reply::error(kSyntaxError);
+        const bool claims = for_group_ && values_.size() == kReadIds + run_.keys.size() + 1;
+        if (!claims && values_.size() != kReadIds + run_.keys.size())
+            return Reply::error(kSyntaxError);
+        if (claims && run_.context.level < Level::Packs) return Reply::error(kNotReleased);
+        if (claims && !parse_integer(values_.back().view(), idle_least_ms_.emplace()))
+            return Reply::error(kNotInteger);
         if (!parse_integer(values_[kReadCount].view(), count)) return Reply::error(kNotInteger);
         if (is_too_long(values_[kReadConsumer])) return Reply::error(kNameTooLong);
         count_ = has_waited() ? kCountAfterWaiting : UINT64_MAX;
@@ -76,6 +87,7 @@ public:
             return Reply::error(kTooManyEntries);
         }
         if (!found_.items.empty()) return std::move(found_);
+        if (claims && !values_[kReadTry].empty()) return Reply::number(claimable_in_ms_);
         return values_[kReadTry].view() == kFirstTry ? ids_to_go_on() : Reply::nil_array();
     }
 
@@ -96,16 +108,20 @@ private:
                 "NOGROUP the consumer group this client was blocked on no longer exists");
         }
         const std::string_view text = values_[kReadIds + key].view();
-        if (text == "$" && for_group_)
-            return Reply::error(
-                "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the "
+        if ((text == "$" || text == "+") && for_group_)
+            return error_of(
+                "ERR The " + std::string(text) +
+                " ID is meaningless in the context of XREADGROUP: you want to read the "
                 "history of this consumer by specifying a proper ID, or use the > ID to get new "
-                "messages. The $ ID would just return an empty result set.");
+                "messages. The " +
+                std::string(text) + " ID would just return an empty result set.");
         if (text == ">" && !for_group_)
             return Reply::error(
                 "ERR The > ID can be specified only when calling XREADGROUP using the GROUP "
                 "<group> <consumer> option.");
-        const auto& id = behind_.emplace_back(text == "$" ? stream.head.last_id : parse_id(text));
+        auto& id =
+            behind_.emplace_back(text == "$" || text == "+" ? stream.head.last_id : parse_id(text));
+        if (text == "+" && stream.size() > 0) id = id_before(stream.edge_id(Direction::Down));
         if (!id && text != ">") return Reply::error(kInvalidId);
         return std::nullopt;
     }
@@ -129,19 +145,30 @@ private:
         found_.items.push_back(std::move(entries));
     }
 
-    // Returns and visits the entries after `id`, as many as fit into the reply.
-    Reply entries_behind(size_t key, Stream& stream, StreamId id,
-                         const std::function<void(StreamId)>& visitor) {
+    // With CLAIM, an entry also has its idle time and the number of its earlier deliveries.
+    bool add_entry(size_t key, Reply& entries, const Entry& entry,
+                   const Delivery* before = nullptr) {
         constexpr size_t kStreamBytes = 64;
-        Reply entries = Reply::list();
+        if (entries.items.empty()) room_.take(kStreamBytes + run_.c.keys[key].size());
+        Reply item = entry_reply(entry);
+        if (idle_least_ms_) {
+            item.items.push_back(Reply::number(before ? idle_ms(run_, before->at_ms) : 0));
+            item.items.push_back(count_reply(before ? before->count : 0));
+        }
+        return add(entries, std::move(item));
+    }
+
+    // Adds and visits the entries after `id`, as many as fit into the reply.
+    Reply entries_behind(size_t key, Stream& stream, StreamId id, Reply entries,
+                         const std::function<void(StreamId)>& visitor) {
         const auto first = id_after(id);
         if (!first || id >= stream.head.last_id) return entries;
-        stream.visit({.first = *first}, Direction::Up, count_, [&](const Entry& entry) {
-            if (entries.items.empty()) room_.take(kStreamBytes + run_.c.keys[key].size());
-            if (!add(entries, entry_reply(entry))) return false;
-            visitor(entry.id);
-            return true;
-        });
+        stream.visit({.first = *first}, Direction::Up, count_ - entries.items.size(),
+                     [&](const Entry& entry) {
+                         if (!add_entry(key, entries, entry)) return false;
+                         visitor(entry.id);
+                         return true;
+                     });
         return entries;
     }
 
@@ -149,7 +176,7 @@ private:
     bool read_plain(size_t key) {
         Stream stream(run_, key);
         if (!stream.exists()) return true;
-        Reply entries = entries_behind(key, stream, *behind_[key], [](StreamId) {});
+        Reply entries = entries_behind(key, stream, *behind_[key], Reply::list(), [](StreamId) {});
         if (!entries.items.empty()) answer(key, std::move(entries));
         return true;
     }
@@ -158,19 +185,72 @@ private:
         Stream stream(run_, key);
         ConsumerGroup group = *ConsumerGroup::find(stream, values_[kReadGroup]);
         const uint64_t consumers = group.consumers();
+        has_changed_index_ = false;
         auto entries = behind_[key] ? deliver_again(key, stream, group)
                                     : std::optional(deliver_new(key, stream, group));
         if (!entries) return false;
-        if (entries->items.empty() && !behind_[key]) return true;
-        answer(key, std::move(*entries));
-        group.open_consumer(values_[kReadConsumer]).seen_ms = run_.context.now_ms;
+        if (!entries->items.empty() || behind_[key]) {
+            answer(key, std::move(*entries));
+            Consumer& consumer = group.open_consumer(values_[kReadConsumer]);
+            consumer.seen_ms = run_.context.now_ms;
+            if (!behind_[key] && values_[kReadNoAck].empty()) consumer.active_ms = consumer.seen_ms;
+        } else if (!has_changed_index_) {
+            return true;
+        }
         group.store();
         stream.store(group.consumers() > consumers ? "xgroup-createconsumer" : "");
         return true;
     }
 
+    // Returns the pending entries that have been idle for long enough, the longest first. A read
+    // that claims nothing notes when another one may succeed.
+    std::vector<Delivery> find_idle(Stream& stream, ConsumerGroup& group) {
+        constexpr int64_t kPauseLeastMs = 100;  // a write to the stream ends the pause anyway
+        has_changed_index_ = group.extend_time_index();
+        const auto wanted = static_cast<size_t>(std::min({count_, left_, group.pending().size()}));
+        std::vector<Delivery> idle;
+        int64_t pause_ms = std::max(*idle_least_ms_, kPauseLeastMs);
+        for (size_t step = std::min<size_t>(wanted, 16); step > 0;
+             step = std::min<size_t>(4 * step, kStreamReadEntriesMax)) {
+            idle = group.longest_idle(step);
+            const auto young = std::ranges::find_if(idle, [this](const Delivery& one) {
+                return !one.is_returned() && idle_ms(run_, one.at_ms) < *idle_least_ms_;
+            });
+            if (young != idle.end()) pause_ms = *idle_least_ms_ - idle_ms(run_, young->at_ms);
+            idle.erase(young, idle.end());
+            const bool is_last = idle.size() < step;
+            const size_t deleted = std::erase_if(idle, [&](const Delivery& one) {
+                if (stream.has(one.id)) return false;
+                group.remove_from_time_index(one);
+                return true;
+            });
+            has_changed_index_ |= deleted > 0;
+            removed_from_index_ += deleted;
+            if (is_last || idle.size() >= wanted) break;
+            if (removed_from_index_ < kStreamReadEntriesMax) continue;
+            pause_ms = 1;
+            break;
+        }
+        idle.resize(std::min(idle.size(), wanted));
+        claimable_in_ms_ = std::min(claimable_in_ms_, group.has_whole_time_index() ? pause_ms : 1);
+        return idle;
+    }
+
+    Reply claim_idle(size_t key, Stream& stream, ConsumerGroup& group) {
+        Reply entries = Reply::list();
+        for (const Delivery& before : find_idle(stream, group)) {
+            const auto entry = stream.find(before.id);
+            if (!entry || !add_entry(key, entries, *entry, &before)) break;
+            group.deliver(
+                {before.id, values_[kReadConsumer], run_.context.now_ms, one_more(before.count)},
+                before);
+        }
+        return entries;
+    }
+
     Reply deliver_new(size_t key, Stream& stream, ConsumerGroup& group) {
-        return entries_behind(key, stream, group.last_id, [&](StreamId id) {
+        Reply claimed = idle_least_ms_ ? claim_idle(key, stream, group) : Reply::list();
+        return entries_behind(key, stream, group.last_id, std::move(claimed), [&](StreamId id) {
             group.advance(id);
             if (values_[kReadNoAck].empty())
                 group.deliver({id, values_[kReadConsumer], run_.context.now_ms},
@@ -190,8 +270,9 @@ private:
             is_cut = !add(entries, entry ? entry_reply(*entry)
                                          : Reply::array(id_reply(before.id), Reply::nil_array()));
             if (entry && !is_cut)
-                group.deliver({before.id, before.consumer, run_.context.now_ms, before.count + 1},
-                              before);
+                group.deliver(
+                    {before.id, before.consumer, run_.context.now_ms, one_more(before.count)},
+                    before);
             return !is_cut && entries.items.size() < count_;
         });
         return is_cut && entries.items.empty() ? std::nullopt : std::optional(std::move(entries));
@@ -203,6 +284,10 @@ private:
     uint64_t count_ = 0;  // for each stream
     uint64_t left_ = kStreamReadEntriesMax;
     std::vector<std::optional<StreamId>> behind_;
+    std::optional<int64_t> idle_least_ms_;  // of CLAIM
+    int64_t claimable_in_ms_ = INT64_MAX;
+    uint64_t removed_from_index_ = 0;
+    bool has_changed_index_ = false;  // of the present stream
     ReplyRoom room_;
     Reply found_ = Reply::list(Reply::Kind::Named);
 };
@@ -212,13 +297,15 @@ private:
 Translation parse_xread(const CommandWords& asked) {
     std::vector<Bytes> values(kReadIds);
     values[kReadCount] = Bytes::literal("0");
-    auto parsed =
-        parse_read_options(asked.words, asked.spec.id == resp::CommandId::XReadGroup, values);
+    Bytes claim;
+    auto parsed = parse_read_options(asked.words, asked.spec.id == resp::CommandId::XReadGroup,
+                                     values, claim);
     if (auto* refusal = std::get_if<Refused>(&parsed)) return std::move(*refusal);
     const size_t first = std::get<size_t>(parsed), streams = (asked.words.size() - first) / 2;
     Translated made = asked.on_keys(Op::Call, first, streams);
     for (size_t at = first + streams; at < asked.words.size(); ++at)
         values.push_back(asked.words[at]);
+    if (!claim.empty()) values.push_back(std::move(claim));
     made.command.number = asked.spec.call;
     made.command.values = std::move(values);
     return made;

@@ -1,8 +1,8 @@
 // facet/stream/replies.h: reply builders that several stream commands share.
 #pragma once
 
+#include "facet/stream/group.h"
 #include "facet/stream/limits.def"
-#include "facet/stream/stream.h"
 
 namespace asterias::kv {
 
@@ -43,6 +43,14 @@ inline Reply count_reply(uint64_t count) { return Reply::number(static_cast<int6
 Reply entry_reply(const Entry& entry);
 // Returns the time since `since_ms`, or 0 if a clock or a payload put that time in the future.
 int64_t idle_ms(const Run& run, int64_t since_ms);
+// The same for a pending entry, or -1 if it was returned to its group.
+inline int64_t shown_idle_ms(const Run& run, const Delivery& delivery) {
+    return delivery.is_returned() ? -1 : idle_ms(run, delivery.at_ms);
+}
+// Counts a delivery. The largest count marks an entry that cannot be processed, and stays.
+inline uint64_t one_more(uint64_t deliveries) {
+    return deliveries + (deliveries < INT64_MAX ? 1 : 0);
+}
 
 // Returns the name in quotes, for use in an error message.
 std::string quoted_name(const Bytes& name);

@@ -9,7 +9,7 @@
 // 1. XADD writes the entry, the record of the key, and sometimes a node of the RankIndex.
 // 2. Reads begin at the bounds of the RankIndex, so they never scan trimmed entries.
 // 3. A large trim removes a key range, and reads only the entry counts for that range.
-// group.h describes the other records in Space::Order.
+// group.h and producers.h describe the other records in Space::Order.
 #pragma once
 
 #include <span>
@@ -63,6 +63,8 @@ public:
     // Returns the id of the first or the last entry, or 0-0 if the stream is empty.
     StreamId edge_id(Direction from);
     uint64_t count_before(StreamId id) { return index_->rank(IdKey(id).view()); }
+    // Requires: place < size().
+    StreamId id_at(uint64_t place) { return id_in(index_->at(place, 1).front().key.view()); }
     // Returns the number of entries that were deleted.
     uint64_t erase(std::span<const StreamId> ids);
     // Deletes the oldest `count` entries. Requires: count <= size().
@@ -70,6 +72,8 @@ public:
     // Returns the number of entries per block. A trim with "~" deletes only whole blocks.
     uint64_t block_entries() const;
 
+    // False until the cluster may write the records that came with the commands of Redis 7.2 to 8.
+    bool has_newer_formats() const { return run_.context.level >= Level::Packs; }
     Layer& elements() const { return collection_.elements(); }
     Bytes order_prefix() const { return collection_.prefix(Space::Order); }
     // Writes the record of the key. `event` names the change for notifications, or is empty.

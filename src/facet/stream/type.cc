@@ -39,6 +39,11 @@ void visit_stream(Run& run, const Record&, const rdb::Visitor& visitor) {
             });
             return goes_on;
         });
+        if (group.returned().size() > 0) visit({.stream = {Kind::Consumer}});
+        group.returned().visit({}, [&](StreamId id, const Bytes&) {
+            const auto delivery = group.find_delivery(id);
+            return delivery && visit({.stream = {Kind::Pending, id, {}, delivery->count}});
+        });
         return goes_on;
     });
 }
@@ -82,16 +87,24 @@ private:
                 break;
             case Kind::Consumer: {
                 consumer_ = name;
-                int64_t& seen_ms = group_->open_consumer(name).seen_ms;
-                seen_ms = std::max(seen_ms, part.time_ms);
+                if (means_returned(part)) break;
+                Consumer& consumer = group_->open_consumer(name);
+                consumer.active_ms = consumer.seen_ms = std::max(consumer.seen_ms, part.time_ms);
                 break;
             }
             case Kind::Pending:
-                group_->deliver({part.id, consumer_, part.time_ms, part.count},
-                                group_->find_delivery(part.id));
+                if (const auto before = group_->find_delivery(part.id); means_returned(part))
+                    group_->take_back(part.id, part.count, before);
+                else
+                    group_->deliver({part.id, consumer_, part.time_ms, part.count}, before);
                 break;
         }
         return true;
+    }
+
+    // A payload lists returned entries under a consumer without a name, and without times.
+    bool means_returned(const rdb::StreamPart& part) const {
+        return consumer_.empty() && part.time_ms == 0 && stream_.has_newer_formats();
     }
 
     void open_group(const Bytes& name, const rdb::StreamPart& position) {

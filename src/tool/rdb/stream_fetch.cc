@@ -129,11 +129,12 @@ private:
         };
         return read_pages(command, [&](const resp::Value& row) -> std::optional<size_t> {
             if (row.items.size() != 4) return std::nullopt;
+            const int64_t idle_ms = row.items[2].integer;  // -1 after XNACK
             group.consumers[row.items[1].text.str()].pending.push_back(
                 {.kind = PartKind::Pending,
                  .id = id_of(row.items[0]),
                  .count = static_cast<uint64_t>(row.items[3].integer),
-                 .time_ms = link_.now_ms() - row.items[2].integer});
+                 .time_ms = idle_ms < 0 ? 0 : link_.now_ms() - idle_ms});
             return row.items[1].text.size();
         });
     }

@@ -76,7 +76,8 @@ public:
           command_(std::move(command)),
           bell_(std::move(bell)),
           keys_(bell_ ? awaited_by(*bell_, command_.facet) : awaited_by(spec, command_)),
-          timer_(gateway_.shard) {
+          timer_(gateway_.shard),
+          claim_timer_(gateway_.shard) {
         client.wait = this;
     }
     ~Wait() override { leave(0); }
@@ -127,6 +128,7 @@ private:
     bool waits_ = false;      // the first attempt found nothing
     size_t other_types_ = 0;  // keys of the wrong type skipped since the last wakeup
     Timer timer_;
+    Timer claim_timer_;  // of XREADGROUP with CLAIM, for which entries become idle without a write
     std::optional<kv::Reply> ended_by_;  // the reply after a timeout or CLIENT UNBLOCK
 };
 
@@ -139,7 +141,13 @@ void Wait::run() {
 // A key of the wrong type is an error for a new command, but not for one that is already blocked.
 // The keys are then rotated, so that the wrong key does not hide the next one.
 bool Wait::found_nothing(kv::Reply& reply) {
-    if (spec_.lists_streams()) return kv::must_wait_for_stream(command_, reply);
+    if (spec_.lists_streams()) {
+        if (const auto pause = kv::pause_before_claim(reply))
+            claim_timer_.start(*pause, [this] {
+                if (ticket_ && wants_change()) call();
+            });
+        return kv::must_wait_for_stream(command_, reply);
+    }
     if (!waits_ || !is_wrong_type(reply) || moves(spec_)) return is_nothing(reply);
     std::ranges::rotate(command_.keys, command_.keys.begin() + 1);
     if (++other_types_ < command_.keys.size()) state_ = State::Called;
