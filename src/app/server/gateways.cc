@@ -55,6 +55,21 @@ std::vector<KeyspaceId> partitions_of(const catalogue::Catalogue& known, std::st
     return ids;
 }
 
+edge::KeyGroups key_groups_of(const catalogue::Catalogue& known) {
+    edge::KeyGroups all{known.generation, known.level, false, {{catalogue::kDefault, false}}};
+    for (const catalogue::Keyspace& keyspace : known.keyspaces) {
+        if (keyspace.owner || keyspace.is_of_facet()) continue;
+        all.is_changing |= keyspace.state != catalogue::State::Serving;
+        for (const catalogue::Keyspace* holder : known.holders_of(keyspace.id)) {
+            if (holder->id == catalogue::kDefault)
+                all.groups.front().has_slots = true;
+            else
+                all.groups.push_back({holder->id, true, keyspace.settings.mode == dial::Mode::Ap});
+        }
+    }
+    return all;
+}
+
 }  // namespace
 
 Gateways::Gateways(Parts parts)
@@ -174,6 +189,7 @@ edge::About Gateways::about(ShardId shard) {
     about.partitions_of = [&member](std::string_view name) {
         return partitions_of(*member.known_catalogue(), name);
     };
+    about.key_groups = [&member] { return key_groups_of(*member.known_catalogue()); };
     about.is_of_ap = [&member](std::string_view key) {
         return member.router().catalogue().of(key).mode == dial::Mode::Ap;
     };

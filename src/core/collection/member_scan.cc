@@ -13,20 +13,25 @@ constexpr size_t kCountUsual = 10;
 
 struct ScanOptions {
     std::string_view pattern;
-    bool matches = false;
+    bool matches = false, only_names = false;
     size_t count = kCountUsual;
 };
 
-std::optional<Reply> parse_options(const std::vector<Bytes>& arguments, ScanOptions& options) {
-    for (size_t i = 1; i < arguments.size(); i += 2) {
-        if (i + 1 == arguments.size()) return Reply::error(kSyntaxError);
-        if (is_word(arguments[i], "match")) {
-            options.pattern = arguments[i + 1].view();
+std::optional<Reply> parse_options(const std::vector<Bytes>& arguments, Type type,
+                                   ScanOptions& options) {
+    for (size_t i = 1; i < arguments.size(); ++i) {
+        const bool has_next = i + 1 < arguments.size();
+        if (is_word(arguments[i], "novalues")) {
+            if (type != Type::Hash)
+                return Reply::error("ERR NOVALUES option can only be used in HSCAN");
+            options.only_names = true;
+        } else if (has_next && is_word(arguments[i], "match")) {
+            options.pattern = arguments[++i].view();
             options.matches = true;
             if (options.pattern.size() > limits::kGlobBytesMax) return Reply::error(kGlobTooLong);
-        } else if (is_word(arguments[i], "count")) {
+        } else if (has_next && is_word(arguments[i], "count")) {
             int64_t count = 0;
-            if (!parse_integer(arguments[i + 1].view(), count)) return Reply::error(kNotInteger);
+            if (!parse_integer(arguments[++i].view(), count)) return Reply::error(kNotInteger);
             if (count < 1) return Reply::error(kSyntaxError);
             options.count = std::min<size_t>(static_cast<size_t>(count), kScanCountMax);
         } else {
@@ -64,16 +69,17 @@ Reply scan_members(Run& run, Type type, const MemberScan& scan,
     if (collection.is_other_type()) return Reply::error(kWrongType);
     if (collection.content().at_end()) return reply_of(0, Reply::list());
     ScanOptions options;
-    if (auto error = parse_options(run.c.values, options)) return std::move(*error);
+    if (auto error = parse_options(run.c.values, type, options)) return std::move(*error);
     const Glob pattern(options.pattern);
     Reply found = Reply::list();
     size_t bytes = 0;
     for (const Member& member : scan(collection, cursor, options.count)) {
         if (options.matches && !pattern.matches(member.name.view())) continue;
-        bytes += reply_bytes(member.name.size()) + reply_bytes(member.value.size());
+        bytes += reply_bytes(member.name.size());
+        if (!options.only_names) bytes += reply_bytes(member.value.size());
         if (bytes > kReplyBytesMax) return Reply::error(kReplyTooLong);
         found.items.push_back(Reply::bulk(member.name));
-        if (shown) found.items.push_back(shown(member.value));
+        if (shown && !options.only_names) found.items.push_back(shown(member.value));
     }
     return reply_of(cursor, std::move(found));
 }

@@ -66,6 +66,10 @@ enum class CutStep : uint8_t {
     Release = 6,  // ends the hold, and replies OK if one leader kept it throughout
 };
 
+// The steps by which SYNC reads an open view in the format of RDB (facet/rdb/slice.h). They need
+// Level::Packs, and take and reply like ViewStep::Read. Only gateways send them.
+enum class RdbStep : uint8_t { Keys = 7, Functions = 8 };
+
 template <typename Step>
 bool is_backup_step(const CommandView& command, Step step) {
     return command.op == Op::Backup && command.number == static_cast<int64_t>(step);

@@ -18,7 +18,8 @@ TEST(RespClients, AreListedWithWhatTheyDo) {
         two.received.contains(" laddr=s:6379 fd=0 name=me age=0 idle=0 flags=x db=3 "
                               "sub=0 psub=0 ssub=0 multi=1 "))
         << two.received;
-    EXPECT_NE(two.received.find("cmd=ping user=default redir=-1 resp=2\n"), std::string::npos);
+    EXPECT_NE(two.received.find("cmd=ping user=default redir=-1 resp=2 lib-name= lib-ver=\n"),
+              std::string::npos);
     EXPECT_NE(two.received.find("id=2 "), std::string::npos);
     b.say_anew(two, "CLIENT LIST TYPE pubsub\r\n");
     EXPECT_EQ(two.received.find("id=1 "), std::string::npos);

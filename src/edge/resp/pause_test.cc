@@ -282,7 +282,7 @@ TEST_F(RespFigures, AreTheDoorsOwn) {
     EXPECT_TRUE(asker.received.contains("*18\r\n$13\r\nclients.count\r\n:2\r\n")) << asker.received;
     EXPECT_FALSE(asker.received.contains("clients.commands\r\n:0\r\n"));
     EXPECT_TRUE(asker.received.contains("not near any memory limit"));
-    EXPECT_TRUE(asker.received.contains("Redis ver. 7.0.15\n"));
+    EXPECT_TRUE(asker.received.contains("Redis ver. 8.8.0\n"));
     EXPECT_TRUE(asker.received.ends_with("-ERR value is not an integer or out of range\r\n"));
 }
 

@@ -192,6 +192,8 @@ void Session::dispatch(const resp::CommandSpec& spec, resp::Request&& request) {
     if (Authenticator::asks_password(spec, request)) return authenticator_.auth(spec, request);
     if (spec.id == CommandId::ClientReply) return set_reply_mode(request[2]);
     if (spec.id == CommandId::ClientTracking) return Tracker::configure(*this, request);
+    if (spec.id == CommandId::ReplConf) return configure_rdb(*this, rdb_wish_, request);
+    if (spec.id == CommandId::Sync) return send_rdb(*this, rdb_wish_);
     if (edge::is_sleep(spec, request)) return sleep(edge::sleep_of(spec, request));
     // RESET ends CLIENT REPLY OFF, and is answered. After CLIENT REPLY SKIP it is not answered.
     if (spec.id == CommandId::Reset && mode.off()) mode.turn_on();
@@ -323,7 +325,7 @@ void Session::reset() {
     version = resp::ProtocolVersion::Resp2;
     database = 0;
     name.clear();
-    reads_anywhere = knows_asterias = false;
+    reads_anywhere = knows_asterias = no_touch = false;
     consistency.reset();
     mode.turn_on();
     subscriber_.leave_all();
@@ -347,6 +349,7 @@ Session::Details Session::details() const {
         .queued = transaction_.open() ? std::optional(transaction_.queued().size()) : std::nullopt,
         .queued_bytes = transaction_.queued_bytes(),
         .query_bytes = query_bytes_,
+        .watched = transaction_.watched(),
         .request_bytes = intake.claim().held,
         .reply_bytes = replies.held_bytes(),
         .unsent_bytes = connection->unsent()};

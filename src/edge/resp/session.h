@@ -6,6 +6,7 @@
 #include <string>
 
 #include "edge/resp/client.h"
+#include "edge/resp/rdb/sender.h"
 #include "edge/resp/subscriber.h"
 #include "edge/resp/transaction.h"
 
@@ -57,6 +58,7 @@ private:
     Authenticator authenticator_{*this, parser_};
     Transaction transaction_{*this, authenticator_};
     Subscriber subscriber_{*this};
+    RdbWish rdb_wish_;
     bool is_counted_ = false;  // the next command, against the rate of its user
     size_t query_bytes_ = 0;   // of requests that have arrived, the one that runs among them
 };

@@ -19,6 +19,7 @@ public:
 
     bool open() const { return state_.open; }
     bool watches() const { return !state_.watched.empty(); }
+    size_t watched() const { return state_.watched.size(); }
     const std::vector<Queued>& queued() const { return state_.queue.commands; }
     size_t queued_bytes() const { return state_.queue.bytes; }
     // Whether the command is queued instead of run.

@@ -54,6 +54,7 @@ public:
         std::array<size_t, pubsub::kLastKind> subscriptions{};
         std::optional<size_t> queued;  // the number of commands in an open transaction
         size_t queued_bytes = 0, query_bytes = 0;
+        size_t watched = 0;  // keys
         size_t request_bytes = 0, reply_bytes = 0, unsent_bytes = 0;
         std::string_view tracking_flags{};
         int64_t redirect = -1;
@@ -127,6 +128,8 @@ public:
     bool is_logged_in = true;        // if false, `user` is not valid
     bool is_changing_users = false;  // true until the client's ACL command is answered
     std::string name;
+    std::string library_name, library_version;  // set by CLIENT SETINFO
+    bool no_touch = false;                      // set by CLIENT NO-TOUCH
     uint16_t database = 0;
     bool may_wait = true;         // if false, commands such as BLPOP answer at once
     bool keeps_cursor = false;    // a SCAN cursor stays valid after the next one is used

@@ -4,6 +4,7 @@
 #include <functional>
 #include <string>
 
+#include "core/store/level.h"
 #include "edge/shared/cluster/layout.h"
 #include "edge/shared/commands/cursors.h"
 #include "edge/shared/guard.h"
@@ -23,8 +24,8 @@ class View;
 
 namespace asterias::edge {
 
-inline constexpr std::string_view kRedisVersion = "7.0.15";  // whose commands these are
 inline constexpr int64_t kJsonModuleVersion = 80800;  // RedisJSON 8.8.0, whose commands these are
+inline constexpr std::string_view kRedisVersion = "8.8.0";  // whose commands these are
 
 // Whom DEBUG obeys: enable-debug-command.
 enum class DebugFor : unsigned char { Nobody, Loopback, Everybody };
@@ -73,6 +74,19 @@ struct Process {
     std::string_view eviction_policy() const { return evicts ? "allkeys-lru" : "noeviction"; }
 };
 
+// The groups that hold the keys of clients, by one version of the catalogue.
+struct KeyGroups {
+    struct Group {
+        KeyspaceId id;
+        bool has_slots = true;  // false for the own group of a partitioned `default`
+        bool is_ring = false;   // the keyspace has the mode `ap`
+    };
+    uint64_t generation = 0;
+    kv::Level level = kv::Level::Strings;
+    bool is_changing = false;   // a keyspace is being created or dropped
+    std::vector<Group> groups;  // the first one is the own group of `default`
+};
+
 class Gateway;
 class WaitingOrder;
 
@@ -111,6 +125,7 @@ struct About {
     std::function<bool(std::string_view key)> is_of_ap;
     // The groups with the keys of a keyspace; none if users have no keyspace of this name.
     std::function<std::vector<KeyspaceId>(std::string_view name)> partitions_of;
+    std::function<KeyGroups()> key_groups;  // empty if there is no catalogue
     // The rest is empty if the node has no other gateway.
     // Takes `visitor` to each shard of the route in turn, and runs it there if that gateway is
     // open. Visitors with the same route keep their order. Never calls it inside.

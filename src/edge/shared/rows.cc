@@ -44,7 +44,9 @@ bool awaits_users(const resp::CommandSpec& spec) {
 
 // The flag kNoScript marks connection commands and admin commands. Only the former count here.
 bool needs_connection(const resp::CommandSpec& spec) {
-    if (spec.id == CommandId::Select || spec.id == CommandId::Monitor) return true;
+    if (spec.id == CommandId::Select || spec.id == CommandId::Monitor ||
+        spec.id == CommandId::ReplConf || spec.id == CommandId::Sync)
+        return true;
     const bool stored = spec.by == resp::CommandClass::Keyed || spec.by == resp::CommandClass::Span;
     if (stored || spec.wraps_command() || spec.id == CommandId::AsteriasFeed ||
         spec.id == CommandId::AsteriasApply || spec.id == CommandId::AsteriasKeys ||

@@ -1,8 +1,9 @@
-// Commands on the bits of strings (bitops.c of Redis 7.0).
+// Commands on the bits of strings (bitops.c of Redis).
 #include <bit>
 #include <cstring>
 #include <functional>
 
+#include "base/ascii.h"
 #include "facet/bitmap/bitmap.h"
 #include "facet/bitmap/limits.def"
 
@@ -72,13 +73,17 @@ void for_each_word(const Bitmap& bitmap, BitRange range, bool bit, Visit visit) 
     }
 }
 
-enum class Combination : uint8_t { And, Or, Xor, Not };
+enum class Combination : uint8_t { And, Or, Xor, Not, One, Diff, Diff1, AndOr };
 
 std::optional<Combination> combination_of(const Bytes& word) {
     if (is_word(word, "and")) return Combination::And;
     if (is_word(word, "or")) return Combination::Or;
     if (is_word(word, "xor")) return Combination::Xor;
     if (is_word(word, "not")) return Combination::Not;
+    if (is_word(word, "one")) return Combination::One;
+    if (is_word(word, "diff")) return Combination::Diff;
+    if (is_word(word, "diff1")) return Combination::Diff1;
+    if (is_word(word, "andor")) return Combination::AndOr;
     return std::nullopt;
 }
 
@@ -93,9 +98,42 @@ void fold(std::span<char> result, const Bitmap& source, Combine combine) {
     }
 }
 
+// Sets the bits that exactly one source has.
+void keep_single_bits(std::span<char> result, const std::vector<Bitmap>& sources) {
+    std::ranges::fill(result, 0);
+    std::vector<char> repeated(result.size());
+    for (const Bitmap& source : sources)
+        for (uint64_t byte = 0; byte < source.bytes();) {
+            const Bytes stretch = source.stretch(byte, source.bytes());
+            for (const char bits : stretch.view()) {
+                repeated[byte] = static_cast<char>(repeated[byte] | (result[byte] & bits));
+                result[byte] = static_cast<char>((result[byte] | bits) & ~repeated[byte]);
+                ++byte;
+            }
+        }
+}
+
+// Combines the first source with the union of the others.
+void combine_with_first(Combination how, std::span<char> result,
+                        const std::vector<Bitmap>& sources) {
+    std::ranges::fill(result, 0);
+    for (const Bitmap& other : std::span(sources).subspan(1))
+        fold(result, other, std::bit_or<char>());
+    fold(result, sources[0], [how](char first, char others) {
+        if (how == Combination::AndOr) return static_cast<char>(first & others);
+        return static_cast<char>(how == Combination::Diff ? first & ~others : others & ~first);
+    });
+    if (how != Combination::Diff1) std::ranges::fill(result.subspan(sources[0].bytes()), 0);
+}
+
 Bytes combined(Combination how, const std::vector<Bitmap>& sources, uint64_t bytes) {
     BytesBuilder text(bytes);
     std::span<char> result(reinterpret_cast<char*>(text.extend(bytes)), bytes);
+    if (how >= Combination::One) {
+        how == Combination::One ? keep_single_bits(result, sources)
+                                : combine_with_first(how, result, sources);
+        return text.take();
+    }
     const bool begins_with_ones = how == Combination::And || how == Combination::Not;
     std::memset(result.data(), begins_with_ones ? 0xFF : 0, bytes);
     uint64_t shortest = bytes;
@@ -200,6 +238,9 @@ Reply bitop(Run& run) {
     if (!how) return Reply::error(kSyntaxError);
     if (how == Combination::Not && run.keys.size() != 2)
         return Reply::error("ERR BITOP NOT must be called with a single source key.");
+    if (*how >= Combination::Diff && run.keys.size() < 3)
+        return error_of("ERR BITOP " + upper_case(run.c.values[0].view()) +
+                        " must be called with at least two source keys.");
     std::vector<Bitmap> sources;
     sources.reserve(run.keys.size() - 1);
     uint64_t longest = 0, total = 0;

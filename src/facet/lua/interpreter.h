@@ -27,7 +27,7 @@ inline constexpr std::string_view kOutOfMemory =
     "ERR nothing was done: the script needs too much memory (script-memory-max); let it work on "
     "less data at a time, or raise the setting";
 
-inline constexpr std::string_view kRedisVersion = "7.0.15";  // the version that scripts see
+inline constexpr std::string_view kRedisVersion = "8.8.0";  // the version that scripts see
 inline constexpr std::string_view kNoFunction = "ERR Function not found";
 
 struct Allowed {

@@ -242,7 +242,7 @@ void push_common_part(lua_State* lua) {
                       {"LOG_VERBOSE", kLogVerbose},
                       {"LOG_NOTICE", kLogNotice},
                       {"LOG_WARNING", kLogWarning},
-                      {"REDIS_VERSION_NUM", 7 << 16 | 15}});
+                      {"REDIS_VERSION_NUM", 8 << 16 | 8 << 8}});
     push_text(lua, kRedisVersion);
     lua_setfield(lua, -2, "REDIS_VERSION");
 }

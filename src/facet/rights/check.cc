@@ -55,9 +55,16 @@ Verdict check_sort(const Grant& grant, const CommandSpec& spec, const Request& r
     return {};
 }
 
+// The outcome of a comparison tells something about the value, so it needs the right to read.
+bool reads_old_value(const Request& set) {
+    constexpr std::string_view kWords[] = {"get", "ifeq", "ifne", "ifdeq", "ifdne"};
+    return std::ranges::any_of(kWords, [&](auto word) { return has_word(set, 3, word); });
+}
+
 Verdict check_keys(const Grant& grant, const CommandSpec& spec, const Request& request) {
     Needs needs = needs_of(spec);
-    if (spec.id == CommandId::Set && !has_word(request, 3, "get")) needs.first = users::kWrite;
+    if (spec.id == CommandId::Set && !reads_old_value(request)) needs.first = users::kWrite;
+    if (spec.id == CommandId::DelEx && request.size() == 2) needs.first = users::kWrite;
     if (spec.id == CommandId::BitField && !has_word(request, 2, "set") &&
         !has_word(request, 2, "incrby"))
         needs.first = users::kRead;
@@ -284,6 +291,8 @@ Verdict check_arguments(const Grant& grant, const CommandSpec& spec, const Reque
             if (auto denial = on_all_keys(users::kRead)) return denial;
             if (grant.covers(Space::Channel, users::kAny)) return {};
             return Denial{Reason::Channel, "*"};
+        case CommandId::Sync:
+            return on_all_keys(users::kRead);
         case CommandId::Keys:
         case CommandId::Scan:
             return {};

@@ -30,6 +30,7 @@ constexpr Exception kExceptions[] = {
      "persist pexpire pexpireat pfadd psetex restore rpush rpushx sadd setex setnx setrange srem "
      "unlink xack xadd xdel xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy "
      "xgroup|setid xsetid xtrim zadd zrem zremrangebylex zremrangebyrank zremrangebyscore"},
+    {{kWrite, kWrite}, "msetex xackdel xcfgset xdelex xidmprecord xnack"},
     {{kWrite, kRead},
      "bitop geosearchstore sdiffstore sinterstore sunionstore zdiffstore zinterstore zrangestore "
      "zunionstore"},

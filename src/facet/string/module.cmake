@@ -1,2 +1,2 @@
-module(DEPS base wire core/store core/collection proto/resp facet/parse
+module(DEPS base wire wire/xxh3 core/store core/collection proto/resp facet/parse
        TEST_DEPS facet/all)

@@ -1,6 +1,7 @@
 // The commands on strings, parsed into operations at the gateway. A relative expiry stays relative
 // until the leader evaluates it.
 #include <limits>
+#include <utility>
 
 #include "facet/parse/request.h"
 #include "proto/resp/errors.h"
@@ -29,6 +30,27 @@ Translation increment(const CommandWords& asked, int64_t sign) {
     return made;
 }
 
+enum class StringCall : int16_t {
+#define ROWS_OF "facet/string/commands.def"
+#define CALL_ID(number, id) id = (number),
+#include "facet/all/commands.def"
+};
+
+void take_options(Command& command, const resp::SetOptions& options) {
+    using Condition = resp::SetOptions::Condition;
+    if (options.condition == Condition::IfAbsent) command.flags |= flag::kNx;
+    if (options.condition == Condition::IfPresent) command.flags |= flag::kXx;
+    if (options.get) command.flags |= flag::kGet;
+    set_expiry(command, options.expiry);
+}
+
+// A call keeps the flags of a SET. Its number names its row, so the time becomes its last value.
+void turn_into_call(Command& command, StringCall call) {
+    command.values.push_back(Bytes::copy(std::to_string(command.number)));
+    command.op = Op::Call;
+    command.number = std::to_underlying(call);
+}
+
 }  // namespace
 
 Translation parse_get(const CommandWords& asked) { return asked.on_key(Op::Get); }
@@ -53,12 +75,29 @@ Translation parse_set(const CommandWords& asked) {
     if (auto refused = refusal(parsed)) return *refused;
     const auto& options = std::get<resp::SetOptions>(parsed);
     Translated made = with_value(asked, Op::Set, 2);
-    using Condition = resp::SetOptions::Condition;
-    if (options.condition == Condition::IfAbsent) made.command.flags |= flag::kNx;
-    if (options.condition == Condition::IfPresent) made.command.flags |= flag::kXx;
-    if (options.get) made.command.flags |= flag::kGet;
-    set_expiry(made.command, options.expiry);
+    take_options(made.command, options);
+    if (!options.comparison_at) return made;
+    made.command.values.push_back(asked.words[options.comparison_at]);
+    made.command.values.push_back(asked.words[options.comparison_at + 1]);
+    turn_into_call(made.command, StringCall::SetIf);
     return made;
+}
+
+Translation parse_msetex(const CommandWords& asked) {
+    auto found = resp::key_positions(asked.spec, asked.words);
+    if (auto* refused = std::get_if<resp::CommandRefused>(&found))
+        return Refused{std::move(refused->text)};
+    const auto& keys = std::get<std::vector<size_t>>(found);
+    auto parsed = resp::parse_msetex_options(asked.words, keys.back() + 2);
+    if (auto refused = refusal(parsed)) return *refused;
+    Command command{.database = asked.database};
+    for (const size_t at : keys) {
+        command.keys.push_back(asked.words[at]);
+        command.values.push_back(asked.words[at + 1]);
+    }
+    take_options(command, std::get<resp::SetOptions>(parsed));
+    turn_into_call(command, StringCall::MSetEx);
+    return Translated{std::move(command)};
 }
 
 Translation parse_set_nx(const CommandWords& asked) {

@@ -39,9 +39,12 @@ public:
     }
 
     double weight = 1;
+    bool only_counts = false;  // each member has the score 1, as in a plain set
 
 private:
-    double weighted(const Bytes& value) const { return weight * (is_plain_ ? 1 : score_of(value)); }
+    double weighted(const Bytes& value) const {
+        return weight * (is_plain_ || only_counts ? 1 : score_of(value));
+    }
 
     const bool is_plain_;
     Collection collection_;
@@ -117,6 +120,7 @@ struct Options {
     bool may_weigh = false, may_show_scores = false, may_limit = false;
     std::vector<double> weights{};  // one for each set, or empty
     Aggregate aggregate = Aggregate::Sum;
+    bool only_counts = false;  // AGGREGATE COUNT
     bool scores = false;
     uint64_t limit = 0;  // 0 for no limit
 
@@ -160,7 +164,8 @@ std::optional<Reply> Options::parse_weights(std::span<const Bytes> words) {
 }
 
 std::optional<Reply> Options::parse_aggregate(const Bytes& word) {
-    if (is_word(word, "sum"))
+    only_counts = is_word(word, "count");
+    if (is_word(word, "sum") || only_counts)
         aggregate = Aggregate::Sum;
     else if (is_word(word, "min"))
         aggregate = Aggregate::Least;
@@ -186,6 +191,8 @@ std::optional<Reply> open(Run& run, size_t first_key, Inputs& inputs, Options& o
     if (auto error = options.parse(run.c.values, inputs.size())) return error;
     for (size_t i = 0; i < options.weights.size(); ++i)
         inputs[i].weight = options.weights[i];
+    for (Input& input : inputs)
+        input.only_counts = options.only_counts;
     return std::nullopt;
 }
 

@@ -255,14 +255,18 @@ Reply remove(Run& run, By by) {
 }
 
 Reply rank(Run& run, Direction direction) {
+    const bool with_score = run.c.values.size() > 1;
+    if (run.c.values.size() > 2) return wrong_arity(run);
+    if (with_score && !is_word(run.c.values[1], "withscore")) return Reply::error(kSyntaxError);
     SortedSet set(run, 0);
     if (set.is_other_type()) return Reply::error(kWrongType);
     const Bytes& member = run.c.values[0];
     const auto score = set.score(member);
-    if (!score) return Reply::nil();
+    if (!score) return with_score ? Reply::nil_array() : Reply::nil();
     const uint64_t before = set.rank(position(*score, member.view()));
-    return Reply::number(
+    Reply place = Reply::number(
         static_cast<int64_t>(direction == Direction::Up ? before : set.size() - 1 - before));
+    return with_score ? Reply::array(std::move(place), Reply::real(*score)) : std::move(place);
 }
 
 }  // namespace

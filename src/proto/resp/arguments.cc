@@ -14,7 +14,22 @@ namespace {
 constexpr int64_t kLargest = std::numeric_limits<int64_t>::max();
 constexpr int64_t kMin = std::numeric_limits<int64_t>::min();
 
-enum class SetWord : uint8_t { Nx, Xx, Get, KeepTtl, Persist, Ex, Px, ExAt, PxAt, Unknown };
+enum class SetWord : uint8_t {
+    Nx,
+    Xx,
+    Get,
+    IfEq,
+    IfNe,
+    IfDeq,
+    IfDne,
+    KeepTtl,
+    Persist,
+    Ex,
+    Px,
+    ExAt,
+    PxAt,
+    Unknown
+};
 
 SetWord set_word(std::string_view text) {
     struct Entry {
@@ -24,7 +39,9 @@ SetWord set_word(std::string_view text) {
     static constexpr Entry kWords[] = {
         {"nx", SetWord::Nx},           {"xx", SetWord::Xx},     {"get", SetWord::Get},
         {"keepttl", SetWord::KeepTtl}, {"ex", SetWord::Ex},     {"px", SetWord::Px},
-        {"exat", SetWord::ExAt},       {"pxat", SetWord::PxAt}, {"persist", SetWord::Persist}};
+        {"exat", SetWord::ExAt},       {"pxat", SetWord::PxAt}, {"persist", SetWord::Persist},
+        {"ifeq", SetWord::IfEq},       {"ifne", SetWord::IfNe}, {"ifdeq", SetWord::IfDeq},
+        {"ifdne", SetWord::IfDne}};
     for (const auto& entry : kWords)
         if (equals_ignoring_case(text, entry.name)) return entry.word;
     return SetWord::Unknown;
@@ -34,19 +51,29 @@ struct SetWords {
     SetOptions options;
     SetWord expiry_word = SetWord::Unknown;
     const Bytes* expiry_text = nullptr;
+    SetWord comparison = SetWord::Unknown;
 };
+
+bool is_comparison(SetWord word) { return word >= SetWord::IfEq && word <= SetWord::IfDne; }
 
 // False: syntax error. The same word twice is legal in Redis, the last value counts.
 bool take_word(SetWords& seen, SetWord word, const Bytes* next, bool& used_next) {
     using Condition = SetOptions::Condition;
     auto& condition = seen.options.condition;
+    const bool compares = is_comparison(seen.comparison);
+    if (is_comparison(word)) {
+        used_next = true;
+        const bool is_other = compares && seen.comparison != word;
+        seen.comparison = word;
+        return next && !is_other && condition == Condition::Always;
+    }
     switch (word) {
         case SetWord::Nx:
-            if (condition == Condition::IfPresent) return false;
+            if (condition == Condition::IfPresent || compares) return false;
             condition = Condition::IfAbsent;
             return true;
         case SetWord::Xx:
-            if (condition == Condition::IfAbsent) return false;
+            if (condition == Condition::IfAbsent || compares) return false;
             condition = Condition::IfPresent;
             return true;
         case SetWord::Get:
@@ -82,7 +109,14 @@ std::variant<Expiry, ArgumentError> expiry_of(const Bytes& text, std::string_vie
                   seconds ? value * 1000 : value};
 }
 
-// The words of SET and GETEX from `first` on, of which `allowed` says which.
+std::variant<Expiry, ArgumentError> expiry_after(SetWord word, const Bytes& text,
+                                                 std::string_view command) {
+    const bool seconds = word == SetWord::Ex || word == SetWord::ExAt;
+    const bool relative = word == SetWord::Ex || word == SetWord::Px;
+    return expiry_of(text, command, seconds, relative);
+}
+
+// The words of SET, MSETEX and GETEX from `first` on, of which `allowed` says which.
 template <typename Allowed>
 std::variant<SetOptions, ArgumentError> parse_words(const Request& request, size_t first,
                                                     std::string_view command, Allowed allowed) {
@@ -93,12 +127,11 @@ std::variant<SetOptions, ArgumentError> parse_words(const Request& request, size
         bool used_next = false;
         if (!allowed(word) || !take_word(seen, word, next, used_next))
             return ArgumentError{std::string(kSyntaxError)};
+        if (is_comparison(word)) seen.options.comparison_at = i;
         if (used_next) ++i;
     }
     if (!seen.expiry_text) return seen.options;
-    const bool seconds = seen.expiry_word == SetWord::Ex || seen.expiry_word == SetWord::ExAt;
-    const bool relative = seen.expiry_word == SetWord::Ex || seen.expiry_word == SetWord::Px;
-    auto expiry = expiry_of(*seen.expiry_text, command, seconds, relative);
+    auto expiry = expiry_after(seen.expiry_word, *seen.expiry_text, command);
     if (auto* error = std::get_if<ArgumentError>(&expiry)) return std::move(*error);
     seen.options.expiry = std::get<Expiry>(expiry);
     return seen.options;
@@ -122,6 +155,17 @@ std::variant<int64_t, ArgumentError> integer_argument(const Bytes& argument) {
 
 std::variant<SetOptions, ArgumentError> parse_set_options(const Request& request) {
     return parse_words(request, 3, "set", [](SetWord w) { return w != SetWord::Persist; });
+}
+
+std::variant<SetOptions, ArgumentError> parse_msetex_options(const Request& request, size_t first) {
+    return parse_words(request, first, "msetex", [](SetWord w) {
+        return w != SetWord::Persist && w != SetWord::Get && !is_comparison(w);
+    });
+}
+
+std::variant<Expiry, ArgumentError> expiry_argument(const Bytes& word, const Bytes& time,
+                                                    std::string_view command) {
+    return expiry_after(set_word(word.view()), time, command);
 }
 
 std::variant<Expiry, ArgumentError> parse_getex_options(const Request& request) {

@@ -34,9 +34,16 @@ struct SetOptions {
     Condition condition = Condition::Always;
     bool get = false;  // reply with the old value
     Expiry expiry;
+    size_t comparison_at = 0;  // the position of IFEQ, IFNE, IFDEQ or IFDNE, or 0
 };
-// Of SET key value [NX|XX] [GET] [EX s|PX ms|EXAT s|PXAT ms|KEEPTTL]; request.size() >= 3.
+// Of SET key value [NX|XX|IFEQ v|IFNE v|IFDEQ d|IFDNE d] [GET] [EX s|PX ms|EXAT s|PXAT ms|KEEPTTL];
+// request.size() >= 3.
 std::variant<SetOptions, ArgumentError> parse_set_options(const Request& request);
+// Of MSETEX, from the position `first` on: [NX|XX] [EX s|PX ms|EXAT s|PXAT ms|KEEPTTL].
+std::variant<SetOptions, ArgumentError> parse_msetex_options(const Request& request, size_t first);
+// The time after the word EX, PX, EXAT or PXAT.
+std::variant<Expiry, ArgumentError> expiry_argument(const Bytes& word, const Bytes& time,
+                                                    std::string_view command);
 
 // Of GETEX key [EX s|PX ms|EXAT s|PXAT ms|PERSIST]; request.size() >= 2. Never Keep.
 std::variant<Expiry, ArgumentError> parse_getex_options(const Request& request);

@@ -70,9 +70,10 @@ constexpr std::array<CommandSpec, kCommandCount> kListed = {{
     {ClientKill, "client|kill", -3, kAdmin | kSession, 0, 0, 0, kConn, kLocal, "Disconnects clients of this node", Client},
     {ClientList, "client|list", -2, kAdmin | kSession, 0, 0, 0, kConn, kLocal, "Lists the clients of this node", Client},
     {ClientNoEvict, "client|no-evict", 3, kAdmin | kSession, 0, 0, 0, kConn, kLocal, "Accepts ON or OFF and does nothing, because there is no client eviction", Client},
+    {ClientNoTouch, "client|no-touch", 3, kSession, 0, 0, 0, kConn, kLocal, "Accepts ON or OFF; a read never changes the order of eviction or the idle time of a key", Client},
     {ClientPause, "client|pause", -3, kAdmin | kSession, 0, 0, 0, kConn, kLocal, "Delays all commands, or only writes, from the clients of this node for a given time", Client},
     {ClientReply, "client|reply", 3, kSession, 0, 0, 0, kConn, kLocal, "Turns the replies to this connection on or off, or skips the next one", Client},
-    {ClientSetInfo, "client|setinfo", 4, kSession, 0, 0, 0, kConn, kLocal, "Accepts the name or version of the client library, but does not store it", Client},
+    {ClientSetInfo, "client|setinfo", 4, kSession, 0, 0, 0, kConn, kLocal, "Stores the name or version of the client library, for CLIENT LIST", Client},
     {ClientSetName, "client|setname", 3, kSession, 0, 0, 0, kConn, kLocal, "Gives this connection a name", Client},
     {ClientTracking, "client|tracking", -3, kSession, 0, 0, 0, kConn, kLocal, "Turns on or off the invalidations for a cache in the client", Client},
     {ClientTrackingInfo, "client|trackinginfo", 2, kSession, 0, 0, 0, kConn, kLocal, "Returns the options of CLIENT TRACKING for this connection", Client},
@@ -148,6 +149,7 @@ constexpr std::array<CommandSpec, kCommandCount> kListed = {{
     {RandomKey, "randomkey", 1, kReadOnly, 0, 0, 0, kGeneric, kSpan, "Returns a random key of the database, each with the same probability", RandomKey},
     {ReadOnly, "readonly", 1, kAlways | kFast, 0, 0, 0, kConn, kLocal, "Lets this node pass the reads of a cluster client on to the leader, instead of answering MOVED", ReadOnly},
     {ReadWrite, "readwrite", 1, kAlways | kFast, 0, 0, 0, kConn, kLocal, "Ends the effect of READONLY", ReadWrite},
+    {ReplConf, "replconf", -1, kAdmin | kSession | kAllowBusy, 0, 0, 0, kServer, kLocal, "Chooses what SYNC sends; only for redis-cli --rdb", ReplConf},
     {Reset, "reset", 1, kEarly, 0, 0, 0, kConn, kLocal, "Returns the connection to its initial state", Reset},
     {Role, "role", 1, kSession | kFast, 0, 0, 0, kConn, kLocal, "Returns master, with the other replicas of the keyspace default", Role},
     {Scan, "scan", -2, kReadOnly, 0, 0, 0, kGeneric, kSpan, "Returns some keys of the database, and a cursor to continue with", Scan},
@@ -171,6 +173,7 @@ constexpr std::array<CommandSpec, kCommandCount> kListed = {{
     {SSubscribe, "ssubscribe", -2, kSubscribing, 1, -1, 1, kMessaging, kMessage, "Subscribes to the given shard channels", SSubscribe},
     {Subscribe, "subscribe", -2, kSubscribing, 0, 0, 0, kMessaging, kMessage, "Subscribes to the given channels", Subscribe},
     {SUnsubscribe, "sunsubscribe", -1, kSubscribing, 1, -1, 1, kMessaging, kMessage, "Ends the subscriptions to the given shard channels, or to all shard channels", SUnsubscribe},
+    {Sync, "sync", 1, kAdmin | kNoScript, 0, 0, 0, kServer, kLocal, "Sends all keys and functions as an RDB file; only for redis-cli --rdb", Sync},
     {Time, "time", 1, kAlways | kFast, 0, 0, 0, kServer, kLocal, "Returns the current time on this node", Time},
     {Unsubscribe, "unsubscribe", -1, kSubscribing, 0, 0, 0, kMessaging, kMessage, "Ends the subscriptions to the given channels, or to all channels", Unsubscribe},
     {Unwatch, "unwatch", 1, kSession | kFast | kAllowBusy, 0, 0, 0, kTransactions, kBatch, "Stops watching all keys", Unwatch},
@@ -312,13 +315,28 @@ void add_sort_targets(const Request& request, std::vector<size_t>& keys) {
     }
 }
 
+std::variant<std::vector<size_t>, CommandRefused> keys_of_pairs(const Request& request) {
+    const auto counted = integer_argument(request[1]);
+    const int64_t* count = std::get_if<int64_t>(&counted);
+    if (!count || *count < 1 || *count > INT32_MAX)
+        return CommandRefused{"ERR invalid numkeys value"};
+    if (static_cast<size_t>(*count) > (request.size() - 2) / 2)
+        return CommandRefused{"ERR wrong number of key-value pairs"};
+    std::vector<size_t> keys(static_cast<size_t>(*count));
+    for (size_t i = 0; i < keys.size(); ++i)
+        keys[i] = 2 + 2 * i;
+    return keys;
+}
+
 // The word STREAMS may also be the name of a group or of a consumer.
 std::variant<std::vector<size_t>, CommandRefused> listed_streams(const Request& request) {
     size_t at = 1;
     for (; at < request.size() && !equals_ignoring_case("streams", request[at].view()); ++at) {
         const std::string_view word = request[at].view();
         if (equals_ignoring_case("group", word)) at += 2;
-        if (equals_ignoring_case("count", word) || equals_ignoring_case("block", word)) ++at;
+        if (equals_ignoring_case("count", word) || equals_ignoring_case("block", word) ||
+            equals_ignoring_case("claim", word))
+            ++at;
     }
     if (++at >= request.size() || (request.size() - at) % 2 != 0)
         return CommandRefused{std::string(kSyntaxError)};
@@ -333,6 +351,7 @@ std::variant<std::vector<size_t>, CommandRefused> key_positions(const CommandSpe
                                                                 const Request& request) {
     if (spec.lists_streams()) return listed_streams(request);
     if (spec.runs_script()) return keys_of_script(spec, request);
+    if (spec.id == CommandId::MSetEx) return keys_of_pairs(request);
     std::vector<size_t> keys;
     const auto n = static_cast<int64_t>(request.size());
     const int64_t last = spec.last_key < 0 ? n + spec.last_key : spec.last_key;

@@ -55,6 +55,7 @@ enum class CommandId : uint16_t {
     ClientKill,
     ClientList,
     ClientNoEvict,
+    ClientNoTouch,
     ClientPause,
     ClientReply,
     ClientSetInfo,
@@ -133,6 +134,7 @@ enum class CommandId : uint16_t {
     RandomKey,
     ReadOnly,
     ReadWrite,
+    ReplConf,
     Reset,
     Role,
     Scan,
@@ -156,6 +158,7 @@ enum class CommandId : uint16_t {
     SSubscribe,
     Subscribe,
     SUnsubscribe,
+    Sync,
     Time,
     Unsubscribe,
     Unwatch,
@@ -269,7 +272,7 @@ std::span<const CommandSpec> subcommands(const CommandSpec& container);
 // How many are not subcommands (COMMAND COUNT).
 size_t top_level_count();
 
-// A command of Redis 7.0 that this door refuses, and why.
+// A command of Redis that this door refuses, and why.
 struct UnsupportedCommand {
     std::string_view name;  // lower case; of a subcommand "config|rewrite"
     std::string_view reason;

@@ -1,4 +1,4 @@
-// The commands of Redis 7.0 that Asterias does not support, each with the reason that its error
+// The commands of Redis that Asterias does not support, each with the reason that its error
 // gives. The lists in docs/reference/redis.md are generated from this file and command_table.cc.
 #include "proto/resp/command_table.h"
 #include "proto/resp/name_table.h"
@@ -64,11 +64,9 @@ constexpr UnsupportedCommand kUnsupportedTable[] = {
     {"failover", kReplication},
     {"migrate", kReplication},
     {"psync", kReplication},
-    {"replconf", kReplication},
     {"replicaof", kReplication},
     {"restore-asking", kReplication},
     {"slaveof", kReplication},
-    {"sync", kReplication},
     {"bgrewriteaof", kSaved},
     {"bgsave", kSaved},
     {"lastsave", kSaved},
@@ -82,6 +80,12 @@ constexpr UnsupportedCommand kUnsupportedTable[] = {
     {"command|getkeysandflags", kKeyFlags},
     {"config|rewrite", kRewrite},
     {"shutdown", kShutdown},
+    {"cluster|migration", kUnsupportedSlots},
+    {"cluster|myshardid", kUnsupportedSlots},
+    {"cluster|slot-stats", kKeysOfSlot},
+    {"cluster|syncslots", kUnsupportedSlots},
+    {"trimslots", kUnsupportedSlots},
+    {"hotkeys", "the use of single keys is not counted; MONITOR and SLOWLOG show commands"},
 };
 
 struct Rows {

@@ -82,26 +82,48 @@ Plan plan_copies(const Link::Cluster& cluster, const Step& step, std::string rea
 
 // Redis replicated the SET, so its condition held there. Here the key may have expired already.
 void drop_conditions(Words& set) {
-    const auto is_condition = [](const std::string& word) {
-        return is_among(upper_case(word), {"NX", "XX", "GET"});
-    };
-    set.erase(std::remove_if(set.begin() + 3, set.end(), is_condition), set.end());
+    for (auto word = set.begin() + 3; word != set.end();) {
+        const std::string option = upper_case(*word);
+        const bool compares =
+            word + 1 != set.end() && is_among(option, {"IFEQ", "IFNE", "IFDEQ", "IFDNE"});
+        const bool goes = compares || is_among(option, {"NX", "XX", "GET"});
+        word = goes ? set.erase(word, word + (compares ? 2 : 1)) : word + 1;
+    }
+}
+
+// Turns MSETEX into one SET for each key, with the option for the deadline.
+Plan plan_msetex(const Link::Cluster& cluster, uint64_t database, Words words) {
+    const uint64_t keys = words.size() > 1 ? psync::parse_count(words[1]).value_or(0) : 0;
+    if (keys == 0 || keys > (words.size() - 2) / 2)
+        return refused_plan("its keys are not counted correctly");
+    const Words options(words.begin() + 2 + 2 * static_cast<ptrdiff_t>(keys), words.end());
+    words.resize(2 + 2 * keys);
+    words.erase(words.begin());
+    Plan plan = plan_each_key(cluster, database, std::move(words), 2);
+    for (Step& step : plan.steps) {
+        step.words.insert(step.words.end(), options.begin(), options.end());
+        drop_conditions(step.words);
+    }
+    return plan;
 }
 
 // Redis replicates an approximate trim as an exact one, but keeps the LIMIT option. Only a Redis
-// replica accepts LIMIT there, and ignores it.
-void drop_trim_limit(Words& words) {
+// replica accepts LIMIT there, and ignores it. The same holds for IDMP with a given ID.
+// Returns false for an XADD that Redis has recognised as repeated, which keeps `*` as its ID.
+bool drop_replica_options(Words& words) {
     for (size_t i = 2; i + 1 < words.size(); ++i) {
         const std::string option = upper_case(words[i]);
-        if (option == "LIMIT") {
-            const auto limit = words.begin() + static_cast<ptrdiff_t>(i--);
-            words.erase(limit, limit + 2);
+        const bool has_message_id = option == "IDMP" && i + 2 < words.size();
+        if (has_message_id || option == "LIMIT" || option == "IDMPAUTO") {
+            const auto first = words.begin() + static_cast<ptrdiff_t>(i--);
+            words.erase(first, first + (has_message_id ? 3 : 2));
         } else if (option == "MAXLEN" || option == "MINID") {
             i += is_among(words[i + 1], {"=", "~"}) ? 2 : 1;
-        } else if (option != "NOMKSTREAM") {
-            return;  // this argument is the ID of XADD
+        } else if (!is_among(option, {"NOMKSTREAM", "KEEPREF", "DELREF", "ACKED"})) {
+            return option != "*";  // this argument is the ID of XADD
         }
     }
+    return true;
 }
 
 // SORT may read unnamed keys. SORT and the GEO commands may break ties or apply COUNT differently.
@@ -205,12 +227,16 @@ Plan Planner::plan_named(const std::string& name, psync::Command command) {
     if (!has_database)
         return refused_plan("it is for the database " + std::to_string(database_) +
                             ", and the cluster has fewer (databases)");
+    if (name == "MSETEX")
+        return command.is_whole ? plan_msetex(cluster_, database_, std::move(words))
+                                : refused_plan("a value is longer than value-bytes-max");
+    if (name == "DELEX" && words.size() > 2) words.resize(2);  // its condition held in Redis
     const bool deletes = name == "DEL" || name == "UNLINK";
     if (deletes || name == "MSET" || name == "MSETNX")
         return command.is_whole
                    ? plan_each_key(cluster_, database_, std::move(words), deletes ? 1 : 2)
                    : refused_plan("a value is longer than value-bytes-max");
-    if (name == "XADD" || name == "XTRIM") drop_trim_limit(words);
+    if ((name == "XADD" || name == "XTRIM") && !drop_replica_options(words)) return {};
     // FORMAT only shapes the reply, and needs RESP3.
     if (name == "JSON.ARRPOP" && words.size() > 3 && upper_case(words[2]) == "FORMAT")
         words.erase(words.begin() + 2, words.begin() + 4);

@@ -24,12 +24,26 @@ namespace asterias::rdb {
 // was given back to its group is pending with the consumer whose name is empty.
 void read_stream(Input& in, Encoding encoding, const Visitor& visit);
 
+// The parts of Encoding::Stream2 after the nodes, for a caller that knows each count in advance.
+// The head is followed by the groups. A group is followed by its pending entries, the number of its
+// consumers, and the consumers. A consumer is followed by the ids that are pending with it.
+void write_stream_head(wire::Writer& out, const StreamPart& head, uint64_t length, StreamId first,
+                       uint64_t groups);
+void write_stream_group(wire::Writer& out, std::string_view name, const StreamPart& position,
+                        uint64_t pending);
+void write_stream_pending(wire::Writer& out, const StreamPart& pending);
+void write_stream_consumer(wire::Writer& out, std::string_view name, int64_t seen_ms,
+                           uint64_t pending);
+void write_raw_id(wire::Writer& out, StreamId id);
+
 // Writes Encoding::Stream2, without the number of nodes that the value begins with.
 class StreamWriter {
 public:
     // Requires: the elements come in their order. The head may be missing. A node that has become
     // full goes to `out`.
     void add(wire::Writer& out, const Element& element);
+    // Writes the node that is not full yet, if there is one.
+    void end_node(wire::Writer& out);
     // What add() has not written yet.
     void finish(wire::Writer& out) const;
     uint64_t nodes() const { return nodes_; }

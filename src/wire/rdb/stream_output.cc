@@ -56,16 +56,52 @@ void append_text(std::string& out, std::string_view text) {
     end_item(out, begin);
 }
 
-void write_raw_id(wire::Writer& out, StreamId id) {
-    out.u64(std::byteswap(id.ms)).u64(std::byteswap(id.sequence));
-}
-
 void write_counted_id(wire::Writer& out, StreamId id) {
     write_length(out, id.ms);
     write_length(out, id.sequence);
 }
 
 }  // namespace
+
+void write_raw_id(wire::Writer& out, StreamId id) {
+    out.u64(std::byteswap(id.ms)).u64(std::byteswap(id.sequence));
+}
+
+void write_stream_head(wire::Writer& out, const StreamPart& head, uint64_t length, StreamId first,
+                       uint64_t groups) {
+    write_length(out, length);
+    write_counted_id(out, head.id);
+    write_counted_id(out, first);
+    write_counted_id(out, head.max_deleted);
+    write_length(out, std::max(head.count, length));
+    write_length(out, groups);
+}
+
+void write_stream_group(wire::Writer& out, std::string_view name, const StreamPart& position,
+                        uint64_t pending) {
+    write_string(out, name);
+    write_counted_id(out, position.id);
+    write_length(out, position.count);
+    write_length(out, pending);
+}
+
+void write_stream_pending(wire::Writer& out, const StreamPart& pending) {
+    write_raw_id(out, pending.id);
+    out.u64(static_cast<uint64_t>(pending.time_ms));
+    write_length(out, pending.count);
+}
+
+void write_stream_consumer(wire::Writer& out, std::string_view name, int64_t seen_ms,
+                           uint64_t pending) {
+    write_string(out, name);
+    out.u64(static_cast<uint64_t>(seen_ms));
+    write_length(out, pending);
+}
+
+void StreamWriter::end_node(wire::Writer& out) {
+    if (node_.size > 0) write_node(out);
+    node_ = {};
+}
 
 void StreamWriter::add(wire::Writer& out, const Element& element) {
     using Kind = StreamPart::Kind;
@@ -87,11 +123,8 @@ void StreamWriter::add(wire::Writer& out, const Element& element) {
 }
 
 void StreamWriter::add_entry(wire::Writer& out, StreamId id, std::string_view packed) {
-    if (node_.size > 0 && (node_.size == kNodeEntriesMost ||
-                           node_.entries.size() + packed.size() >= kNodeBytesMost)) {
-        write_node(out);
-        node_ = {};
-    }
+    if (node_.size == kNodeEntriesMost || node_.entries.size() + packed.size() >= kNodeBytesMost)
+        end_node(out);
     std::vector<std::string> fields;
     std::vector<Bytes> values;
     for (wire::Reader in(Bytes::literal(packed)); !in.at_end();) {
@@ -140,25 +173,17 @@ void StreamWriter::write_node(wire::Writer& out) const {
 }
 
 void StreamWriter::write_group(wire::Writer& out, const Group& group) {
-    write_string(out, group.name);
-    write_counted_id(out, group.position.id);
-    write_length(out, group.position.count);
     std::vector<const StreamPart*> pending;
     for (const auto& [name, consumer] : group.consumers)
         for (const StreamPart& part : consumer.pending)
             pending.push_back(&part);
     std::ranges::sort(pending, {}, &StreamPart::id);
-    write_length(out, pending.size());
-    for (const StreamPart* part : pending) {
-        write_raw_id(out, part->id);
-        out.u64(static_cast<uint64_t>(part->time_ms));
-        write_length(out, part->count);
-    }
+    write_stream_group(out, group.name, group.position, pending.size());
+    for (const StreamPart* part : pending)
+        write_stream_pending(out, *part);
     write_length(out, group.consumers.size());
     for (const auto& [name, consumer] : group.consumers) {
-        write_string(out, name);
-        out.u64(static_cast<uint64_t>(consumer.seen_ms));
-        write_length(out, consumer.pending.size());
+        write_stream_consumer(out, name, consumer.seen_ms, consumer.pending.size());
         for (const StreamPart& part : consumer.pending)
             write_raw_id(out, part.id);
     }
@@ -166,13 +191,9 @@ void StreamWriter::write_group(wire::Writer& out, const Group& group) {
 
 void StreamWriter::finish(wire::Writer& out) const {
     if (node_.size > 0) write_node(out);
-    const StreamPart head = head_.value_or(StreamPart{});
-    write_length(out, length_);
-    write_counted_id(out, std::max(head.id, last_));
-    write_counted_id(out, first_);
-    write_counted_id(out, head.max_deleted);
-    write_length(out, std::max(head.count, length_));
-    write_length(out, groups_.size());
+    StreamPart head = head_.value_or(StreamPart{});
+    head.id = std::max(head.id, last_);
+    write_stream_head(out, head, length_, first_, groups_.size());
     for (const Group& group : groups_)
         write_group(out, group);
 }

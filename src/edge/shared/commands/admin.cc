@@ -199,6 +199,10 @@ kv::Reply run_local(Client& client, const resp::CommandSpec& spec, const resp::R
         case CommandId::XGroup:
         case CommandId::XInfo:
             return help_of(spec.container);
+        case CommandId::ReplConf:
+        case CommandId::Sync:
+            return error_of("ERR '" + std::string(spec.name) +
+                            "' works only at the Redis port, and outside a transaction");
         case CommandId::AsteriasFence:
         case CommandId::AsteriasRequest:
         case CommandId::Unwatch:  // only in a transaction, whose EXEC has already unwatched

@@ -101,6 +101,7 @@ std::optional<std::string> Queue::refusal(const resp::CommandSpec& spec,
         if (request.size() == 3) return std::nullopt;
         return "ERR inside MULTI, ASTERIAS.REQUEST takes no command, and covers all of them";
     }
+    if (spec.id == CommandId::Sync) return "ERR Command not allowed inside a transaction";
     const bool reads_all = spec.by == CommandClass::Span && !(spec.flags & resp::kWrite);
     if (reads_all || awaits_users(spec) || joining_of(spec).joins == Joins::Never ||
         spec.wraps_command() || spec.id == CommandId::AsteriasConsistency ||

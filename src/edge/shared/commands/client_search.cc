@@ -49,6 +49,7 @@ private:
     uint64_t asker_ = 0;
     std::vector<uint64_t> ids_;  // empty: any
     std::optional<ClientType> type_;
+    int64_t age_least_s_ = 0;
     std::optional<std::string> address_, local_, user_;
     bool skips_asker_ = false, is_by_address_ = false, with_error_ = false;
 
@@ -122,6 +123,11 @@ std::string ClientSearch::take_filter(const Bytes& name, const Bytes& value) {
         const int64_t id = client_id_in(value).value_or(0);
         if (id < 1) return "ERR client-id should be greater than 0";
         ids_ = {static_cast<uint64_t>(id)};
+    } else if (is(name, "maxage")) {
+        const auto age = client_id_in(value);
+        if (!age) return "ERR maxage is not an integer or out of range";
+        if (*age < 1) return "ERR maxage should be greater than 0";
+        age_least_s_ = *age;
     } else if (is(name, "addr")) {
         address_ = value.str();
     } else if (is(name, "laddr")) {
@@ -151,6 +157,7 @@ std::string ClientSearch::take_type(const Bytes& name) {
 bool ClientSearch::fits(const Client& client) const {
     const ClientType type = client.details().subscribed() ? ClientType::PubSub : ClientType::Normal;
     return !client.ended && !(skips_asker_ && client.id == asker_) && (!type_ || *type_ == type) &&
+           (client.gateway.now() - client.began) / seconds(1) >= age_least_s_ &&
            (!user_ || *user_ == client.user.name) &&
            (!address_ || *address_ == client.peer().address) &&
            (!local_ || *local_ == client.local_address().describe());

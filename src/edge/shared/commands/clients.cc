@@ -1,6 +1,7 @@
 // CLIENT and its subcommands, except those of client_search.h.
 #include <algorithm>
 
+#include "base/text.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/client_search.h"
 #include "edge/shared/gateway.h"
@@ -31,6 +32,7 @@ std::string describe(const Client& client) {
     flags += details.tracking_flags;
     if (client.reads_anywhere) flags += "r";
     if (client.ending) flags += "c";
+    if (client.no_touch) flags += "T";
     const std::string unsent = std::to_string(details.unsent_bytes);
     return "id=" + std::to_string(client.id) + " addr=" + client.peer().address +
            " laddr=" + client.local_address().describe() + " fd=0 name=" + client.name +
@@ -38,13 +40,31 @@ std::string describe(const Client& client) {
            " flags=" + (flags.empty() ? "N" : flags) + " db=" + std::to_string(client.database) +
            " sub=" + names(Channel) + " psub=" + names(Pattern) + " ssub=" + names(Shard) +
            " multi=" + (details.queued ? std::to_string(*details.queued) : "-1") +
+           " watch=" + std::to_string(details.watched) +
            " qbuf=" + std::to_string(details.query_bytes) +
            " qbuf-free=0 argv-mem=0 multi-mem=" + std::to_string(details.queued_bytes) +
            " rbs=0 rbp=0 obl=" + unsent + " oll=0 omem=" + unsent + " tot-mem=" + unsent +
            " events=r cmd=" +
            std::string(client.last_command ? client.last_command->name : "NULL") +
            " user=" + client.user.name + " redir=" + std::to_string(details.redirect) +
-           " resp=" + std::to_string(details.protocol) + "\n";
+           " resp=" + std::to_string(details.protocol) + " lib-name=" + client.library_name +
+           " lib-ver=" + client.library_version + "\n";
+}
+
+kv::Reply set_library(Client& client, const resp::Request& request) {
+    constexpr size_t kShownMost = 128;
+    const std::string_view attribute = request[2].view().substr(0, kShownMost);
+    const bool is_name = is(request[2], "lib-name");
+    if (!is_name && !is(request[2], "lib-ver"))
+        return error_of("ERR Unrecognized option '" + without_controls(attribute) + "'");
+    const std::string_view value = request[3].view();
+    if (std::ranges::any_of(value, [](char c) { return c < '!' || c > '~'; }))
+        return error_of("ERR " + std::string(attribute) +
+                        " cannot contain spaces, newlines or special characters.");
+    // The value has the same limit of length as the name of a client.
+    if (const auto error = resp::client_name_error(value); !error.empty()) return error_of(error);
+    (is_name ? client.library_name : client.library_version) = value;
+    return kv::Reply::ok();
 }
 
 kv::Reply pause_clients(const Context& gateway, const resp::Request& request) {
@@ -85,6 +105,11 @@ kv::Reply client_command(Client& client, const resp::CommandSpec& spec,
             client.name = request[2].str();
             return kv::Reply::ok();
         case CommandId::ClientSetInfo:
+            return set_library(client, request);
+        case CommandId::ClientNoTouch:
+            if (!is(request[2], "on") && !is(request[2], "off"))
+                return error_of(resp::kSyntaxError);
+            client.no_touch = is(request[2], "on");
             return kv::Reply::ok();
         case CommandId::ClientInfo:
             return bulk_of(describe(client));

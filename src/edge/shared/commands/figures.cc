@@ -176,7 +176,7 @@ kv::Reply lolwut(const Context& gateway, const resp::Request& request) {
             size[i] = static_cast<size_t>(std::clamp<int64_t>(*n, 1, kMost[i]));
     }
     return bulk_of(starfish(size[0], size[1]) + "\nAsterias " + gateway.about.version +
-                   ", speaking as Redis ver. 7.0.15\n");
+                   ", speaking as Redis ver. " + std::string(kRedisVersion) + "\n");
 }
 
 kv::Reply slow_log(Gateway& gateway, const resp::CommandSpec& spec, const resp::Request& request) {

@@ -205,6 +205,9 @@ kv::Reply reply_of(const AclLogEntry& entry, WallTime now) {
     add_member(map, "age-seconds",
                kv::Reply::real(static_cast<double>(now.millis() - entry.last.millis()) / 1000));
     add_member(map, "client-info", bulk_of(entry.client));
+    add_member(map, "entry-id", count_of(entry.number));
+    add_member(map, "timestamp-created", kv::Reply::number(entry.first.millis()));
+    add_member(map, "timestamp-last-updated", kv::Reply::number(entry.last.millis()));
     return map;
 }
 

@@ -107,7 +107,7 @@ void Audit::add(AclLogEntry entry, WallTime now, size_t entries_max) {
     constexpr size_t kCompared = 10;
     make_presentable(entry.object);
     make_presentable(entry.client);
-    entry.last = now;
+    entry.first = entry.last = now;
     for (size_t i = 0; i < std::min(acl_log.size(), kCompared); ++i) {
         const AclLogEntry& other = acl_log[i];
         if (std::tie(entry.reason, entry.context, entry.object, entry.user) !=
@@ -115,9 +115,12 @@ void Audit::add(AclLogEntry entry, WallTime now, size_t entries_max) {
             !is_recent(other.last, now))
             continue;
         entry.count += other.count;
+        entry.first = other.first;
+        entry.number = other.number;
         acl_log.erase(acl_log.begin() + static_cast<ptrdiff_t>(i));
         break;
     }
+    if (entry.count == 1) entry.number = acl_log_entries_++;
     acl_log.push_front(std::move(entry));
     if (acl_log.size() > entries_max) acl_log.resize(entries_max);
 }

@@ -47,6 +47,8 @@ struct AclLogEntry {
     std::string object, user, client;
     WallTime last{};
     uint64_t count = 1;
+    WallTime first{};
+    uint64_t number = 0;  // from 0, since the node started
 };
 
 class Audit {
@@ -74,7 +76,7 @@ private:
     const std::function<bool(std::string)> write_;
     Counter& dropped_;
     std::array<Shelf, AuditEvent::kKinds.size()> shelves_;
-    uint64_t last_number_ = 0;
+    uint64_t last_number_ = 0, acl_log_entries_ = 0;
 };
 
 }  // namespace asterias::edge

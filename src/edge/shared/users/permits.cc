@@ -16,7 +16,8 @@ bool only_inspects(const resp::CommandSpec& spec) {
     constexpr CommandId kInspecting[] = {
         AclDryRun,     AclGetUser,   AclList,          AclUsers,       AsteriasBackup,
         ClientList,    ConfigGet,    Monitor,          SlowLogGet,     SlowLogLen,
-        LatencyDoctor, LatencyGraph, LatencyHistogram, LatencyHistory, LatencyLatest};
+        LatencyDoctor, LatencyGraph, LatencyHistogram, LatencyHistory, LatencyLatest,
+        ReplConf,      Sync};
     return std::ranges::count(kInspecting, spec.id) > 0;
 }
 

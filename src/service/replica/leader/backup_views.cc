@@ -1,6 +1,8 @@
 #include "service/replica/leader/backup_views.h"
 
+#include "base/check.h"
 #include "core/store/items.h"
+#include "facet/rdb/slice.h"
 #include "service/replica/limits.def"
 
 namespace asterias::replica {
@@ -98,6 +100,65 @@ private:
     size_t cost_ = 0;
 };
 
+// A snapshot of the engine as the commands of the data types read it.
+class SnapshotRecords final : public kv::View {
+public:
+    explicit SnapshotRecords(port::EngineSnapshot& snapshot) : snapshot_(snapshot) {}
+
+    struct Unreadable {  // thrown
+        Error error;
+    };
+    std::optional<Bytes> get(const Bytes& key) override { return taken(snapshot_.get(key.view())); }
+    std::vector<kv::Pair> range(const Bytes& from, const Bytes& to, size_t limit,
+                                kv::Direction direction) override {
+        std::vector<kv::Pair> pairs;
+        if (limit == 0 || from >= to) return pairs;
+        auto found = taken(direction == kv::Direction::Up
+                               ? snapshot_.scan(from.view(), to.view(), {.entries = limit})
+                               : snapshot_.scan_down(from.view(), to.view(), {.entries = limit}));
+        pairs.reserve(found.size());
+        for (port::KeyValue& record : found)
+            pairs.push_back({std::move(record.key), std::move(record.value)});
+        return pairs;
+    }
+
+private:
+    template <typename T>
+    static T taken(Result<T> result) {
+        if (!result) throw Unreadable{std::move(result.error())};
+        return std::move(*result);
+    }
+
+    port::EngineSnapshot& snapshot_;
+};
+
+struct ViewPart {
+    Bytes next, content;
+};
+
+// Errors: InvalidArgument for a wrong cursor or a value that contradicts itself, and the engine's.
+Result<ViewPart> read_part(port::EngineSnapshot& frozen, KeyspaceId keyspace, bool is_retired,
+                           int64_t step, const Bytes& cursor) {
+    if (step == static_cast<int64_t>(kv::ViewStep::Read)) {
+        Slice slice(keyspace, is_retired);
+        Bytes next = TRY(slice.read(frozen, cursor));
+        return ViewPart{std::move(next), slice.take_items()};
+    }
+    const bool reads_keys = step == static_cast<int64_t>(kv::RdbStep::Keys);
+    if (reads_keys && is_retired) return ViewPart{};
+    try {
+        const CheckTrap trap;
+        SnapshotRecords records(frozen);
+        kv::RdbSlice slice = reads_keys ? kv::read_rdb_keys(records, keyspace, cursor)
+                                        : kv::read_rdb_functions(records, keyspace);
+        return ViewPart{std::move(slice.next), std::move(slice.content)};
+    } catch (SnapshotRecords::Unreadable& unreadable) {
+        return std::unexpected(std::move(unreadable.error));
+    } catch (const std::exception& failed) {
+        return fail(Errc::InvalidArgument, failed.what());
+    }
+}
+
 }  // namespace
 
 BackupViews::BackupViews(Group& group, const Applier& applier)
@@ -110,9 +171,11 @@ BackupViews::BackupViews(Group& group, const Applier& applier)
 
 void BackupViews::serve(const Incoming& request) {
     const kv::Command& command = request.command;
-    if (command.number >= static_cast<int64_t>(kv::CutStep::Hold))
+    const bool reads_rdb = kv::is_backup_step(command, kv::RdbStep::Keys) ||
+                           kv::is_backup_step(command, kv::RdbStep::Functions);
+    if (!reads_rdb && command.number >= static_cast<int64_t>(kv::CutStep::Hold))
         return answer(request.origin, take_cut_step(command));
-    const auto step = static_cast<kv::ViewStep>(command.number);
+    const auto step = reads_rdb ? kv::ViewStep::Read : static_cast<kv::ViewStep>(command.number);
     if (step == kv::ViewStep::Open) return answer(request.origin, open(command.number2));
     if (step == kv::ViewStep::Close) {
         views_.erase(command.number2);
@@ -125,7 +188,8 @@ void BackupViews::serve(const Incoming& request) {
     if (step != kv::ViewStep::Read) return answer(request.origin, kv::Reply::ok());
     if (std::exchange(view.reading, true))
         return answer(request.origin, kv::Reply::error(kViewInUse));
-    group_.scope.spawn("replica.backup", read(request.origin, found->second, command.values[0]));
+    group_.scope.spawn("replica.backup",
+                       read(request.origin, found->second, command.number, command.values[0]));
 }
 
 // The evaluator has already applied this step of the write pause, so only report the result.
@@ -158,17 +222,20 @@ kv::Reply BackupViews::open(int64_t number) {
     return reply;
 }
 
-port::Task<> BackupViews::read(Origin origin, std::shared_ptr<View> view, Bytes cursor) {
-    const auto slice = std::make_shared<Slice>(group_.keyspace, view->is_retired);
-    const auto next = std::make_shared<Result<Bytes>>();
+port::Task<> BackupViews::read(Origin origin, std::shared_ptr<View> view, int64_t step,
+                               Bytes cursor) {
+    const KeyspaceId keyspace = group_.keyspace;
+    const bool is_retired = view->is_retired;
+    const auto next = std::make_shared<Result<ViewPart>>();
     const Instant began = group_.now();
     co_await group_.parts.engine.visit(
-        group_.parts.shard, view->frozen,
-        [=](port::EngineSnapshot& frozen) { *next = slice->read(frozen, cursor); });
+        group_.parts.shard, view->frozen, [=](port::EngineSnapshot& frozen) {
+            *next = read_part(frozen, keyspace, is_retired, step, cursor);
+        });
     view->reading = false;
     kv::Reply reply = kv::Reply::list();
     if (*next) {
-        reply.items = {kv::Reply::bulk(**next), kv::Reply::bulk(slice->take_items()),
+        reply.items = {kv::Reply::bulk((*next)->next), kv::Reply::bulk((*next)->content),
                        kv::Reply::number((group_.now() - began) / microseconds(1)),
                        view->opened.items[0]};
     } else {

@@ -34,7 +34,7 @@ private:
     };
     kv::Reply open(int64_t number);
     kv::Reply take_cut_step(const kv::Command& command);
-    port::Task<> read(Origin origin, std::shared_ptr<View> view, Bytes cursor);
+    port::Task<> read(Origin origin, std::shared_ptr<View> view, int64_t step, Bytes cursor);
     void answer(const Origin& origin, kv::Reply reply);
 
     Group& group_;

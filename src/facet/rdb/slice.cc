@@ -1,0 +1,194 @@
+#include "facet/rdb/slice.h"
+
+#include "base/check.h"
+#include "core/collection/scores.h"
+#include "core/store/command.h"
+#include "facet/hash/hash.h"
+#include "facet/list/list.h"
+#include "facet/rdb/pages.h"
+#include "facet/script/shelf.h"
+#include "facet/set/set.h"
+#include "facet/types/types.h"
+#include "facet/zset/sorted_set.h"
+#include "wire/rdb/output.h"
+
+namespace asterias::kv {
+namespace {
+
+using ValuePart = ValuePlace::Part;
+
+// A slice ends when it has written so much. A key and a step of a value count beside their bytes.
+constexpr size_t kRdbSliceBytes = 512 * 1024, kRdbKeyCost = 64, kRdbStepCost = 8 * 1024;
+constexpr uint64_t kRdbPageElementsMost = 256;
+constexpr size_t kRdbPageBytesMost = 8 * 1024 * 1024;
+
+struct RdbCursor {
+    Bytes key{};            // the engine key to go on with
+    bool has_head = false;  // of that key
+    ValuePlace value{};
+    WIRE_FIELDS(key, has_head, value)
+};
+
+bool is_paged(const Record& record) {
+    constexpr Type kPaged[] = {Type::Hash, Type::List, Type::Set, Type::SortedSet, Type::Stream};
+    return std::ranges::count(kPaged, record.type) > 0 && !spread_id(record).empty();
+}
+
+rdb::Encoding paged_encoding(const Record& record) {
+    if (record.type == Type::Hash && record.fields_due_ms) return rdb::Encoding::HashDeadlines;
+    return rdb::plain_encoding(operations_of(record.type).dumped_as);
+}
+
+uint64_t element_count(Run& run, Type type) {
+    if (type == Type::Hash) return Hash(run).size();
+    if (type == Type::List) return List(run, 0).size();
+    return type == Type::Set ? Set(run, 0).members().size() : SortedSet(run, 0).size();
+}
+
+// Visits about `place.page` elements, and moves the cursor, which is 0 after the last element.
+void visit_page(Run& run, Type type, ValuePlace& place,
+                const std::function<void(const rdb::Element&)>& visit) {
+    if (type == Type::Hash) {
+        for (const Field& field : Hash(run).scan(place.cursor, place.page))
+            visit({field.name.view(), field.value.view(), 0, field.deadline_ms});
+    } else if (type == Type::Set) {
+        for (const Member& member : Set(run, 0).members().scan(place.cursor, place.page))
+            visit({member.name.view()});
+    } else if (type == Type::SortedSet) {
+        for (const Member& member : SortedSet(run, 0).members().scan(place.cursor, place.page))
+            visit({.name = member.name.view(), .score = score_of(member.value)});
+    } else {
+        List list(run, 0);
+        const uint64_t count = std::min(place.page, list.size() - place.cursor);
+        list.visit(place.cursor, count, [&](const Bytes& value) {
+            visit({.value = value.view()});
+            return true;
+        });
+        place.cursor = (place.cursor + count) % list.size();
+    }
+}
+
+// Pages grow while their elements are small. One that turns out too large is read again.
+void write_collection_page(Run& run, const Record& record, ValuePlace& place, wire::Writer& out) {
+    const rdb::Encoding encoding = paged_encoding(record);
+    if (std::exchange(place.part, ValuePart::Elements) == ValuePart::Start)
+        rdb::write_head(out, encoding, element_count(run, record.type), rdb::Width::Least);
+    ValuePlace after = place;
+    wire::Writer page;
+    const auto is_too_large = [&] { return place.page > 1 && page.size() > kRdbPageBytesMost; };
+    visit_page(run, record.type, after, [&](const rdb::Element& element) {
+        if (!is_too_large()) rdb::write_element(page, encoding, element);
+        ++after.count;
+    });
+    if (is_too_large()) {
+        place.page = 1;
+        return;
+    }
+    out.raw(page.view());
+    place = std::move(after);
+    place.page = std::clamp<uint64_t>(place.page * kRdbPageBytes / (page.size() + 1), 1,
+                                      std::min(16 * place.page, kRdbPageElementsMost));
+    if (place.cursor != 0) return;
+    CHECK(place.count == element_count(run, record.type),
+          "a collection has the size that it states");
+    place.part = ValuePart::End;
+}
+
+class RdbSlicer {
+public:
+    RdbSlicer(View& view, KeyspaceId keyspace, RdbCursor cursor)
+        : elements_(view), keyspace_(keyspace), at_(std::move(cursor)) {}
+
+    RdbSlice read() {
+        const Bytes prefix = data_prefix(keyspace_);
+        bool has_more = false;
+        for_each(elements_, std::max(at_.key, prefix), after_prefix(prefix), [&](const Pair& pair) {
+            at_.key = pair.key;
+            has_more = is_full() || !write_key(pair);
+            return !has_more;
+        });
+        return {out_.take(), has_more ? members::encode(at_) : Bytes()};
+    }
+
+private:
+    bool is_full() const { return out_.size() + cost_ >= kRdbSliceBytes; }
+
+    // Returns false if the slice ends within the value.
+    bool write_key(const Pair& pair) {
+        const auto record = decode_record(pair.value);
+        CHECK(record.has_value(), "the record of a key can be decoded");
+        cost_ += kRdbKeyCost;
+        if (record->type == Type::Internal) return true;
+        const std::vector<Bytes> keys{pair.key};
+        const std::vector<const Record*> records{&*record};
+        Allowance allowance;
+        Run run(command_, keyspace_, keys, records, context_, allowance, elements_);
+        if (!is_paged(*record)) {
+            write_whole(run, *record);
+            return true;
+        }
+        if (!std::exchange(at_.has_head, true))
+            write_head(paged_encoding(*record), record->expiry_ms);
+        for (; at_.value.part != ValuePart::End; cost_ += kRdbStepCost) {
+            if (is_full()) return false;
+            record->type == Type::Stream ? write_stream_page(run, at_.value, out_)
+                                         : write_collection_page(run, *record, at_.value, out_);
+        }
+        at_.has_head = false;
+        at_.value = {};
+        return true;
+    }
+
+    void write_head(rdb::Encoding encoding, int64_t expiry_ms) {
+        const uint16_t database = database_of(at_.key);
+        if (std::exchange(database_, database) != database) rdb::write_database(out_, database);
+        rdb::write_key(out_, at_.key.view().substr(kDataPrefixBytes), encoding, expiry_ms);
+    }
+
+    void write_whole(Run& run, const Record& record) {
+        const TypeOperations& operations = operations_of(record.type);
+        rdb::DumpBuilder builder(operations.dumped_as);
+        operations.visit(run, record, [&builder](const rdb::Element& element) {
+            builder.add(element);
+            return true;
+        });
+        const Bytes payload = builder.payload();
+        const auto dump = rdb::Dump::open(payload.view());
+        CHECK(dump.has_value(), "a payload that was just written can be opened");
+        write_head(dump->encoding, record.expiry_ms);
+        out_.raw(dump->value);
+    }
+
+    Layer elements_;
+    const KeyspaceId keyspace_;
+    RdbCursor at_;
+    const Command command_{};
+    // At the time 0 no deadline has passed. Redis leaves out what has expired when it loads a file.
+    const Context context_{};
+    std::optional<uint16_t> database_;  // that this slice has selected
+    wire::Writer out_;
+    size_t cost_ = 0;
+};
+
+}  // namespace
+
+RdbSlice read_rdb_keys(View& view, KeyspaceId keyspace, const Bytes& cursor) {
+    auto place = members::decode<RdbCursor>(cursor);
+    CHECK(place.has_value(), "a cursor is one that a slice has returned");
+    return RdbSlicer(view, keyspace, std::move(*place)).read();
+}
+
+RdbSlice read_rdb_functions(View& view, KeyspaceId keyspace) {
+    Layer records(view);
+    const Libraries libraries(records, keyspace);
+    wire::Writer out;
+    for (const Library& library : libraries.all()) {
+        const auto code = libraries.code(library.name, library.digest);
+        CHECK(code.has_value(), "a stored library has its code");
+        out.u8(std::to_underlying(rdb::Opcode::Functions));
+        rdb::write_string(out, code->view());
+    }
+    return {out.take(), {}};
+}
+
+}  // namespace asterias::kv
