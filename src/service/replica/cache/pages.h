@@ -4,19 +4,19 @@
 // 1. A page has all pairs of its range. So a key that lies in a page and is not among its pairs is
 //    absent, and a deleted key costs nothing.
 // 2. The ranges of pages do not overlap. Nothing is known of the gaps between them.
-// 3. The bytes of a page never change: a write makes new ones. So a copy of a page is cheap, and
-//    another thread may read it.
+// 3. A copy of a page is cheap, another thread may read it, and no write changes it (page.h).
 // Threading: one owner at a time.
 #pragma once
 
 #include <map>
 #include <optional>
 #include <span>
-#include <string>
 #include <vector>
 
 #include "core/store/evaluation.h"
 #include "port/engine.h"
+#include "port/key_head.h"
+#include "service/replica/cache/page.h"
 
 namespace asterias::replica {
 
@@ -66,57 +66,53 @@ public:
     bool empty() const { return pages_.empty(); }
 
 private:
-    struct Page {
-        Bytes to;
-        Bytes text{};   // where each key and each value ends, as u32; then the keys and values
-        Bytes large{};  // the value of its only pair, which is not copied into the text
-        LogIndex index{};
-        uint32_t size = 0;
-        bool used = true;
-
-        uint32_t offset(size_t part) const;  // in the text; the parts are keys and values in turn
-        std::string_view key(size_t i) const;
-        Bytes part(size_t part) const;
-        Bytes value(size_t i) const { return large.empty() ? part(2 * i + 1) : large; }
-        size_t lower_bound(std::string_view key, size_t from = 0) const;
+    struct Sought {
+        explicit Sought(std::string_view text) : head(text), key(text) {}
+        std::string_view view() const { return key; }
+        port::KeyHead head;
+        std::string_view key;
+    };
+    struct Beginning {
+        explicit Beginning(Bytes text) : head(text.view()), key(std::move(text)) {}
+        std::string_view view() const { return key.view(); }
+        port::KeyHead head;
+        Bytes key;
     };
     struct Less {
         using is_transparent = void;  // NOLINT(readability-identifier-naming)
-        static std::string_view view(const Bytes& bytes) { return bytes.view(); }
-        static std::string_view view(std::string_view text) { return text; }
-        bool operator()(const auto& a, const auto& b) const { return view(a) < view(b); }
+        bool operator()(const auto& a, const auto& b) const {
+            return a.head.precedes(b.head, [&] { return a.view() < b.view(); });
+        }
     };
-    using Map = std::map<Bytes, Page, Less>;  // by the beginning of the range
-
-    // The pairs of the pages that are being made.
-    struct Draft {
-        std::string text;
-        std::vector<uint32_t> ends;
-        std::vector<std::pair<size_t, Bytes>> large;  // by the number of the pair
-
-        void add(std::string_view key, const Bytes& value);
-        void add(const Page& page, size_t from, size_t to);
-        size_t size() const { return ends.size() / 2; }
-        uint32_t offset(size_t pair) const { return pair ? ends[2 * pair - 1] : 0; }
-        Bytes text_of(size_t from, size_t to) const;
+    struct Range {
+        Bytes to;
+        Page page{};
+        LogIndex index{};
+        bool used = true;
     };
+    using Map = std::map<Beginning, Range, Less>;
 
-    static size_t bytes_of(const Map::value_type& page);
+    static size_t bytes_of(const Map::value_type& entry);
+    // The page that has the key, or else the end of the map.
+    Map::iterator page_of(std::string_view key);
     // The page that has the key, or else the next one.
     Map::iterator at_or_behind(std::string_view key);
     bool read_up(Reading& reading);
     bool read_down(Reading& reading);
-    Map::iterator insert(Map::iterator before, Bytes from, Page page);
+    Map::iterator insert(Map::iterator before, Bytes from, Range range);
     Map::iterator erase(Map::iterator page);
-    // Gives the range of the page the content of the draft, in as many pages as that takes.
-    void store(Map::iterator page, LogIndex index);
+    // Gives the range of the page the content of the draft, in as many pages as that takes. The
+    // page that has the key `written` gets room for further writes.
+    void store(Map::iterator page, LogIndex index, std::string_view written = {});
+    // Requires: the writes are at least one, ascend, and lie in the range of the page.
+    void rewrite(Map::iterator page, std::span<const kv::Write> writes, LogIndex index);
     void join_neighbours(Map::iterator page);
     bool join(Map::iterator left, Map::iterator right);
     // Returns the first page that begins at the key or behind it.
     Map::iterator split_at(const Bytes& key);
 
     Map pages_;
-    Draft draft_;
+    Page::Draft draft_;
     size_t bytes_ = 0;
     Bytes hand_;
     LogIndex evicted_;
