@@ -71,7 +71,12 @@ private:
 // For records with many small parts, where wire::Reader would take most of a command's time. Both
 // stop at the end of the bytes.
 inline uint64_t take_varint(std::string_view& bytes) {
-    uint64_t number = 0;
+    uint64_t number = bytes.empty() ? 0x80 : static_cast<uint8_t>(bytes.front());
+    if (number < 0x80) [[likely]] {
+        bytes.remove_prefix(1);
+        return number;
+    }
+    number = 0;
     for (int shift = 0; !bytes.empty() && shift < 64; shift += 7) {
         const auto byte = static_cast<uint8_t>(bytes.front());
         bytes.remove_prefix(1);

@@ -10,46 +10,61 @@ constexpr size_t kKeyBytesMost = 2048;  // in a node, unless it has only a few c
 // A root is only divided when it has six children, so each level takes three times the insertions.
 constexpr uint64_t kLevelsMost = 40;
 
+// The keys of children differ within their few bytes, which a call of memcmp is too slow for.
+bool is_less(std::string_view a, std::string_view b) {
+    const size_t common = std::min(a.size(), b.size());
+    for (size_t i = 0; i < common; ++i)
+        if (a[i] != b[i]) return static_cast<uint8_t>(a[i]) < static_cast<uint8_t>(b[i]);
+    return a.size() < b.size();
+}
+
 }  // namespace
 
 Bytes Counts::key_of(uint64_t node) const {
     return wire::Writer(prefix_.size() + 4).raw(prefix_.view()).varint(node).take();
 }
 
+inline Counts::Child Counts::take_child(std::string_view& record) {
+    const uint64_t elements = take_varint(record), node = take_varint(record);
+    return {elements, node, take_text(record)};
+}
+
 // `is_behind(key, place)`: what is looked for lies at or behind the child that begins there.
 template <typename IsBehind>
 Counts::Stretch Counts::descend(IsBehind is_behind) {
-    Stretch found;
     CHECK(shape.levels <= kLevelsMost, "a tree is as high as its elements need");
     path_.resize(shape.levels);
-    uint64_t node = 0;
+    std::string_view from, to;
+    uint64_t before = 0;
+    Child child{};
     for (Step& step : path_) {
-        step.node = node;
-        step.record = records_.get(key_of(node)).value_or(Bytes());
+        if (step.key.empty() || step.node != child.node) step.key = key_of(child.node);
+        step.node = child.node;
+        step.record = records_.get(step.key).value_or(Bytes());
         CHECK(!step.record.empty(), "a node that its parent names is stored");
-        auto& children = step.children;
-        children.clear();
-        children.reserve(kChildrenMost + 1);
-        for (std::string_view left = step.record.view(); !left.empty();) {
-            CHECK(children.size() < kChildrenMost, "a full node is divided");
-            const uint64_t elements = take_varint(left), child = take_varint(left);
-            children.push_back({elements, child, take_text(left)});
+        std::string_view left = step.record.view();
+        size_t taken = 0, taken_at = 0;
+        for (child = take_child(left); !left.empty(); ++taken) {
+            const size_t next_at = step.record.size() - left.size();
+            const Child next = take_child(left);
+            if (!is_behind(next.first, before + child.elements)) {
+                to = next.first;
+                break;
+            }
+            before += child.elements;
+            child = next;
+            taken_at = next_at;
         }
-        size_t i = 0;
-        while (i + 1 < children.size() &&
-               is_behind(children[i + 1].first, found.before + children[i].elements))
-            found.before += children[i++].elements;
-        if (i > 0) found.from = children[i].first;
-        if (i + 1 < children.size()) found.to = children[i + 1].first;
-        found.elements = children[i].elements;
-        node = children[i].node;
-        step.taken = i;
+        if (taken > 0) from = child.first;
+        step.taken = taken;
+        step.taken_at = taken_at;
+        step.elements = child.elements;
     }
-    return found;
+    return {std::string(from), std::string(to), before, child.elements};
 }
 
 Counts::Stretch Counts::find(std::string_view key) {
-    return descend([key](std::string_view first, uint64_t) { return key >= first; });
+    return descend([key](std::string_view first, uint64_t) { return !is_less(key, first); });
 }
 
 Counts::Stretch Counts::find(uint64_t place) {
@@ -81,16 +96,39 @@ std::vector<Counts::Child> Counts::store(std::span<const Child> children, uint64
     return nodes;
 }
 
+// The child on the path at the lowest of so many levels has this number of elements now.
+void Counts::recount(size_t levels, uint64_t elements) {
+    constexpr size_t kVarintBytesMost = 10;
+    if (levels == 0) return;
+    const uint64_t change = elements - path_[levels - 1].elements;  // wraps if they become fewer
+    for (const Step& step : std::span(path_).first(levels)) {
+        std::string_view rest = step.record.view().substr(step.taken_at);
+        take_varint(rest);
+        wire::Writer out(step.record.size() + kVarintBytesMost);
+        out.raw(step.record.view().substr(0, step.taken_at)).varint(step.elements + change);
+        records_.put(step.key, out.raw(rest).take());
+    }
+}
+
 void Counts::replace(std::span<const Stretch> stretches) {
-    std::vector<Child> made;
+    if (stretches.size() == 1) return recount(path_.size(), stretches[0].elements);
+    std::vector<Child> made, children;
     made.reserve(stretches.size());
     for (const Stretch& stretch : stretches)
         made.push_back({stretch.elements, 0, stretch.from});
-    for (auto step = path_.rbegin(); step != path_.rend(); ++step) {
-        const auto old = step->children.begin() + static_cast<std::ptrdiff_t>(step->taken);
+    for (size_t level = path_.size(); level-- > 0;) {
+        const Step& step = path_[level];
+        children.clear();
+        children.reserve(kChildrenMost + 1);
+        for (std::string_view left = step.record.view(); !left.empty();) {
+            CHECK(children.size() < kChildrenMost, "a full node is divided");
+            children.push_back(take_child(left));
+        }
+        const auto old = children.begin() + static_cast<std::ptrdiff_t>(step.taken);
         if (!made.empty()) made.front().first = old->first;
-        step->children.insert(step->children.erase(old), made.begin(), made.end());
-        made = store(step->children, step->node);
+        children.insert(children.erase(old), made.begin(), made.end());
+        made = store(children, step.node);
+        if (made.size() == 1) return recount(level, made[0].elements);
     }
     if (made.empty()) shape.levels = 0;
     for (; made.size() > 1; ++shape.levels)

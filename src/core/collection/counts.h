@@ -7,6 +7,7 @@
 // 1. Node 0 is the root. The children of the lowest level are the stretches.
 // 2. The first child of a node begins where the node does, whatever key it has.
 // 3. A child is removed when it is empty. Children are never merged.
+// 4. A node is decoded only if it gains or loses a child. Other changes replace one number in it.
 #pragma once
 
 #include <span>
@@ -46,13 +47,16 @@ private:
         std::string_view first;
     };
     struct Step {
-        uint64_t node;
-        Bytes record;  // which the children point into
-        std::vector<Child> children;
-        size_t taken;
+        uint64_t node = 0;
+        Bytes key, record;
+        size_t taken = 0;       // the number of the child on the path
+        size_t taken_at = 0;    // where that child begins in the record
+        uint64_t elements = 0;  // of that child
     };
+    static Child take_child(std::string_view& record);
     template <typename IsBehind>
     Stretch descend(IsBehind is_behind);
+    void recount(size_t levels, uint64_t elements);
     std::vector<Child> store(std::span<const Child> children, uint64_t node);
     Bytes key_of(uint64_t node) const;
 
