@@ -78,6 +78,12 @@ public:
     bool unique() const { return buffer_ && buffer_->refs.load(std::memory_order_acquire) == 1; }
     // A copy of its own if this slice is a small part of its buffer; else itself.
     Bytes compact() const;
+    // Drops up to `count` first bytes. Unlike suffix(), it does not change the reference count.
+    void remove_prefix(size_t count) {
+        if (count > size_) count = size_;
+        data_ += count;
+        size_ -= count;
+    }
 
     friend bool operator==(const Bytes& a, const Bytes& b) { return a.view() == b.view(); }
     friend std::strong_ordering operator<=>(const Bytes& a, const Bytes& b) {

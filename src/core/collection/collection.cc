@@ -26,8 +26,15 @@ Collection Collection::replacing(Run& run, size_t key, Type type, Deadline deadl
     return fresh;
 }
 
-Bytes Collection::prefix(Space space) const {
-    return element_prefix(space, run_.keys[key_], id_.view());
+Bytes Collection::key(Space space, std::string_view own, std::string_view more) const {
+    BytesBuilder out(kElementPrefixBytes + own.size() + more.size());
+    uint8_t* const place = out.extend(kDataPrefixBytes);
+    std::memcpy(place, run_.keys[key_].data(), kDataPrefixBytes);
+    place[0] = static_cast<uint8_t>(space);
+    out.append(id_.view());
+    out.append(own);
+    out.append(more);
+    return out.take();
 }
 
 void Collection::spread() {
@@ -36,15 +43,11 @@ void Collection::spread() {
     elements().put(prefix(Space::Elements), root_of(run_.keys[key_]));
 }
 
-void Collection::store(std::string_view content) {
-    BytesBuilder value(kCollectionHeadBytes + content.size());
-    value.push_back(static_cast<uint8_t>(is_spread() ? Form::Spread : Form::Inline));
-    value.append(id_.view());
-    value.append(content);
-    run_.put(run_.keys[key_], {.type = type_,
-                               .expiry_ms = expiry_ms_,
-                               .value = value.take(),
-                               .fields_due_ms = fields_due_ms_});
+void Collection::store(std::string_view content, std::string_view more, std::string_view last) {
+    const auto form = static_cast<char>(is_spread() ? Form::Spread : Form::Inline);
+    run_.put(run_.keys[key_],
+             {.type = type_, .expiry_ms = expiry_ms_, .fields_due_ms = fields_due_ms_},
+             {{&form, 1}, id_.view(), content, more, last});
 }
 
 void Collection::remove() {

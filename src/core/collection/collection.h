@@ -10,6 +10,8 @@
 //                        {Form::Spread}{id}{what the type keeps}
 #pragma once
 
+#include <array>
+
 #include "core/store/run.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
@@ -41,7 +43,9 @@ public:
     wire::Reader content() const { return wire::Reader(content_); }
     Layer& elements() const { return run_.elements; }
     // What the keys of its elements begin with in that space.
-    Bytes prefix(Space space) const;
+    Bytes prefix(Space space) const { return key(space, {}); }
+    // The key of an element, whose own part is `own` followed by `more`.
+    Bytes key(Space space, std::string_view own, std::string_view more = {}) const;
     Type type() const { return type_; }
     // True if the cluster may remove elements by ranges.
     bool can_cut() const { return is_spread() && run_.context.level >= Level::Overtaking; }
@@ -53,7 +57,8 @@ public:
     // Record::fields_due_ms, which store() writes.
     int64_t fields_due_ms() const { return fields_due_ms_; }
     void set_fields_due_ms(int64_t at_ms) { fields_due_ms_ = at_ms; }
-    void store(std::string_view content);
+    // Writes the record of the key, in which the type keeps these parts, one after the other.
+    void store(std::string_view content, std::string_view more = {}, std::string_view last = {});
     // Deletes the key, if it is there.
     void remove();
 
@@ -91,6 +96,21 @@ inline std::string_view take_text(std::string_view& bytes) {
     bytes.remove_prefix(text.size());
     return text;
 }
+
+// An encoded number that needs no allocation.
+class Varint {
+public:
+    explicit Varint(uint64_t number) {
+        for (; number >= 0x80; number >>= 7)
+            bytes_[size_++] = static_cast<char>(number | 0x80);
+        bytes_[size_++] = static_cast<char>(number);
+    }
+    std::string_view view() const { return {bytes_.data(), size_}; }
+
+private:
+    std::array<char, 10> bytes_{};
+    size_t size_ = 0;
+};
 
 // Visits what is in the range, until the visitor returns false. Large values are read a few at a
 // time.

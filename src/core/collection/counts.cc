@@ -21,7 +21,7 @@ bool is_less(std::string_view a, std::string_view b) {
 }  // namespace
 
 Bytes Counts::key_of(uint64_t node) const {
-    return wire::Writer(prefix_.size() + 4).raw(prefix_.view()).varint(node).take();
+    return collection_.key(Space::Counts, Varint(node).view());
 }
 
 inline Counts::Child Counts::take_child(std::string_view& record) {
@@ -98,14 +98,14 @@ std::vector<Counts::Child> Counts::store(std::span<const Child> children, uint64
 
 // The child on the path at the lowest of so many levels has this number of elements now.
 void Counts::recount(size_t levels, uint64_t elements) {
-    constexpr size_t kVarintBytesMost = 10;
     if (levels == 0) return;
     const uint64_t change = elements - path_[levels - 1].elements;  // wraps if they become fewer
     for (const Step& step : std::span(path_).first(levels)) {
         std::string_view rest = step.record.view().substr(step.taken_at);
         take_varint(rest);
-        wire::Writer out(step.record.size() + kVarintBytesMost);
-        out.raw(step.record.view().substr(0, step.taken_at)).varint(step.elements + change);
+        const Varint number(step.elements + change);
+        wire::Writer out(step.taken_at + number.view().size() + rest.size());
+        out.raw(step.record.view().substr(0, step.taken_at)).raw(number.view());
         records_.put(step.key, out.raw(rest).take());
     }
 }

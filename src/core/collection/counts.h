@@ -29,7 +29,7 @@ public:
     };
 
     explicit Counts(Collection& collection)
-        : records_(collection.elements()), prefix_(collection.prefix(Space::Counts)) {}
+        : collection_(collection), records_(collection.elements()) {}
 
     // Without levels, these find an empty stretch over everything.
     Stretch find(std::string_view key);
@@ -60,8 +60,8 @@ private:
     std::vector<Child> store(std::span<const Child> children, uint64_t node);
     Bytes key_of(uint64_t node) const;
 
+    const Collection& collection_;
     Layer& records_;
-    const Bytes prefix_;
     std::vector<Step> path_;  // from the root
 };
 

@@ -34,7 +34,6 @@ Members::Members(Collection& collection, Values values) : collection_(collection
     }
     size_ = in.varint();
     CHECK(size_ <= kElementsMost, "the members fit on a disk");
-    prefix_ = collection.prefix(Space::Elements);
     if (collection.type() == Type::SortedSet && collection.fields_due_ms()) {
         leftovers_ = in.varint();
         swept_ = in.varint();
@@ -52,18 +51,11 @@ wire::Reader Members::rest_in(const Record& record) {
     return in;
 }
 
-Bytes Members::key_at(uint64_t place) const {
-    BytesBuilder key(kNameAt);
-    key.append(prefix_.view());
-    append_big_endian(key, place, kPlaceBytes);
-    return key.take();
+Bytes Members::key_at(uint64_t place, std::string_view name) const {
+    return collection_.key(Space::Elements, big_endian(place, kPlaceBytes), name);
 }
 
 uint64_t Members::place_of(std::string_view name) { return stable_hash(name) >> (64 - kPlaceBits); }
-
-Bytes Members::key_of(std::string_view name) const {
-    return element_key(key_at(place_of(name)), name);
-}
 
 Member Members::member_of(const Pair& pair) const { return {pair.key.suffix(kNameAt), pair.value}; }
 
@@ -189,8 +181,8 @@ void Members::sweep() {
 std::vector<Pair> Members::records_from(uint64_t& cursor, size_t count) const {
     const uint64_t from = std::exchange(cursor, 0);
     if (from >> kPlaceBits) return {};
-    const Bytes end = after_prefix(prefix_);
-    const Bytes begin = from ? key_at(from) : next_key(prefix_);
+    const Bytes end = end_key();
+    const Bytes begin = from ? key_at(from) : first_key();
     std::vector<Pair> pairs = collection_.elements().range(begin, end, count + 1, Direction::Up);
     if (pairs.size() <= count) return pairs;
     const uint64_t last = place_in(pairs.back().key);
@@ -230,14 +222,14 @@ Member Members::choose_spread(Prng& random, bool& crowded) const {
     for (int tries = 0;; ++tries) {
         const uint64_t stretch = random.below(stretches);
         crowded = crowded || tries > kTriesMax;
-        const Bytes to = crowded || stretch + 1 == stretches ? after_prefix(prefix_)
-                                                             : key_at((stretch + 1) * width);
+        const Bytes to =
+            crowded || stretch + 1 == stretches ? end_key() : key_at((stretch + 1) * width);
         const auto found =
             collection_.elements().range(key_at(stretch * width), to, kMost, Direction::Up);
         const uint64_t seat = random.below(std::max<uint64_t>(crowded ? 1 : kSeats, found.size()));
         if (seat < found.size()) return member_of(found[seat]);
         if (!crowded) continue;
-        const auto last = collection_.elements().range(next_key(prefix_), to, 1, Direction::Down);
+        const auto last = collection_.elements().range(first_key(), to, 1, Direction::Down);
         CHECK(!last.empty(), "a collection that counts members has one");
         return member_of(last.front());
     }
@@ -257,7 +249,7 @@ std::vector<Member> Members::choose(size_t count, bool distinct, Prng& random) c
     if (size_ == 0) return chosen;
     collection_.elements().expect(kChosenWork * std::min(count, distinct ? size_ : count));
     bool crowded = false;
-    if (!distinct) {
+    if (!distinct || (count == 1 && collection_.is_spread() && size_ >= kDrawCost)) {
         const std::vector<Member> small = unpacked();
         while (wants_more())
             take(collection_.is_spread() ? choose_spread(random, crowded)
@@ -297,7 +289,6 @@ bool Members::must_spread() const {
 
 void Members::spread() {
     collection_.spread();
-    prefix_ = collection_.prefix(Space::Elements);
     for (Member& member : unpacked())
         collection_.elements().put(key_of(member.name.view()), std::move(member.value));
     packed_ = {};
@@ -306,13 +297,13 @@ void Members::spread() {
 void Members::store(std::string_view rest) {
     if (size_ == 0) return collection_.remove();
     if (must_spread()) spread();
-    wire::Writer out(packed_.size() + rest.size() + 32);
-    out.varint(size_);
-    if (leftovers_)
-        out.varint(leftovers_).varint(swept_);
-    else if (collection_.type() == Type::SortedSet)
-        collection_.set_fields_due_ms(0);
-    collection_.store(out.raw(packed_.view()).raw(rest).view());
+    const Varint size(size_);
+    if (leftovers_) {  // of a spread set, which has nothing packed
+        wire::Writer sweep;
+        return collection_.store(size.view(), sweep.varint(leftovers_).varint(swept_).view(), rest);
+    }
+    if (collection_.type() == Type::SortedSet) collection_.set_fields_due_ms(0);
+    collection_.store(size.view(), packed_.view(), rest);
 }
 
 }  // namespace asterias::kv

@@ -70,8 +70,11 @@ public:
     void store(std::string_view rest = {});
 
 private:
-    Bytes key_of(std::string_view name) const;
-    Bytes key_at(uint64_t place) const;
+    Bytes key_of(std::string_view name) const { return key_at(place_of(name), name); }
+    Bytes key_at(uint64_t place, std::string_view name = {}) const;
+    // All members of a spread collection lie from the first key to before the end.
+    Bytes first_key() const { return collection_.key(Space::Elements, {"\0", 1}); }
+    Bytes end_key() const { return after_prefix(collection_.prefix(Space::Elements)); }
     Member member_of(const Pair& pair) const;
     Member choose_spread(Prng& random, bool& crowded) const;
     bool is_leftover(std::string_view name, const Bytes& value) const {
@@ -95,7 +98,6 @@ private:
     const Values values_;
     uint64_t size_ = 0;
     Bytes packed_;  // the members of a small one, as they are stored
-    Bytes prefix_;  // of a spread one
     uint64_t leftovers_ = 0;
     uint64_t swept_ = 0;  // the cursor at which sweep() goes on
     Bytes rest_;
@@ -108,11 +110,10 @@ void Members::visit(Visit visit) const {
             if (!visit(member_of(take_packed(left)))) return;
         return;
     }
-    for_each(collection_.elements(), next_key(prefix_), after_prefix(prefix_),
-             [&](const Pair& pair) {
-                 const Member member = member_of(pair);
-                 return is_leftover(member.name.view(), member.value) || visit(member);
-             });
+    for_each(collection_.elements(), first_key(), end_key(), [&](const Pair& pair) {
+        const Member member = member_of(pair);
+        return is_leftover(member.name.view(), member.value) || visit(member);
+    });
 }
 
 }  // namespace asterias::kv

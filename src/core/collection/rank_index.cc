@@ -20,7 +20,7 @@ std::string behind(std::string_view subkey) {
 }  // namespace
 
 RankIndex::RankIndex(Collection& collection, Space space, wire::Reader& in)
-    : collection_(collection), elements_(collection.prefix(space)), counts_(collection) {
+    : collection_(collection), space_(space), counts_(collection) {
     if (in.at_end()) return;
     size_ = in.varint();
     CHECK(size_ <= kElementsMost, "the elements fit on a disk");
@@ -122,7 +122,7 @@ void RankIndex::insert(std::string_view subkey, Bytes value) {
 }
 
 void RankIndex::replace(std::string_view subkey, Bytes value) {
-    collection_.elements().put(element_key(elements_, subkey), std::move(value));
+    collection_.elements().put(key_of(subkey), std::move(value));
 }
 
 void RankIndex::fill(const std::vector<Pair>& elements) {
@@ -143,7 +143,7 @@ void RankIndex::erase(const std::vector<Pair>& neighbours) {
         End* end = end_at(it->key.view());
         const Counts::Stretch stretch = end ? Counts::Stretch() : stretch_at(it->key.view());
         do {
-            collection_.elements().remove(element_key(elements_, it->key.view()));
+            collection_.elements().remove(key_of(it->key.view()));
             CHECK(size_ > 0, "an element that is erased was counted");
             --size_;
         } while (++it != neighbours.end() && !end &&
@@ -167,14 +167,14 @@ uint64_t RankIndex::cut(std::string_view from, std::string_view to) {
     std::string at(from);
     if (ends_inside(stretch)) {
         erase(range(from, stretch.to, kAll, Direction::Up));
-        const Bytes first_whole = element_key(elements_, stretch.to);
+        const Bytes first_whole = key_of(stretch.to);
         for (at = stretch.to; ends_inside(stretch = stretch_at(at)); at = stretch.to) {
             collection_.elements().expect(kStretchWork);
             CHECK(stretch.elements <= size_, "a stretch is a part of its order");
             size_ -= stretch.elements;
             recount(stretch, -static_cast<int64_t>(stretch.elements));
         }
-        collection_.elements().remove_range(first_whole, element_key(elements_, at));
+        collection_.elements().remove_range(first_whole, key_of(at));
     }
     erase(range(at, end, kAll, Direction::Up));
     if (from_low) low_ = std::max(low_, end);
@@ -218,10 +218,9 @@ std::vector<Pair> RankIndex::range(std::string_view from, std::string_view to, s
     const bool from_low = from <= low_, to_high = to.empty() || to >= high_;
     const std::string_view first = from_low ? low_ : from, end = to_high ? high_ : to;
     if (size_ == 0 || first >= end) return {};
-    auto found = collection_.elements().range(element_key(elements_, first),
-                                              element_key(elements_, end), limit, direction);
+    auto found = collection_.elements().range(key_of(first), key_of(end), limit, direction);
     for (Pair& pair : found)
-        pair.key = pair.key.suffix(elements_.size());
+        pair.key.remove_prefix(kElementPrefixBytes);
     const bool up = direction == Direction::Up;
     if (!found.empty() && up && from_low) low_ = found.front().key.str();
     if (!found.empty() && !up && to_high) high_ = behind(found.front().key.view());

@@ -63,6 +63,7 @@ private:
         std::string bound;   // where it meets its neighbour, or empty if that is not known
         int64_t change = 0;  // of its elements, which the counts lack
     };
+    Bytes key_of(std::string_view subkey) const { return collection_.key(space_, subkey); }
     End* end_at(std::string_view subkey);
     void settle();
     Counts::Stretch stretch_at(std::string_view subkey);
@@ -73,7 +74,7 @@ private:
     void narrow(std::string_view first, std::string_view last);
 
     Collection& collection_;
-    const Bytes elements_;  // what the keys begin with
+    const Space space_;
     Counts counts_;
     uint64_t size_ = 0;
     End first_, last_;

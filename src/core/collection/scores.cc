@@ -45,7 +45,7 @@ Bytes position(double score, std::string_view member) {
 }
 
 bool is_ordered(Collection& set, std::string_view name, const Bytes& value) {
-    const Bytes key = element_key(set.prefix(Space::Order), position(score_of(value), name).view());
+    const Bytes key = set.key(Space::Order, position(score_of(value), name).view());
     return set.elements().get(key).has_value();
 }
 

@@ -178,8 +178,13 @@ uint64_t encoded_bytes(const Record& record) {
            (record.fields_due_ms ? kExpiryBytes : 0) + record.value_bytes();
 }
 
-Bytes encode(const Record& record) {
-    wire::Writer out(kRecordHeadBytes + record.value.size());
+Bytes encode(const Record& record) { return encode(record, {}); }
+
+Bytes encode(const Record& record, std::initializer_list<std::string_view> more) {
+    size_t bytes = kRecordHeadBytes + record.value.size();
+    for (const std::string_view part : more)
+        bytes += part.size();
+    wire::Writer out(bytes);
     const int flags = (record.expiry_ms ? kHasExpiry : 0) | (record.in_pieces ? kInPieces : 0) |
                       (record.fields_due_ms ? kHasFieldsDue : 0);
     out.u8(kFormat).u8(static_cast<uint8_t>(flags)).u8(static_cast<uint8_t>(record.type));
@@ -187,6 +192,8 @@ Bytes encode(const Record& record) {
     if (record.expiry_ms) out.u64(static_cast<uint64_t>(record.expiry_ms));
     if (record.fields_due_ms) out.u64(static_cast<uint64_t>(record.fields_due_ms));
     out.raw(record.value.view());
+    for (const std::string_view part : more)
+        out.raw(part);
     return out.take();
 }
 

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <initializer_list>
 #include <optional>
 #include <vector>
 
@@ -146,6 +147,8 @@ std::string_view spread_id(const Record& record);
 uint64_t spread_size(const Record& record);
 
 Bytes encode(const Record& record);
+// The same, with `more` behind its value.
+Bytes encode(const Record& record, std::initializer_list<std::string_view> more);
 // Of an encoded record.
 Type type_of(std::string_view record);
 HybridTime commit_time_of(std::string_view record);

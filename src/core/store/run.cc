@@ -32,10 +32,10 @@ bool Run::has_other_type(Type type) const {
     });
 }
 
-void Run::put(Bytes key, Record record) {
+void Run::put(Bytes key, Record record, std::initializer_list<std::string_view> more) {
     record.commit_time = context.commit_time;
     record.version = context.revision;
-    writes.push_back({std::move(key), encode(record)});
+    writes.push_back({std::move(key), encode(record, more)});
 }
 
 void Run::set_expiry(size_t i, int64_t expiry_ms) {
@@ -70,15 +70,19 @@ void Run::finish(Reply& reply) {
 void Run::note_garbage() {
     if (std::ranges::none_of(records_, [](const Record* r) { return r && !spread_id(*r).empty(); }))
         return;
-    std::set<std::string_view> written, named;
-    for (const auto& write : writes) {
-        written.insert(write.key.view());
-        named.insert(collection_of(write.record.view()));
-    }
+    std::set<std::string_view> written, named;  // not for one write, which most commands have
+    const Write* const only = writes.size() == 1 ? &writes.front() : nullptr;
+    if (!only)
+        for (const auto& write : writes) {
+            written.insert(write.key.view());
+            named.insert(collection_of(write.record.view()));
+        }
     for (size_t i = 0; i < keys.size(); ++i) {
         const std::string_view id = records_[i] ? spread_id(*records_[i]) : std::string_view();
-        if (id.empty() || !written.contains(keys[i].view())) continue;
-        if (named.contains(id) && !MUTANT(kv_renamed_as_garbage)) continue;
+        if (id.empty() || !(only ? only->key == keys[i] : written.contains(keys[i].view())))
+            continue;
+        const bool is_named = only ? collection_of(only->record.view()) == id : named.contains(id);
+        if (is_named && !MUTANT(kv_renamed_as_garbage)) continue;
         elements.put(garbage_key(context.group, keys[i], id), kPresent);
     }
 }

@@ -42,8 +42,8 @@ public:
     bool is_past(const Record& record) const;                     // its deadline
     // A live record holds anything else than that.
     bool has_other_type(Type type) const;
-    // Writes the record, with the time and the revision of this command.
-    void put(Bytes key, Record record);
+    // Writes the record, with the time and the revision of this command. `more` follows its value.
+    void put(Bytes key, Record record, std::initializer_list<std::string_view> more = {});
     // Writes the record of keys[i] again, with another deadline.
     void set_expiry(size_t i, int64_t expiry_ms);
     void remove(size_t i) { writes.push_back({keys[i], {}}); }
