@@ -83,14 +83,44 @@ List::List(Run& run, size_t key) : run_(run), key_(key) {
         ranks_.emplace(*collection_, Space::Elements, in);
         return;
     }
-    const uint64_t count = in.varint();
-    inline_.reserve(std::min<uint64_t>(count, kInlineElementsMax) + 1);
-    for (uint64_t left = count; left > 0 && in.ok(); --left)
+    packed_size_ = in.varint();
+    packed_ = in.raw(in.remaining());
+    CHECK(packed_size_ <= packed_.size(), "each element takes at least one byte");
+}
+
+std::vector<Bytes>& List::unpacked() {
+    if (packed_size_ == 0) return inline_;
+    inline_.reserve(packed_size_ + 1);
+    for (wire::Reader in(std::move(packed_)); packed_size_ > 0; --packed_size_)
         inline_.push_back(in.bytes());
+    return inline_;
+}
+
+void List::push_packed(Side side, const Bytes& value) {
+    wire::Writer out(packed_.size() + value.size() + sizeof(uint32_t));
+    if (side == Side::Left)
+        out.bytes(value).raw(packed_.view());
+    else
+        out.raw(packed_.view()).bytes(value);
+    packed_ = out.take();
+    ++packed_size_;
+}
+
+Bytes List::pop_packed(Side side) {
+    const std::string_view all = packed_.view();
+    std::string_view rest = all;
+    --packed_size_;
+    for (uint64_t skipped = 0; side == Side::Right && skipped < packed_size_; ++skipped)
+        take_text(rest);
+    const size_t begin = all.size() - rest.size(), bytes = take_text(rest).size();
+    const size_t end = all.size() - rest.size();
+    Bytes value = packed_.slice(end - bytes, bytes);
+    packed_ = side == Side::Left ? packed_.suffix(end) : packed_.slice(0, begin);
+    return value;
 }
 
 Bytes List::long_key(const Bytes& position) const {
-    return element_key(collection_->prefix(Space::Order), position.view());
+    return collection_->key(Space::Order, position.view());
 }
 
 // Returns what is to stand at that position, and puts a long value in its own place.
@@ -166,7 +196,7 @@ void List::visit(uint64_t place, uint64_t count, const std::function<bool(const 
     if (place >= size()) return;
     count = std::min(count, size() - place);
     if (!ranks_) {
-        for (; count > 0 && visitor(inline_[place]); --count)
+        for (const std::vector<Bytes>& values = unpacked(); count > 0 && visitor(values[place]); --count)
             ++place;
         return;
     }
@@ -186,7 +216,7 @@ void List::find(const Bytes& value, Side from, uint64_t compared,
     const auto place = [&] { return from == Side::Left ? seen : last - seen; };
     if (!ranks_) {
         for (compared = std::min(compared, size()); seen < compared; ++seen)
-            if (inline_[place()] == value && !visitor(place())) return;
+            if (unpacked()[place()] == value && !visitor(place())) return;
         return;
     }
     walk(from, [&](const Pair& element) {
@@ -196,7 +226,11 @@ void List::find(const Bytes& value, Side from, uint64_t compared,
 }
 
 void List::push(Side side, std::span<const Bytes> values) {
+    if (packed_size_ > 0 && values.size() == 1 && values[0].size() <= kInlineBytesMax &&
+        fits_packed())
+        return push_packed(side, values[0]);
     if (!ranks_) {
+        unpacked();
         if (side == Side::Left)
             inline_.insert(inline_.begin(), values.rbegin(), values.rend());
         else
@@ -213,8 +247,12 @@ void List::push(Side side, std::span<const Bytes> values) {
 
 std::optional<std::vector<Bytes>> List::pop(Side side, uint64_t count) {
     std::vector<Bytes> popped;
+    if (packed_size_ > 0 && count == 1) {
+        popped.push_back(pop_packed(side));
+        return popped;
+    }
     if (!ranks_) {
-        for (; count > 0; --count) {
+        for (unpacked(); count > 0; --count) {
             const auto outermost = side == Side::Left ? inline_.begin() : inline_.end() - 1;
             popped.push_back(std::move(*outermost));
             inline_.erase(outermost);
@@ -256,7 +294,7 @@ void List::drop(Side side, uint64_t count) {
 
 void List::set(uint64_t place, const Bytes& value) {
     if (!ranks_) {
-        inline_[place] = value;
+        unpacked()[place] = value;
         return;
     }
     const Pair old = ranks_->at(place, 1).front();
@@ -266,6 +304,7 @@ void List::set(uint64_t place, const Bytes& value) {
 
 bool List::insert(uint64_t pivot, Side side, const Bytes& value) {
     const uint64_t place = pivot + (side == Side::Right);
+    unpacked();
     if (ranks_ && place > 0 && place < size()) {
         const auto neighbours = ranks_->at(place - 1, 2);
         const Bytes position = between(neighbours[0].key, neighbours[1].key);
@@ -285,6 +324,7 @@ bool List::insert(uint64_t pivot, Side side, const Bytes& value) {
 std::optional<uint64_t> List::remove(const Bytes& value, Side from, uint64_t most) {
     uint64_t removed = 0;
     if (!ranks_) {
+        unpacked();
         const auto goes = [&](const Bytes& other) {
             return removed < most && other == value && ++removed;
         };
@@ -332,6 +372,8 @@ bool List::keep(uint64_t first, uint64_t count) {
 // The elements that there were become garbage.
 void List::clear() {
     ranks_.reset();
+    packed_ = {};
+    packed_size_ = 0;
     inline_.clear();
     collection_.emplace(Collection::replacing(run_, key_, Type::List, Collection::Deadline::Kept));
 }
@@ -391,9 +433,11 @@ void List::spread() {
 
 void List::store() {
     if (size() == 0) return collection_->remove();
-    const size_t bytes = bytes_of(inline_);
+    if (packed_size_ > 0 && fits_packed())
+        return collection_->store(Varint(packed_size_).view(), packed_.view());
+    const size_t bytes = bytes_of(unpacked());
     if (inline_.size() > kInlineElementsMax || bytes > kInlineBytesMax) spread();
-    wire::Writer out(bytes + 3 * inline_.size() + 16);
+    wire::Writer out(bytes + 3 * inline_.size() + 64);
     if (ranks_) {
         ranks_->write(out);
     } else {

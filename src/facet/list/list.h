@@ -35,7 +35,7 @@ public:
     List& operator=(const List&) = delete;
 
     bool is_other_type() const { return collection_->is_other_type(); }
-    uint64_t size() const { return ranks_ ? ranks_->size() : inline_.size(); }
+    uint64_t size() const { return ranks_ ? ranks_->size() : packed_size_ + inline_.size(); }
 
     // Visits up to `count` values from a place on, until the visitor returns false.
     void visit(uint64_t place, uint64_t count, const std::function<bool(const Bytes&)>& visitor);
@@ -78,6 +78,15 @@ private:
     void cut(const Bytes& from, const Bytes& to);
     void drop(Side side, uint64_t count);
 
+    // The values of a small list, which are decoded by the first call.
+    std::vector<Bytes>& unpacked();
+    void push_packed(Side side, const Bytes& value);
+    Bytes pop_packed(Side side);
+    // False does not mean that the list is too large, because the lengths count here, too.
+    bool fits_packed() const {
+        return packed_size_ <= kInlineElementsMax && packed_.size() <= kInlineBytesMax;
+    }
+
     void clear();
     bool rebuild(uint64_t first, uint64_t count, size_t bytes_most);
     std::optional<uint64_t> rebuild_without(const Bytes& value, Side from, uint64_t most);
@@ -86,6 +95,9 @@ private:
     Run& run_;
     const size_t key_;
     std::optional<Collection> collection_;  // always there
+    // A small list is either packed, as it is stored, or decoded. Its ends change in both forms.
+    Bytes packed_;
+    uint64_t packed_size_ = 0;
     std::vector<Bytes> inline_;
     std::optional<RankIndex> ranks_;  // of a spread one
 };
