@@ -232,12 +232,15 @@ Reply lrange(Run& run) {
     const Stretch wanted = stretch_of(start, stop, list.size());
     Reply reply = Reply::list();
     size_t bytes = 0;
-    list.visit(wanted.first, wanted.count, [&](const Bytes& value) {
+    constexpr uint64_t kReservedMost = 1024;
+    reply.items.reserve(std::min(wanted.count, kReservedMost));
+    list.visit(wanted.first, wanted.count, [&](Bytes value) {
         bytes += reply_bytes(value.size());
-        reply.items.push_back(Reply::bulk(value));
+        reply.items.push_back(Reply::bulk(std::move(value)));
         return bytes <= kReplyBytesMax;
     });
-    return bytes <= kReplyBytesMax ? reply : Reply::error(kReplyTooLong);
+    if (bytes > kReplyBytesMax) return Reply::error(kReplyTooLong);
+    return reply;
 }
 
 Reply lset(Run& run) {

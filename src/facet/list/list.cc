@@ -135,9 +135,12 @@ Bytes List::stored(const Bytes& position, const Bytes& value) {
     return out.take();
 }
 
-Bytes List::value_of(const Pair& element) const {
-    if (element.value[0] == kShort) return element.value.suffix(1);
-    auto value = collection_->elements().get(long_key(element.key));
+Bytes List::value_of(const Bytes& position, Bytes stored) const {
+    if (stored[0] == kShort) {
+        stored.remove_prefix(1);
+        return stored;
+    }
+    auto value = collection_->elements().get(long_key(position));
     CHECK(value.has_value(), "a long value lies at the position of its element");
     return std::move(*value);
 }
@@ -192,11 +195,12 @@ void List::walk(Side from, Visit visit) {
     }
 }
 
-void List::visit(uint64_t place, uint64_t count, const std::function<bool(const Bytes&)>& visitor) {
+void List::visit(uint64_t place, uint64_t count, const std::function<bool(Bytes)>& visitor) {
     if (place >= size()) return;
     count = std::min(count, size() - place);
     if (!ranks_) {
-        for (const std::vector<Bytes>& values = unpacked(); count > 0 && visitor(values[place]); --count)
+        for (const std::vector<Bytes>& values = unpacked(); count > 0 && visitor(values[place]);
+             --count)
             ++place;
         return;
     }
@@ -204,8 +208,8 @@ void List::visit(uint64_t place, uint64_t count, const std::function<bool(const 
     for (; count > 0; count -= found.size()) {
         const uint64_t step = std::min(count, kStepMost);
         found = found.empty() ? ranks_->at(place, step) : next(Side::Left, found.back().key, step);
-        for (const Pair& element : found)
-            if (!visitor(value_of(element))) return;
+        for (Pair& element : found)
+            if (!visitor(value_of(element.key, std::move(element.value)))) return;
     }
 }
 

@@ -38,7 +38,7 @@ public:
     uint64_t size() const { return ranks_ ? ranks_->size() : packed_size_ + inline_.size(); }
 
     // Visits up to `count` values from a place on, until the visitor returns false.
-    void visit(uint64_t place, uint64_t count, const std::function<bool(const Bytes&)>& visitor);
+    void visit(uint64_t place, uint64_t count, const std::function<bool(Bytes)>& visitor);
     // Visits the places of elements with that value, from one end on, until the visitor returns
     // false or `compared` elements were compared.
     void find(const Bytes& value, Side from, uint64_t compared,
@@ -67,7 +67,8 @@ private:
     // Elements of a spread list are pairs of a position and what stands there.
     Bytes long_key(const Bytes& position) const;
     Bytes stored(const Bytes& position, const Bytes& value);
-    Bytes value_of(const Pair& element) const;
+    Bytes value_of(const Pair& element) const { return value_of(element.key, element.value); }
+    Bytes value_of(const Bytes& position, Bytes stored) const;
     bool holds(const Pair& element, const Bytes& value) const;
     void forget_long(const Pair& element);
     void erase(Side from, std::vector<Pair> neighbours);
