@@ -425,6 +425,7 @@ void Evaluator::conclude(Round& round) {
 void Evaluator::propose(Round& round) {
     last_label_ = round.effects.commit_time;
     const LogIndex index = round.index;
+    round.merger.finish(round.effects.writes);
     if (auto size = quota_.record(last_label_)) {
         const size_t bytes = size->key.size() + size->record.size() + kWriteBytes;
         if (has_room(bytes, round)) {
@@ -814,7 +815,12 @@ void Evaluator::log_effects(std::vector<kv::Write>& writes, NewCollections fresh
         }
     }
     overlay_.put(writes, index);
-    std::ranges::move(writes, std::back_inserter(round.effects.writes));
+    for (kv::Write& write : writes) {
+        const kv::Write replaced = round.merger.add(std::move(write), round.effects.writes);
+        if (replaced.key.empty()) continue;
+        round.bytes -= replaced.key.size() + replaced.record.size() + kWriteBytes;
+        round.work += replaced.record.size();  // its bytes no longer end the round
+    }
     ++round.commands;
 }
 

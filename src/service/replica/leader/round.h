@@ -6,6 +6,7 @@
 
 #include "core/feed/event.h"
 #include "core/session/effects.h"
+#include "service/replica/cache/merger.h"
 #include "service/replica/driver/parts.h"
 #include "service/replica/limits.def"
 
@@ -33,6 +34,7 @@ struct PendingSpan {  // a read of all keys
 };
 struct Round {
     session::Effects effects;
+    Merger merger;  // of the writes in `effects`
     std::vector<PendingWrite> writes;
     std::vector<PendingRead> reads;
     std::vector<PendingSpan> spans;
