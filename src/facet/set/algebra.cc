@@ -117,7 +117,8 @@ Reply show(Run& run, Combine combine) {
         reply.items.push_back(Reply::bulk(name));
         return bytes <= kReplyBytesMax;
     });
-    return bytes <= kReplyBytesMax ? reply : Reply::error(kReplyTooLong);
+    if (bytes > kReplyBytesMax) return Reply::error(kReplyTooLong);
+    return reply;
 }
 
 Reply store(Run& run, Combine combine) {
