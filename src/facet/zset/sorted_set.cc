@@ -1,5 +1,6 @@
 #include "facet/zset/sorted_set.h"
 
+#include <charconv>
 #include <cmath>
 #include <cstdlib>
 #include <unordered_map>
@@ -261,6 +262,13 @@ Reply ScoredReply::take() {
 
 bool parse_score(std::string_view text, double& score) {
     if (text.empty() || text[0] == ' ' || (text[0] >= '\t' && text[0] <= '\r')) return false;
+    // Most scores are whole numbers, such as times, and strtod is slow. A double has these exactly.
+    constexpr size_t kExactDigits = 15;
+    if (uint64_t whole = 0; text.size() <= kExactDigits &&
+                            std::from_chars(text.begin(), text.end(), whole).ptr == text.end()) {
+        score = static_cast<double>(whole);
+        return true;
+    }
     const std::string terminated(text);
     char* end = nullptr;
     errno = 0;
