@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "base/check.h"
+#include "port/key_head.h"
 
 namespace asterias::port {
 
@@ -20,6 +21,21 @@ void keep_last_of_each_key(std::vector<EngineBatch::Op*>& ops) {
         table[at] = &op;
     }
     std::erase(ops, nullptr);
+}
+
+void sort_by_key(std::vector<EngineBatch::Op*>& ops) {
+    struct Headed {
+        KeyHead head;
+        EngineBatch::Op* op;
+    };
+    std::vector<Headed> all;
+    all.reserve(ops.size());
+    for (EngineBatch::Op* op : ops)
+        all.push_back({KeyHead(op->key.view()), op});
+    std::ranges::sort(all, [](const Headed& a, const Headed& b) {
+        return a.head.precedes(b.head, [&] { return a.op->key < b.op->key; });
+    });
+    std::ranges::transform(all, ops.begin(), &Headed::op);
 }
 
 }  // namespace
@@ -127,7 +143,7 @@ void EngineBatch::keep_last_writes() {
         for (size_t i = begin; i < end; ++i)
             run.push_back(&ops_[i]);
         keep_last_of_each_key(run);
-        std::ranges::sort(run, [](const Op* a, const Op* b) { return a->key < b->key; });
+        sort_by_key(run);
         for (Op* op : run)
             kept.push_back(std::move(*op));
         if (end < ops_.size()) kept.push_back(std::move(ops_[end]));
