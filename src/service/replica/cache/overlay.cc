@@ -151,7 +151,8 @@ bool Overlay::is_unwritten(const Bytes& key) {
 }
 
 Bytes Overlay::remember(const Bytes& key, std::string_view value) {
-    if (is_record(key.view())) return table_of(key.view()).put(key.view(), value, {});
+    if (is_record(key.view()))
+        return table_of(key.view()).put(key.view(), value, {}).suffix(key.size());
     const kv::Write write{key, Bytes::copy(value)};
     elements_.put({&write, 1}, {});
     return write.record;

@@ -136,6 +136,17 @@ TEST(RecordTable, KeepsWhatIsUsedOrUnwrittenWhileItGrowsAndShrinks) {
     }
 }
 
+TEST(RecordTable, AWriteDoesNotChangeWhatWasRead) {
+    RecordTable table;
+    table.put("key", "one", LogIndex(1));
+    table.put("key", "two", LogIndex(2));
+    const Known read = table.find("key").value();
+    table.put("key", "six", LogIndex(3));
+    EXPECT_EQ(read.value.view(), "two");
+    EXPECT_EQ(read.index, LogIndex(2));
+    EXPECT_EQ(table.find("key").value().value.view(), "six");
+}
+
 // The engine would have to step over every score that the member ever had.
 TEST(Overlay, ABusyCollectionIsNotReadFromTheEngine) {
     Leader leader(3, {}, 1024 * 1024);

@@ -1,5 +1,6 @@
 #include "service/replica/cache/record_table.h"
 
+#include <algorithm>
 #include <bit>
 
 namespace asterias::replica {
@@ -77,13 +78,20 @@ std::optional<Known> RecordTable::find(std::string_view key) {
     return Known{slot.index, slot.text.suffix(key.size())};
 }
 
-Bytes RecordTable::put(std::string_view key, std::string_view value, LogIndex index) {
+const Bytes& RecordTable::put(std::string_view key, std::string_view value, LogIndex index) {
     if (segments_.size() == 1 && segments_[0].slots.size() > kUndividedSlotsMost) divide();
     const uint32_t hash = hash_of(key);
     Segment& segment = segment_of(hash);
     if (4 * segment.size >= 3 * segment.slots.size())
         resize(segment, std::max(kSlotsLeast, 2 * segment.slots.size()));
     Slot& slot = segment.place_of(key, hash);
+    if (slot.text.size() == key.size() + value.size() && slot.text.unique()) {
+        // No reader has a slice of the old value.
+        std::ranges::copy(value, const_cast<char*>(slot.text.view().data()) + key.size());
+        slot.index = index;
+        slot.used = true;
+        return slot.text;
+    }
     segment.size += slot.text.empty();
     bytes_ -= bytes_of(slot.text);
     BytesBuilder text(key.size() + value.size());
@@ -91,7 +99,7 @@ Bytes RecordTable::put(std::string_view key, std::string_view value, LogIndex in
     text.append(value);
     slot = {text.take(), index, hash, static_cast<uint32_t>(key.size()) & 0x7FFF'FFFF, true};
     bytes_ += bytes_of(slot.text);
-    return slot.text.suffix(key.size());
+    return slot.text;
 }
 
 bool RecordTable::evict(LogIndex written, bool spare, size_t& steps) {

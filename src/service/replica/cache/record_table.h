@@ -11,8 +11,8 @@ namespace asterias::replica {
 class RecordTable {
 public:
     std::optional<Known> find(std::string_view key);
-    // Returns the table's copy of the value.
-    Bytes put(std::string_view key, std::string_view value, LogIndex index);
+    // Returns the table's copy of the key, followed by the value. It lasts until the next change.
+    const Bytes& put(std::string_view key, std::string_view value, LogIndex index);
     // As in Pages, by slots.
     bool evict(LogIndex written, bool spare, size_t& steps);
     // For a table that is not needed any more: frees some of it. True when nothing is left.
