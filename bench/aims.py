@@ -25,7 +25,7 @@ def cost(row: str, label: str, aim: float | None = None) -> Mark:
 
 MARKS = {
     "etcd": [
-        Mark("writes/s, 64", "SET : etcd", 5),
+        Mark("writes/s, 64", "SET : etcd", 6),
         cost("CPU us per write", "processor time of a SET : etcd", 0.17),
         Mark("linearizable", "GET : etcd", 10),
     ],
@@ -36,10 +36,10 @@ MARKS = {
     "http": [Mark(r"(HTTP \w+)", r"\1 : etcd", 5)],
     "failover": [cost(r"leader (killed|silent)", r"gap with the leader \1 : etcd")],
     "redis-benchmark": [
-        Mark(".* -P 1: geometric", "mean of redis-benchmark : Redis", 0.85),
-        Mark(r".* -P 1: lowest ratio, (\w+)", r"worst test, \1 : Redis", 0.5),
-        Mark(".* -P 16: geometric", "pipelined mean : Redis", 0.5),
-        Mark(r".* -P 16: lowest ratio, (\w+)", r"worst pipelined test, \1 : Redis"),
+        Mark(".* -P 1: geometric", "mean of redis-benchmark : Redis", 1),
+        Mark(r".* -P 1: lowest ratio, (\w+)", r"worst test, \1 : Redis", 0.75),
+        Mark(".* -P 16: geometric", "pipelined mean : Redis", 0.7),
+        Mark(r".* -P 16: lowest ratio, (\w+)", r"worst pipelined test, \1 : Redis", 0.45),
     ],
     "idle": [cost("one idle node, PSS", "idle memory : Redis")],
     "types": [Mark(r"(\w+).* WAIT", r"\1 : Redis 1+2", 1), Mark(r"(\w+)/", r"\1 : Redis 1+2", 0.5)],

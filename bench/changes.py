@@ -55,6 +55,7 @@ def with_history(bench: Bench, system: Asterias, choice: str) -> Figures:
 def changes(bench: Bench) -> None:
     ours, redis = bench.asterias(3), bench.make(Redis, 2)
     with bench.running(ours, redis):
+        bench.churn(ours, redis)
         beside_redis(bench, ours, redis)
         a, b = bench.alternate(
             lambda: with_history(bench, ours, "on"), lambda: with_history(bench, ours, "off")

@@ -65,6 +65,7 @@ def types(bench: Bench) -> None:
     ours, redis = bench.asterias(3), bench.make(Redis, 2)
     count = min(ELEMENTS, bench.options.keys_max)
     with bench.running(ours, redis):
+        bench.churn(ours, redis)
         for system in (ours, redis):
             for commands in (WRITES[0], WRITES[-1], "HSET user:{n/10} field{n%10} {value}"):
                 fill(bench, system, commands, count)

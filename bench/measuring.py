@@ -1,4 +1,5 @@
 """Starts the systems of a benchmark run and measures them. The modules of rows build on this."""
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -11,6 +12,13 @@ import sys
 from processes import cpu_seconds
 from systems import Asterias, AsteriasNode, Etcd
 from table import Table
+
+# The collections are those of redis-benchmark. Every pop follows a push, so no reply is empty.
+CHURN = (
+    "SET churn:{n} {value}; DEL churn:{r%100000}; SET brief:{n} {value} PX 2000;"
+    "RPUSH mylist {value}; LPOP mylist; SADD myset {r}; SPOP myset;"
+    "HSET myhash {n} {value}; HDEL myhash {r%100000}; ZADD myzset {n} {r}; ZPOPMIN myzset"
+)
 
 
 class Bench:
@@ -49,6 +57,18 @@ class Bench:
             for s in systems:
                 s.stop()
                 shutil.rmtree(s.directory, ignore_errors=True)
+
+    def churn(self, *systems):
+        """Writes, deletes and lets expire for --churn seconds, in all systems at the same time.
+        In etcd it overwrites keys."""
+
+        def run(system):
+            commands = ["--commands", CHURN] if system.protocol == "resp" else []
+            return self.load(system, "set", 16, self.options.churn, pipeline=4, more=commands)
+
+        if self.options.churn:
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                list(pool.map(run, filter(None, systems)))
 
     # -- one measurement ----------------------------------------------------------------------
     def long_seconds(self):

@@ -67,6 +67,7 @@ class Groups(Bench):
     def group_etcd(self):
         ours, etcd = self.asterias(3), self.make(Etcd)
         with self.running(ours, etcd):
+            self.churn(ours, etcd)
             run = lambda s, *a, **k: (lambda: self.load(s, *a, **k)) if s else None  # noqa: E731
             for clients in (64, 256):
                 a, b = self.alternate(run(ours, "set", clients), run(etcd, "set", clients))
@@ -91,6 +92,7 @@ class Groups(Bench):
     def group_replicated(self):
         ours, redis = self.asterias(3), self.make(Redis, 2)
         with self.running(ours, redis):
+            self.churn(ours, redis)
             for clients in (50, 256):
                 a, b = self.alternate(
                     ours and (lambda: self.load(ours, "set", clients)),
@@ -377,6 +379,7 @@ def measure(options, groups):
     print("machine: %s; %d runs of %g s" % (machine(), options.runs, options.seconds))
     flags = "--runs %d --seconds %g" % (options.runs, options.seconds)
     flags += " --keys-max %d --mib %d" % (options.keys_max, options.mib)
+    flags += " --churn %g" % options.churn if options.churn else ""
     run = pages.describe_run(pathlib.Path(ROOT), options.directory, flags)
     saved = {"machine": machine(), "run": run, "groups": {}, "failed": []}
     with tempfile.TemporaryDirectory(prefix="bench-", dir=options.directory) as directory:
@@ -430,6 +433,13 @@ def main():
     )
     parser.add_argument("--runs", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=5)
+    parser.add_argument(
+        "--churn",
+        type=float,
+        default=0,
+        help="seconds of writes and deletions before the rows etcd, replicated, types, changes and"
+        " redis-benchmark",
+    )
     parser.add_argument("--load", default=os.path.join(ROOT, "build/release/bench/asterias-load"))
     parser.add_argument(
         "--directory",
