@@ -34,21 +34,13 @@ Bytes Bytes::copy(std::string_view text) {
     return b;
 }
 
-Bytes Bytes::slice(size_t offset, size_t count) const {
-    CHECK(offset <= size_ && count <= size_ - offset, "a slice lies inside its bytes");
-    Bytes b(*this);
-    b.data_ += offset;
-    b.size_ = count;
-    return b;
+void Bytes::fail_slice() {
+    check_failed("offset + count <= size", "a slice lies inside its bytes");
 }
 
 Bytes Bytes::compact() const {
     if (!buffer_ || size_ * 2 >= buffer_->capacity) return *this;
     return copy(view());
-}
-
-BytesBuilder::BytesBuilder(size_t capacity) {
-    if (capacity > 0) buffer_ = detail::Buffer::make(capacity);
 }
 
 void BytesBuilder::grow(size_t at_least) {
@@ -62,14 +54,6 @@ void BytesBuilder::grow(size_t at_least) {
 void BytesBuilder::truncate(size_t count) {
     CHECK(count <= size_, "truncate only shrinks");
     size_ = count;
-}
-
-Bytes BytesBuilder::take() {
-    Bytes b;
-    b.buffer_ = std::exchange(buffer_, nullptr);
-    b.data_ = b.buffer_ ? b.buffer_->data() : nullptr;
-    b.size_ = std::exchange(size_, 0);
-    return b;
 }
 
 }  // namespace asterias

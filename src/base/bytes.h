@@ -24,8 +24,11 @@ struct Buffer {
 
     static Buffer* make(size_t capacity);
     void ref() { refs.fetch_add(1, std::memory_order_relaxed); }
+    // The last owner needs no locked instruction, because no other can add a reference.
     void unref() {
-        if (refs.fetch_sub(1, std::memory_order_acq_rel) == 1) destroy();
+        if (refs.load(std::memory_order_acquire) == 1 ||
+            refs.fetch_sub(1, std::memory_order_acq_rel) == 1)
+            destroy();
     }
 
 private:
@@ -72,7 +75,14 @@ public:
     std::string str() const { return std::string(view()); }
 
     // offset + count <= size().
-    Bytes slice(size_t offset, size_t count) const;
+    Bytes slice(size_t offset, size_t count) const {
+        if (offset > size_ || count > size_ - offset) [[unlikely]]
+            fail_slice();
+        Bytes b(*this);
+        b.data_ += offset;
+        b.size_ = count;
+        return b;
+    }
     Bytes suffix(size_t offset) const { return slice(offset, size_ - offset); }
     // Nobody else shares the buffer: whoever filled it may fill it again.
     bool unique() const { return buffer_ && buffer_->refs.load(std::memory_order_acquire) == 1; }
@@ -92,6 +102,8 @@ public:
 
 private:
     friend class BytesBuilder;
+    [[noreturn]] static void fail_slice();
+
     detail::Buffer* buffer_ = nullptr;
     const uint8_t* data_ = nullptr;
     size_t size_ = 0;
@@ -100,7 +112,8 @@ private:
 // A growing buffer that becomes Bytes without a copy.
 class BytesBuilder {
 public:
-    explicit BytesBuilder(size_t capacity = 0);
+    explicit BytesBuilder(size_t capacity = 0)
+        : buffer_(capacity > 0 ? detail::Buffer::make(capacity) : nullptr) {}
     BytesBuilder(BytesBuilder&& o) noexcept
         : buffer_(std::exchange(o.buffer_, nullptr)), size_(std::exchange(o.size_, 0)) {}
     BytesBuilder& operator=(BytesBuilder&& o) noexcept {
@@ -139,7 +152,13 @@ public:
     void clear() { size_ = 0; }
 
     // What was built; the builder is empty afterwards and allocates anew.
-    Bytes take();
+    Bytes take() {
+        Bytes b;
+        b.data_ = data();
+        b.buffer_ = std::exchange(buffer_, nullptr);
+        b.size_ = std::exchange(size_, 0);
+        return b;
+    }
 
 private:
     void grow(size_t at_least);
