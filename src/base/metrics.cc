@@ -21,8 +21,14 @@ std::string time_text(std::string_view name, uint64_t micros) {
 void Histogram::record_micros(uint64_t micros) {
     const size_t i = micros <= 1 ? 0 : std::bit_width(micros - 1);
     buckets_[std::min(i, kBuckets - 1)].fetch_add(1, std::memory_order_relaxed);
-    count_.fetch_add(1, std::memory_order_relaxed);
-    sum_.fetch_add(micros, std::memory_order_relaxed);
+    if (micros > 0) sum_.fetch_add(micros, std::memory_order_relaxed);
+}
+
+uint64_t Histogram::count() const {
+    uint64_t total = 0;
+    for (size_t i = 0; i < kBuckets; ++i)
+        total += bucket(i);
+    return total;
 }
 
 Registry::Metric& Registry::find(Kind kind, std::string_view name, std::string_view help,

@@ -15,6 +15,8 @@ namespace asterias {
 class Counter {
 public:
     void add(uint64_t n = 1) { value_.fetch_add(n, std::memory_order_relaxed); }
+    // The same without a locked instruction. Requires: no other thread adds to this counter.
+    void add_alone(uint64_t n = 1) { value_.store(value() + n, std::memory_order_relaxed); }
     uint64_t value() const { return value_.load(std::memory_order_relaxed); }
 
 private:
@@ -36,13 +38,13 @@ class Histogram {
 public:
     static constexpr size_t kBuckets = 32;
     void record_micros(uint64_t micros);
-    uint64_t count() const { return count_.load(std::memory_order_relaxed); }
+    uint64_t count() const;
     uint64_t sum_micros() const { return sum_.load(std::memory_order_relaxed); }
     uint64_t bucket(size_t i) const { return buckets_[i].load(std::memory_order_relaxed); }
 
 private:
     std::array<std::atomic<uint64_t>, kBuckets> buckets_{};
-    std::atomic<uint64_t> count_{0}, sum_{0};
+    std::atomic<uint64_t> sum_{0};
 };
 
 class Registry {

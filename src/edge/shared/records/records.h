@@ -22,15 +22,15 @@
 
 namespace asterias::edge {
 
-// Of one command at one door.
+// Of one command at one gateway. Only the shard of that gateway adds to them.
 struct CommandFigures {
     std::array<Counter, Histogram::kBuckets> buckets;  // of those that ran, as Histogram's
     Counter micros, rejected, failed;
 
     void ran(uint64_t took) {
         const size_t i = took <= 1 ? 0 : static_cast<size_t>(std::bit_width(took - 1));
-        buckets[std::min(i, buckets.size() - 1)].add();
-        if (took > 0) micros.add(took);
+        buckets[std::min(i, buckets.size() - 1)].add_alone();
+        micros.add_alone(took);
     }
 };
 using Figures = std::array<CommandFigures, resp::kCommandCount>;
