@@ -10,7 +10,7 @@ namespace asterias::kv {
 namespace {
 constexpr uint8_t kFormat = 1;
 constexpr uint8_t kHasExpiry = 1, kInPieces = 2, kHasFieldsDue = 4;
-constexpr size_t kHeaderBytes = 19, kExpiryBytes = 8;
+constexpr size_t kVersionAt = 11, kHeaderBytes = 19, kExpiryBytes = 8;
 static_assert(kRecordHeadBytes == kHeaderBytes + 2 * kExpiryBytes);
 static_assert(std::ranges::all_of(kTypeRows,
                                   [](const TypeRow& row) { return &row_of(row.type) == &row; }),
@@ -229,30 +229,34 @@ Excerpt excerpt(std::string_view bytes, Part part) {
 }
 
 Result<Record> decode_record(const Excerpt& part) {
-    Record r = TRY(decode_record(part.bytes));
-    r.before = part.before;
-    r.behind = part.behind;
-    return r;
+    Result<Record> record = decode_record(part.bytes);
+    if (record) {
+        record->before = part.before;
+        record->behind = part.behind;
+    }
+    return record;
 }
 
 Result<Record> decode_record(const Bytes& bytes) {
-    wire::Reader in(bytes);
-    const uint8_t format = in.u8();
-    if (in.ok() && format != kFormat)
-        return fail(Errc::Unsupported, "record format " + std::to_string(format));
-    const uint8_t flags = in.u8();
-    Record r;
-    r.type = static_cast<Type>(in.u8());
-    r.commit_time = HybridTime(in.u64());
-    r.version = Revision(in.u64());
-    if (flags & kHasExpiry) r.expiry_ms = static_cast<int64_t>(in.u64());
-    if (flags & kHasFieldsDue) r.fields_due_ms = static_cast<int64_t>(in.u64());
-    r.in_pieces = flags & kInPieces;
-    if (!in.ok() || r.type < Type::String || r.type > kLastType ||
-        (flags & ~possible_flags(r.type)))
+    const std::string_view text = bytes.view();
+    if (!bytes.empty() && bytes[0] != kFormat)
+        return fail(Errc::Unsupported, "record format " + std::to_string(bytes[0]));
+    if (bytes.size() < kHeaderBytes) return fail(Errc::Corrupt, "record header");
+    const uint8_t flags = bytes[1];
+    const Type type = type_of(text);
+    const size_t due_at = kHeaderBytes + (flags & kHasExpiry ? kExpiryBytes : 0);
+    const size_t value_at = due_at + (flags & kHasFieldsDue ? kExpiryBytes : 0);
+    if (bytes.size() < value_at || type < Type::String || type > kLastType ||
+        (flags & ~possible_flags(type)))
         return fail(Errc::Corrupt, "record header");
-    r.value = in.raw(in.remaining());
-    return r;
+    return Record{
+        .type = type,
+        .commit_time = commit_time_of(text),
+        .version = Revision(number_at(text, kVersionAt)),
+        .expiry_ms = expiry_of(text),
+        .value = bytes.suffix(value_at),
+        .fields_due_ms = flags & kHasFieldsDue ? static_cast<int64_t>(number_at(text, due_at)) : 0,
+        .in_pieces = (flags & kInPieces) != 0};
 }
 
 }  // namespace asterias::kv
