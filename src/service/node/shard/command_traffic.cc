@@ -50,19 +50,30 @@ bool CommandTraffic::forward(NodeId to, const replica::ForwardHead& head,
         return false;
     }
     const Instant now = shard_.clock().now();
+    const ShardId here = shard_.id();
+    const session::SessionId session{to, context_.identity.incarnation, head.session_shard};
+    const auto request_of = [&](const router::Departure& c) {
+        return replica::Incoming{.origin = {here, 0, c.ticket, head.epoch},
+                                 .session = session,
+                                 .low_water = head.low_water,
+                                 .sequence = c.sequence,
+                                 .deadline = now + milliseconds(c.remaining_ms),
+                                 .command = *c.command,
+                                 .given_up = head.given_up,
+                                 .stream = stream_of(c),
+                                 .freshness = c.freshness};
+    };
+    // A replica never calls the router from submit(), so `commands` stay valid.
+    if (replica::Replica* const replica =
+            context_.is_home_of(head.group) ? replicas_.find(head.group) : nullptr) {
+        for (const auto& c : commands)
+            replica->submit(request_of(c));
+        return true;
+    }
     std::vector<replica::Incoming> requests;
     requests.reserve(commands.size());
-    const ShardId here = shard_.id();
-    const Identity& self = context_.identity;
-    for (const auto& c : commands) {
-        requests.emplace_back(replica::Origin{here, 0, c.ticket, head.epoch},
-                              session::SessionId{self.node, self.incarnation, head.session_shard},
-                              head.low_water, c.sequence, now + milliseconds(c.remaining_ms),
-                              *c.command);
-        requests.back().given_up = head.given_up;
-        requests.back().stream = stream_of(c);
-        requests.back().freshness = c.freshness;
-    }
+    for (const auto& c : commands)
+        requests.push_back(request_of(c));
     deliver(head.group, std::move(requests));
     return true;
 }
@@ -135,23 +146,30 @@ void CommandTraffic::hand_to_siblings() {
 
 void CommandTraffic::answer_here(GroupId group, const replica::Origin& origin,
                                  replica::Answer&& answer) {
-    answers_out_[{origin.link, group}].emplace_back(origin.ticket, origin.epoch, std::move(answer));
+    replica::Answered answered{origin.ticket, origin.epoch, std::move(answer)};
+    if (origin.link == 0)
+        for_router_.emplace_back(group, std::move(answered));
+    else
+        answers_out_[{origin.link, group}].push_back(std::move(answered));
+}
+
+// Answers may make clients of this node send more, which may make more answers.
+void CommandTraffic::hand_to_router() {
+    constexpr size_t kAnswersKept = 4096;  // of capacity, for the next turn
+    while (!for_router_.empty()) {
+        for_router_.swap(with_router_);
+        for (auto& [group, answered] : with_router_)
+            context_.router.on_answer(group, context_.identity.node, std::move(answered));
+        with_router_.clear();
+        if (with_router_.capacity() > kAnswersKept) with_router_.shrink_to_fit();
+    }
 }
 
 void CommandTraffic::flush() {
-    // Answers may make clients of this node send more, which may make more answers.
-    while (!answers_out_.empty()) {
-        auto out = std::move(answers_out_);
-        answers_out_.clear();
-        for (auto& [key, answers] : out) {
+    while (!for_router_.empty() || !answers_out_.empty()) {
+        hand_to_router();
+        for (const auto& [key, answers] : std::exchange(answers_out_, {})) {
             const auto& [link, group] = key;
-            if (link == 0) {
-                router::Router& router = context_.router;
-                const NodeId self = context_.identity.node;
-                for (auto& a : answers)
-                    router.on_answer(group, self, std::move(a));
-                continue;
-            }
             for (size_t i = 0; i < answers.size();) {
                 rpc::LinkedFrame b((answers.size() - i) * 24);
                 b.body().varint(group.value);

@@ -49,7 +49,13 @@ private:
         replica::Answer answer;
     };
 
+    struct ForRouter {
+        GroupId group;
+        replica::Answered answered;
+    };
+
     rpc::Lane lane_of(GroupId group) const;
+    void hand_to_router();
     void hand_to_siblings();
     void deliver(GroupId group, std::vector<replica::Incoming> requests);
     void submit_here(GroupId group, std::vector<replica::Incoming> requests);
@@ -62,7 +68,9 @@ private:
     const CatalogueFollower& catalogue_;
     ReplicaSet& replicas_;
     const Peers& peers_;
-    // The answers of this turn, by connection and group.
+    // The answers of this turn for this shard's router, and those that it is being given.
+    std::vector<ForRouter> for_router_, with_router_;
+    // The answers of this turn for other nodes, by connection and group.
     std::map<std::pair<uint64_t, GroupId>, std::vector<replica::Answered>> answers_out_;
     std::map<ShardId, std::vector<ForSibling>> for_siblings_;  // the same, by shard
     Counter& relayed_commands_;
