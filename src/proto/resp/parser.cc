@@ -13,7 +13,7 @@ constexpr size_t kNotFound = std::string_view::npos;
 
 // "<type><digits>\r?" of up to nine digits without a leading zero, all of it here: nearly every
 // line. Returns the bytes of the line, or 0 for "look closer".
-size_t plain_number(std::string_view text, int64_t& number) {
+inline size_t plain_number(std::string_view text, int64_t& number) {
     const size_t most = std::min<size_t>(text.size(), 11);
     int64_t value = 0;
     size_t i = 1;
@@ -158,7 +158,25 @@ Parser::Step Parser::read_bulk_length(const Bytes& input, size_t& at) {
     return Step::Done;
 }
 
+// Takes the arguments that have arrived whole and are within all limits, which nearly all are.
+void Parser::read_whole_arguments(const Bytes& input, size_t& at) {
+    std::string_view text = input.view().substr(at);
+    for (; arguments_left_ > 0 && text.starts_with('$'); --arguments_left_) {
+        int64_t number = 0;
+        const size_t line = plain_number(text, number);
+        const auto length = static_cast<size_t>(number);
+        if (line == 0 || text.size() - line < length + 2 || number > limits_.bulk_bytes_max ||
+            request_.content_bytes() + length > limits_.request_bytes_max)
+            break;
+        request_.push_back(input.slice(input.size() - text.size() + line, length));
+        text.remove_prefix(line + length + 2);
+        scanned_ = 0;
+    }
+    at = input.size() - text.size();
+}
+
 Parser::Step Parser::read_arguments(const Bytes& input, size_t& at) {
+    if (bulk_bytes_ < 0 && authenticated_) read_whole_arguments(input, at);
     while (arguments_left_ > 0) {
         if (bulk_bytes_ < 0) {
             wanted_ = 0;

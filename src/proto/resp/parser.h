@@ -84,6 +84,7 @@ private:
     Step read_inline(const Bytes& input, size_t& at);
     Step read_argument_count(const Bytes& input, size_t& at);
     Step read_bulk_length(const Bytes& input, size_t& at);
+    void read_whole_arguments(const Bytes& input, size_t& at);
     Step read_arguments(const Bytes& input, size_t& at);
     // A number line "<type><number>\r\n"; Done sets `number` and moves `at`.
     enum class Number : uint8_t { Valid, Invalid };
