@@ -23,9 +23,10 @@ bool names_secret(std::string_view name) {
     return false;
 }
 
-void append_number(std::string& out, size_t number) {
+char* put_number(char* to, size_t number) {
     const auto n = static_cast<uint32_t>(std::min<size_t>(number, UINT32_MAX));
-    out.append(reinterpret_cast<const char*>(&n), sizeof n);
+    std::memcpy(to, &n, sizeof n);
+    return to + sizeof n;
 }
 
 class Reader {
@@ -86,15 +87,22 @@ void Secrets::look_at_hello(const resp::Request& request) {
 // The number of all arguments; of each that is kept its length and the beginning.
 void append_note(std::string& out, const resp::CommandSpec& spec, const resp::Request& request) {
     const size_t kept = request.size() <= kArgumentsMax ? request.size() : kArgumentsMax - 1;
-    append_number(out, request.size());
     const Secrets secrets(spec, request);
-    for (size_t i = 0; i < kept; ++i) {
-        const bool value = spec.id == resp::CommandId::ConfigSet && i >= 3 && i % 2 == 1;
-        const bool hidden = secrets.covers(i) || (value && names_secret(request[i - 1].view()));
-        const std::string_view text = hidden ? kRecordsRedacted : request[i].view();
-        append_number(out, text.size());
-        out.append(text.substr(0, kArgumentBytesMax));
-    }
+    size_t most = sizeof(uint32_t) + kept * (sizeof(uint32_t) + kRecordsRedacted.size());
+    for (size_t i = 0; i < kept; ++i)
+        most += std::min(request[i].size(), kArgumentBytesMax);
+    const size_t before = out.size();
+    out.resize_and_overwrite(before + most, [&](char* begin, size_t) {
+        char* to = put_number(begin + before, request.size());
+        for (size_t i = 0; i < kept; ++i) {
+            const bool value = spec.id == resp::CommandId::ConfigSet && i >= 3 && i % 2 == 1;
+            const bool hidden = secrets.covers(i) || (value && names_secret(request[i - 1].view()));
+            const std::string_view text = hidden ? kRecordsRedacted : request[i].view();
+            to = put_number(to, text.size());
+            to += text.copy(to, kArgumentBytesMax);
+        }
+        return static_cast<size_t>(to - begin);
+    });
 }
 
 std::string note_of(const resp::CommandSpec& spec, const resp::Request& request) {
