@@ -25,6 +25,15 @@ Translation as_call(const CommandWords& asked) {
     if (!spec.call)
         return Refused{"ERR '" + std::string(spec.name) +
                        "' is not a command on keys, and cannot be used here"};
+    const bool has_one_key = spec.first_key == 1 && spec.last_key == 1 && !spec.count_at &&
+                             !(spec.flags & resp::kMovableKeys) && asked.words.size() > 1;
+    if (has_one_key) {
+        Translation made = asked.on_key(Op::Call);
+        Command& call = std::get<Translated>(made).command;
+        call.number = spec.call;
+        call.values.assign(asked.words.begin() + 2, asked.words.end());
+        return made;
+    }
     auto found = resp::key_positions(spec, asked.words);
     if (auto* refused = std::get_if<resp::CommandRefused>(&found))
         return Refused{std::move(refused->text)};

@@ -56,7 +56,7 @@ struct CommandWords {
     // An operation on the key words[1].
     Translated on_key(Op op, Show show = Show::AsIs) const {
         Translated made{{.op = op, .database = database}, show};
-        made.command.keys.push_back(words[1]);
+        made.command.keys.assign(1, words[1]);
         return made;
     }
     // An operation on `count` keys from words[first] on.

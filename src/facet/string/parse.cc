@@ -12,7 +12,7 @@ namespace {
 Translated with_value(const CommandWords& asked, Op op, size_t at, uint16_t flags = 0) {
     Translated made = asked.on_key(op);
     made.command.flags = flags;
-    made.command.values.push_back(asked.words[at]);
+    made.command.values.assign(1, asked.words[at]);
     return made;
 }
 
@@ -147,6 +147,8 @@ Translation parse_mset(const CommandWords& asked) {
     if (asked.words.size() % 2 == 0) return Refused{resp::wrong_arity(asked.spec)};
     Command command{.op = asked.spec.id == resp::CommandId::MSet ? Op::MSet : Op::MSetNx,
                     .database = asked.database};
+    command.keys.reserve(asked.words.size() / 2);
+    command.values.reserve(asked.words.size() / 2);
     for (size_t i = 1; i < asked.words.size(); i += 2) {
         command.keys.push_back(asked.words[i]);
         command.values.push_back(asked.words[i + 1]);
