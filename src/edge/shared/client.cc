@@ -238,8 +238,10 @@ void Client::execute(uint32_t tag, kv::Command&& command, size_t held, bool may_
     execute::Demand demand{may_be_stale && !consistency.is_writing(),
                            request_wish_ ? *request_wish_ : consistency.wish()};
     consistency.on_sent(tag, sent.is_write);
-    execute::Request request{std::move(command), std::move(demand),
-                             info ? std::min(most, kInfoPatience) : most, execute::StreamId(id)};
+    const auto take_request = [&] {
+        return execute::Request{std::move(command), std::move(demand),
+                                info ? std::min(most, kInfoPatience) : most, execute::StreamId(id)};
+    };
     auto done = [owner = gateway.anchor.weak(), client = anchor.weak(),
                  sent](execute::Outcome&& outcome) {
         if (!owner.get()) return;
@@ -250,7 +252,11 @@ void Client::execute(uint32_t tag, kv::Command&& command, size_t held, bool may_
         client.get()->consistency.on_outcome(sent.tag, sent.is_write, outcome);
         client.get()->on_outcome(sent.tag, std::move(outcome));
     };
-    if (has_facet(request.command) || gateway.held_streams > 0) [[unlikely]]
+    const bool may_be_intercepted = has_facet(command) || gateway.held_streams > 0;
+    if (!may_be_intercepted && gateway.script_sources.lets_pass(command))
+        return gateway.strategy.execute(take_request(), std::move(done));
+    execute::Request request = take_request();
+    if (may_be_intercepted)
         if (Feature* feature = gateway.interceptor_of(request))
             return feature->intercept(std::move(request), std::move(done));
     gateway.script_sources.execute(std::move(request), std::move(done));

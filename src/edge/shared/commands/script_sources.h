@@ -20,6 +20,10 @@ class ScriptSources {
 public:
     explicit ScriptSources(Context& gateway) : gateway_(gateway) {}
 
+    // If so, the caller may give the command to the store itself.
+    bool lets_pass(const kv::Command& command) const {
+        return held_.empty() && !kv::uses_scripts(command);
+    }
     // As execute::Strategy::execute().
     void execute(execute::Request&& request, execute::Completion&& done);
 
