@@ -30,6 +30,11 @@ Router::Wanted Router::look_at(const kv::Command& command) const {
         wanted.has_async |= holder.mode == dial::Mode::Async;
         wanted.to = holder;
     };
+    if (command.keys.size() == 1 && command.facet == kv::Facet::None && command.batch.empty() &&
+        !command.on_all_keys()) {
+        add(catalogue_->holder_of(command.keys.front().view()));
+        return wanted;
+    }
     const auto add_command = [&](const kv::Command& one) {
         if (one.facet != kv::Facet::None) return add(catalogue_->holder_of(one.facet));
         for (const Bytes& key : one.keys)
@@ -252,8 +257,9 @@ void Router::release(uint64_t serial, Parked&& what, const Wanted& wanted) {
         return fail_later(std::move(what.done), execute::kKeyspaceChanged);
     what.command.keyspace = wanted.to->id;
     if (wanted.has_ap) return run_in_ring(std::move(what), wanted.to->group);
-    if (!read_near(serial, what, wanted))
-        depart(groups_.at(wanted.to->group), serial, std::move(what), false);
+    Group& g = groups_.at(wanted.to->group);
+    const bool has_bound = what.demand.wish || g.usual.age_ms || g.usual.lag;
+    if (!has_bound || !read_near(serial, what, wanted)) depart(g, serial, std::move(what), false);
 }
 
 void Router::cross(uint64_t serial, Parked what) {
