@@ -121,8 +121,8 @@ size_t checked_count(wire::Reader& in) {
 }
 }  // namespace
 
-size_t Reply::content_bytes() const {
-    size_t bytes = 16 + text.size();
+size_t Reply::item_bytes() const {
+    size_t bytes = 0;
     for (const auto& item : items)
         bytes += item.content_bytes();
     return bytes;

@@ -30,10 +30,11 @@ constexpr SpaceRow kSpaces[] = {{Space::Counts, By::Database},   {Space::Data, B
                                 {Space::Scripts, By::Keyspace},  {Space::Tracked, By::Keyspace},
                                 {Space::Deadlines, By::Group}};
 
-Bytes make_key(Space space, uint64_t number, int number_bytes, std::string_view rest) {
+inline Bytes make_key(Space space, uint64_t number, int number_bytes, std::string_view rest) {
     BytesBuilder out(1 + 8 + rest.size());
-    out.push_back(static_cast<uint8_t>(space));
-    append_big_endian(out, number, number_bytes);
+    uint8_t* const head = out.extend(1 + number_bytes);
+    head[0] = static_cast<uint8_t>(space);
+    write_big_endian(head + 1, number, number_bytes);
     out.append(rest);
     return out.take();
 }

@@ -31,12 +31,16 @@ bool is_malformed(const Write& write) {
 
 }  // namespace
 
-Evaluation well_formed(Evaluation evaluation, Level level) {
+std::string_view flaw_of(const Evaluation& evaluation, Level level) {
     size_t items_left = kReplyItemsMax;
     const int depth = level >= Level::Feed ? kReplyDepthMax : kDepthOfEarlierVersions;
-    if (!is_within(evaluation.reply, depth, items_left)) return {Reply::error(kReplyTooDeep), {}};
-    if (std::ranges::any_of(evaluation.writes, is_malformed))
-        return {Reply::error(kMalformedWrite), {}};
+    if (!is_within(evaluation.reply, depth, items_left)) return kReplyTooDeep;
+    return std::ranges::any_of(evaluation.writes, is_malformed) ? kMalformedWrite : "";
+}
+
+Evaluation well_formed(Evaluation evaluation, Level level) {
+    if (const std::string_view flaw = flaw_of(evaluation, level); !flaw.empty())
+        return {Reply::error(flaw), {}};
     return evaluation;
 }
 

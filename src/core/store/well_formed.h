@@ -14,6 +14,8 @@ inline constexpr size_t kReplyItemsMax = kReplyBytesMax / reply_bytes(0) * 3 / 2
 // Returns `evaluation` if all nodes of a cluster at `level` can decode it. Otherwise returns an
 // error without writes.
 Evaluation well_formed(Evaluation evaluation, Level level);
+// Returns the text of that error, which has static storage, or an empty text.
+std::string_view flaw_of(const Evaluation& evaluation, Level level);
 
 // Returns the reply for an evaluation that threw an exception or failed a CHECK. Such a failure
 // shows a bug, and does not imply damaged data. `what` is the text of the exception.

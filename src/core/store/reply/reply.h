@@ -44,7 +44,8 @@ struct Reply {
     bool operator==(const Reply&) const = default;
     // Returns the size that counts against the reply limits: the text plus 16 bytes per item. This
     // size is never less than the encoded size.
-    size_t content_bytes() const;
+    size_t content_bytes() const { return 16 + text.size() + (items.empty() ? 0 : item_bytes()); }
+    size_t item_bytes() const;
     static Reply ok() { return {Kind::Ok, 0, {}, {}}; }
     static Reply nil() { return {}; }
     static Reply nil_array() { return {Kind::NilArray, 0, {}, {}}; }

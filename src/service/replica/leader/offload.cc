@@ -27,7 +27,10 @@ Overlay::Frozen freeze_for(const Work& work, Overlay& overlay, bool is_long) {
 kv::Evaluation evaluate_trapped(const std::function<kv::Evaluation()>& evaluate, kv::Level level) {
     try {
         const CheckTrap trap;
-        return kv::well_formed(evaluate(), level);
+        kv::Evaluation evaluation = evaluate();
+        if (const std::string_view flaw = kv::flaw_of(evaluation, level); !flaw.empty())
+            evaluation = {kv::Reply::error(flaw), {}};
+        return evaluation;
     } catch (const std::exception& failed) {
         return {kv::internal_error(failed.what()), {}};
     }
