@@ -507,19 +507,24 @@ bool reads_unnamed_keys(const Command& command) {
     return (row && row->unnamed_keys) || std::ranges::any_of(command.batch, reads_unnamed_keys);
 }
 
-std::vector<Bytes> keys_read(const Command& command) {
-    std::vector<Bytes> keys;
+void keys_read(const Command& command, std::vector<Bytes>& keys) {
+    keys.clear();
     if (command.op != Op::Batch) {
-        if (command.keys.size() > kKeysMax || is_blind(command)) return keys;
+        if (command.keys.size() > kKeysMax || is_blind(command)) return;
         keys.reserve(command.keys.size());
         append_keys(command, command.keyspace, keys);
-        return keys;
+        return;
     }
-    if (count_keys(command) > kKeysMax || is_blind_with_version(command.batch)) return keys;
+    if (count_keys(command) > kKeysMax || is_blind_with_version(command.batch)) return;
     for (const auto& one : command.batch)
         if (!is_blind(one)) append_keys(one, command.keyspace, keys);
     std::ranges::sort(keys);
     keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+}
+
+std::vector<Bytes> keys_read(const Command& command) {
+    std::vector<Bytes> keys;
+    keys_read(command, keys);
     return keys;
 }
 

@@ -11,6 +11,8 @@ namespace asterias::kv {
 // The engine keys whose present record evaluate() will ask for, in the order it asks; of a batch
 // each once. None when there are more than kKeysMax: evaluate() refuses such a command.
 std::vector<Bytes> keys_read(const Command& command);
+// The same, in the memory that `keys` already has.
+void keys_read(const Command& command, std::vector<Bytes>& keys);
 // It may ask its view for the records of other keys, too.
 bool reads_unnamed_keys(const Command& command);
 

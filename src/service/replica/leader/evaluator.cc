@@ -537,11 +537,8 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
     if (!lookups_.look_up(command, round)) return Step::GoesOn;
     const auto& found = lookups_.head().found;
     LogIndex depends_on = stands_on(gateway, false);
-    std::vector<kv::Record> records;
-    if (!lookups_.records_found(records)) return Step::GoesOn;
-    std::vector<const kv::Record*> pointers(records.size());
-    for (size_t i = 0; i < records.size(); ++i)
-        if (found[i].value) pointers[i] = &records[i];
+    if (!lookups_.decode_records()) return Step::GoesOn;
+    const std::vector<const kv::Record*>& pointers = lookups_.head().pointers;
     std::optional<kv::Reply> answered;
     if (!command.request.client.empty() && found.back().value) {
         auto before = answered_before(command, found.back().value->bytes);
@@ -580,7 +577,7 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
         // Another thread does not see the locks.
         if (locks_.ledger().has_locks() && kv::reads_unnamed_keys(command))
             return wait_for_locks(request, Need::NoLocks, round);
-        return evaluate_elsewhere(request, std::move(records), wait.is_long, round);
+        return evaluate_elsewhere(request, lookups_.head().records, wait.is_long, round);
     }
 }
 

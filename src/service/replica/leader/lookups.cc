@@ -14,6 +14,7 @@ constexpr size_t kLookupWork = 1024, kEngineWork = 2048;
 // keys in one go.
 constexpr size_t kAheadMax = 256;
 constexpr size_t kAheadKeysMax = 1024;
+constexpr size_t kKeptKeysMax = 256;  // the lists of a larger command are not used again
 
 bool is_data(const Bytes& key) { return key[0] == static_cast<uint8_t>(kv::Space::Data); }
 
@@ -38,15 +39,14 @@ struct Keeper {
 };
 // The engine keys that the evaluation of a command looks up: those of its records, and behind them
 // those of its marks, and of its client's last request.
-std::vector<Bytes> wanted_keys(const kv::Command& command) {
-    std::vector<Bytes> keys = kv::keys_read(command);
+void list_wanted_keys(const kv::Command& command, std::vector<Bytes>& keys) {
+    kv::keys_read(command, keys);
     if (!command.fence.empty()) {
         keys.push_back(kv::mark_key(command));
         keys.push_back(kv::era_key(command.keyspace));
     }
     const Bytes& client = command.request.client;
     if (!client.empty()) keys.push_back(kv::request_key(command.keyspace, client.view()));
-    return keys;
 }
 }  // namespace
 
@@ -56,19 +56,22 @@ std::vector<Bytes> wanted_keys(const kv::Command& command) {
 // round, where the work of this one is done.
 bool Lookups::look_up(const kv::Command& command, Round& round) {
     if (!std::exchange(head_.begun, true)) {
-        head_.keys = wanted_keys(command);
-        const auto others = std::ranges::find_if_not(head_.keys, is_data);
-        head_.other_keys.assign(others, head_.keys.end());
-        head_.keys.erase(others, head_.keys.end());
+        list_wanted_keys(command, head_.keys);
+        if (!head_.keys.empty() && !is_data(head_.keys.back())) {
+            const auto others = std::ranges::find_if_not(head_.keys, is_data);
+            head_.other_keys.assign(others, head_.keys.end());
+            head_.keys.erase(others, head_.keys.end());
+        }
         head_.found.reserve(head_.size());
     }
-    for (const size_t i : std::exchange(head_.fetched_next, {})) {
+    for (const size_t i : head_.fetched_next) {
         if (head_.too_long && i < head_.keys.size()) continue;
         const auto it = head_.fetched.find(head_.key(i));
         CHECK(it != head_.fetched.end(), "the head waits for all that it fetches");
         head_.found[i].value = it->second;
         count_value(command, i);
     }
+    head_.fetched_next.clear();
     while (head_.found.size() < head_.size() && head_.fetched_next.size() < kFetchesMax) {
         if (round.work >= kRoundWorkMax) break;
         const size_t i = head_.found.size();
@@ -144,13 +147,14 @@ void Lookups::fetch() {
 // once, so that they do not wait for the disk one after the other. Nothing relies on it being there
 // then.
 void Lookups::look_ahead() {
-    std::vector<Bytes> wanted;
+    std::vector<Bytes> wanted, keys;
     const size_t end = std::min(queue_.size(), kAheadMax);
     for (ahead_ = std::max<size_t>(ahead_, 1); ahead_ < end; ++ahead_) {
         if (wanted.size() >= kAheadKeysMax) break;
         const Incoming& request = queue_[ahead_];
         if (request.turned_away || kv::traits(request.command.op).span) continue;
-        for (Bytes& key : wanted_keys(request.command)) {
+        list_wanted_keys(request.command, keys);
+        for (Bytes& key : keys) {
             if (wanted.size() >= kAheadKeysMax) break;
             if (overlay_.find(key)) continue;
             const auto nothing = [](std::string_view) { return Bytes(); };
@@ -185,17 +189,22 @@ port::Task<> Lookups::fetch_task(Bytes key, uint64_t generation) {
     group_.wake();
 }
 
-// What the head's keys hold, in their order. False: one is damaged, and the group stopped.
-bool Lookups::records_found(std::vector<kv::Record>& records) {
-    records.resize(head_.keys.size());
-    for (size_t i = 0; i < records.size(); ++i) {
-        if (!head_.found[i].value) continue;
+bool Lookups::decode_records() {
+    head_.records.clear();
+    head_.pointers.clear();
+    head_.records.reserve(head_.keys.size());  // the pointers stay valid
+    for (size_t i = 0; i < head_.keys.size(); ++i) {
+        if (!head_.found[i].value) {
+            head_.records.emplace_back();
+            head_.pointers.push_back(nullptr);
+            continue;
+        }
         auto record = kv::decode_record(*head_.found[i].value);
         if (!record) {
             group_.stop("a stored record is damaged", record.error());
             return false;
         }
-        records[i] = std::move(*record);
+        head_.pointers.push_back(&head_.records.emplace_back(std::move(*record)));
     }
     return true;
 }
@@ -209,14 +218,18 @@ kv::Marks Lookups::marks_found() const {
 }
 
 void Lookups::advance() {
+    if (ahead_ > 0) --ahead_;
+    if (!head_.begun) return;
+    if (head_.size() > kKeptKeysMax) return void(head_ = {});
     head_.begun = head_.too_long = false;
     head_.keys.clear();
     head_.other_keys.clear();
     head_.found.clear();
     head_.fetched_next.clear();
-    head_.fetched.clear();
+    head_.records.clear();
+    head_.pointers.clear();
+    if (!head_.fetched.empty()) head_.fetched.clear();
     head_.bytes = 0;
-    if (ahead_ > 0) --ahead_;
 }
 
 void Lookups::lose() {

@@ -23,6 +23,9 @@ struct Head {
     std::vector<Bytes> keys;        // of kv::keys_read()
     std::vector<Bytes> other_keys;  // looked up behind them: of marks, and of a stored result
     std::vector<Lookup> found;
+    // One for each of `keys`, after decode_records(). The pointer of an absent key is null.
+    std::vector<kv::Record> records;
+    std::vector<const kv::Record*> pointers;
     std::vector<size_t> fetched_next;  // of `found`: on their way from disk
     std::map<Bytes, std::optional<kv::Excerpt>> fetched;
     size_t bytes = 0;       // of the reply
@@ -42,7 +45,8 @@ public:
     // False: not all of the head's keys are known yet, or the group stopped.
     bool look_up(const kv::Command& command, Round& round);
     const Head& head() const { return head_; }
-    bool records_found(std::vector<kv::Record>& records);
+    // Requires: look_up() has returned true. False: a record is damaged, and the group stopped.
+    bool decode_records();
     kv::Marks marks_found() const;  // requires a command with a fence
     bool is_fetching() const { return fetching_ > 0; }
     void look_ahead();
