@@ -257,7 +257,9 @@ void Evaluator::share_window() {
 
 Round Evaluator::begin_round() {
     Round round;
-    const HybridTime wall(static_cast<uint64_t>(group_.parts.shard.clock().wall().micros) << 12);
+    const WallTime now = group_.parts.shard.clock().wall();
+    round.now_ms = now.millis();
+    const HybridTime wall(static_cast<uint64_t>(now.micros) << 12);
     const HybridTime last = last_label_ ? last_label_ : applier_.applied().commit_time;
     // Or one leader with a wrong clock would label all later entries. Earlier versions keep the
     // highest label.
@@ -673,7 +675,7 @@ void Evaluator::conclude_step(const kv::Command& command, kv::Evaluation& evalua
 }
 
 kv::Context Evaluator::context_of(const Incoming& request, const Round& round) const {
-    int64_t now_ms = group_.parts.shard.clock().wall().millis();
+    int64_t now_ms = round.now_ms;
     if (request.concluded) now_ms = std::max(now_ms, request.concluded->now_ms);
     kv::Context context{now_ms, round.effects.commit_time, round.revision(), &deletions_,
                         group_.id()};

@@ -40,6 +40,7 @@ struct Round {
     std::vector<PendingSpan> spans;
     feed::Events events;
     LogIndex index;                          // the index of the round's log entry
+    int64_t now_ms = 0;                      // read after all its commands have arrived
     uint64_t commands = 0;                   // the number of write commands
     size_t bytes = 0;                        // an upper bound on the entry's size
     size_t read_bytes = 0, write_bytes = 0;  // the sizes of the replies
