@@ -63,8 +63,9 @@ bool Answers::proposed_already(const Incoming& request, Cursor& found) {
 void Answers::answer_writes(Proposed& proposal) {
     if (std::exchange(proposal.answered, true)) return;
     for (auto& w : proposal.writes) {
-        for (const kv::Published& message : std::exchange(w.published, {}))
+        for (const kv::Published& message : w.published)
             group_.parts.host.publish(message);
+        w.published.clear();
         group_.answer(w.origin, group_.done(w.reply, proposal.index));
     }
 }

@@ -275,6 +275,9 @@ Round Evaluator::begin_round() {
     quota_.follow(bounds(), last);
     quota_.mind_share();
     leases_.follow_catalogue();
+    round.reads.reserve(std::min(last_reads_, queue_.size()));
+    round.writes.reserve(std::min(last_writes_, queue_.size()));
+    round.effects.writes.reserve(round.writes.capacity());
     return round;
 }
 
@@ -404,6 +407,8 @@ void Evaluator::log_removals(Round& round) {
 }
 
 void Evaluator::conclude(Round& round) {
+    last_reads_ = round.reads.size();
+    last_writes_ = round.writes.size();
     if (group_.mode == dial::Mode::Async)
         for (PendingRead& read : std::exchange(round.reads, {})) {
             if (!read.needs_quorum) round.read_bytes -= read.reply.content_bytes();
@@ -775,12 +780,13 @@ Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv:
 // is kept as an error, which only a second delivery would hear.
 bool Evaluator::window_takes(const session::SessionId& id, const kv::Evaluation& evaluation,
                              const Round& round) const {
-    if (!is_small(evaluation.reply)) return false;
     const size_t bytes = evaluation.reply.content_bytes();
+    if (bytes <= kShortReply) return true;
+    if (!is_small(evaluation.reply)) return false;
     const bool error = evaluation.reply.kind == kv::Reply::Kind::Error;  // routers read them
     const size_t held =
         applier_.sessions().reply_bytes(id) + answers_.reply_bytes() + round.write_bytes;
-    return error || bytes <= kShortReply || held + bytes <= group_.parts.window_bytes_max;
+    return error || held + bytes <= group_.parts.window_bytes_max;
 }
 
 // Adds what was evaluated to the entry that this round makes, and to the overlay.
@@ -836,15 +842,16 @@ void Evaluator::log_write(const Incoming& request, kv::Evaluation&& evaluation,
     if (request.sequence) {
         g.highest = std::max(g.highest, request.sequence);
         g.logged = std::max(g.logged, request.sequence);
-        advance_of(request, round.effects)
-            .results.push_back({request.sequence, window_takes(request.session, evaluation, round)
-                                                      ? evaluation.reply
-                                                      : kv::Reply::error(execute::kUnknownResult)});
+        auto& results = advance_of(request, round.effects).results;
+        if (window_takes(request.session, evaluation, round))
+            results.emplace_back(request.sequence, evaluation.reply);
+        else
+            results.emplace_back(request.sequence, kv::Reply::error(execute::kUnknownResult));
     }
     round.write_bytes += evaluation.reply.content_bytes();
-    round.writes.push_back({request.origin, request.session, request.sequence,
-                            std::move(evaluation.reply), overtaken,
-                            std::move(evaluation.published)});
+    round.writes.emplace_back(request.origin, request.session, request.sequence,
+                              std::move(evaluation.reply), overtaken,
+                              std::move(evaluation.published));
 }
 
 }  // namespace asterias::replica
