@@ -541,6 +541,14 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
                                std::move(lacking)});
         return Step::Done;
     }
+    // A keyspace that evicts has to note the use of the key.
+    if (!quota_.settings().evict)
+        if (auto read = lookups_.plain_get(request, round)) {
+            hold_read(request, std::move(read->reply),
+                      std::max(read->depends_on, gateway.stands_on), round);
+            evaluated_.add_alone();
+            return Step::Done;
+        }
     if (!lookups_.look_up(command, round)) return Step::GoesOn;
     const auto& found = lookups_.head().found;
     LogIndex depends_on = stands_on(gateway, false);
@@ -578,7 +586,7 @@ Evaluator::Step Evaluator::evaluate_one(Incoming& request, Round& round) {
         complete(request, pointers, evaluation, round);
         const Step step =
             settle(request, std::move(evaluation), depends_on, round, std::move(raised));
-        evaluated_.add(step == Step::Done);
+        evaluated_.add_alone(step == Step::Done);
         return step;
     } catch (const kv::MustWait& wait) {  // only from evaluate_head()
         // Another thread does not see the locks.
@@ -607,6 +615,15 @@ void Evaluator::complete(const Incoming& request, const std::vector<const kv::Re
     }
 }
 
+void Evaluator::hold_read(const Incoming& request, kv::Reply&& reply, LogIndex depends_on,
+                          Round& round) {
+    // A later read of a connection must not be answered while this one may still be made again.
+    queue_.gateway(request).stands_on = depends_on;
+    round.read_bytes += reply.content_bytes();
+    round.reads.emplace_back(request.origin, std::max(depends_on, group_.core->commit()),
+                             std::move(reply), request.command.for_group());
+}
+
 // Puts the evaluation into the round, if the quota, the disk and the log take it.
 Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation&& evaluation,
                                   LogIndex depends_on, Round& round, kv::MarkWrites marks) {
@@ -615,12 +632,7 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation&& evaluation
     // that it did not (sim/regressions/no_effect_not_logged.txt).
     if (evaluation.writes.empty() && marks.writes.empty() &&
         (request.sequence == 0 || refuses_quietly(request.command))) {
-        // A later read of a connection must not be answered while this one may still be made again.
-        queue_.gateway(request).stands_on = depends_on;
-        round.read_bytes += evaluation.reply.content_bytes();
-        const LogIndex seen = std::max(depends_on, group_.core->commit());
-        round.reads.push_back(
-            {request.origin, seen, std::move(evaluation.reply), request.command.for_group()});
+        hold_read(request, std::move(evaluation.reply), depends_on, round);
         return Step::Done;
     }
     const NewCollections fresh(group_.id(),

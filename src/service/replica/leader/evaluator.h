@@ -80,6 +80,7 @@ private:
     // `marks` are stored whatever becomes of the evaluation, unless the quota has no room for them.
     Step settle(Incoming& request, kv::Evaluation&& evaluation, LogIndex depends_on, Round& round,
                 kv::MarkWrites marks = {});
+    void hold_read(const Incoming& request, kv::Reply&& reply, LogIndex depends_on, Round& round);
     void follow_era();
     void conclude_step(const kv::Command& command, kv::Evaluation& evaluation,
                        Weight& weight) const;
@@ -117,8 +118,8 @@ private:
     bool waits_for_window_ = false;  // in this run
     size_t full_at_ = 0;             // if not 0, the head waits until fewer bytes are proposed
     size_t last_reads_ = 0, last_writes_ = 0;  // of the last round; the next one reserves as many
-    HybridTime last_label_;          // of this leadership
-    uint64_t noticed_era_ = 0;       // this leadership has ordered the earlier marks to be deleted
+    HybridTime last_label_;                    // of this leadership
+    uint64_t noticed_era_ = 0;  // this leadership has ordered the earlier marks to be deleted
     // Evaluations on other threads have taken the revisions before this one, which no entry shows.
     kv::Revision next_revision_;
     Counter& evaluated_ = group_.counter("asterias_group_commands_total",

@@ -14,6 +14,8 @@ constexpr size_t kLookupWork = 1024, kEngineWork = 2048;
 // keys in one go.
 constexpr size_t kAheadMax = 256;
 constexpr size_t kAheadKeysMax = 1024;
+// Only the evaluation decides when a key expires, so it gets all keys that are close to that.
+constexpr int64_t kCloseToExpiryMs = 1000;
 constexpr size_t kKeptKeysMax = 256;  // the lists of a larger command are not used again
 
 bool is_data(const Bytes& key) { return key[0] == static_cast<uint8_t>(kv::Space::Data); }
@@ -84,6 +86,24 @@ bool Lookups::look_up(const kv::Command& command, Round& round) {
     if (head_.fetched_next.empty()) return head_.found.size() == head_.size();
     fetch();
     return false;
+}
+
+std::optional<PlainRead> Lookups::plain_get(const Incoming& head, Round& round) {
+    const kv::Command& command = head.command;
+    if (command.op != kv::Op::Get || command.keys.size() != 1 || !command.fence.empty() ||
+        !command.request.client.empty() || head.sequence || head.work || head.concluded ||
+        head_.begun)
+        return std::nullopt;
+    const auto known =
+        overlay_.find(kv::data_key(command.keyspace, command.database, command.keys[0].view()));
+    if (!known) return std::nullopt;
+    round.work += 2 * kLookupWork + std::min(known->value.size(), kv::kInlineRecordMost);
+    if (known->value.empty()) return PlainRead{kv::Reply::nil(), known->index};
+    auto record = kv::decode_record(known->value);
+    if (!record || record->type != kv::Type::String || record->in_pieces ||
+        (record->expiry_ms && record->expiry_ms <= round.now_ms + kCloseToExpiryMs))
+        return std::nullopt;
+    return PlainRead{kv::Reply::bulk(std::move(record->value)), known->index};
 }
 
 void Lookups::count_value(const kv::Command& command, size_t i) {

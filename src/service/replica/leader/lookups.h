@@ -37,6 +37,11 @@ struct Head {
     }
 };
 
+struct PlainRead {
+    kv::Reply reply;
+    LogIndex depends_on;
+};
+
 class Lookups {
 public:
     Lookups(Group& group, Overlay& overlay, const port::PooledDeque<Incoming>& queue)
@@ -44,6 +49,9 @@ public:
 
     // False: not all of the head's keys are known yet, or the group stopped.
     bool look_up(const kv::Command& command, Round& round);
+    // Answers the most frequent command, a GET of a string that the overlay has, as kv::evaluate()
+    // would. Returns nothing if the head has to be looked up and evaluated.
+    std::optional<PlainRead> plain_get(const Incoming& head, Round& round);
     const Head& head() const { return head_; }
     // Requires: look_up() has returned true. False: a record is damaged, and the group stopped.
     bool decode_records();
