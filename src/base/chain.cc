@@ -16,17 +16,13 @@ void Chain::seal_tail() {
     if (!piece.empty()) pieces_.push_back(std::move(piece));
 }
 
-uint8_t* Chain::extend(size_t count) {
+void Chain::begin_tail(size_t count) {
     CHECK(count <= kChunkBytes, "larger pieces are linked, not copied");
-    if (tail_.size() + count > tail_.capacity()) {
-        // An idle connection keeps its last chunk, and many never send more than a few bytes.
-        constexpr size_t kFirstBytes = 256;
-        const bool is_small = empty() && tail_.capacity() == 0 && count <= kFirstBytes;
-        seal_tail();
-        tail_ = BytesBuilder(is_small ? kFirstBytes : kChunkBytes);
-    }
-    size_ += count;
-    return tail_.extend(count);
+    // An idle connection keeps its last chunk, and many never send more than a few bytes.
+    constexpr size_t kFirstBytes = 256;
+    const bool is_small = empty() && tail_.capacity() == 0 && count <= kFirstBytes;
+    seal_tail();
+    tail_ = BytesBuilder(is_small ? kFirstBytes : kChunkBytes);
 }
 
 void Chain::append(std::string_view text) {

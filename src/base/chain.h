@@ -19,7 +19,12 @@ public:
     void append(std::string_view text);
     void append(const Bytes& bytes);
     // `count` bytes at the end to be written by the caller at once; count <= kChunkBytes.
-    uint8_t* extend(size_t count);
+    uint8_t* extend(size_t count) {
+        if (tail_.size() + count > tail_.capacity()) [[unlikely]]
+            begin_tail(count);
+        size_ += count;
+        return tail_.extend(count);
+    }
 
     size_t size() const { return size_; }
     bool empty() const { return size_ == 0; }
@@ -38,6 +43,7 @@ private:
     size_t size_ = 0;
 
     void seal_tail();
+    void begin_tail(size_t count);
 };
 
 }  // namespace asterias

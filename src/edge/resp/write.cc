@@ -61,7 +61,8 @@ void write_reply(resp::ReplyWriter& out, const kv::Reply& reply, Show show) {
             break;
     }
     for (const auto& item : reply.items)
-        write_reply(out, item, Show::AsIs);
+        item.kind == kv::Reply::Kind::Bulk ? out.bulk(item.text)
+                                           : write_reply(out, item, Show::AsIs);
 }
 
 }  // namespace asterias::edge_resp

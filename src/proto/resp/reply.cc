@@ -62,10 +62,14 @@ void ReplyWriter::bulk(std::string_view text) {
         out_.append(text);
         return literal("\r\n");
     }
-    char head[kLineChars];
-    const size_t n = number_line('$', static_cast<int64_t>(text.size()), head);
+    static_assert(Chain::kLinkBytes < 10'000, "the length has at most four digits");
+    const size_t digits = text.size() < 10 ? 1 : text.size() < 100 ? 2 : text.size() < 1000 ? 3 : 4;
+    const size_t n = 1 + digits + 2;
     uint8_t* at = out_.extend(n + text.size() + 2);
-    std::memcpy(at, head, n);
+    at[0] = '$';
+    for (size_t i = digits, rest = text.size(); i > 0; --i, rest /= 10)
+        at[i] = static_cast<uint8_t>('0' + rest % 10);
+    std::memcpy(at + 1 + digits, "\r\n", 2);
     if (!text.empty()) std::memcpy(at + n, text.data(), text.size());
     std::memcpy(at + n + text.size(), "\r\n", 2);
 }
