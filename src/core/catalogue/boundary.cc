@@ -213,6 +213,9 @@ bool Boundary::withholds(const kv::Command& command) const {
 bool Boundary::refuses(const kv::Command& command) const {
     if ((!closed && !since && !retired_at) || command.for_group()) return false;
     bool beyond = closed || (command.spans() && (retired_at || command.generation <= since));
+    // A step that locks the whole group has its generation there (core/transaction/step.h).
+    if (command.is_step() && command.number > 0)
+        beyond |= retired_at || static_cast<uint64_t>(command.number) <= since;
     command.for_each_key([&](const Bytes& key) { beyond |= fences(key.view()); });
     return beyond;
 }

@@ -51,10 +51,14 @@ kv::Reply fetch(const Bytes& wanted, KeyspaceId keyspace, const kv::Context& con
     for (wire::Reader in(wanted); !in.at_end() && bytes < kReplyBytesGoal;) {
         Wanted one{in.bytes(), in.bytes(), in.varint(),
                    in.u8() != 0 ? kv::Direction::Up : kv::Direction::Down};
+        const auto is_data = [](const Bytes& key) {
+            return key[0] == static_cast<uint8_t>(kv::Space::Data);
+        };
         const bool is_valid =
             in.ok() && one.from.size() >= kv::kDataPrefixBytes &&
-            (one.to.empty() ? one.from[0] == static_cast<uint8_t>(kv::Space::Data)
-                            : kv::is_element(one.from.view()) && one.from < one.to);
+            (one.to.empty() ? is_data(one.from)
+                            : one.from < one.to && (kv::is_element(one.from.view()) ||
+                                                    (is_data(one.from) && is_data(one.to))));
         if (!is_valid) return kv::Reply::error(kNoStep);
         const kv::Write here = kv::in_keyspace({one.from, {}, one.to}, keyspace);
         const Fetched::Part part =

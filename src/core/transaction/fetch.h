@@ -7,7 +7,7 @@
 
 namespace asterias::txn {
 
-// The record of a key if `to` is empty, else a range of the elements of one collection.
+// The record of a key if `to` is empty, else a range of keys, or of the elements of one collection.
 struct Wanted {
     Bytes from, to{};
     uint64_t limit = 1;

@@ -98,8 +98,8 @@ Result<kv::Evaluation> evaluate_step(const Ledger& ledger, const Step& step, Key
     }
 }
 
-std::vector<Bytes> keys_of(const kv::Command& command) {
-    std::vector<Bytes> keys;
+// Adds the keys that the command locks to `keys`.
+std::vector<Bytes> keys_of(const kv::Command& command, std::vector<Bytes> keys) {
     command.for_each_key([&keys](const Bytes& key) { keys.push_back(key); });
     if (!command.fence.empty()) keys.push_back(kv::locked_name_of(command.fence));
     std::ranges::sort(keys);
@@ -128,8 +128,16 @@ void conclude(const Ledger& ledger, const Step& step, const kv::Command& command
     for (const Id& id : step.forgotten)
         if (ledger.is_committed(id)) evaluation.writes.push_back(ledger.drop_decision(id));
     if (step.what != What::Prepare && step.what != What::Stage) return;
-    Intent intent = step.what == What::Stage ? *ledger.intent(step.id)
-                                             : Intent{step.anchor, locks_all, keys_of(command)};
+    const Intent* earlier = ledger.intent(step.id);
+    if (!earlier && repeated_at(command)) {
+        evaluation = {kv::Reply::error(kAborted), {}};
+        return;
+    }
+    Intent intent = earlier ? *earlier : Intent{step.anchor};
+    if (step.what == What::Prepare) {
+        intent.locks_all |= locks_all;
+        intent.keys = keys_of(command, std::move(intent.keys));
+    }
     if (MUTANT(transaction_locks_nothing)) intent.keys.clear();
     intent.effects = encode_effects(evaluation);
     evaluation = {std::move(evaluation.reply), {ledger.put(step.id, intent)}};

@@ -1,5 +1,7 @@
 #include "core/transaction/step.h"
 
+#include <algorithm>
+
 #include "core/store/command.h"
 
 namespace asterias::txn {
@@ -42,6 +44,20 @@ kv::Command command_of(const Step& step, std::vector<kv::Command> batch) {
 }
 
 kv::Command command_of(const Step& step) { return command_of(step, {}); }
+
+void lock_whole_group(kv::Command& prepare, uint64_t generation) {
+    prepare.number = static_cast<int64_t>(generation);
+}
+
+bool locks_whole_group(const kv::Command& command) {
+    return command.is_step() && command.number > 0;
+}
+
+void repeat_at(kv::Command& prepare, int64_t now_ms) {
+    prepare.number2 = std::max<int64_t>(now_ms, 1);
+}
+
+int64_t repeated_at(const kv::Command& command) { return command.is_step() ? command.number2 : 0; }
 
 Result<Step> step_of(const kv::Command& command) {
     using enum Step::What;

@@ -31,6 +31,7 @@ std::string to_string(const Id& id);
 struct Step {
     enum class What : uint8_t {
         // Carries a batch, and returns its reply. The group is prepared only if that is an array.
+        // If it was prepared before, the keys add to its locks, and the writes replace its writes.
         Prepare = 1,
         // Stores the writes in `data`, computed by the coordinator, for the prepared transaction.
         Stage = 2,
@@ -65,6 +66,16 @@ kv::Command command_of(const Step& step, std::vector<kv::Command> batch);
 kv::Command command_of(const Step& step);
 // Requires: command.is_step(). Errors: Corrupt.
 Result<Step> step_of(const kv::Command& command);
+
+// Two kinds of Prepare are marked in the numbers of their command, which a leader reads often.
+// The first locks the whole group, as the catalogue of this generation describes it.
+void lock_whole_group(kv::Command& prepare, uint64_t generation);
+bool locks_whole_group(const kv::Command& command);
+// The second names only keys that its transaction has locked, so it waits for nothing. The leader
+// evaluates it at the given wall time.
+void repeat_at(kv::Command& prepare, int64_t now_ms);
+// Returns that time, or 0 for any other command.
+int64_t repeated_at(const kv::Command& command);
 
 // Errors that a group returns to a coordinator. Clients never see them.
 inline constexpr std::string_view kLocked = "LOCKED another transaction has these keys";

@@ -694,6 +694,8 @@ void Evaluator::conclude_step(const kv::Command& command, kv::Evaluation& evalua
 kv::Context Evaluator::context_of(const Incoming& request, const Round& round) const {
     int64_t now_ms = round.now_ms;
     if (request.concluded) now_ms = std::max(now_ms, request.concluded->now_ms);
+    if (request.command.is_step() && txn::repeated_at(request.command))
+        now_ms = txn::repeated_at(request.command);
     kv::Context context{now_ms, round.effects.commit_time, round.revision(), &deletions_,
                         group_.id()};
     // The host reads a watched record as it is stored, so it must not lie in pieces.

@@ -18,6 +18,8 @@ Lane* Lanes::lane_for(const Incoming& request) {
     if (lanes_.empty() || request.lane) return nullptr;
     const auto stream = streams_.find({request.session, request.stream});
     if (stream != streams_.end() && !MUTANT(replica_stream_overtaken)) return stream->second.lane;
+    // The lanes of its keys wait for its own transaction.
+    if (txn::repeated_at(request.command)) return nullptr;
     Lane* found = nullptr;
     request.command.for_each_key([&](const Bytes& key) {
         if (const auto it = keys_.find(key); it != keys_.end()) found = it->second;

@@ -18,6 +18,7 @@ constexpr Duration kSuspectedFor = seconds(3), kSuspectedPatience = kLookInterva
 // A command outside a transaction detects locks on unnamed keys while it runs (PagedView::mind).
 bool touches_any_key(const kv::Command& command) {
     return command.flushes() || catalogue::withdraws_keys(command) ||
+           txn::locks_whole_group(command) ||
            (Locks::is_first_step(command) && kv::reads_unnamed_keys(command));
 }
 
@@ -43,7 +44,7 @@ Need Locks::need_of(Incoming& request, bool is_drained) const {
         if (!request.awaited) request.awaited = std::make_shared<Incoming::Awaited>();
         return *request.awaited;
     };
-    if (!now.has_locks()) return Need::Nothing;
+    if (!now.has_locks() || txn::repeated_at(command)) return Need::Nothing;
     if (touches_any_key(command)) return Need::NoLocks;
     if (reads_all_keys(command)) {
         if (!request.awaited) awaited().up_to_serial = now.newest_serial();

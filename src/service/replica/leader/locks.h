@@ -31,7 +31,7 @@ public:
     bool may_go_on(Need need, const Incoming& request, bool is_drained) const;
     // A step that may take locks.
     static bool is_first_step(const kv::Command& command) {
-        return command.op == kv::Op::Batch && command.is_step();
+        return command.op == kv::Op::Batch && command.is_step() && !txn::repeated_at(command);
     }
     // A step that is answered with txn::kLocked instead.
     static bool is_impatient(const kv::Command& command);
