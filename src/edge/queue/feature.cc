@@ -1,5 +1,6 @@
 // The gateway's part of the commands on queues. They go to the group of their queue, and QUEUE.TAKE
 // with WAIT blocks until that group sends a notification about the queue.
+#include "edge/queue/groups/script_placer.h"
 #include "edge/queue/groups/streams.h"
 #include "edge/queue/host_deletion.h"
 #include "edge/shared/gateway.h"
@@ -35,6 +36,10 @@ private:
     }
     void intercept(execute::Request request, execute::Completion done) override {
         streams_.execute(std::move(request), std::move(done));
+    }
+    std::unique_ptr<execute::Placer> placer_for(Gateway& gateway, uint64_t,
+                                                const kv::ClientRequest&) override {
+        return edge_queue::make_script_placer(gateway);
     }
 
     edge_queue::Streams streams_;

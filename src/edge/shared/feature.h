@@ -5,6 +5,7 @@
 #pragma once
 
 #include "edge/shared/context.h"
+#include "service/execute/placer.h"
 
 namespace asterias::edge {
 
@@ -33,6 +34,13 @@ public:
     // Gateway::held_streams is above 0.
     virtual bool intercepts(const execute::Request&) const { return false; }
     virtual void intercept(execute::Request, execute::Completion) {}
+
+    // Returns the placer for the calls of one script of this client, or null if scripts cannot call
+    // the feature.
+    virtual std::unique_ptr<execute::Placer> placer_for(Gateway&, uint64_t /*client*/,
+                                                        const kv::ClientRequest&) {
+        return nullptr;
+    }
 };
 
 using MakeFeature = std::unique_ptr<Feature> (*)(Gateway&);

@@ -156,6 +156,14 @@ Feature* Gateway::interceptor_of(const execute::Request& request, const Feature*
     return nullptr;
 }
 
+execute::Placers Gateway::placers_for(uint64_t client, const kv::ClientRequest& identity) {
+    execute::Placers placers;
+    for (const auto& one : features_)
+        if (auto placer = one ? one->placer_for(*this, client, identity) : nullptr)
+            placers.push_back(std::move(placer));
+    return placers;
+}
+
 void Gateway::on_turn_end() {
     ended_calls_.clear();
     turn_budget.begin_turn();

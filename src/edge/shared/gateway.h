@@ -56,6 +56,7 @@ public:
     // Returns the feature that intercepts the request, or null if it goes straight to the store.
     // A feature that hands a request on gives itself as `after`.
     Feature* interceptor_of(const execute::Request& request, const Feature* after = nullptr) const;
+    execute::Placers placers_for(uint64_t client, const kv::ClientRequest& identity);
 
     std::function<void()> on_tuned;  // called after tune() and review_users()
     Recorder recorder{*this};

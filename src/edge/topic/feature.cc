@@ -2,6 +2,7 @@
 // commands TOPIC.* run in several steps.
 #include "edge/shared/gateway.h"
 #include "edge/topic/routes.h"
+#include "edge/topic/script_placer.h"
 #include "edge/topic/steps.h"
 
 namespace asterias::edge {
@@ -17,6 +18,10 @@ struct TopicFeature final : Feature {
     }
     void intercept(execute::Request request, execute::Completion done) override {
         routes.execute(std::move(request), std::move(done));
+    }
+    std::unique_ptr<execute::Placer> placer_for(Gateway& gateway, uint64_t client,
+                                                const kv::ClientRequest& identity) override {
+        return make_topic_placer(gateway, routes, client, identity);
     }
 
     Topics topics;

@@ -18,19 +18,6 @@ struct Shaping {
     std::optional<int32_t> partition;
 };
 
-// Checks the reply's form, because a reused request ID may return another command's stored reply.
-void shape(kv::Reply& reply, std::optional<int32_t> partition) {
-    if (reply.kind != kv::Reply::Kind::Bulk) return;
-    if (!partition) {
-        reply = kv::Reply::ok();
-    } else if (const auto got = kv::answer_in<topic::Positions>(reply);
-               got && got->partitions.size() == 1) {
-        reply = list_of({bulk_of("partition"), kv::Reply::number(*partition), bulk_of("offset"),
-                         kv::Reply::number(got->partitions[0].offset)},
-                        kv::Reply::Kind::Map);
-    }
-}
-
 size_t most_bytes_of(const records::Record& record) {
     size_t bytes = records::kHeadBytes + kRecordOverheadBytes +
                    record.key.value_or(Bytes()).size() + record.value.value_or(Bytes()).size();
@@ -55,6 +42,19 @@ Result<kv::Command> import_of(const topic::Topic& topic, int32_t partition, topi
 }
 
 }  // namespace
+
+// Checks the reply's form, because a reused request ID may return another command's stored reply.
+void shape_topic_reply(kv::Reply& reply, std::optional<int32_t> partition) {
+    if (reply.kind != kv::Reply::Kind::Bulk) return;
+    if (!partition) {
+        reply = kv::Reply::ok();
+    } else if (const auto got = kv::answer_in<topic::Positions>(reply);
+               got && got->partitions.size() == 1) {
+        reply = list_of({bulk_of("partition"), kv::Reply::number(*partition), bulk_of("offset"),
+                         kv::Reply::number(got->partitions[0].offset)},
+                        kv::Reply::Kind::Map);
+    }
+}
 
 Result<> check_partition(const topic::Topic& topic, int32_t partition) {
     if (partition < topic.partitions) return {};
@@ -96,11 +96,17 @@ void TopicRoutes::execute(execute::Request request, execute::Completion done) {
     ask(stream);
 }
 
+TopicPtr TopicRoutes::cached_for(const topic_commands::Request& asked) const {
+    TopicPtr topic = topics_.cached(asked.name);
+    const bool is_enough = topic && asked.command != resp::CommandId::TopicCommit &&
+                           asked.partition.value_or(0) < topic->partitions;
+    return is_enough ? topic : nullptr;
+}
+
 bool TopicRoutes::is_cached(Held& held) const {
     return std::ranges::all_of(held.parts, [this](Part& part) {
-        part.topic = topics_.cached(part.asked.name);
-        return part.topic && part.asked.command != resp::CommandId::TopicCommit &&
-               part.asked.partition.value_or(0) < part.topic->partitions;
+        part.topic = cached_for(part.asked);
+        return part.topic != nullptr;
     });
 }
 
@@ -138,10 +144,12 @@ void TopicRoutes::on_found(execute::StreamId stream, size_t served,
     --gateway_.held_streams;
 }
 
-Result<kv::Command> TopicRoutes::append_of(Part& part, const kv::ClientRequest& identity) {
-    auto& partition = part.asked.partition;
-    records::Record& record = part.asked.record;
-    const int32_t count = part.topic->partitions;
+Result<kv::Command> TopicRoutes::append_of(topic_commands::Request& asked,
+                                           const topic::Topic& topic,
+                                           const kv::ClientRequest& identity) {
+    auto& partition = asked.partition;
+    records::Record& record = asked.record;
+    const int32_t count = topic.partitions;
     if (!partition && record.key)
         partition = topic_commands::partition_of_key(record.key->view(), count);
     if (!partition) {
@@ -150,13 +158,24 @@ Result<kv::Command> TopicRoutes::append_of(Part& part, const kv::ClientRequest& 
                                   : stable_hash(identity.client.view()) + identity.sequence;
         partition = static_cast<int32_t>(turn % static_cast<uint64_t>(count));
     }
-    TRY(check_partition(*part.topic, *partition));
+    TRY(check_partition(topic, *partition));
     if (most_bytes_of(record) > records::kBatchBytesMax)
         return fail(Errc::Limit, "ERR a record has less than 16 MiB (topic-batch-bytes-max)");
     if (record.timestamp < 0) record.timestamp = gateway_.shard.clock().wall().millis();
-    const topic::Partition to{part.topic->name, *partition};
+    const topic::Partition to{topic.name, *partition};
     const topic::Append append{{{to, records::build({&record, 1})}}, true};
-    return topic::command_of(part.topic->group_of(*partition), append);
+    return topic::command_of(topic.group_of(*partition), append);
+}
+
+Result<kv::Command> TopicRoutes::call_of(topic_commands::Request& asked, const TopicPtr& topic,
+                                         const kv::ClientRequest& identity) {
+    if (!topic) return std::unexpected(no_topic(asked.name));
+    if (topic->is_internal()) return std::unexpected(topic_is_internal());
+    if (asked.command == resp::CommandId::TopicAppend) return append_of(asked, *topic, identity);
+    if (asked.command == resp::CommandId::TopicImport)
+        return import_of(*topic, *asked.partition, asked.copy);
+    TRY(check_partition(*topic, asked.offsets.rbegin()->first));
+    return commit_of(*topic, asked.group, asked.offsets, asked.expected, asked.metadata);
 }
 
 Result<> TopicRoutes::route(Held& held) {
@@ -165,19 +184,7 @@ Result<> TopicRoutes::route(Held& held) {
     if (waited >= held.request.remaining) return fail(Errc::Timeout, std::string(kNoTopicsInTime));
     held.request.remaining -= waited;
     for (Part& part : held.parts) {
-        const topic_commands::Request& asked = part.asked;
-        if (!part.topic) return std::unexpected(no_topic(asked.name));
-        if (part.topic->is_internal()) return std::unexpected(topic_is_internal());
-        kv::Command call;
-        if (asked.command == resp::CommandId::TopicAppend) {
-            call = TRY(append_of(part, whole.request));
-        } else if (asked.command == resp::CommandId::TopicImport) {
-            call = TRY(import_of(*part.topic, *asked.partition, asked.copy));
-        } else {
-            TRY(check_partition(*part.topic, asked.offsets.rbegin()->first));
-            call =
-                commit_of(*part.topic, asked.group, asked.offsets, asked.expected, asked.metadata);
-        }
+        kv::Command call = TRY(call_of(part.asked, part.topic, whole.request));
         // Rewrite the command in place, so that it keeps its request ID, fence and trace.
         kv::Command& words = whole.op == kv::Op::Batch ? whole.batch[part.at] : whole;
         words.facet = call.facet;
@@ -202,7 +209,7 @@ void TopicRoutes::send(Held held) {
             const auto replies =
                 is_batch ? std::span(outcome.reply.items) : std::span(&outcome.reply, 1);
             for (const auto& [at, partition] : all)
-                if (at < replies.size()) shape(replies[at], partition);
+                if (at < replies.size()) shape_topic_reply(replies[at], partition);
             done(std::move(outcome));
         });
 }

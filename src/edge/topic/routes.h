@@ -29,6 +29,12 @@ public:
     // Has the same contract as execute::Strategy::execute().
     void execute(execute::Request request, execute::Completion done);
 
+    // Returns the topic if the command may use the cached one, and else null.
+    TopicPtr cached_for(const topic_commands::Request& asked) const;
+    // Builds the call to the group, and sets the partition of an append. `topic` may be null.
+    Result<kv::Command> call_of(topic_commands::Request& asked, const TopicPtr& topic,
+                                const kv::ClientRequest& identity);
+
 private:
     struct Part {
         size_t at;        // the command's index in the batch
@@ -47,7 +53,8 @@ private:
     void ask(execute::StreamId stream);
     void on_found(execute::StreamId stream, size_t served, const std::vector<std::string>& names,
                   const Result<std::vector<TopicPtr>>& found);
-    Result<kv::Command> append_of(Part& part, const kv::ClientRequest& identity);
+    Result<kv::Command> append_of(topic_commands::Request& asked, const topic::Topic& topic,
+                                  const kv::ClientRequest& identity);
     Result<> route(Held& held);
     void send(Held held);
     void refuse(execute::Completion done, std::string_view error);
@@ -58,6 +65,8 @@ private:
     uint64_t turn_ = 0;  // the round-robin counter for records without a key
 };
 
+// Turns the reply of a group into that of TOPIC.APPEND, which has a partition, or of TOPIC.COMMIT.
+void shape_topic_reply(kv::Reply& reply, std::optional<int32_t> partition);
 // Returns an error if the topic does not have this partition.
 Result<> check_partition(const topic::Topic& topic, int32_t partition);
 // Builds the command that stores `offsets`, provided that the stored offsets equal `expected`.

@@ -23,6 +23,8 @@ struct Places {
     std::function<GroupId(std::string_view key)> of_key;
     // Of a command without keys, or of a facet. A flush has all groups.
     std::function<std::vector<GroupId>(const kv::Command&)> of_keyless;
+    // All groups that may have keys with this beginning.
+    std::function<std::vector<GroupId>(std::string_view prefix)> of_prefix{};
 
     // The group of the command's first key. Requires: it has one.
     GroupId of_first_key(const kv::Command& command) const;
@@ -83,10 +85,11 @@ private:
 std::vector<kv::Command> versions_of(const std::vector<kv::Command>& batch);
 
 inline constexpr std::string_view kScriptCrosses =
-    "CROSSKEYSPACE nothing was done: a script runs in one keyspace, and in one partition of it. "
-    "Give all its keys the same prefix and hash tag, as in cart:{42}:items and cart:{42}:total";
+    "CROSSKEYSPACE nothing was done: a transaction cannot have both a SCRIPT or FUNCTION command "
+    "and a script that needs several keyspaces or partitions. Send them separately";
 inline constexpr std::string_view kScriptEntangled =
-    "CROSSKEYSPACE nothing was done: a transaction cannot have both a script and a command such as "
-    "RENAME or LMOVE whose keys lie in different keyspaces or partitions. Send them separately";
+    "CROSSKEYSPACE nothing was done: a transaction cannot have both a SCRIPT or FUNCTION command "
+    "and a command such as RENAME whose keys lie in different keyspaces or partitions. Send them "
+    "separately";
 
 }  // namespace asterias::across

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/big_endian.h"
 #include "base/check.h"
 #include "core/store/items.h"
 #include "core/store/well_formed.h"
@@ -26,8 +27,10 @@ std::string_view id_in(const Bytes& key) {
     return key.view().substr(std::min(at, key.size()), kv::kCollectionIdBytes);
 }
 
-bool is_flush(const kv::Write& write) {
-    return !write.until.empty() && write.key.size() <= kv::kDataPrefixBytes;
+// The keys of several groups interleave, so a fetched range of them is known for one group only.
+constexpr size_t kGroupMarkBytes = 9;
+Bytes in_group(GroupId group, const Bytes& data_key) {
+    return Bytes::copy(std::string(1, '\0') + big_endian(uint64_t{group.value}) + data_key.str());
 }
 
 void apply(const kv::Write& write, std::map<Bytes, Bytes>& state) {
@@ -41,7 +44,8 @@ void apply(const kv::Write& write, std::map<Bytes, Bytes>& state) {
 
 }  // namespace
 
-Remote::Remote(kv::Command command, const Places& places) : command_(std::move(command)) {
+Remote::Remote(kv::Command command, const Places& places)
+    : command_(std::move(command)), places_(places) {
     command_.keyspace = txn::kAnyKeyspace;
     // The groups have evaluated these.
     std::erase_if(command_.batch,
@@ -51,6 +55,10 @@ Remote::Remote(kv::Command command, const Places& places) : command_(std::move(c
     keys_ = kv::keys_read(command_);
     for (const Bytes& key : std::set(keys_.begin(), keys_.end()))
         wanted_[group_of(key)].push_back({key});
+}
+
+bool Remote::is_flush(const kv::Write& write) {
+    return !write.until.empty() && write.key.size() <= kv::kDataPrefixBytes;
 }
 
 GroupId Remote::group_of(const Bytes& data_key) const {
@@ -71,14 +79,13 @@ bool Remote::take(GroupId group, const txn::Fetched& fetched) {
             continue;
         }
         const auto& [pairs, has_more] = fetched.parts[i];
-        for (const auto& [key, value] : pairs) {
-            fetched_bytes_ += kPairBytes + key.size() + value.size();
-            known_[key] = value;
-            const std::string_view id = one.to.empty() ? kv::collection_of(value.view()) : "";
-            if (!id.empty()) collections_.try_emplace(std::string(id), group, key);
-        }
+        for (const kv::Pair& pair : pairs)
+            take_pair(group, pair);
         if (one.to.empty()) continue;
-        if (!has_more) {
+        if (is_in(kv::Space::Data, one.from)) {
+            cover(in_group(group, one.from),
+                  in_group(group, has_more ? kv::next_key(pairs.back().key) : one.to));
+        } else if (!has_more) {
             cover(one.from, one.to);
         } else if (one.direction == kv::Direction::Down) {
             cover(pairs.back().key, one.to);
@@ -89,6 +96,26 @@ bool Remote::take(GroupId group, const txn::Fetched& fetched) {
         }
     }
     return fetched_bytes_ <= kFetchedBytesMax;
+}
+
+// A group may still store keys that have moved to another one.
+void Remote::take_pair(GroupId group, const kv::Pair& pair) {
+    const auto& [key, value] = pair;
+    fetched_bytes_ += kPairBytes + key.size() + value.size();
+    const bool is_record = is_in(kv::Space::Data, key);
+    if (is_record && places_.of_key(key.view().substr(kv::kDataPrefixBytes)) != group) return;
+    known_[key] = value;
+    const std::string_view id = is_record ? kv::collection_of(value.view()) : "";
+    if (id.empty()) return;
+    const auto record = kv::decode_record(value);
+    collections_.try_emplace(std::string(id), group, key, record ? kv::spread_size(*record) : 0);
+}
+
+Bytes Remote::known_until(GroupId group, const Bytes& data_key) const {
+    const Bytes from = in_group(group, data_key);
+    const auto behind = covered_.upper_bound(from);
+    if (behind == covered_.begin() || std::prev(behind)->second <= from) return data_key;
+    return std::prev(behind)->second.suffix(kGroupMarkBytes);
 }
 
 void Remote::cover(Bytes from, Bytes to) {
@@ -121,10 +148,15 @@ void Remote::want_whole(std::string_view id, Collection& collection) {
     }
 }
 
-// The other collections would be missed next, one evaluation after the other.
 void Remote::miss(std::string_view id, Collection& collection, txn::Wanted wanted) {
-    constexpr size_t kFewCollections = 4;
     CHECK(!collection.is_wanted_whole, "a command reads only within the prefixes of a collection");
+    want(id, collection, std::move(wanted));
+    throw Missed{};
+}
+
+// The other collections would be missed next, one evaluation after the other.
+void Remote::want(std::string_view id, Collection& collection, txn::Wanted wanted) {
+    constexpr size_t kFewCollections = 4;
     if (collections_.size() > kFewCollections && command_.op != kv::Op::Batch &&
         std::ranges::count_if(collections_, [](auto& one) { return one.second.misses > 0; }) >=
             std::ptrdiff_t{kFewCollections}) {
@@ -137,7 +169,6 @@ void Remote::miss(std::string_view id, Collection& collection, txn::Wanted wante
             std::clamp(wanted.limit, kFirstFetch << 2 * collection.misses++, uint64_t{UINT32_MAX});
         wanted_[collection.group].push_back(std::move(wanted));
     }
-    throw Missed{};
 }
 
 std::optional<Bytes> Remote::get(const Bytes& key) {
@@ -175,7 +206,7 @@ bool Remote::serves(std::string_view user_key) {
 
 // ------------------------------------------------------------------------------- evaluation
 
-kv::Evaluation Remote::evaluate_command(uint64_t random) {
+kv::Evaluation Remote::evaluate_command(kv::Context context) {
     std::vector<kv::Record> records(keys_.size());
     std::vector<const kv::Record*> pointers(keys_.size());
     for (size_t i = 0; i < keys_.size(); ++i) {
@@ -186,12 +217,6 @@ kv::Evaluation Remote::evaluate_command(uint64_t random) {
         records[i] = std::move(*record);
         pointers[i] = &records[i];
     }
-    const kv::Context context{.now_ms = now_ms_,
-                              .commit_time = {},
-                              .revision = {},
-                              .view = this,
-                              .random = random,
-                              .wants_notices = true};
     return kv::well_formed(kv::evaluate(command_, keys_, pointers, context), context.level);
 }
 
@@ -258,13 +283,21 @@ void Remote::distribute(kv::Evaluation evaluation, Result& result) {
     for (kv::Notice& notice : evaluation.notices)
         result.effects[group_of(notice.key)].notices.push_back(std::move(notice));
     result.reply = std::move(evaluation.reply);
+    result.grows = evaluation.grows || command_.grows();
+    result.published = std::move(evaluation.published);
 }
 
 std::optional<Remote::Result> Remote::evaluate(uint64_t random) {
     try {
         const CheckTrap trap;
         Result result;
-        distribute(evaluate_command(random), result);
+        const kv::Context context{.now_ms = now_ms_,
+                                  .commit_time = {},
+                                  .revision = {},
+                                  .view = this,
+                                  .random = random,
+                                  .wants_notices = true};
+        distribute(evaluate_command(context), result);
         return result;
     } catch (const Missed&) {
         return std::nullopt;

@@ -8,6 +8,7 @@
 
 #include "base/time.h"
 #include "core/store/reply/reply.h"
+#include "service/execute/placer.h"
 
 namespace asterias::execute {
 
@@ -26,6 +27,8 @@ public:
     // Runs a command about the node, such as INFO or PUBSUB, with all rights. If it returns nullopt,
     // `later` receives the reply in a later turn. Requires: the words are a valid command.
     virtual std::optional<kv::Reply> answer(std::span<const Bytes> words, Later later) = 0;
+    // For the calls of queues and topics in one script, which this client has sent under this name.
+    virtual Placers placers_for(uint64_t client, const kv::ClientRequest& identity) = 0;
 
 protected:
     ~ScriptGateway() = default;

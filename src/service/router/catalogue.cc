@@ -36,6 +36,19 @@ std::vector<Partition> Catalogue::holders() const {
     return all;
 }
 
+std::vector<GroupId> Catalogue::groups_with(std::string_view prefix) const {
+    const bool decides_keyspace = catalogue::prefix_of(prefix).has_value();
+    const bool decides_slot = kv::hash_tag_of(prefix).size() < prefix.size();
+    std::vector<GroupId> groups;
+    for (const Keyspace& k : keyspaces) {
+        if (&k != &of(prefix) && (decides_keyspace || !k.name.starts_with(prefix))) continue;
+        for (const Partition& holder :
+             decides_slot ? std::vector{k.holder_of(prefix)} : k.holders())
+            groups.push_back(holder.group);
+    }
+    return groups;
+}
+
 Partition Catalogue::home_of(const kv::Command& keyless) const {
     const Keyspace& standard = keyspaces.front();
     if (kv::runs_script(keyless) && !standard.partitions.empty())

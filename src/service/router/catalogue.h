@@ -46,6 +46,7 @@ struct Catalogue {
     std::map<GroupId, uint64_t> entries_before{};  // as in core/catalogue, if not 0
     std::map<kv::Facet, Partition> facets{};  // their keyspaces, which are not among the others
     std::map<NodeId, std::string> zones{};    // of all nodes
+    bool has_crossing_scripts = false;        // all nodes understand scripts over groups
     bool operator==(const Catalogue&) const = default;
 
     // The key's keyspace, for every key, the empty one too; `keyspaces` is not empty. Linear in the
@@ -61,6 +62,8 @@ struct Catalogue {
     }
     // Of all keyspaces, ascending by number.
     std::vector<Partition> holders() const;
+    // The groups that may have keys with this beginning. A group that is on its way is 0.
+    std::vector<GroupId> groups_with(std::string_view prefix) const;
     // For a command without keys that is no flush. `default` stores scripts in its own group, and a
     // script runs where the keys are.
     Partition home_of(const kv::Command& keyless) const;

@@ -158,6 +158,7 @@ void Router::park(uint64_t serial, Parked what) {
 
 void Router::mark_resolved(Flight& f) {
     f.resolved = true;
+    if (f.script != Script::None) end_script(f);
     if (f.write && writing_ && --writing_->at(f.stream.value) == 0) writing_->erase(f.stream.value);
     if (std::exchange(f.stray, false) && --held_.at(f.stream).strays == 0) look_again(f.stream);
 }
@@ -238,6 +239,8 @@ void Router::settle(execute::StreamId stream) {
 }
 
 void Router::release(uint64_t serial, Parked&& what, const Wanted& wanted) {
+    if (!followed_.empty()) note_follower(what.stream, serial);
+    if (what.has_left_group && crossings_) return cross(serial, std::move(what));
     if (wanted.has_ap && (wanted.crosses || !rings_))
         return fail_later(std::move(what.done), execute::kApAlone);
     if (wanted.has_async && (wanted.crosses || !what.command.fence.empty()))

@@ -129,6 +129,8 @@ void Router::depart(Group& g, uint64_t serial, Parked&& what, bool internal) {
     f.generation = catalogue_->generation;
     if (f.command.spans() && !internal) f.command.generation = catalogue_->generation;
     if (f.command.on_all_keys()) f.listing = listing_;
+    if (!internal && (f.command.op == kv::Op::Call || f.command.op == kv::Op::Batch))
+        begin_script(f);
     if (!std::exchange(g.is_busy, true)) {
         busy_.push_back(&g);
         g.suspended &= shard_.clock().now() < g.retry_at;
@@ -273,6 +275,10 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered&& answered)
                 park_moved(g, index, a.reply.text.view() == execute::kMovedForGood);
                 return drop_resolved(g);
             }
+            if (!f.internal &&
+                (f.script != Script::None || a.reply.kind == kv::Reply::Kind::Error) &&
+                follow_script(f, a.reply))
+                return drop_resolved(g);
             f.told = !f.write;
             return resolve(g, index,
                            {std::move(a.reply),

@@ -16,7 +16,10 @@
 // order of execute(). What a group refused for a catalogue that this router had outlived goes to
 // another group, or is answered TRYAGAIN; (R6) a command on all keys waits while any keys change
 // their keyspace; (R7) a bounded read goes to a near copy only while its connection has no
-// unanswered write, and the connection's other commands wait for its answer. Threading: one shard.
+// unanswered write, and the connection's other commands wait for its answer; (R8) a script that
+// leaves its group runs over several groups only if no later command of its connection was sent,
+// and is else answered TRYAGAIN. So a connection is also held behind a script that may leave.
+// Threading: one shard.
 #pragma once
 
 #include <map>
@@ -31,6 +34,7 @@
 #include "service/router/catalogue.h"
 #include "service/router/limits.def"
 #include "service/router/near_reads.h"
+#include "service/router/script_habits.h"
 
 namespace asterias::router {
 
@@ -107,6 +111,8 @@ public:
     std::string describe() const;  // where keyspaces are, and what waits; for people
 
 private:
+    // Whether later commands of the connection are sent while a script is unanswered.
+    enum class Script : uint8_t { None, Alone, Followed };
     struct Flight {
         uint64_t sequence = 0;
         Instant begun, deadline;
@@ -121,6 +127,7 @@ private:
         bool resolved = false;
         bool told = false;  // a read that was answered with what is stored
         bool internal = false;
+        Script script = Script::None;
         bool stray = false;                               // its keys belong to another group now
         uint64_t serial = 0;                              // of execute()
         uint64_t generation = 0;                          // of the catalogue that it was sent by
@@ -160,17 +167,22 @@ private:
         kv::Command command;
         execute::Completion done;
         execute::Demand demand{};
-        GroupId refused_by{};   // 0: it was not sent yet, or to several groups
-        uint64_t above = 0;     // the catalogue has to be newer
-        bool for_good = false;  // that group will never take it
+        GroupId refused_by{};         // 0: it was not sent yet, or to several groups
+        uint64_t above = 0;           // the catalogue has to be newer
+        bool for_good = false;        // that group will never take it
+        bool has_left_group = false;  // a script, for a coordinator
     };
     struct Held {                           // a connection (R5)
         std::map<uint64_t, Parked> parked;  // by serial
         size_t strays = 0, near_reads = 0;
-        bool is_crossing = false;
+        bool is_crossing = false;  // or a script is under way that may cross
         // The time of its commands over several groups that were answered. It does not count for
         // those that wait behind them, so the deadlines in `parked` are stored less this.
         Duration served{};
+    };
+    struct Followed {  // a connection with such scripts under way
+        size_t scripts = 0;
+        uint64_t last_serial = 0;  // of the commands that were sent meanwhile
     };
     struct Wanted {                   // where a command's keys live
         std::optional<Partition> to;  // none: the keyspace is gone, and all its keys
@@ -196,6 +208,11 @@ private:
     void kill_scripts(execute::Request request, execute::Completion done);
     void cross(uint64_t serial, Parked what);
     void expire_parked(Instant now);
+    // scripts.cc
+    void begin_script(Flight& flight);
+    void end_script(Flight& flight);
+    void note_follower(execute::StreamId stream, uint64_t serial);
+    bool follow_script(Flight& flight, const kv::Reply& reply);
     // modes.cc
     std::optional<replica::Freshness> freshness_of(const Parked& what, const Wanted& wanted);
     bool is_writing(execute::StreamId stream);
@@ -239,6 +256,8 @@ private:
     std::map<execute::StreamId, Held> held_;
     std::set<execute::StreamId> unsettled_;  // of these, some may go on
     size_t parked_ = 0;
+    ScriptHabits habits_;
+    std::unordered_map<uint64_t, Followed> followed_;  // by stream
     Counter &commands_, &resent_, &unknown_, &unavailable_, &overdue_, &moved_;
 };
 

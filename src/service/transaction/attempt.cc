@@ -10,16 +10,16 @@ using What = Step::What;
 constexpr Duration kKeepInterval = milliseconds(200);
 constexpr size_t kShardFetchedBytesMax = 4 * across::kFetchedBytesMax;
 
-bool is_unknown(const kv::Reply& reply) {
-    return is_error(reply, execute::kUnknown) || is_error(reply, execute::kUnknownResult);
-}
-
 Id next_id(Attempts& all) {
     ++all.last.number;
     return all.last;
 }
 
 }  // namespace
+
+bool is_unknown(const kv::Reply& reply) {
+    return is_error(reply, execute::kUnknown) || is_error(reply, execute::kUnknownResult);
+}
 
 port::Task<Answers> ask_in_waves(Exchange& exchange, std::vector<Question> questions,
                                  Instant deadline, size_t wave) {
@@ -53,19 +53,24 @@ void Attempts::keep_alive() {
     }
 }
 
-Attempt::Attempt(Attempts& all, const Transaction& transaction, bool in_order)
+Attempt::Attempt(Attempts& all, const Transaction& transaction, GroupId anchor, bool in_order)
     : all_(all),
       exchange_(all.exchange),
       transaction_(transaction),
       in_order_(in_order),
       is_named_(!transaction.command.request.client.empty()),
       id_(next_id(all)),
-      anchor_(transaction.plan.parts().back().group) {
+      anchor_(anchor) {
+    all_.running[id_] = {exchange_.now() + kKeepInterval, {}};
+}
+
+Attempt::Attempt(Attempts& all, const Transaction& transaction, bool in_order)
+    : Attempt(all, transaction, transaction.plan.parts().back().group, in_order) {
     const auto& parts = transaction.plan.parts();
     if (is_named_ && transaction.command.first_key())
         anchor_ = transaction.places.of_first_key(transaction.command);
     if (MUTANT(transaction_retry_at_other_anchor)) anchor_ = parts[id_.number % parts.size()].group;
-    Attempts::Running& running = all_.running[id_] = {exchange_.now() + kKeepInterval, {}};
+    Attempts::Running& running = all_.running.at(id_);
     for (const across::Plan::Part& part : parts)
         running.groups.push_back(part.group);
 }
@@ -80,12 +85,7 @@ port::Task<std::optional<execute::Outcome>> Attempt::run() {
     const bool prepares_all = is_named_ || plan.is_entangled() || !plan.last_part_may_commit() ||
                               anchor_ != plan.parts().back().group;
     Answers prepared = co_await prepare(plan.parts().size() - (prepares_all ? 0 : 1));
-    if (prepared.refusal) {
-        const Verdict verdict = give_up(std::move(*prepared.refusal));
-        if (!verdict || !is_named_ || execute::says_moved(verdict->reply)) co_return verdict;
-        // An earlier try of the request may be the reason.
-        co_return co_await commit(verdict->reply, false);
-    }
+    if (prepared.refusal) co_return co_await refuse(std::move(*prepared.refusal));
     if (!prepares_all) co_return co_await commit_with_last_part(std::move(prepared.replies));
     if (plan.is_entangled()) co_return co_await evaluate_entangled(std::move(prepared.replies));
     kv::Reply reply = plan.merge(std::move(prepared.replies));
@@ -132,6 +132,13 @@ Attempt::Verdict Attempt::give_up(kv::Reply refusal) {
     if (is_unknown(refusal) || is_error(refusal, kLocked) || is_error(refusal, kAborted))
         return std::nullopt;
     return execute::Outcome{std::move(refusal), {}};
+}
+
+port::Task<Attempt::Verdict> Attempt::refuse(kv::Reply refusal) {
+    const Verdict verdict = give_up(std::move(refusal));
+    if (!verdict || !is_named_ || execute::says_moved(verdict->reply)) co_return verdict;
+    // An earlier try of the request may be the reason.
+    co_return co_await commit(verdict->reply, false);
 }
 
 Attempt::Verdict Attempt::after_failed_commit(kv::Reply reply) {
@@ -181,6 +188,7 @@ port::Task<Attempt::Verdict> Attempt::commit(kv::Reply reply, bool takes_effect)
     }
     if (outcome.reply.kind != kv::Reply::Kind::Ok)
         co_return after_failed_commit(std::move(outcome.reply));
+    is_confirmed_ = true;
     asked_ = others();
     takes_effect ? finish() : release();
     co_return execute::Outcome{std::move(reply), outcome.evidence};
@@ -198,12 +206,13 @@ port::Task<Attempt::Verdict> Attempt::evaluate_entangled(std::vector<kv::Reply> 
             *result = remote->evaluate(random);
         });
     }
-    auto& [reply, effects] = **result;
+    auto& [reply, effects, grows, published] = **result;
     reply = transaction_.plan.with_facet(std::move(reply), std::move(replies));
     if (transaction_.plan.is_refusal(reply)) effects.clear();
     const bool takes_effect = !effects.empty() || (transaction_.command.has_facet() &&
                                                    !transaction_.plan.is_refusal(reply));
-    if (auto error = co_await stage(std::move(effects))) co_return give_up(std::move(*error));
+    if (auto error = co_await stage(std::move(effects), grows))
+        co_return give_up(std::move(*error));
     co_return co_await commit(std::move(reply), takes_effect);
 }
 
@@ -237,13 +246,12 @@ port::Task<std::optional<kv::Reply>> Attempt::fetch(across::Remote& remote) {
     co_return std::nullopt;
 }
 
-port::Task<std::optional<kv::Reply>> Attempt::stage(std::map<GroupId, kv::Evaluation> effects) {
+port::Task<std::optional<kv::Reply>> Attempt::stage(std::map<GroupId, kv::Evaluation> effects,
+                                                    bool grows) {
     std::vector<Question> questions;
     for (const auto& [group, evaluation] : effects) {
-        const Step step{.what = What::Stage,
-                        .id = id_,
-                        .grows = transaction_.command.grows(),
-                        .data = encode_effects(evaluation)};
+        const Step step{
+            .what = What::Stage, .id = id_, .grows = grows, .data = encode_effects(evaluation)};
         if (step.data.size() > kv::kEffectsBytesMax)
             co_return kv::Reply::error(kv::kEffectsTooLong);
         questions.push_back({group, command_of(step)});

@@ -18,7 +18,7 @@ struct Transaction {
     execute::StreamId stream;
     Instant deadline;
     across::Places places;
-    across::Plan plan;
+    across::Plan plan{};  // empty for a script
 };
 
 struct Answers {
@@ -32,6 +32,9 @@ struct Answers {
 inline constexpr size_t kWave = 32;
 port::Task<Answers> ask_in_waves(Exchange& exchange, std::vector<Question> questions,
                                  Instant deadline, size_t wave = kWave);
+
+// True if the step may have taken effect.
+bool is_unknown(const kv::Reply& reply);
 
 // What the attempts of a shard share.
 struct Attempts {
@@ -61,22 +64,21 @@ public:
     // nullopt: nothing was done, and another attempt may succeed.
     port::Task<std::optional<execute::Outcome>> run();
 
-private:
+protected:
     using Verdict = std::optional<execute::Outcome>;
 
-    port::Task<Answers> prepare(size_t parts);
-    port::Task<Verdict> commit_with_last_part(std::vector<kv::Reply> replies);
+    Attempt(Attempts& all, const Transaction& transaction, GroupId anchor, bool in_order);
+
     port::Task<Verdict> commit(kv::Reply reply, bool takes_effect);
-    port::Task<Verdict> evaluate_entangled(std::vector<kv::Reply> replies);
+    // Like give_up(), but a named request gets the result of an earlier try, if there is one.
+    port::Task<Verdict> refuse(kv::Reply refusal);
     // The error, if there is one.
     port::Task<std::optional<kv::Reply>> fetch(across::Remote& remote);
-    port::Task<std::optional<kv::Reply>> stage(std::map<GroupId, kv::Evaluation> effects);
-    std::vector<GroupId> others() const;
-    void finish();  // Requires: it is committed.
+    port::Task<std::optional<kv::Reply>> stage(std::map<GroupId, kv::Evaluation> effects,
+                                               bool grows);
     // Requires: no Commit of this attempt can take effect.
     void release();
     Verdict give_up(kv::Reply refusal);
-    Verdict after_failed_commit(kv::Reply reply);
 
     Attempts& all_;
     Exchange& exchange_;
@@ -85,6 +87,16 @@ private:
     const Id id_;
     GroupId anchor_;
     std::vector<GroupId> asked_;  // to prepare
+    bool is_confirmed_ = false;   // the anchor has accepted commit()
+
+private:
+    port::Task<Answers> prepare(size_t parts);
+    port::Task<Verdict> commit_with_last_part(std::vector<kv::Reply> replies);
+    port::Task<Verdict> evaluate_entangled(std::vector<kv::Reply> replies);
+    std::vector<GroupId> others() const;
+    void finish();  // Requires: it is committed.
+    Verdict after_failed_commit(kv::Reply reply);
+
     size_t fetched_bytes_ = 0;
 };
 

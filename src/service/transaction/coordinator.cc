@@ -2,6 +2,7 @@
 
 #include "base/mutant.h"
 #include "core/store/calls.h"
+#include "core/store/leaving.h"
 
 namespace asterias::txn {
 namespace {
@@ -19,7 +20,8 @@ across::Places places_in(const std::shared_ptr<const router::Catalogue>& routes)
             groups.push_back(holder.group);
         return groups;
     };
-    return {[routes](std::string_view key) { return routes->holder_of(key).group; }, of_keyless};
+    return {[routes](std::string_view key) { return routes->holder_of(key).group; }, of_keyless,
+            [routes](std::string_view prefix) { return routes->groups_with(prefix); }};
 }
 
 bool may_be_read_twice(const Transaction& transaction) {
@@ -38,12 +40,13 @@ bool may_be_read_twice(const Transaction& transaction) {
 }  // namespace
 
 Coordinator::Coordinator(port::Shard& shard, router::Router& router, port::Engine& engine,
-                         port::Scope& scope, Id before_first, Resolver::IsGone is_gone,
-                         Registry& registry)
+                         pubsub::Messages& messages, port::Scope& scope, Id before_first,
+                         Resolver::IsGone is_gone, Registry& registry, Log log)
     : scope_(scope),
       exchange_(shard, router),
       resolver_(shard, exchange_, scope, std::move(is_gone), registry),
       attempts_{shard, engine, exchange_, resolver_, before_first},
+      script_hosts_(shard, engine, router, messages, log.named("transaction")),
       transactions_(registry.counter(
           "asterias_transaction_commands_total",
           "Commands from clients of this node whose keys were in several keyspaces "
@@ -64,16 +67,26 @@ void Coordinator::run(execute::Request request, std::shared_ptr<const router::Ca
 port::Task<> Coordinator::serve(execute::Request request,
                                 std::shared_ptr<const router::Catalogue> routes,
                                 execute::Completion done) {
-    across::Places places = places_in(routes);
-    auto plan = across::Plan::make(request.command, places);
+    Transaction transaction{std::move(request.command), request.stream,
+                            exchange_.now() + request.remaining, places_in(routes)};
     execute::Outcome outcome;
-    if (auto* refusal = std::get_if<kv::Reply>(&plan)) {
-        outcome.reply = std::move(*refusal);
+    if (routes->has_crossing_scripts && across::is_scripted(transaction.command)) {
+        outcome = co_await decide_script(transaction, *routes);
     } else {
-        const Transaction transaction{std::move(request.command), request.stream,
-                                      exchange_.now() + request.remaining, std::move(places),
-                                      std::move(std::get<across::Plan>(plan))};
-        outcome = co_await decide(transaction);
+        auto plan = across::Plan::make(transaction.command, transaction.places);
+        if (auto* refusal = std::get_if<kv::Reply>(&plan)) {
+            outcome.reply = std::move(*refusal);
+        } else {
+            transaction.plan = std::move(std::get<across::Plan>(plan));
+            outcome = co_await decide(transaction);
+        }
+        const bool is_too_wide = kv::leaves_group(outcome.reply) ||
+                                 is_error(outcome.reply, across::kScriptCrosses) ||
+                                 is_error(outcome.reply, across::kScriptEntangled);
+        if (is_too_wide && across::is_scripted(transaction.command))
+            outcome.reply = kv::Reply::error(kv::kMayNotLeaveYet);
+        else if (kv::leaves_group(outcome.reply))
+            outcome.reply = kv::Reply::error(across::kScriptCrosses);
     }
     if (exchange_.is_closed()) co_return;
     attempts_.shard.post([done = std::move(done), outcome = std::move(outcome)]() mutable {
@@ -90,12 +103,29 @@ port::Task<execute::Outcome> Coordinator::decide(const Transaction& transaction)
     for (int tries = 0; exchange_.now() < transaction.deadline && !exchange_.is_closed(); ++tries) {
         Attempt attempt(attempts_, transaction, tries > 0);
         if (auto outcome = co_await attempt.run()) co_return std::move(*outcome);
-        retries_.add();
-        if (tries > 0 && !exchange_.is_closed())
-            co_await port::sleep(attempts_.shard,
-                                 std::min(tries * kRetryPauseStep, kRetryPauseMax));
+        co_await pause_after(tries);
     }
     co_return execute::Outcome{kv::Reply::error(execute::kContended), {}};
+}
+
+// The references outlive the task.
+port::Task<execute::Outcome> Coordinator::decide_script(Transaction& transaction,
+                                                        const router::Catalogue& routes) {
+    if (auto error = co_await attach_sources(exchange_, transaction))
+        co_return execute::Outcome{std::move(*error), {}};
+    Footprint footprint;
+    for (int tries = 0; exchange_.now() < transaction.deadline && !exchange_.is_closed(); ++tries) {
+        ScriptAttempt attempt(attempts_, script_hosts_, routes, transaction, footprint, tries > 0);
+        if (auto outcome = co_await attempt.run()) co_return std::move(*outcome);
+        co_await pause_after(tries);
+    }
+    co_return execute::Outcome{kv::Reply::error(execute::kContended), {}};
+}
+
+port::Task<> Coordinator::pause_after(int tries) {
+    retries_.add();
+    if (!exchange_.is_closed())
+        co_await port::sleep(attempts_.shard, std::min(tries * kRetryPauseStep, kRetryPauseMax));
 }
 
 // A read waits for locks, so it sees the whole of every transaction committed before it. If no key

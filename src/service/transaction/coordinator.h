@@ -5,11 +5,12 @@
 // 2. Any other, or one that keeps changing, is tried in all groups at once, without waiting.
 // 3. If that meets a lock, it is tried in the order of the groups, and waits in each. Nobody waits
 //    for a lower group than one that it holds, so there is no deadlock.
+// 4. A script runs here, and locks the keys that it turns out to use (script_attempt.h).
 // Threading: one shard.
 #pragma once
 
 #include "port/engine.h"
-#include "service/transaction/attempt.h"
+#include "service/transaction/script_attempt.h"
 
 namespace asterias::txn {
 
@@ -18,7 +19,8 @@ public:
     // The references outlive this. `scope` is closed before this is destroyed. `engine` only lends
     // its threads.
     Coordinator(port::Shard& shard, router::Router& router, port::Engine& engine,
-                port::Scope& scope, Id before_first, Resolver::IsGone is_gone, Registry& registry);
+                pubsub::Messages& messages, port::Scope& scope, Id before_first,
+                Resolver::IsGone is_gone, Registry& registry, Log log);
 
     void run(execute::Request request, std::shared_ptr<const router::Catalogue> routes,
              execute::Completion done) override;
@@ -31,12 +33,16 @@ private:
     port::Task<> serve(execute::Request request, std::shared_ptr<const router::Catalogue> routes,
                        execute::Completion done);
     port::Task<execute::Outcome> decide(const Transaction& transaction);
+    port::Task<execute::Outcome> decide_script(Transaction& transaction,
+                                               const router::Catalogue& routes);
+    port::Task<> pause_after(int tries);
     port::Task<std::optional<execute::Outcome>> read_twice(const Transaction& transaction);
 
     port::Scope& scope_;
     Exchange exchange_;
     Resolver resolver_;
     Attempts attempts_;
+    ScriptHosts script_hosts_;
     Counter &transactions_, &retries_;
 };
 

@@ -16,13 +16,17 @@ struct Exchange::Pending {
     port::Signal done;
 };
 
-void Exchange::send(Question question, Instant deadline, execute::Completion done) {
-    question.command.keyspace = catalogue::keyspace_of(question.group);
+execute::Request Exchange::request_of(Question question, Instant deadline) {
     const execute::StreamId stream =
         question.stream ? *question.stream : execute::StreamId(kOwnStreams + ++streams_);
     const Duration remaining = std::max<Duration>(deadline - now(), milliseconds(1));
-    router_.execute_in(question.group, {std::move(question.command), {}, remaining, stream},
-                       std::move(done));
+    return {std::move(question.command), {}, remaining, stream};
+}
+
+void Exchange::send(Question question, Instant deadline, execute::Completion done) {
+    const GroupId group = question.group;
+    question.command.keyspace = catalogue::keyspace_of(group);
+    router_.execute_in(group, request_of(std::move(question), deadline), std::move(done));
 }
 
 port::Task<std::vector<execute::Outcome>> Exchange::ask(std::vector<Question> questions,
@@ -45,6 +49,28 @@ port::Task<execute::Outcome> Exchange::ask(Question question, Instant deadline) 
     one.push_back(std::move(question));
     auto outcomes = co_await ask(std::move(one), deadline);
     co_return std::move(outcomes.front());
+}
+
+port::Task<execute::Outcome> Exchange::route(kv::Command command, Instant deadline) {
+    Start start = [this, request = request_of({{}, std::move(command)}, deadline)](
+                      execute::Completion done) mutable {
+        router_.execute(std::move(request), std::move(done));
+    };
+    co_return co_await wait_for(std::move(start));
+}
+
+port::Task<execute::Outcome> Exchange::wait_for(Start start) {
+    const auto pending = std::make_shared<Pending>(shard_, 1);
+    const auto entry = pending_.emplace(++asked_, pending).first;
+    if (!is_closed_) {
+        start([pending](execute::Outcome outcome) {
+            pending->outcomes.front() = std::move(outcome);
+            pending->done.notify();
+        });
+        co_await pending->done.wait();
+    }
+    pending_.erase(entry);
+    co_return std::move(pending->outcomes.front());
 }
 
 void Exchange::tell(GroupId group, const Step& step) {

@@ -26,9 +26,15 @@ public:
     port::Task<std::vector<execute::Outcome>> ask(std::vector<Question> questions,
                                                   Instant deadline);
     port::Task<execute::Outcome> ask(Question question, Instant deadline);
+    // Sends a command to the group that the router chooses.
+    port::Task<execute::Outcome> route(kv::Command command, Instant deadline);
+    // Returns the outcome of what `start` begins at once, or UNKNOWN after close().
+    using Start = std::move_only_function<void(execute::Completion)>;
+    port::Task<execute::Outcome> wait_for(Start start);
     // Nobody waits for the answer.
     void tell(GroupId group, const Step& step);
 
+    const router::Router& router() const { return router_; }
     void close();
     bool is_closed() const { return is_closed_; }
     Instant now() const { return shard_.clock().now(); }
@@ -38,6 +44,7 @@ public:
 
 private:
     struct Pending;
+    execute::Request request_of(Question question, Instant deadline);
     void send(Question question, Instant deadline, execute::Completion done);
 
     port::Shard& shard_;

@@ -19,6 +19,7 @@ class Inquiry {
 public:
     // Returns the index of the answer. The indexes of new questions rise from 0.
     size_t add(const queue::Question& question);
+    const std::vector<Bytes>& questions() const { return encoded_; }
 
 private:
     friend class Directory;

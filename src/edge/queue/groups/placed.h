@@ -31,6 +31,9 @@ public:
     // Turns the reply to that command into the reply to the request.
     kv::Reply merge(kv::Reply reply) const;
 
+    // Returns how many commands place() has made of the command with this reply.
+    size_t pieces_of(size_t reply) const { return pieces_.at(reply); }
+
     // place() sets these four.
     std::vector<queue::Place> places;
     std::set<Group> redefined;  // the owner and these groups have to exchange their parcels

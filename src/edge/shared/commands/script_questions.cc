@@ -74,4 +74,8 @@ std::optional<kv::Reply> ScriptQuestions::answer(std::span<const Bytes> words, L
     return run_local(client, *spec, request);
 }
 
+execute::Placers ScriptQuestions::placers_for(uint64_t client, const kv::ClientRequest& identity) {
+    return gateway_.placers_for(client, identity);
+}
+
 }  // namespace asterias::edge

@@ -17,6 +17,7 @@ public:
 
     execute::ScriptSettings settings() const override;
     std::optional<kv::Reply> answer(std::span<const Bytes> words, Later later) override;
+    execute::Placers placers_for(uint64_t client, const kv::ClientRequest& identity) override;
 
 private:
     Gateway& gateway_;

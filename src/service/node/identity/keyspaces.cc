@@ -67,6 +67,7 @@ router::Catalogue routes_of(const catalogue::Catalogue& catalogue) {
     routes.generation = catalogue.generation;
     routes.moving = catalogue.moving();
     routes.has_transactions = catalogue.level >= kv::Level::Sections;
+    routes.has_crossing_scripts = catalogue.level >= kv::Level::Packs;
     for (const catalogue::Member& member : catalogue.nodes)
         routes.zones[member.node] = member.zone;
     for (const auto& k : catalogue.keyspaces) {

@@ -64,8 +64,9 @@ NodeShard::NodeShard(port::Shard& shard, const Identity& identity, CataloguePtr 
       endpoint_(shard, peer_identity(identity, options), options.rpc, *this, registry, log),
       messages_(shard, pubsub_options(identity), *this, registry),
       coordinator_(
-          shard, router_, engine, scope_, {identity.node, shard.id(), identity.incarnation},
-          [this](GroupId group) { return catalogue_.known()->has_removed(group); }, registry),
+          shard, router_, engine, messages_, scope_,
+          {identity.node, shard.id(), identity.incarnation},
+          [this](GroupId group) { return catalogue_.known()->has_removed(group); }, registry, log),
       rings_(shard, router_, scope_, identity.node, std::bind_front(&NodeShard::presence_of, this),
              registry),
       scope_(shard) {

@@ -1,7 +1,6 @@
 #include "service/replica/leader/scripting.h"
 
 #include "facet/script/call.h"
-#include "service/replica/limits.def"
 
 namespace asterias::replica {
 namespace {
@@ -75,7 +74,7 @@ void Scripting::write_log(const kv::ScriptHost& host) {
         logged_ = 0;
     }
     for (const auto& [is_warning, text] : host.lines) {
-        if (++logged_ > kScriptLogLinesMax) return;
+        if (++logged_ > kv::kScriptLogLinesMax) return;
         const std::string line = "group " + to_string(group_.id()) + ": a script logs: " + text;
         is_warning ? group_.log.warn(line) : group_.log.info(line);
     }
@@ -86,7 +85,7 @@ void Scripting::remember_places(const kv::ScanPlaces& places) {
     kv::ScanPlaces next = places_ ? *places_ : kv::ScanPlaces();
     for (const auto& place : places)
         if (next.insert(place).second) cursors_.push_back(place.first);
-    for (; cursors_.size() > kScriptCursorsMax; cursors_.pop_front())
+    for (; cursors_.size() > kv::kScriptCursorsMax; cursors_.pop_front())
         next.erase(cursors_.front());
     places_ = std::make_shared<const kv::ScanPlaces>(std::move(next));
 }

@@ -1,0 +1,87 @@
+// service/transaction/script_attempt.h: one try of a script over groups
+// (docs/internals/adr/0081-scripts-over-groups.md).
+//
+// 1. The attempt locks each key before it fetches it, and holds all locks until the decision.
+// 2. It waits only for a group above all that it holds, and facets come after all other groups. Any
+//    other lock that is taken ends the attempt, and the next one locks that key in its turn.
+// 3. After a few such conflicts, or with many keys, the script locks whole groups. It can then fail
+//    only once more for each group, so it does not starve.
+// 4. The calls of queues and topics are prepared again whenever the script makes others. Their groups
+//    stay locked and keep their time meanwhile, so the earlier calls get the same replies.
+// Threading: one shard.
+#pragma once
+
+#include "service/transaction/attempt.h"
+#include "service/transaction/script_hosts.h"
+
+namespace asterias::txn {
+
+// What the attempts of one script have learned.
+struct Footprint {
+    std::map<GroupId, std::set<Bytes>> keys{};  // it also has the groups of `whole`
+    std::set<GroupId> whole{};
+    size_t key_bytes = 0, conflicts = 0;
+    bool locks_groups = false;  // every group is locked as a whole
+    std::set<kv::Facet> facets{};
+    execute::Placers placers{};
+    Duration credited{};  // the time of long runs, by which the deadline was put off
+};
+
+// Gives each script of the transaction its source. Returns the error if that fails.
+// The references outlive the task.
+port::Task<std::optional<kv::Reply>> attach_sources(Exchange& exchange, Transaction& transaction);
+
+class ScriptAttempt : private Attempt {
+public:
+    // The references outlive this.
+    ScriptAttempt(Attempts& all, ScriptHosts& hosts, const router::Catalogue& routes,
+                  Transaction& transaction, Footprint& footprint, bool is_retry);
+
+    // nullopt: nothing was done, and another attempt may succeed.
+    port::Task<std::optional<execute::Outcome>> run();
+
+private:
+    using Failure = std::optional<kv::Reply>;
+    struct Part {
+        GroupId group;
+        std::vector<kv::Command> batch;
+        bool is_whole = false;
+    };
+
+    void credit(Duration run_time);
+    port::Task<Verdict> conclude(across::Remote::Result result, bool has_calls);
+    // script_locks.cc
+    bool holds(GroupId group) const { return std::ranges::count(asked_, group) > 0; }
+    Failure refusal_for(GroupId group) const;
+    bool note_claims(across::Claims& claims);
+    Part part_for(GroupId group, std::vector<Bytes> keys) const;
+    port::Task<Failure> lock_footprint(across::Claims claims);
+    port::Task<Failure> lock_more(across::Claims claims);
+    port::Task<Failure> lock(std::vector<Part> parts, bool may_wait);
+    port::Task<std::vector<execute::Outcome>> ask_to_lock(std::span<const Part> parts, bool waits);
+    port::Task<Failure> unlock(std::vector<GroupId> groups);
+    // script_calls.cc
+    port::Task<Failure> answer_calls(across::RemoteScript& script);
+    port::Task<Failure> look_up(std::span<const execute::PlacedCall> calls);
+    Failure place(std::span<execute::PlacedCall> calls);
+    port::Task<Failure> lock_facets(std::span<const execute::PlacedCall> calls);
+    port::Task<Failure> unlock_facets();
+    port::Task<Failure> create_keyspace(kv::Facet facet);
+    port::Task<Failure> prepare_calls(std::span<const execute::PlacedCall> calls,
+                                      std::vector<kv::Reply>& replies);
+
+    ScriptHosts& hosts_;
+    const router::Catalogue& routes_;
+    Footprint& footprint_;
+    Instant& deadline_;                      // that of the transaction
+    std::set<GroupId> whole_;                // the groups that this attempt holds as a whole
+    std::map<kv::Facet, int64_t> facet_ms_;  // the locked facets, and the time of each
+    size_t extensions_ = 0;
+    bool has_failed_to_lock_ = false;  // a facet
+    bool has_stale_replies_ = false;  // the facets were unlocked after the script got their replies
+};
+
+// True if the error tells nothing about the command, but about the cluster or other transactions.
+bool is_transient(const kv::Reply& error);
+
+}  // namespace asterias::txn
