@@ -56,6 +56,7 @@ constexpr Planted kPlanted[] = {
     {"mqtt_live_overtakes_stored", "devices"},
     {"delivery_cursor_stored_apart", "deliveries"},
     {"across_error_leaves_message", "broker"},
+    {"across_script_ignores_undeclared", "scripts_across"},
     {"flow_lost_call_not_compensated", "flows"},
     {"kafka_complete_without_markers", "topics"},
     {"consumer_freed_before_given_up", "topics"},

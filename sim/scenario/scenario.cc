@@ -18,9 +18,9 @@ using text::text_of;
 // Without the first word, `none`.
 constexpr auto kFaultNames = Words(kFaultWords).subspan(1);
 static_assert(kFaultNames.size() == std::variant_size_v<FaultSpec>);
-constexpr std::array<std::string_view, 12> kWorkloadKinds = {
-    "kv",   "counter",     "pairs",  "order",   "spans", "hashes",
-    "sets", "sorted_sets", "queues", "scripts", "lists", "bank"};
+constexpr std::array<std::string_view, 13> kWorkloadKinds = {
+    "kv",          "counter", "pairs",   "order", "spans", "hashes",        "sets",
+    "sorted_sets", "queues",  "scripts", "lists", "bank",  "scripted_lists"};
 
 std::string joined(auto&& words) {
     std::string out;

@@ -86,7 +86,7 @@ struct Workload {
                               // collections, each twice as large as the one before; the keys are
                               // the elements; queues: lists, where reads are pops; lists:
                               // transactions that append to lists and read them; bank: transfers,
-                              // and reads of all accounts
+                              // and reads of all accounts; scripted_lists: lists, in scripts
     Counts clients{8, 8};     // per seed
     Counts keys{40, 40};      // per seed
     Counts pipeline{1, 1};    // commands in flight of one connection; per client

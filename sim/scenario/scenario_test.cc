@@ -94,7 +94,7 @@ TEST(Scenario, EveryErrorNamesFileLineAndWord) {
         {"world core=some\n", "f.txt:1: core=some of world is not one of all, majority"},
         {"workload\n",
          "f.txt:1: workload needs one of kv, counter, pairs, order, spans, hashes, sets, "
-         "sorted_sets, queues, scripts, lists, bank"},
+         "sorted_sets, queues, scripts, lists, bank, scripted_lists"},
         {"workload pairs keys=1\n", "f.txt:1: workload pairs needs keys=2 or more"},
         {"fault flood\n",
          "f.txt:1: fault needs one of partition, crash, pause, disk, slow, full, clock, net, "

@@ -41,6 +41,21 @@ std::vector<Argv> transaction_commands(const Op& op, uint32_t spelling) {
     return commands;
 }
 
+Argv script_of(const Op& op, const std::vector<Argv>& commands, uint64_t choice) {
+    const size_t declared = choice % 3 == 2 ? op.keys.size() : choice % 3;
+    Argv words{"EVAL",
+               "local replies, at = {}, 1 while ARGV[at] do local last = at + ARGV[at] "
+               "replies[#replies + 1] = redis.pcall(unpack(ARGV, at + 1, last)) at = last + 1 end "
+               "return replies",
+               std::to_string(declared)};
+    words.insert(words.end(), op.keys.begin(), op.keys.begin() + static_cast<ptrdiff_t>(declared));
+    for (const Argv& command : commands) {
+        words.push_back(std::to_string(command.size()));
+        words.insert(words.end(), command.begin(), command.end());
+    }
+    return words;
+}
+
 Meaning meaning_of_steps(const Op& op, uint32_t spelling, std::span<const resp::Value> replies) {
     Answered answered;
     size_t at = 0;

@@ -15,6 +15,9 @@ inline constexpr std::string_view kRoams = "-roams";
 
 // Of OpKind::Txn, and of a transfer that does not watch.
 std::vector<Argv> transaction_commands(const Op& op, uint32_t spelling);
+// One script that runs those commands, and replies as their transaction would. `choice` decides
+// whether it declares none of the keys, the first one, or all.
+Argv script_of(const Op& op, const std::vector<Argv>& commands, uint64_t choice);
 // `replies` has one for each of those commands.
 Meaning meaning_of_steps(const Op& op, uint32_t spelling, std::span<const resp::Value> replies);
 

@@ -1,5 +1,6 @@
 #include "sim/world/workload/workload.h"
 
+#include <algorithm>
 #include <bit>
 #include <map>
 
@@ -80,7 +81,7 @@ Op OpSource::next(bool& named) {
         return op;
     }
     if (workload_.kind == "spans") return next_span(std::move(op), reads, named);
-    if (workload_.kind == "lists") return next_on_lists(std::move(op), named);
+    if (workload_.kind.ends_with("lists")) return next_on_lists(std::move(op), named);
     if (workload_.kind == "bank") {
         named = false;
         return next_of_bank(std::move(op), reads);
@@ -175,7 +176,7 @@ Op OpSource::next_of_queue(Op op, bool pops) {
     return op;
 }
 
-// Only a single command can be a named request.
+// Only a single command can be a named request, and a script is one.
 Op OpSource::next_on_lists(Op op, bool& named) {
     op.kind = OpKind::Txn;
     for (uint64_t steps = prng_.between(1, 4); steps > 0; --steps) {
@@ -185,7 +186,8 @@ Op OpSource::next_on_lists(Op op, bool& named) {
         op.arguments.push_back(reads ? ""
                                      : std::to_string(client_) + "." + std::to_string(++written_));
     }
-    named &= op.keys.size() == 1 && !op.arguments[0].empty() && !op.keys[0].ends_with(kRoams);
+    named &= std::ranges::count(op.arguments, "") == 0;  // a long reply is not stored
+    if (workload_.kind == "lists") named &= op.keys.size() == 1 && !op.keys[0].ends_with(kRoams);
     return op;
 }
 
@@ -232,10 +234,18 @@ uint32_t spelling_of(const Op& op) {
 // It tells what was there before.
 bool is_getset(const Op& op) { return op.kind == OpKind::Set && spelling_of(op) % 3 == 1; }
 
+// One operation in four stays a plain transaction, so that scripts contend with those.
+bool is_scripted(const Op& op) {
+    return op.kind == OpKind::Txn && op.keys[0].contains("scripted_lists") &&
+           spelling_of(op) / 64 % 4 != 1;
+}
+
 // Not FLUSHDB: here are several keyspaces.
 bool is_transaction(const Op& op) {
     if (op.kind == OpKind::Transfer) return true;
-    if (op.kind == OpKind::Txn && (op.keys.size() > 1 || op.keys[0].ends_with(kRoams))) return true;
+    if (op.kind == OpKind::Txn && !is_scripted(op) &&
+        (op.keys.size() > 1 || op.keys[0].ends_with(kRoams)))
+        return true;
     return op.kind != OpKind::Wipe && spelling_of(op) / 16 % 4 == 1;
 }
 
@@ -370,6 +380,7 @@ Encoded encode_command(const Op& op) {
     }
     std::vector<Argv> commands = commands_of(op, spelling_of(op));
     if (op.keys[0].contains("scripts")) commands[0] = as_script(op, commands[0]);
+    if (is_scripted(op)) commands = {script_of(op, commands, spelling_of(op) / 256 + op.request)};
     Encoded asked;
     if (op.request) {
         Argv named{"ASTERIAS.REQUEST", "client" + std::to_string(op.client),
@@ -543,6 +554,12 @@ Meaning meaning_after_watch(const resp::Value& reply) {
 }  // namespace
 
 Meaning meaning_of(const Op& op, const resp::Value& reply) {
+    if (is_scripted(op) && !reply.is_error()) {
+        const resp::Value& own =
+            is_transaction(op) && !reply.items.empty() ? reply.items[0] : reply;
+        if (own.is_error()) return meaning_of_error(op, own.text.view());
+        return meaning_of_steps(op, spelling_of(op), own.items);
+    }
     const bool element = holder_of(op.keys[0]) != Holder::None;
     if (!is_transaction(op) || reply.is_error() || (op.kind == OpKind::MGet && !element))
         return meaning_of_one(op, reply);
