@@ -6,7 +6,7 @@ import random
 import pytest
 from _background import beside
 from _cluster import run
-from _resp import Error, encode, send
+from _resp import encode, send
 from _tap import poll
 
 KEYS = 3000
@@ -155,8 +155,7 @@ def test_a_scan_outlives_its_partition_and_a_request_its_group(cluster, node):
         cluster.divide(8)
         tagged = ["EVAL", "return redis.call('mset', KEYS[1], 1, KEYS[2], 2)", 2]
         assert client.call(*tagged, "{a}1", "{a}2") == "OK"
-        with pytest.raises(Error, match="CROSSKEYSPACE.*hash tag"):
-            client.call(*tagged, "a", "b")
+        assert client.call(*tagged, "a", "b") == "OK"
         client.call("FLUSHALL")
         assert client.call("DBSIZE") == 0
 

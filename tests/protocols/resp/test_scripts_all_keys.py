@@ -1,12 +1,11 @@
 """Commands that look at all keys, in scripts, functions and transactions: with several keyspaces
-or partitions, their answer is whole or a refusal."""
+or partitions, their answer covers all of them."""
 import pytest
 from _locks import code_of, surely
 from _resp import send
 from _users import close, logged_in
 
 pytestmark = pytest.mark.cluster(nodes=1, keyspaces=["cache"], options=["--script-timeout", "30s"])
-REFUSED = "CROSSKEYSPACE"
 CALL = "return redis.call(unpack(ARGV))"
 LIBRARY = """#!lua name=any
 redis.register_function('call', function(_, words) return redis.call(unpack(words)) end)"""
@@ -32,54 +31,57 @@ def answer(node, home, *words):
 
 def expect_listed(node, home, pattern, keys):
     assert answer(node, home, "KEYS", pattern) == keys, pattern
-    scanned = answer(node, home, "SCAN", 0, "MATCH", pattern)
-    assert scanned == (REFUSED if keys == REFUSED else [b"0", keys]), pattern
+    assert answer(node, home, "SCAN", 0, "MATCH", pattern) == [b"0", keys], pattern
 
 
-def test_a_script_lists_keys_only_if_no_other_keyspace_can_have_one(node):
+def test_a_script_lists_the_keys_of_all_keyspaces(node):
     prepare(node, "page:1", "cache:1", "cached", "default:1")
     for home, pattern, keys in [
         ("k", "page:*", [b"page:1"]),
-        ("k", "p*", [b"page:1"]),
         ("k", "de*", [b"default:1"]),
-        ("k", "cached*", [b"cached"]),
         ("k", "cache", []),
-        ("cache:k", "cache:*", [b"cache:1"]),
+        ("k", "cache*", [b"cache:1", b"cached"]),
+        ("k", "ca?he:1", [b"cache:1"]),
+        ("k", "cache:1", [b"cache:1"]),
         ("cache:k", "c\\ache\\:?", [b"cache:1"]),
-        *(("k", one, REFUSED) for one in ("*", "cache:*", "cache*", "ca?he:1", "*:1", "cache:1")),
-        *(("cache:k", one, REFUSED) for one in ("*", "cache*", "page:*")),
+        ("cache:k", "page:*", [b"page:1"]),
+        ("cache:k", "*:1", [b"cache:1", b"default:1", b"page:1"]),
     ]:
         expect_listed(node, home, pattern, keys)
-    for words in ["DBSIZE"], ["SCAN", 0], ["FLUSHDB"], ["FLUSHALL"]:
-        assert answer(node, "k", *words) == answer(node, "cache:k", *words) == REFUSED
-    assert answer(node, "k", "INFO", "keyspace") == "ERR"
-    assert answer(node, "cache:k", "RANDOMKEY") == b"cache:1"
-    emptying = "redis.call('del', KEYS[1]) return redis.pcall('randomkey')"
-    assert code_of(surely(node, "EVAL", emptying, 1, "cache:1")) == REFUSED
-    assert surely(node, "EXISTS", "cache:1") == 1
+    assert answer(node, "k", "DBSIZE") == answer(node, "cache:k", "DBSIZE") == 4
+    emptying = "redis.call('del', KEYS[1], 'cached', 'page:1') return redis.call('randomkey')"
+    assert surely(node, "EVAL", emptying, 1, "cache:1") == b"default:1"
+    flushing = "redis.call('flushall') return redis.call('set', 'cache:new', 1)"
+    assert surely(node, "EVAL", flushing, 0) == "OK" and surely(node, "KEYS", "*") == [b"cache:new"]
 
 
-def test_among_partitions_a_pattern_needs_the_hash_tag_of_its_script(cluster, node):
-    prepare(node, "cart:{a}:1", "cart:{b}:1", "cache:1")
+def test_a_script_lists_the_keys_of_all_partitions(cluster, node):
+    many = sorted(f"many:{number}" for number in range(100))
+    prepare(node, "cart:{a}:1", "cart:{b}:1", *many)
     cluster.divide(2)  # the slots of the two tags lie in different halves
     expect_listed(node, "{a}", "cart:{a}:*", [b"cart:{a}:1"])
-    expect_listed(node, "{b}", "cart:{b}:1", [b"cart:{b}:1"])
-    expect_listed(node, "cache:k", "cache:*", [b"cache:1"])
-    for pattern in "cart:*", "cart:{b}:*", "cart:{a*", "cart:*{a}*":
-        expect_listed(node, "{a}", pattern, REFUSED)
+    expect_listed(node, "{a}", "cart:{b}:*", [b"cart:{b}:1"])
+    expect_listed(node, "{a}", "cart:*", [b"cart:{a}:1", b"cart:{b}:1"])
+    cursor, scanned = None, []
+    with node.resp_client() as client:
+        while cursor != b"0":
+            cursor, keys = client.call("EVAL", CALL, 0, "SCAN", cursor or 0, "MATCH", "many:*")
+            scanned += map(bytes.decode, keys)
+    assert scanned == many
     surely(node, "RPUSH", "{a}:list", "a", "b")
-    assert answer(node, "{a}", "SORT", "{a}:list", "BY", "nosort", "GET", "cart:{*}:1") == "ERR"
+    sorting = ("SORT", "{a}:list", "BY", "nosort", "GET", "cart:{*}:1")
+    assert answer(node, "{a}", *sorting) == [b"1", b"1"]
 
 
 def test_a_user_of_one_keyspace_lists_all_its_keys(cluster, node):
-    prepare(node, "page:1", "cache:1")
+    prepare(node, "page:1", "cache:1", "other")
     close(cluster)
     with logged_in(node, "root") as root:
         for name, keys in ("narrow", ["~cache:*"]), ("wide", ["~cache:*", "~page:*"]):
             root.call("ACL", "SETUSER", name, "on", ">pw", "+@all", "-@admin", *keys)
     script = ("EVAL", CALL, 1, "cache:k", "KEYS", "*")
     assert send(node.resp, [("AUTH", "narrow", "pw"), script])[1] == [b"cache:1"]
-    assert code_of(send(node.resp, [("AUTH", "wide", "pw"), script])[1]) == REFUSED
+    assert send(node.resp, [("AUTH", "wide", "pw"), script])[1] == [b"cache:1", b"page:1"]
 
 
 def test_a_transaction_gives_no_answer_from_one_keyspace_alone(node):
