@@ -7,7 +7,7 @@ namespace asterias::wire {
 static_assert(std::endian::native == std::endian::little,
               "the formats are little-endian in memory");
 
-uint64_t Reader::varint() {
+uint64_t Reader::long_varint() {
     uint64_t value = 0;
     for (unsigned shift = 0; shift < 64; shift += 7) {
         if (at_ == data_.size()) break;
@@ -28,6 +28,16 @@ Bytes Reader::bytes() {
         return {};
     }
     return raw(count);
+}
+
+std::string_view Reader::text() {
+    const uint64_t count = varint();
+    if (count > remaining()) {
+        set_failed();
+        return {};
+    }
+    at_ += count;
+    return data_.view().substr(at_ - count, count);
 }
 
 Bytes Reader::raw(size_t count) {

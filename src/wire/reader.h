@@ -18,9 +18,13 @@ public:
     uint16_t u16() { return fixed<uint16_t>(); }
     uint32_t u32() { return fixed<uint32_t>(); }
     uint64_t u64() { return fixed<uint64_t>(); }
-    uint64_t varint();
+    uint64_t varint() {
+        return at_ < data_.size() && data_[at_] < 0x80 ? data_[at_++] : long_varint();
+    }
     // varint length, then that many bytes; a slice of the input, no copy.
     Bytes bytes();
+    // The same as a view, which holds as long as the input does.
+    std::string_view text();
     // Exactly `count` bytes.
     Bytes raw(size_t count);
 
@@ -35,6 +39,7 @@ public:
     }
 
 private:
+    uint64_t long_varint();
     template <typename T>
     T fixed() {
         if (remaining() < sizeof(T)) {

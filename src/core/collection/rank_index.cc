@@ -26,13 +26,13 @@ RankIndex::RankIndex(Collection& collection, Space space, wire::Reader& in)
     CHECK(size_ <= kElementsMost, "the elements fit on a disk");
     counts_.shape.levels = in.u8();
     counts_.shape.last_node = in.varint();
-    low_ = in.bytes().str();
-    high_ = in.bytes().str();
+    low_ = in.text();
+    high_ = in.text();
     // A state that ends here has no tree. If it needs one, the next change builds it.
     if (in.at_end()) counts_.shape.levels = 0;
     if (counts_.shape.levels == 0) return;
     for (End* end : {&first_, &last_})
-        *end = {in.bytes().str(), static_cast<int8_t>(in.u8())};
+        *end = {std::string(in.text()), static_cast<int8_t>(in.u8())};
 }
 
 std::optional<RankIndex::Bounds> RankIndex::bounds_in(Space space, wire::Reader in) {
@@ -222,7 +222,7 @@ std::vector<Pair> RankIndex::range(std::string_view from, std::string_view to, s
     for (Pair& pair : found)
         pair.key.remove_prefix(kElementPrefixBytes);
     const bool up = direction == Direction::Up;
-    if (!found.empty() && up && from_low) low_ = found.front().key.str();
+    if (!found.empty() && up && from_low) low_ = found.front().key.view();
     if (!found.empty() && !up && to_high) high_ = behind(found.front().key.view());
     return found;
 }
