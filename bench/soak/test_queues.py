@@ -16,6 +16,7 @@ from _resp import Error, Resp
 from _tap import equal, expect, poll
 from soak.claims import Claims
 from processes import pss_mib
+from rabbitmq import Rabbit
 from soak.churn import SECONDS, SMALL_CACHE, Churn, age
 from soak.flood import Bystander
 from soak.nodes import (
@@ -278,6 +279,51 @@ def test_queues_flood(claims: Claims, chosen: argparse.Namespace, window: int) -
                 expect(figures["acknowledged"], f"none was {what}")
                 expect(not figures["failed"], figures["first_failure"])
         bystander.claim_no_election()
+
+
+def quiet_latency_ms(
+    cluster: Cluster | Rabbit, doors: str, chosen: argparse.Namespace, publishers: int
+) -> float:
+    """The median time from a publish to its delivery, beside a flood of another queue."""
+    seconds = chosen.seconds or 15
+
+    def run(queue: str, mode: str, clients: int, window: int, span: float) -> dict[str, typing.Any]:
+        words = ["--protocol", "amqp", "--prefix", queue, "--mode", mode, "--timeout", 30]
+        words += ["--connections", clients, "--pipeline", window]
+        figures = load(cluster, chosen, *words, seconds=span, doors=doors)
+        expect(not figures["failed"], figures["first_failure"])
+        return figures
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        flood = [
+            pool.submit(run, "jobs", mode, count, WINDOW, seconds + 1)
+            for mode, count in (("publish", publishers), ("consume", publishers // 4))
+            if count
+        ]
+        quiet = run("quiet", "deliver", 1, 1, seconds)
+    rate = flood[0].result()["per_second"] if flood else 0
+    half, late = [float(quiet[name]) / 1e3 for name in ("p50_us", "p99_us")]
+    print(f"  {publishers} publishers, {rate:.0f}/s: median {half:.1f} ms, 99 % {late:.1f} ms")
+    return half
+
+
+@pytest.mark.soak("queues-fairness", build="asterias asterias-load")
+def test_queues_fairness(claims: Claims, chosen: argparse.Namespace) -> None:
+    """A quiet queue beside a flooded one of its group, here and in RabbitMQ (4 min)."""
+
+    def latencies(cluster: Cluster | Rabbit, addresses: list[tuple[str, int]]) -> list[float]:
+        doors = ",".join(f"{host}:{port}" for host, port in addresses)
+        return [quiet_latency_ms(cluster, doors, chosen, count) for count in (0, 32, 256)]
+
+    print("Asterias, with one group of queues", flush=True)
+    with new_cluster(chosen, "--balance", "off", amqp=True) as cluster:
+        surely(cluster.nodes[0], "VHOST.CREATE", "first")
+        _, few, many = latencies(cluster, [node.amqp for node in cluster.nodes])
+    print("RabbitMQ, with quorum queues", flush=True)
+    with Rabbit(3) as rabbit:
+        latencies(rabbit, rabbit.addresses())
+    with claims.claim("eight times the publishers at most triple the delay of a quiet queue"):
+        expect(many <= 3 * few, f"the median rises from {few:.1f} to {many:.1f} ms")
 
 
 def busiest_micros_per_message(chosen: argparse.Namespace, nodes: int, queues: int) -> float:

@@ -29,18 +29,24 @@ bool Courier::is_busy() const {
 }
 
 void Courier::send(const Parcel& parcel, Done done) {
-    if (parcel.is_small && waiting_.empty())
+    if (!parcel.is_small) {
+        Load alone{.orders = {parcel.orders}, .paced_cost = std::max<size_t>(parcel.cost, 1)};
+        alone.done.push_back(std::move(done));
+        const size_t cost = alone.paced_cost;
+        return pacer_.submit(cost, [this, call = parcel.call, load = std::move(alone)]() mutable {
+            depart(call, std::move(load));
+        });
+    }
+    if (waiting_.empty())
         gateway_.shard.post([self = anchor_.weak()] {
             if (!self.get()) return;
             for (auto& [call, load] : std::exchange(self.get()->waiting_, {}))
                 self.get()->depart(call, std::move(load));
         });
-    Load alone;
-    Load& load = parcel.is_small ? waiting_[parcel.call] : alone;
+    Load& load = waiting_[parcel.call];
     load.orders.push_back(parcel.orders);
     load.done.push_back(std::move(done));
-    if (!parcel.is_small || load.orders.size() == kParcelsMax)
-        depart(parcel.call, std::exchange(load, {}));
+    if (load.orders.size() == kParcelsMax) depart(parcel.call, std::exchange(load, {}));
 }
 
 void Courier::send_jointly(Joint& joint, const Parcel& parcel, Done done) {
@@ -51,10 +57,17 @@ void Courier::send_jointly(Joint& joint, const Parcel& parcel, Done done) {
     // A stream of its own keeps the orders of other channels from waiting behind the transaction.
     execute({.op = kv::Op::Batch, .batch = std::exchange(joint.commands, {})},
             execute::StreamId(gateway_.new_client_id()),
-            [all = std::exchange(joint.done, {})](const kv::Reply& reply) mutable {
+            [all = std::exchange(joint.done, {})](const execute::Outcome& outcome) mutable {
+                const kv::Reply& reply = outcome.reply;
                 for (size_t i = 0; i < all.size(); ++i)
                     all[i](i < reply.items.size() ? reply.items[i].items.at(0) : reply);
             });
+}
+
+void Courier::send_urgent(kv::Command command, Done done) {
+    execute(
+        std::move(command), urgent_stream_,
+        [then = std::move(done)](const execute::Outcome& outcome) mutable { then(outcome.reply); });
 }
 
 kv::Command Courier::command_of(queue::Call call, std::vector<Bytes> words) const {
@@ -64,13 +77,20 @@ kv::Command Courier::command_of(queue::Call call, std::vector<Bytes> words) cons
 void Courier::depart(queue::Call call, Load load) {
     if (load.orders.empty()) return;
     execute(command_of(call, std::move(load.orders)), stream_,
-            [all = std::move(load.done)](const kv::Reply& reply) mutable {
+            [this, call, cost = load.paced_cost, left_at = gateway_.now(),
+             all = std::move(load.done)](const execute::Outcome& outcome) mutable {
+                const kv::Reply& reply = outcome.reply;
+                const Duration round_trip = gateway_.now() - left_at;
+                // A read or a refusal does not wait for a disk.
+                if (call != queue::Call::Fetch && !reply.items.empty())
+                    pacer_.note_round_trip(outcome.evidence.leader, round_trip);
+                if (cost > 0) pacer_.on_answer(cost, round_trip);
                 for (size_t i = 0; i < all.size(); ++i)
                     all[i](i < reply.items.size() ? reply.items[i] : reply);
             });
 }
 
-void Courier::execute(kv::Command command, execute::StreamId stream, Done done) {
+void Courier::execute(kv::Command command, execute::StreamId stream, Answered done) {
     const size_t bytes = execute::bytes_of(command);
     gateway_.command_budget.charge(bytes);
     gateway_.reply_budget.asked();
@@ -80,7 +100,7 @@ void Courier::execute(kv::Command command, execute::StreamId stream, Done done) 
                                   if (!owner.get()) return;
                                   owner.get()->command_budget.release(bytes);
                                   owner.get()->reply_budget.answered(outcome.reply.content_bytes());
-                                  if (self.get()) then(outcome.reply);
+                                  if (self.get()) then(outcome);
                               });
 }
 

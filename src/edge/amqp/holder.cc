@@ -63,6 +63,7 @@ void Holder::release() {
 
 void Holder::lose(std::string why) {
     const amqp::Fault fault{amqp::Code::ConnectionForced, std::move(why)};
+    courier.drop_waiting();
     release();
     std::vector<Bytes> ids;
     ids.reserve(sessions_.size());

@@ -13,6 +13,7 @@ namespace {
 // The limits of one command. A larger command would delay other work on the leader's thread.
 constexpr size_t kStepsMax = 256, kCommandBytes = 512 * 1024;
 constexpr size_t kSmallMessages = 8, kSmallCommandBytes = 8 * 1024;  // limits for sharing a command
+constexpr size_t kBytesLikeMessage = 4096;  // so many bytes count as one further message
 constexpr Duration kLongestPauseOfRetry = milliseconds(160), kRoomPause = milliseconds(2);
 
 bool publishes(const Session::Item& item) { return item.step.verb == Verb::Publish; }
@@ -165,7 +166,8 @@ void Session::form_command(size_t steps) {
                : writes ? queue::Call::Orders
                         : queue::Call::Fetch,
                queue::encode(orders, bytes),
-               !orders.is_atomic && messages <= kSmallMessages && bytes <= kSmallCommandBytes};
+               !orders.is_atomic && messages <= kSmallMessages && bytes <= kSmallCommandBytes,
+               messages + bytes / kBytesLikeMessage};
 }
 
 // Clears the notification flag, because the reply will report all messages assigned so far.
