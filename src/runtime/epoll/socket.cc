@@ -112,9 +112,21 @@ void Socket::close_after_flush() {
     if (failure_) return close_descriptor();
     stage_ = Stage::Flushing;
     rest_ = {};
-    linger_timer_ = net_.shard().timers().after(net_.shard().common().options.linger,
-                                                [this] { close_descriptor(); });
+    start_linger_round(1);
     mark_dirty();
+}
+
+// A client that answers each message of a long backlog would get a reset before it has read the
+// last one, which says why the connection has ended. A flood earns no further time.
+void Socket::start_linger_round(unsigned round) {
+    constexpr unsigned kRoundsMax = 6;
+    constexpr size_t kAnswerBytesMax = 1024 * 1024;
+    discarded_ = 0;
+    linger_timer_ =
+        net_.shard().timers().after(net_.shard().common().options.linger, [this, round] {
+            const bool still_answers = discarded_ > 0 && discarded_ <= kAnswerBytesMax;
+            still_answers&& round < kRoundsMax ? start_linger_round(round + 1) : close_descriptor();
+        });
 }
 
 void Socket::release() {
@@ -386,7 +398,10 @@ void Socket::finish_flush() {
 void Socket::linger_step() {
     const auto room = net_.chunk().room();
     const ssize_t n = ::recv(fd_.get(), room.data(), room.size(), MSG_DONTWAIT);
-    if (n > 0) return call_again();
+    if (n > 0) {
+        discarded_ += static_cast<size_t>(n);
+        return call_again();
+    }
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
     close_descriptor();
 }

@@ -94,6 +94,7 @@ private:
     void present(const Bytes& available, bool from_shared);
     void report_closed();
     void close_descriptor();
+    void start_linger_round(unsigned round);
     void linger_step();
     void check_drained();
     void finish_flush();
@@ -142,6 +143,7 @@ private:
     size_t wanted_ = 0;
     std::optional<Error> failure_;
     port::TimerId linger_timer_;
+    size_t discarded_ = 0;  // input, in this round of lingering
     Remainder rest_;
     Chain out_;
     std::unique_ptr<TlsSession> tls_;  // null: plain
