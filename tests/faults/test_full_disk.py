@@ -99,7 +99,7 @@ def test_a_full_node_survives_kills_and_resumes_after_del_expiry_and_flushall(sm
     small.resumes("DEL of every eighth key")
 
     small.fill("b")
-    # A change of users is refused like any write, unless a compaction has just made room.
+    # A new user is refused like any write, unless a compaction has just made room.
     is_added = small.accepts("ACL", "SETUSER", "shop", "on")
     assert (small.call("ACL", "GETUSER", "shop") is not None) == is_added
     for key in list(small.kept)[:5]:
@@ -118,6 +118,25 @@ def test_a_full_node_survives_kills_and_resumes_after_del_expiry_and_flushall(sm
     small.kept = {}
     small.resumes("FLUSHALL")
     poll(lambda: small.volume.free() > 300 * MIB, SECONDS, "free space")
+
+
+@pytest.mark.parametrize("users", [3, 200], ids=["in the catalogue", "in pages"])
+def test_a_full_disk_keeps_no_user_right_or_password_alive(small, users):
+    with small.node.resp_client(60) as client:
+        for number in range(users):
+            rules = ["on", ">old", "+@all", "~*"] if number < 3 else []
+            client.call("ACL", "SETUSER", f"u{number}", *rules)
+    small.volume.fill(LEFT)
+    poll(lambda: not small.has_room(), SECONDS, "a full disk")
+    assert not small.accepts("ACL", "SETUSER", "new", "on")
+    assert small.call("ACL", "DELUSER", "u0") == 1
+    assert small.call("ACL", "SETUSER", "u1", "-@write") == "OK"
+    assert small.call("ACL", "SETUSER", "u2", "resetpass", ">new") == "OK"
+    small.node.kill()
+    small.restart()
+    poll(lambda: small.call("AUTH", "u2", "new") == "OK", SECONDS, "the new password")
+    assert [small.call("AUTH", user, "old").code for user in ("u0", "u2")] == 2 * ["WRONGPASS"]
+    assert b"no permissions" in small.call("ACL", "DRYRUN", "u1", "SET", "k", "v")
 
 
 def test_a_restore_that_has_stopped_at_a_full_disk_can_be_cancelled(small):

@@ -33,6 +33,8 @@ inline constexpr size_t kLoadItemsMax = 8192, kLabelBytesMax = 128;
 
 // The value of a kv::Command of Op::Restore.
 Bytes encode(const RestoreStep& step);
+// The `number` of a batch that may use the space which a full disk keeps for deletions.
+inline constexpr int64_t kMayUseReserve = -1;
 // As kv::Command::grows(), but false for the steps that load nothing: a restore that has filled the
 // disk can still be cancelled. Of the orders of a boundary, Import and Fill need space.
 bool needs_space(const kv::Command& command);

@@ -326,10 +326,13 @@ port::Task<Result<std::optional<UserKeeper::Stored>>> UserKeeper::try_to_store(
     const users::Surroundings around{rights::vocabulary(), configured, now().millis() / 1000};
     const uint64_t random = home().entropy().next();
     Stored stored;
+    // A full disk must not keep a leaked password or a wrong right alive.
+    bool may_use_reserve = false;
     const auto write = [&]() -> Result<users::Written> {
         const users::Table after = TRY(checked_change(before->table, change, around));
         const size_t had = before->table.users.size();
         stored.removed = had - std::min(had, after.users.size());
+        may_use_reserve = after.users.size() <= had;
         return users::written(recorded.catalogue, *before, after, random);
     };
     const users::Written written = CO_TRY(co_await on_thread(pages_thread_, write));
@@ -339,7 +342,8 @@ port::Task<Result<std::optional<UserKeeper::Stored>>> UserKeeper::try_to_store(
         stored.page_bytes += page.size();
         at_hand_[number] = page;
     }
-    const auto is_stored = co_await store_with_pages(access(), recorded.version, written);
+    const auto is_stored =
+        co_await store_with_pages(access(), recorded.version, written, may_use_reserve);
     if (is_stored ? *is_stored : is_stored.error().code == Errc::Timeout)
         report_lost_pages(*before);
     if (!is_stored) co_return std::unexpected(is_stored.error());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <span>
 
+#include "core/catalogue/restore.h"
 #include "service/cluster/calls.h"
 #include "wire/errors/kinds.h"
 #include "wire/reader.h"
@@ -17,8 +18,7 @@ constexpr Duration kPageTime = seconds(5);
 // A writer that needs several commands sets this key, and writes only while it keeps its version.
 constexpr std::string_view kWriterKey = "users.writer";
 constexpr const char* kNoRoom =
-    "nothing was done: the disk of the leader is full, so no user can be changed or removed. "
-    "Delete keys, or make room on that disk";
+    "nothing was done: the disk of the leader is full. Delete keys, or make room on that disk";
 
 kv::Command on_system_key(kv::Op op, std::string_view key, int64_t number = 0) {
     kv::Command command;
@@ -36,9 +36,11 @@ kv::Command setting_of(std::string_view key, Bytes value) {
 
 // The reply is an array, or nil if a version has changed. Errors: Unavailable.
 port::Task<Result<kv::Reply>> run_in_system(node::ClusterAccess& access,
-                                            std::vector<kv::Command> commands) {
+                                            std::vector<kv::Command> commands,
+                                            bool may_use_reserve = false) {
     kv::Command all;
     all.op = kv::Op::Batch;
+    all.number = may_use_reserve ? catalogue::kMayUseReserve : 0;
     all.batch = std::move(commands);
     auto outcome = co_await access.ask(kSystemGroup, std::move(all), kPageTime);
     if (!outcome) co_return fail(Errc::Unavailable, "nothing was done: this node is stopping");
@@ -130,7 +132,7 @@ Bytes answer_for_pages(const users::Pages& held, const Bytes& question) {
 
 // While the catalogue keeps its version, it names none of the keys that are set here.
 port::Task<Result<bool>> store_with_pages(node::ClusterAccess& access, int64_t version,
-                                          const users::Written& written) {
+                                          const users::Written& written, bool may_use_reserve) {
     std::vector<kv::Command> conditions{
         on_system_key(kv::Op::IfVersion, catalogue::kRecordKey, version)};
     size_t all_bytes = 0;
@@ -139,7 +141,7 @@ port::Task<Result<bool>> store_with_pages(node::ClusterAccess& access, int64_t v
     if (all_bytes > kStagedBytes) {
         const Bytes nonce = wire::Writer().u64(access.shard().entropy().next()).take();
         std::vector<kv::Command> claim{setting_of(kWriterKey, nonce)};
-        CO_TRY(co_await run_in_system(access, std::move(claim)));
+        CO_TRY(co_await run_in_system(access, std::move(claim), may_use_reserve));
         std::vector<kv::Command> look{on_system_key(kv::Op::Version, kWriterKey),
                                       on_system_key(kv::Op::Get, kWriterKey)};
         const kv::Reply writer = CO_TRY(co_await run_in_system(access, std::move(look)));
@@ -152,7 +154,8 @@ port::Task<Result<bool>> store_with_pages(node::ClusterAccess& access, int64_t v
     for (const auto& [number, page] : written.pages) {
         commands.push_back(setting_of(users::page_key(number, users::id_of_page(page)), page));
         if ((bytes += page.size()) <= kStagedBytes) continue;
-        const kv::Reply staged = CO_TRY(co_await run_in_system(access, std::move(commands)));
+        const kv::Reply staged =
+            CO_TRY(co_await run_in_system(access, std::move(commands), may_use_reserve));
         if (staged.kind == kv::Reply::Kind::Nil) co_return false;
         commands = conditions;
         bytes = 0;
@@ -161,7 +164,7 @@ port::Task<Result<bool>> store_with_pages(node::ClusterAccess& access, int64_t v
         commands.push_back(
             on_system_key(kv::Op::Del, users::page_key(number, users::id_of_page(page) ^ 1)));
     commands.push_back(setting_of(catalogue::kRecordKey, catalogue::encode(written.catalogue)));
-    const auto stored = co_await run_in_system(access, std::move(commands));
+    const auto stored = co_await run_in_system(access, std::move(commands), may_use_reserve);
     if (!stored && stored.error().context == kNoRoom) co_return std::unexpected(stored.error());
     if (!stored)
         co_return fail(Errc::Timeout,

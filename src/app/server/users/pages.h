@@ -20,8 +20,9 @@ port::Task<Fetched> fetch_pages(node::ClusterAccess& access, const users::Paging
 Bytes answer_for_pages(const users::Pages& held, const Bytes& question);
 
 // Stores the pages, and then the catalogue if its record still has `version`. Returns false if
-// another change came first. Errors: Timeout (the outcome is unknown); Unavailable.
+// another change came first. With `may_use_reserve`, a full disk takes the change as it takes a
+// deletion. Errors: Timeout (the outcome is unknown); Unavailable.
 port::Task<Result<bool>> store_with_pages(node::ClusterAccess& access, int64_t version,
-                                          const users::Written& written);
+                                          const users::Written& written, bool may_use_reserve);
 
 }  // namespace asterias::app
