@@ -55,7 +55,7 @@ struct Bridge {
     BridgeFiles files{};
     uint16_t keep_alive_s = 60;
     bool is_clean = false, is_clean_here = false;
-    bool tries_private = true;  // before version 5, the CONNECT says that it is of a bridge
+    bool tries_private = true;  // the CONNECT says that it is of a bridge
     bool sends_retain = true;
     bool notifies = true, notifies_remote = true;
     std::string notification_topic{};

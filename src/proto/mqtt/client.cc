@@ -84,7 +84,8 @@ std::string connect_packet(const Connect& connect, const Terms& terms) {
     // queue. It then loses retained messages if there are over a thousand.
     if (terms.is_v5())
         body += measured(numbered(Property::SessionExpiry, connect.expiry_s, 4) +
-                         numbered(Property::ReceiveMax, UINT16_MAX, 2));
+                         numbered(Property::ReceiveMax, UINT16_MAX, 2) +
+                         std::string(terms.is_bridge ? kBridgeProperty : ""));
     body += counted(connect.client);
     if (will && terms.is_v5()) body += measured("");
     if (will) body += counted(will->topic.view()) + counted(will->payload.view());

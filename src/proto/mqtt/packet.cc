@@ -90,6 +90,7 @@ public:
         if (!(seen_ & set_of(property))) return std::nullopt;
         return values_[std::to_underlying(property)];
     }
+    bool marks_bridge() const { return forwarded_.contains(kBridgeProperty); }
     void add_to(Message& message) const {
         if (!forwarded_.empty()) message.properties = Bytes::copy(forwarded_);
         message.expiry_s = (*this)[MessageExpiry];
@@ -163,6 +164,7 @@ Checked<Connect> read_connect(const Frame& frame, Terms& terms) {
     Connect connect{.is_clean = (flags & 2) != 0, .keep_alive_s = in.u16()};
     Properties properties;
     TRY(properties.read(in, terms, kOfConnect));
+    terms.is_bridge |= properties.marks_bridge();
     terms.wants_problems = properties[WantsProblems].value_or(1);
     terms.receive_max = static_cast<uint16_t>(properties[ReceiveMax].value_or(UINT16_MAX));
     terms.packet_bytes_max = properties[PacketBytesMax].value_or(UINT32_MAX);

@@ -125,6 +125,14 @@ struct Options {
     }
 };
 
+// The encoded user property with which a bridge of Asterias marks its CONNECT in MQTT 5.
+inline constexpr std::string_view kBridgeProperty{
+    "\x26\0\x08"
+    "asterias"
+    "\0\x06"
+    "bridge",
+    19};
+
 // The protocol version and the receive limits of a client.
 struct Terms {
     Version version = Version::V311;
@@ -134,7 +142,7 @@ struct Terms {
     uint16_t aliases_max = 0;
     uint16_t imposed_keep_alive_s = 0;  // 0 if the client's own time holds
     // Mosquitto's bridges set the top bit of the version. Before MQTT 5, the bit stands for the
-    // subscription options No Local and Retain As Published.
+    // subscription options No Local and Retain As Published. See also kBridgeProperty.
     bool is_bridge = false;
 
     bool is_v5() const { return version == Version::V5; }

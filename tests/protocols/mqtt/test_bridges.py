@@ -9,7 +9,21 @@ import pytest
 from _background import Child
 from _cli import REFUSED, USAGE
 from _cluster import HOST, free_ports, run
-from _mqtt import KEEPS_RETAIN, PATIENCE, PUBREC, PUBREL, Client, eventually, new_name
+from _mqtt import (
+    CONNACK,
+    CONNECT,
+    KEEPS_RETAIN,
+    PATIENCE,
+    PUBACK,
+    PUBLISH,
+    PUBREC,
+    PUBREL,
+    Client,
+    eventually,
+    new_name,
+    packet,
+    u16,
+)
 from _tap import poll
 from _tls import certificates, client_context
 from _users import close, logged_in, operate, order, password_of
@@ -209,6 +223,55 @@ def test_messages_that_a_full_quota_refuses_come_later_in_their_order(cluster, o
     poll(lambda: own.metric("asterias_mqtt_bridge_failures_total"), PATIENCE, "a failure")
     cluster.keyspace("set", "@mqtt", "--bytes-max", "1GiB")
     assert Client(own.mqtt, "reader", clean=False).payloads(len(sent)) == sent
+
+
+@pytest.mark.cluster(nodes=1, mqtt=True)
+def test_outgoing_messages_keep_their_order_at_the_quota_of_another_cluster(cluster, node):
+    (far,), name = cluster.nodes, new_name()
+    writer, here = eventually(far.mqtt), Client(node.mqtt)
+    subscriber(far.mqtt, name, name="reader", clean=False).leave()
+    subscriber(far.mqtt, "fill", name="filled", clean=False).leave()
+    add(node, name, far.mqtt, f"{name} out 2", "--protocol", "5")
+    await_row(node, name, connected=True)
+    cluster.keyspace("set", "@mqtt", "--bytes-max", "1MiB")
+    poll(lambda: writer.publish("fill", 10**5 * "x"), PATIENCE, "a refusal")
+    sent = [2 * 10**5 * "x", *map(str, range(30))]
+    here.send(b"".join(here.encoded(name, one, 2, number=n + 1) for n, one in enumerate(sent)))
+    await_row(node, name, connected=False)
+    cluster.keyspace("set", "@mqtt", "--bytes-max", "1GiB")
+    assert Client(far.mqtt, "reader", clean=False).payloads(len(sent)) == sent
+    bridge(node, "remove", name)
+
+
+def test_a_message_that_another_broker_has_refused_is_repeated_alone(node):
+    name, here = new_name(), Client(node.mqtt)
+
+    def accept(server):
+        link = Client.__new__(Client)
+        link.socket, link.version, link.early = server.accept()[0], 5, []
+        link.socket.settimeout(PATIENCE)
+        link.input, link.send = link.socket.makefile("rb"), link.socket.sendall
+        link.expect(CONNECT)
+        link.send(packet(CONNACK, b"\1\0\0"))
+        assert link.receive().payload == "1"  # the state of the bridge
+        return link
+
+    with socket.create_server((HOST, 0)) as server:
+        server.settimeout(PATIENCE)
+        add(node, name, server.getsockname(), f"{name} out 1", "--protocol", "5")
+        for payload in "abc":
+            here.publish(name, payload)
+        for count in 3, 1:
+            link = accept(server)
+            sent = [link.receive(acknowledge=False) for _ in range(count)]
+            link.send(packet(PUBACK, u16(sent[0].id) + b"\x97"))
+            assert PUBLISH not in [kind for kind, _, _ in link.rest()]
+            link.close()
+        link = accept(server)
+        assert link.payloads(1) == ["a"]
+        assert [link.receive(acknowledge=False).payload for _ in "bc"] == ["b", "c"]
+        link.close()
+    bridge(node, "remove", name)
 
 
 @pytest.mark.cluster(nodes=1, mqtt=True)

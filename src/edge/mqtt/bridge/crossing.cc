@@ -123,9 +123,15 @@ void Crossing::subscribe_here() {
     const bool is_known = state_.has_begun && welcome_.has_session;
     const mqtt::Subscribe subscribe{
         1, bridge_.filters(Side::Local, is_known ? Retained::IfNew : Retained::Always)};
-    inlet_->open(remote_terms_.is_v5() ? welcome_.receive_max : kInFlightOfVersion3);
+    open_inlet();
     if (subscribe.filters.empty()) return take_verdict(Side::Local, Type::SubAck, {});
     for_cluster_.append(mqtt::subscribe_packet(subscribe, local_terms_));
+}
+
+// A refused message travels alone, or smaller ones would overtake it again at each attempt.
+void Crossing::open_inlet() {
+    const uint16_t usual = remote_terms_.is_v5() ? welcome_.receive_max : kInFlightOfVersion3;
+    inlet_->open(plan_.was_refused ? uint16_t{1} : usual);
 }
 
 void Crossing::take_verdict(Side from, Type type, const mqtt::Verdict& verdict) {
@@ -292,7 +298,11 @@ void Crossing::pass_message(Side from, mqtt::Publish publish) {
 void Crossing::pass_ack(Side from, Type type, const mqtt::Ack& ack) {
     if (from == Side::Local && type == Type::PubComp && own_releases_.erase(ack.id)) return;
     const bool is_refusal = type <= Type::PubRec && mqtt::is_failure(ack.reason);
-    if (is_refusal && is_passing(ack.reason))
+    const bool will_repeat = is_refusal && is_passing(ack.reason);
+    if (from == Side::Remote && type <= Type::PubRec && stage_ == Stage::Open &&
+        std::exchange(plan_.was_refused, will_repeat) && !will_repeat)
+        open_inlet();
+    if (will_repeat)
         return end(name_of_side(from) + " takes no messages now: " + mqtt::describe(ack.reason));
     if (is_refusal)
         count_drop(other_than(from),

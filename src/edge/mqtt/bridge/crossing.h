@@ -24,12 +24,14 @@ struct BridgeMetrics {
 
 class Crossing final : private Inlet::Owner, private port::ConnectionHandler {
 public:
-    // The references outlive the crossing. It updates `stored.state`.
+    // The references outlive the crossing. It updates `stored.state` and `was_refused`.
     struct Plan {
         Parts& parts;
         BridgeMetrics& metrics;
         port::Scope& scope;
         mqtt::StoredBridge& stored;
+        // True from a refusal of the other broker until it accepts a message, also across crossings.
+        bool& was_refused;
         mqtt::Broker broker;
         // Called when the bridge is connected, and when the crossing has ended.
         std::function<void()> changed;
@@ -62,6 +64,7 @@ private:
     void greet(std::unique_ptr<port::Connection> socket);
     void on_remote_connack(const mqtt::Verdict& verdict);
     void subscribe_here();
+    void open_inlet();
     void end(const std::string& why);
 
     port::Consumed take_packets(Side from, const Bytes& input);

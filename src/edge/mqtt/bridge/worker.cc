@@ -80,7 +80,7 @@ private:
         has_left_ = is_leaving_ && turn_ == brokers.size();
         if (has_left_) return;
         began_ = gateway_.now();
-        crossing_.emplace(Crossing::Plan{bridging_.parts, metrics_, scope_, stored_,
+        crossing_.emplace(Crossing::Plan{bridging_.parts, metrics_, scope_, stored_, was_refused_,
                                          brokers[turn_++ % brokers.size()], [this] { on_change(); },
                                          is_leaving_});
     }
@@ -122,7 +122,7 @@ private:
     Instant began_{};
     Backoff pauses_{kFirstBridgePause, kLongestBridgePause};
     std::string logged_;
-    bool has_result_ = false, is_leaving_ = false, has_left_ = false;
+    bool has_result_ = false, is_leaving_ = false, has_left_ = false, was_refused_ = false;
     edge::Timer again_{gateway_.shard};
 };
 
