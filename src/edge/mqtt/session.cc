@@ -334,7 +334,7 @@ void Session::on_filter(const mqtt::Step& step, const mqtt::Outcome& outcome) {
         waiting_.forget_outdated();
         const auto wanted = is_new ? mqtt::Retained::IfNew : mqtt::Retained::Always;
         if (!is_failure(result.reason) && step.options.retained <= wanted &&
-            step.name.starts_with(mqtt::kSystemPrefix))
+            pattern_in(step.name).starts_with(mqtt::kSystemPrefix))
             send_figures(step.name, step.options);
     }
     if (step.count == 0) return;
@@ -344,17 +344,20 @@ void Session::on_filter(const mqtt::Step& step, const mqtt::Outcome& outcome) {
     if (--answer.steps_left == 0) complete(answer);
 }
 
-// The figures stand in for retained messages.
+// The figures stand in for retained messages. A shared subscription must not get such messages, so
+// its new member gets the figures as ordinary ones.
 void Session::send_figures(const std::string& filter, const mqtt::Options& options) {
     parts_.statistics.read(
         [weak = anchor_.weak(), filter, options](std::span<const mqtt::Message> figures) {
             Session* self = weak.get();
             if (!self || !self->filters_.contains(filter)) return;
             self->parts_.relay.spend(figures.size());
-            mqtt::Manner manner{.retain = true};
+            const mqtt::Filter read = mqtt::read_filter(filter).value();
+            mqtt::Manner manner{.retain = read.group.empty()};
             manner.add(options, {});
             for (const mqtt::Message& figure : figures)
-                if (mqtt::matches(filter, figure.topic.view())) self->on_live(figure, manner, {});
+                if (mqtt::matches(read.pattern, figure.topic.view()))
+                    self->on_live(figure, manner, {});
         });
 }
 

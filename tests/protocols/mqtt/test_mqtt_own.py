@@ -227,4 +227,6 @@ def test_the_figures_cover_all_nodes_and_a_long_keep_alive_is_shortened(cluster)
     for name in "clients/connected", "publish/messages/received", "retained messages/count":
         assert found[name] == "3", name
     assert found["version"].startswith("asterias version ")
+    clients[1].subscribe("$share/watchers/$SYS/broker/version")
+    assert clients[1].receive()[:4] == ("$SYS/broker/version", found["version"], 0, False)
     assert 0 < float(found["load/publish/received/1min"]) <= 3
