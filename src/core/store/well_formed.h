@@ -24,4 +24,9 @@ inline constexpr std::string_view kInternalError =
     "ERR nothing was done: the command met an internal error, which is a bug of asterias. Please "
     "report it with the command and this text: ";
 
+// The refusal of a command that names a queue which its group does not have. The gateway sends the
+// command again, so the leader does not store this refusal as the result of a named request.
+inline constexpr std::string_view kQueueElsewhere =
+    "TRYAGAIN nothing was done: a queue was being created or deleted; send the command again";
+
 }  // namespace asterias::kv

@@ -1,4 +1,5 @@
 // The queue commands of the Redis port.
+#include "core/store/well_formed.h"
 #include "facet/parse/use.h"
 #include "facet/queue/chores.h"
 #include "facet/queue/groups/mail.h"
@@ -30,7 +31,7 @@ Reply with_request(kv::Run& run, Evaluate evaluate) {
     if (call == Call::Create && place < kRouted)
         store.groups = static_cast<size_t>(kRouted - place);
     if (is_for_home(call) && !check_place(store, request->step.name, static_cast<uint64_t>(place)))
-        return Reply::error(kElsewhereError);
+        return Reply::error(kv::kQueueElsewhere);
     Checked<Reply> reply = evaluate(store, *request);
     store.groups = 0;
     if (!reply) return error_reply(reply.error());

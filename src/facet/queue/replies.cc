@@ -1,6 +1,7 @@
 #include "facet/queue/replies.h"
 
 #include "base/text.h"
+#include "core/store/well_formed.h"
 #include "facet/queue/groups/places.h"
 #include "facet/queue/policy/governing.h"
 #include "facet/queue/shelf.h"
@@ -112,7 +113,7 @@ Checked<Queue> any_queue(Store& store, const Bytes& name) {
 }  // namespace
 
 Reply error_reply(const amqp::Fault& fault) {
-    if (fault.code == kElsewhere) return Reply::error(kElsewhereError);
+    if (fault.code == kElsewhere) return Reply::error(kv::kQueueElsewhere);
     const std::string word = fault.code == Code::NotFound || fault.code == Code::NotAllowed
                                  ? "NOTFOUND "
                              : fault.code == Code::ResourceLocked ? "LOCKED "

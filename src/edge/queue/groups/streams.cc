@@ -1,5 +1,6 @@
 #include "edge/queue/groups/streams.h"
 
+#include "core/store/well_formed.h"
 #include "edge/shared/gateway.h"
 #include "wire/errors/kinds.h"
 
@@ -9,7 +10,7 @@ namespace {
 constexpr size_t kRequestsOfWave = 1024, kMissesMax = 4;
 
 bool is_miss(const kv::Reply& reply) {
-    return reply.kind == kv::Reply::Kind::Error && reply.text.view() == queue::kElsewhereError;
+    return reply.kind == kv::Reply::Kind::Error && reply.text.view() == kv::kQueueElsewhere;
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "core/store/well_formed.h"
 #include "facet/queue/groups/parcels.h"
 #include "facet/queue/queue_test_bench.h"
 
@@ -38,7 +39,7 @@ protected:
     bool is_miss(Bench& in, uint64_t id) {
         kv::Command put = command_of(Call::Put, {Bytes::literal("q"), Bytes::literal("m")});
         put.number2 = static_cast<int64_t>(id);
-        return in.store.run(put).text.view() == kElsewhereError;
+        return in.store.run(put).text.view() == kv::kQueueElsewhere;
     }
 
     Bench owner, home;

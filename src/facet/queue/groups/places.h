@@ -71,9 +71,6 @@ struct Targets {
 // True for the commands that go to the home of the queue that is their first value.
 bool is_for_home(Call call);
 
-inline constexpr std::string_view kElsewhereError =
-    "TRYAGAIN nothing was done: a queue was being created or deleted; send the command again";
-
 // The owner's page of QUEUE.LIST has no figures of queues that have another home. This function
 // takes them from the reply of another group to the same command.
 void fill_page(kv::Reply& page, kv::Reply of_group);

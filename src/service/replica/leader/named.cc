@@ -6,7 +6,6 @@
 #include "core/store/leaving.h"
 #include "core/store/well_formed.h"
 #include "core/transaction/step.h"
-#include "facet/queue/groups/places.h"
 #include "service/execute/fingerprint.h"
 #include "service/replica/limits.def"
 
@@ -43,7 +42,7 @@ bool is_failed_watch(const kv::Command& command, const kv::Reply& reply) {
 bool is_for_now(const kv::Reply& reply) {
     return reply.kind == kv::Reply::Kind::Error &&
            (reply.text.view() == kv::kNotReleased || reply.text.view() == kv::kUnknownEra ||
-            reply.text.view() == queue::kElsewhereError || kv::leaves_group(reply) ||
+            reply.text.view() == kv::kQueueElsewhere || kv::leaves_group(reply) ||
             reply.text.view() == kv::kMayNotLeaveYet ||
             reply.text.view().starts_with(kv::kInternalError));
 }
