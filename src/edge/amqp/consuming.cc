@@ -205,7 +205,10 @@ bool Consuming::deliver(const Claim& claim) {
     out.short_text(message.exchange.view()).short_text(message.routing_key.view());
     if (!is_consumed) out.count(getting->second.messages_left);
     outbox_.send(out);
-    line_.send_content(channel_, {queue::delivered_properties(message), message.content.body});
+    const size_t room =
+        line_.terms().frame_bytes_max - amqp::kFrameOverheadBytes - amqp::kContentHeadBytes;
+    line_.send_content(channel_,
+                       {queue::delivered_properties(message, room), message.content.body});
     line_.parts().metrics.delivered.add();
     if (is_consumed ? consumer->second.is_no_ack : getting->second.is_no_ack)
         order_one(Verb::Ack, claim.number);

@@ -25,6 +25,32 @@ Field death_field(const Death& death, const std::optional<Bytes>& expiration,
     return {{}, 'F', amqp::write_table(table)};
 }
 
+// How much of a message's history the header x-death has.
+enum class History : uint8_t { Whole, WithoutCopies, Latest };
+
+Bytes with_history(amqp::Properties properties, const Message& message, History shown) {
+    amqp::Table headers = properties.headers(), deaths;
+    if (message.deliveries > 1)
+        set_field(headers, Field::of_integer("x-delivery-count",
+                                             static_cast<int64_t>(message.deliveries - 1)));
+    for (const Death& death : message.deaths) {
+        // The CC keys are listed once, so that the headers of a message cannot multiply.
+        const bool has_copies = death.is_first && shown == History::Whole;
+        if (deaths.empty() || shown != History::Latest)
+            deaths.push_back(
+                death_field(death, properties[Property::Expiration],
+                            has_copies ? keys_in(headers, "CC") : std::vector<Bytes>()));
+        if (death.is_first) add_death(headers, "x-first-death-", death);
+    }
+    if (!deaths.empty()) {
+        add_death(headers, "x-last-death-", message.deaths.front());
+        set_field(headers, {Bytes::literal("x-death"), 'A', amqp::write_array(deaths)});
+        properties[Property::Expiration].reset();
+    }
+    properties[Property::Headers] = amqp::write_table(headers);
+    return properties.write();
+}
+
 }  // namespace
 
 std::string_view name_of(Reason reason) {
@@ -50,28 +76,17 @@ std::vector<Bytes> keys_in(const amqp::Table& headers, std::string_view name) {
     return keys;
 }
 
-Bytes delivered_properties(const Message& message) {
-    if (message.deaths.empty() && message.deliveries <= 1) return message.content.properties;
-    auto properties = amqp::Properties::read(message.content.properties);
-    if (!properties) return message.content.properties;
-    amqp::Table headers = properties->headers(), deaths;
-    if (message.deliveries > 1)
-        set_field(headers, Field::of_integer("x-delivery-count",
-                                             static_cast<int64_t>(message.deliveries - 1)));
-    for (const Death& death : message.deaths) {
-        // The CC keys are listed once, so that the headers of a message cannot multiply.
-        deaths.push_back(
-            death_field(death, (*properties)[Property::Expiration],
-                        death.is_first ? keys_in(headers, "CC") : std::vector<Bytes>()));
-        if (death.is_first) add_death(headers, "x-first-death-", death);
+Bytes delivered_properties(const Message& message, size_t bytes_max) {
+    const Bytes& original = message.content.properties;
+    if (message.deaths.empty() && message.deliveries <= 1) return original;
+    const auto properties = amqp::Properties::read(original);
+    if (!properties) return original;
+    for (const History shown : {History::Whole, History::WithoutCopies, History::Latest}) {
+        Bytes written = with_history(*properties, message, shown);
+        // If the publisher's properties exceed the frame by themselves, nothing would be gained.
+        if (written.size() <= bytes_max || original.size() > bytes_max) return written;
     }
-    if (!deaths.empty()) {
-        add_death(headers, "x-last-death-", message.deaths.front());
-        set_field(headers, {Bytes::literal("x-death"), 'A', amqp::write_array(deaths)});
-        (*properties)[Property::Expiration].reset();
-    }
-    (*properties)[Property::Headers] = amqp::write_table(headers);
-    return properties->write();
+    return original;
 }
 
 }  // namespace asterias::queue

@@ -64,7 +64,8 @@ struct Message {
 // Returns the routing keys in the header `name`, which is CC or BCC.
 std::vector<Bytes> keys_in(const amqp::Table& headers, std::string_view name);
 // Returns the properties for an AMQP consumer, with the history of the message in their headers.
+// AMQP cannot split them over frames, so the history is shortened until they fit into `bytes_max`.
 // Requires: the content of the message is loaded.
-Bytes delivered_properties(const Message& message);
+Bytes delivered_properties(const Message& message, size_t bytes_max = SIZE_MAX);
 
 }  // namespace asterias::queue

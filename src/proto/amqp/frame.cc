@@ -6,7 +6,7 @@
 namespace asterias::amqp {
 namespace {
 
-constexpr size_t kFrameHeadBytes = 7, kContentHeadBytes = 12;
+constexpr size_t kFrameHeadBytes = 7;
 constexpr std::string_view kFrameEnd = "\xCE";
 
 constexpr std::pair<Code, std::string_view> kCodeNames[] = {

@@ -16,6 +16,7 @@ namespace asterias::amqp {
 
 inline constexpr std::string_view kProtocolHeader{"AMQP\0\0\x09\x01", 8};
 inline constexpr size_t kFrameOverheadBytes = 8;
+inline constexpr size_t kContentHeadBytes = 12;  // in a header frame, before the properties
 inline constexpr uint32_t kFrameBytesMin = 4096;
 
 // The class in the upper half, and the method in the lower one.

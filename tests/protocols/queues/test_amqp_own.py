@@ -263,3 +263,21 @@ def test_a_certificate_logs_in_as_the_user_of_its_subject(cluster, tmp_path):
         assert "user 'shop' has no permission" in refusal(connection, new_queue)[1]
     with pytest.raises(ProbableAuthenticationError):
         connect(node.amqp, **login_of("stranger"))
+
+
+def test_the_history_of_a_dead_letter_is_shortened_until_it_fits_the_consumers_frame(node, channel):
+    def history(**headers):
+        dead = new_queue(channel)
+        queue = new_queue(channel, {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead})
+        put(channel, queue, "body", headers=headers)
+        channel.basic_reject(next_message(channel, queue)[0].delivery_tag, requeue=False)
+        await_depth(channel, dead, 1)
+        with connect(node.amqp, frame_max=4096) as narrow:
+            _, properties, _ = narrow.channel().basic_get(dead, auto_ack=True)
+        assert len(b"".join(properties.encode())) <= 4096 - 20
+        assert headers.items() <= properties.headers.items()
+        return [len(death["routing-keys"]) for death in properties.headers.get("x-death", [])]
+
+    assert history(CC=4 * [250 * "k"]) == [5]
+    assert history(CC=12 * [250 * "k"]) == [1]
+    assert history(filling=4000 * "x") == []
