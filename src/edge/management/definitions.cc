@@ -85,8 +85,8 @@ private:
 
 // Nearly every export has such entries, so they would make every import fail.
 bool is_usual_omission(const definitions::Entry& entry) {
-    return entry.kind == "global parameter" || entry.kind == "default queue type" ||
-           entry.kind == "login of user" || entry.reason == definitions::kImporterStays ||
+    return entry.kind == "global parameter" || entry.kind == "login of user" ||
+           entry.reason == definitions::kImporterStays ||
            (entry.kind == "user" && entry.name == "guest");
 }
 

@@ -70,14 +70,16 @@ Job<std::vector<Bytes>> cut_into_files(Visit& visit) {
 }  // namespace
 
 Job<std::vector<definitions::Entry>> read_definitions(Visit& visit) {
-    const definitions::Choice choice{visit.vhost.value_or(""),
-                                     std::string(visit.user().shown_name())};
+    definitions::Choice choice{visit.vhost.value_or(""), std::string(visit.user().shown_name())};
     std::vector<Bytes> files{visit.request.body};
     if (visit.request.body.size() > kPieceBytes) files = CO_TRY(co_await cut_into_files(visit));
     std::vector<definitions::Entry> all;
     for (const Bytes& file : files) {
         auto entries = definitions::read(file, choice);
         if (!entries) co_return unreadable(entries.error());
+        for (const definitions::Entry& entry : *entries)
+            if (entry.kind == definitions::kMetadataKind && entry.is_quorum)
+                choice.quorum_vhosts.insert(entry.name);
         std::ranges::move(*entries, std::back_inserter(all));
         if (visit.is_tired()) co_await visit.rest();
     }

@@ -16,6 +16,7 @@ constexpr std::string_view kExchangeTypes[] = {
     "direct", "fanout", "topic", "headers", "x-consistent-hash", "x-delayed-message"};
 constexpr std::string_view kBuiltInExchanges[] = {"amq.direct", "amq.fanout", "amq.topic",
                                                   "amq.headers", "amq.match"};
+constexpr std::string_view kRootDescription = "Default virtual host";  // RabbitMQ sets it itself
 // RabbitMQ keeps these global parameters for itself, so they are not worth a line.
 constexpr std::string_view kOwnParameters[] = {"cluster_name", "cluster_tags",
                                                "internal_cluster_id", "imported_definition_hash"};
@@ -34,9 +35,25 @@ std::string refusal_of_entry(queue::Call call, const std::vector<std::string>& c
                                        : text_of(queue::alternate_of(request->step.arguments));
 }
 
+// Returns the entry of a queue with x-queue-type among its arguments.
+json::Value with_queue_type(json::Value given, const std::string& type) {
+    const auto text = [](std::string_view word) {
+        return json::Value{.kind = json::Value::Kind::String, .text = Bytes::copy(word)};
+    };
+    if (!given.has("arguments")) given.items.insert(given.items.end(), {text("arguments"), {}});
+    for (size_t i = 0; i < given.items.size(); i += 2) {
+        json::Value& arguments = given.items[i + 1];
+        if (given.items[i].text.view() != "arguments" || arguments.has("x-queue-type")) continue;
+        if (arguments.items.empty()) arguments.kind = json::Value::Kind::Object;
+        arguments.items.insert(arguments.items.end(), {text("x-queue-type"), text(type)});
+    }
+    return given;
+}
+
 class Planner {
 public:
-    explicit Planner(std::string vhost) : vhost_(std::move(vhost)) {}
+    Planner(std::string vhost, std::set<std::string> quorum_vhosts)
+        : vhost_(std::move(vhost)), quorum_vhosts_(std::move(quorum_vhosts)) {}
 
     void add_vhost(const std::string& name) {
         if (name != queue::kRootHost && vhosts_.insert(name).second)
@@ -46,11 +63,29 @@ public:
     void add_vhost(const json::Value& given) {
         const std::string name = given.string("name");
         add_vhost(name);
-        if (given.string("default_queue_type") == "quorum" ||
-            given["metadata"].string("default_queue_type") == "quorum")
-            leave_out("default queue type", name, "quorum",
-                      "every queue is replicated, but policies treat a new queue without "
-                      "x-queue-type as a classic one");
+        const auto holder_of = [&given](std::string_view member) -> const json::Value& {
+            return given["metadata"].has(member) ? given["metadata"] : given;
+        };
+        const std::string description = holder_of("description").string("description");
+        const std::string type = holder_of("default_queue_type").string("default_queue_type");
+        const json::Value& tags = holder_of("tags")["tags"];
+        const bool has_tags =
+            !tags.items.empty() || (tags.kind == json::Value::Kind::String && !tags.text.empty());
+        const bool is_quorum = type == "quorum";
+        if (type == "stream")
+            leave_out("default queue type", name, type, "streams are not supported");
+        if (!is_quorum && !has_tags && (description.empty() || description == kRootDescription))
+            return;
+        json::Object metadata;
+        metadata.add("description", description);
+        if (has_tags) metadata.add("tags", json::Raw{json::document_of(tags)});
+        metadata.add("default_queue_type", is_quorum ? "quorum" : "classic");
+        if (is_quorum) quorum_vhosts_.insert(name);
+        add({.kind = std::string(kMetadataKind),
+             .name = name,
+             .command = {"VHOST.SETMETA", name, metadata.text()},
+             .is_quorum = is_quorum},
+            queue::Call::SetHostMeta);
     }
 
     // `value` has the pattern and the definition. Without its keys for federation, a policy still
@@ -117,7 +152,12 @@ public:
                           given["arguments"].string("x-queue-type") == "stream";
         if (entry.is_exclusive) entry.reason = "an exclusive queue belongs to its connection";
         if (entry.is_stream) entry.reason = "streams are not supported";
-        declare(std::move(entry), given, queue::Call::Create);
+        // An existing queue keeps its type, whatever the default of its virtual host is now.
+        const std::string type = given.string("type");
+        const bool differs =
+            quorum_vhosts_.contains(entry.vhost) ? type == "classic" : entry.is_quorum;
+        declare(std::move(entry), differs ? with_queue_type(given, type) : given,
+                queue::Call::Create);
     }
 
     void add_binding(const json::Value& given) {
@@ -184,7 +224,7 @@ private:
     }
 
     const std::string vhost_;  // the default for entries without a vhost
-    std::set<std::string> vhosts_, refused_;
+    std::set<std::string> quorum_vhosts_, vhosts_, refused_;
 };
 
 }  // namespace
@@ -206,7 +246,7 @@ Result<std::vector<Entry>> read(const Bytes& text, const Choice& choice) {
         return fail(Errc::InvalidArgument,
                     "it is the export of a whole broker, and --vhost is for that of one vhost");
     const std::string named = vhost.empty() ? outline.string("original_vhost_name") : vhost;
-    Planner plan(named.empty() ? std::string(queue::kRootHost) : named);
+    Planner plan(named.empty() ? std::string(queue::kRootHost) : named, choice.quorum_vhosts);
     if (!named.empty()) plan.add_vhost(named);
     using Given = const json::Value&;
     TRY(all.for_each("vhosts", [&plan](Given one) { plan.add_vhost(one); }));

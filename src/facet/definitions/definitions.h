@@ -5,6 +5,7 @@
 // Threading: pure functions.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -13,9 +14,11 @@
 
 namespace asterias::definitions {
 
+// The description, the tags and the default queue type of a virtual host.
+inline constexpr std::string_view kMetadataKind = "metadata of vhost";
 // The kinds of the entries that have a command, in the order in which they are created.
 inline constexpr std::string_view kKindsInOrder[] = {
-    "vhost", "operator policy", "policy", "exchange", "queue", "binding", "user"};
+    "vhost", kMetadataKind, "operator policy", "policy", "exchange", "queue", "binding", "user"};
 inline constexpr std::string_view kImporterStays =
     "it is the user who imports, whose password and rights have to keep working";
 
@@ -29,7 +32,7 @@ struct Entry {
     std::vector<std::string> command{};  // for a user, it is ACL SETUSER with the permissions
     std::string reason{};                // why it is not imported; then it has no command
     std::string queue{};  // the name of a queue, or of the queue that a binding leads to
-    // These describe a queue.
+    // These describe a queue. The first one also gives the default queue type of a virtual host.
     bool is_quorum = false, is_stream = false, is_exclusive = false, is_auto_delete = false;
 };
 
@@ -39,6 +42,8 @@ struct Choice {
     std::string vhost{};
     // The user who imports. It is left out, so that its password and its rights keep working.
     std::string importer{};
+    // The virtual hosts to which an earlier part of the same export gives quorum queues by default.
+    std::set<std::string> quorum_vhosts{};
 };
 
 // For the entry of a user that has the tag administrator and the role admin in the cluster. If the

@@ -89,6 +89,23 @@ Checked<Queue> create_queue(Store& store, Definition definition) {
     return queue;
 }
 
+// Returns the arguments with the default queue type of the virtual host. As in RabbitMQ, a queue
+// that could not be a quorum queue there stays a classic one.
+Bytes with_default_type(Store& store, const Step& step) {
+    if ((step.flags & (flag::kDurable | flag::kAutoDelete | flag::kExclusive)) != flag::kDurable)
+        return step.arguments;
+    const auto stored = store.get(key_of(Kind::HostMeta, Name::of(step.name).host));
+    if (!stored) return step.arguments;
+    const amqp::Table metadata = amqp::read_table(*stored);
+    amqp::Table arguments = amqp::read_table(step.arguments);
+    const amqp::Field* usual = find_field(metadata, "default_queue_type");
+    const amqp::Field* own = find_field(arguments, "x-queue-type");
+    if (!usual || usual->value.view() != "quorum" || (own && own->type != 'V'))
+        return step.arguments;
+    set_field(arguments, amqp::Field::of_text("x-queue-type", "quorum"));
+    return amqp::write_table(arguments);
+}
+
 // A queue that was never declared is durable, and so is good enough for a transient declaration.
 Checked<> compare_queue(const Definition& asked, const Definition& stored) {
     const std::string thing = Name::of(stored.name).shown("queue");
@@ -255,19 +272,21 @@ Checked<Queue> declare_queue(Store& store, const Step& step, const Bytes& connec
         return find_queue(store, step.name, connection);
     }
     if (name.is_reserved() && !step.has(flag::kNamedByServer)) return reserved(name, "queue");
+    const bool is_declared = stored && stored->definition.origin == Origin::Declared;
+    const Bytes arguments = is_declared ? step.arguments : with_default_type(store, step);
     Definition asked{step.name,
                      Origin::Declared,
                      static_cast<uint16_t>(step.flags & kKeptFlags),
                      step.has(flag::kExclusive) ? connection : Bytes(),
-                     step.arguments,
-                     TRY(settings_of(step.arguments))};
+                     arguments,
+                     TRY(settings_of(arguments))};
     TRY(check_arguments_for_level(store, step.arguments, true));
     if (!asked.owner.empty())
         if (const Session* owner = store.session(connection.view()); !owner || owner->is_closing)
             return locked(step.name);
     if (!stored) return create_queue(store, std::move(asked));
     const Origin origin = stored->definition.origin;
-    if (origin == Origin::Declared || !asked.owner.empty() || stored->state.consumers > 0) {
+    if (is_declared || !asked.owner.empty() || stored->state.consumers > 0) {
         TRY(compare_queue(asked, stored->definition));
         return *stored;
     }

@@ -6,6 +6,7 @@
 #include "facet/queue/names.h"
 #include "facet/queue/requests.h"
 #include "wire/errors/kinds.h"
+#include "wire/json/json.h"
 
 namespace asterias::app::from_rabbitmq {
 namespace {
@@ -45,6 +46,16 @@ std::string differing_table(const Bytes& wanted, const resp::Value& found, const
 class Comparer {
 public:
     explicit Comparer(Link& link) : link_(link) {}
+
+    // The description and the tags do not affect clients.
+    Result<std::string> of_metadata(const Entry& entry) {
+        const resp::Value found = TRY(link_.ask({"VHOST.GETMETA", entry.name}));
+        if (errors::is(found, errors::NotFound)) return kMissing;
+        if (found.is_error()) return refusal(found);
+        const std::string type =
+            json::parse_or_null(found.text.view()).string("default_queue_type");
+        return entry.is_quorum == (type == "quorum") ? "" : "it differs in its default queue type";
+    }
 
     Result<std::string> of_queue(const Entry& entry) {
         const queue::Step step = request_of(queue::Call::Create, entry).step;
@@ -124,10 +135,12 @@ Result<> compare_entries(Job& job, Link& link, const std::vector<Entry>& entries
     Comparer comparer(link);
     for (const Entry& entry : entries) {
         if (entry.kind == "vhost") continue;  // its queues and exchanges show that it is missing
-        const std::string difference = TRY(entry.kind == "queue"      ? comparer.of_queue(entry)
-                                           : entry.kind == "exchange" ? comparer.of_exchange(entry)
-                                           : entry.kind == "binding"  ? comparer.of_binding(entry)
-                                                                      : comparer.of_policy(entry));
+        const std::string difference =
+            TRY(entry.kind == definitions::kMetadataKind ? comparer.of_metadata(entry)
+                : entry.kind == "queue"                  ? comparer.of_queue(entry)
+                : entry.kind == "exchange"               ? comparer.of_exchange(entry)
+                : entry.kind == "binding"                ? comparer.of_binding(entry)
+                                                         : comparer.of_policy(entry));
         if (!difference.empty()) job.problems[{entry.kind, entry.vhost, entry.name}] = difference;
     }
     return {};

@@ -38,6 +38,7 @@ Result<> send_batch(Link& link, const std::vector<Entry*>& batch, Tally& tally) 
     const auto replies = TRY(link.ask_all(std::move(commands)));
     for (size_t i = 0; i < batch.size(); ++i) {
         const resp::Value& reply = replies[i];
+        if (!reply.is_error() && batch[i]->kind == definitions::kMetadataKind) continue;
         if (!reply.is_error())
             ++(reply.integer || batch[i]->kind == "user" ? tally.created[batch[i]->kind]
                                                          : tally.existing);

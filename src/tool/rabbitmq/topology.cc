@@ -85,8 +85,9 @@ Result<Topology> read_topology(Job& job, const ManagementApi& api) {
     std::set<Subject> staying;
     for (definitions::Entry& entry : *entries) {
         const bool is_queue = entry.kind == "queue";
+        const bool is_of_vhost = entry.kind == "vhost" || entry.kind == definitions::kMetadataKind;
         const Subject queue{"queue", entry.vhost, entry.queue};
-        if (!is_chosen_vhost(job.options, entry.kind == "vhost" ? entry.name : entry.vhost) ||
+        if (!is_chosen_vhost(job.options, is_of_vhost ? entry.name : entry.vhost) ||
             (!entry.queue.empty() && !is_chosen_queue(job.options, entry.queue)) ||
             staying.contains(queue))
             continue;

@@ -48,6 +48,21 @@ def counts(result):
     return [result[name] for name in ("vhosts", "exchanges", "queues", "bindings", "existing")]
 
 
+def test_the_default_queue_type_of_a_vhost_chooses_the_policies_of_later_queues(node, take_in):
+    policy = {"name": "p", "pattern": "", "apply-to": "quorum_queues", "vhost": "typed"}
+    export = {
+        "vhosts": [{"name": "typed", "description": "orders", "default_queue_type": "quorum"}],
+        "policies": [policy | {"definition": {"delivery-limit": 3}}],
+        "queues": [queue("old", vhost="typed", type="classic")],
+    }
+    assert counts(take_in(export)) == [1, 0, 1, 0, 0]
+    assert json.loads(surely(node, "VHOST.GETMETA", "typed"))["description"] == "orders"
+    with connect(node.amqp, virtual_host="typed") as connection:
+        connection.channel().queue_declare("new", durable=True)
+    infos = [fields(surely(node, "QUEUE.INFO", f"@typed/{name}")) for name in ("old", "new")]
+    assert [info["attempts"] for info in infos] == [None, 4]
+
+
 def test_a_broker_moves_in_and_all_that_stays_behind_is_listed(node, take_in):
     arguments = {"x-queue-type": "quorum", "x-max-length": 5, "note": '}"]\\'}
     definition = {"message-ttl": 60_000, "federation-upstream-set": "all"}
