@@ -85,6 +85,7 @@ Checked<> Consuming::consume(amqp::Reader& in, const Bytes& last_queue) {
     outbox_.order(
         {std::move(step), [this, tag, is_no_wait](const Step& done, const Outcome& outcome) {
              const auto own = consumers_.find(done.number);
+             if (own != consumers_.end()) own->second.candidate = outcome.first;
              if (own != consumers_.end() && !own->second.ack_timeout_ms)
                  own->second.ack_timeout_ms = to_number(outcome.text.view());
              if (!is_no_wait) outbox_.send(amqp::method(Method::BasicConsumeOk).short_text(tag));

@@ -42,10 +42,11 @@ private:
         Bytes queue;  // its full name
         bool is_no_ack = false, is_for_replies = false;
         std::optional<uint64_t> ack_timeout_ms{};
-        // Only operators read the next three members.
+        // Only operators read the remaining members.
         bool is_exclusive = false;
         uint16_t prefetch = 0;
         Bytes arguments{};
+        uint64_t candidate = 0;  // see management::Consumer
     };
     struct Getting {
         uint64_t messages_left = 0;

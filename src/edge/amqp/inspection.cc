@@ -89,7 +89,7 @@ bool Consuming::inspect(Inspection& inspection, management::Channel& shown) cons
         inspection.bytes += sizeof one + one.tag.size() + one.queue.size() + one.arguments.size();
         shown.consumers.push_back({one.tag, one.queue, one.arguments, one.is_no_ack,
                                    one.is_exclusive, one.prefetch,
-                                   one.ack_timeout_ms.value_or(usual_ms)});
+                                   one.ack_timeout_ms.value_or(usual_ms), one.candidate});
     }
     return true;
 }

@@ -9,6 +9,9 @@ namespace {
 
 using management::Connection, management::Depth, management::Query;
 
+// The ID of the single active consumer, or 0, by the full name of its queue.
+using ActiveConsumers = std::map<Bytes, uint64_t>;
+
 json::Object address_fields(const std::string& prefix, const std::string& text) {
     const port::Address address = port::Address::parse(text).value_or(port::Address());
     return json::Object().add(prefix + "host", address.host).add(prefix + "port", address.port);
@@ -51,7 +54,7 @@ json::Object channel_row(const Connection& connection, const management::Channel
 }
 
 json::Object consumer_row(const Connection& connection, const management::Channel& channel,
-                          const management::Consumer& consumer) {
+                          const management::Consumer& consumer, const ActiveConsumers& active) {
     const queue::Name queue = queue::Name::of(consumer.queue);
     json::Object details = channel_names(connection, channel);
     details.add("connection_name", connection.name).merge(address_fields("peer_", connection.peer));
@@ -62,7 +65,10 @@ json::Object consumer_row(const Connection& connection, const management::Channe
                          .add("vhost", queue.host));
     row.add("ack_required", !consumer.is_no_ack).add("exclusive", consumer.is_exclusive);
     row.add("prefetch_count", consumer.prefetch).add("consumer_timeout", consumer.timeout_ms);
-    row.add("active", true).add("activity_status", "up");
+    const bool competes = consumer.candidate != 0;
+    const bool waits = competes && active.at(consumer.queue) != consumer.candidate;
+    row.add("active", !waits);
+    row.add("activity_status", waits ? "waiting" : competes ? "single_active" : "up");
     row.add("arguments", json::Raw{amqp::to_json(amqp::read_table(consumer.arguments))});
     return row;
 }
@@ -78,14 +84,35 @@ Job<std::vector<Connection>> find_connections(Visit& visit, Query query) {
     co_return std::move(census.connections);
 }
 
+// Only the queue's group knows which consumer is active, so this costs a read for each such queue.
+Job<ActiveConsumers> find_active(Visit& visit, const std::vector<Connection>& connections) {
+    ActiveConsumers active;
+    Words queues;
+    for (const Connection& connection : connections)
+        for (const management::Channel& channel : connection.channels)
+            for (const management::Consumer& consumer : channel.consumers) {
+                if (consumer.candidate != 0 && visit.sees(connection.vhost) &&
+                    active.try_emplace(consumer.queue).second)
+                    queues.push_back(consumer.queue.str());
+                if (visit.is_tired()) co_await visit.rest();
+            }
+    CO_TRY(co_await describe_queues(visit, queues, [&active](const edge::Answer& info) {
+        const Fields queue(info.reply);
+        active[queue["name"].text] = static_cast<uint64_t>(queue.number("active_consumer"));
+        return Checked<>();
+    }));
+    co_return active;
+}
+
 Job<> each_consumer(
     Visit& visit, const std::vector<Connection>& connections,
     std::function<Checked<>(const management::Consumer&, const json::Object&)> take) {
+    const ActiveConsumers active = CO_TRY(co_await find_active(visit, connections));
     for (const Connection& connection : connections)
         for (const management::Channel& channel : connection.channels)
             for (const management::Consumer& consumer : channel.consumers) {
                 if (visit.sees(connection.vhost))
-                    CO_TRY(take(consumer, consumer_row(connection, channel, consumer)));
+                    CO_TRY(take(consumer, consumer_row(connection, channel, consumer, active)));
                 if (visit.is_tired()) co_await visit.rest();
             }
     co_return Checked<>();

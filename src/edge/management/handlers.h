@@ -15,6 +15,9 @@ using TakeRow = std::function<Checked<>(const queue::Name&, json::Object)>;
 Handler list_queues, get_queue, put_queue, delete_queue, purge_queue;
 // Calls `take` with the statistics of each visible queue, as QUEUE.LIST gives them.
 Job<> each_queue(Visit& visit, Visit::Take take);
+// Calls `take` with the answer to QUEUE.INFO for each of these queues that still exists.
+Job<> describe_queues(Visit& visit, const Words& names,
+                      std::function<Checked<>(const edge::Answer&)> take);
 Job<> export_queues(Visit& visit, TakeRow take);
 struct Totals {
     uint64_t queues = 0;

@@ -48,7 +48,8 @@ json::Object queue_row(const edge::Answer& info, const std::optional<PerSecond>&
     return row;
 }
 
-// Calls `take` with the answer to QUEUE.INFO for each of these queues that still exists.
+}  // namespace
+
 Job<> describe_queues(Visit& visit, const Words& names,
                       std::function<Checked<>(const edge::Answer&)> take) {
     for (size_t first = 0; first < names.size(); first += Visit::kAtOnce) {
@@ -65,8 +66,6 @@ Job<> describe_queues(Visit& visit, const Words& names,
     }
     co_return Checked<>();
 }
-
-}  // namespace
 
 json::Object depths_of(const Counts& counts, const std::optional<PerSecond>& rates) {
     const PerSecond rate = rates.value_or(PerSecond());
@@ -147,7 +146,7 @@ Job<> export_queues(Visit& visit, TakeRow take) {
     co_return co_await describe_queues(visit, names, [&take](const edge::Answer& info) {
         const Fields queue(info.reply);
         if (queue.flag("exclusive") || queue.name().is_reserved()) return Checked<>();
-        return take(queue.name(), definition_of(queue));
+        return take(queue.name(), definition_of(queue).add("type", type_of(queue)));
     });
 }
 

@@ -42,8 +42,10 @@ struct Consumer {
     bool is_no_ack = false, is_exclusive = false;
     uint64_t prefetch = 0;
     uint64_t timeout_ms = 0;  // 0 for none
+    // If the queue has a single active consumer, the ID by which QUEUE.INFO would name this one.
+    uint64_t candidate = 0;
 
-    WIRE_FIELDS(tag, queue, arguments, is_no_ack, is_exclusive, prefetch, timeout_ms)
+    WIRE_FIELDS(tag, queue, arguments, is_no_ack, is_exclusive, prefetch, timeout_ms, candidate)
 };
 
 // The unacknowledged messages of Query::queue that one consumer has received.

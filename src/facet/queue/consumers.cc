@@ -137,7 +137,8 @@ void remove_claim(Store& store, std::string_view id, const Claim& claim) {
 
 }  // namespace
 
-Checked<> consume(Store& store, const Bytes& session, const Queue& queue, const Step& step) {
+Checked<uint64_t> consume(Store& store, const Bytes& session, const Queue& queue,
+                          const Step& step) {
     State& state = queue.state;
     const std::string key = key_of(Kind::Consumer, session, step.number);
     if (store.find<Consumer>(key)) return fault(Code::NotAllowed, "this consumer exists");
@@ -158,7 +159,7 @@ Checked<> consume(Store& store, const Bytes& session, const Queue& queue, const 
     if (state.consumers++ == 0 && queue.settings().has_one_active) state.active = Bytes::copy(key);
     note_use(store, queue);
     refresh(store, queue, key, consumer);
-    return {};
+    return consumer.order;
 }
 
 void cancel(Store& store, const Bytes& session, uint64_t consumer) {

@@ -9,7 +9,8 @@
 
 namespace asterias::queue {
 
-Checked<> consume(Store& store, const Bytes& session, const Queue& queue, const Step& step);
+// Returns the ID of the consumer, which is its Consumer::order.
+Checked<uint64_t> consume(Store& store, const Bytes& session, const Queue& queue, const Step& step);
 // The messages that the gateway has not taken yet go back at once, so the next consumer gets them
 // before later ones. Their claims stay as notices, which keeps the numbers without a gap.
 void cancel(Store& store, const Bytes& session, uint64_t consumer);

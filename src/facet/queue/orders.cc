@@ -62,9 +62,11 @@ Checked<Outcome> run_on_queue(Store& store, const Orders& orders, Session& sessi
             return Outcome{.first = purge(store, queue)};
         case Verb::Get:
             return get_one(store, orders, session, queue);
-        default:
-            TRY(consume(store, orders.session, queue, step));
-            return Outcome{.text = ack_timeout_text(queue)};
+        default: {
+            const uint64_t id = TRY(consume(store, orders.session, queue, step));
+            return Outcome{.first = queue.state.active.empty() ? 0 : id,
+                           .text = ack_timeout_text(queue)};
+        }
     }
 }
 

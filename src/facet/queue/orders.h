@@ -126,7 +126,8 @@ inline constexpr Code kUnroutable = Code::NoRoute, kQueueFull = Code::ContentToo
 inline constexpr auto kElsewhere = static_cast<Code>(307);
 
 // The result of a step. It is omitted for a success with two zeros and no text. For a successful
-// Get or Consume, the text is the queue's consumer timeout in decimal digits, if it has one.
+// Get or Consume, the text is the queue's consumer timeout in decimal digits, if it has one. For a
+// Consume on a queue with a single active consumer, `first` is the new consumer's ID.
 struct Outcome {
     uint64_t step = 0;
     Code code = Code::Success;

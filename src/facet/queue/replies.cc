@@ -166,6 +166,9 @@ Checked<Reply> describe(Store& store, const Request& request) {
     fields.add("durable", (definition.flags & flag::kDurable) != 0);
     fields.add("auto_delete", (definition.flags & flag::kAutoDelete) != 0);
     fields.add("exclusive", !definition.owner.empty());
+    if (!queue.state.active.empty())
+        if (const auto* active = store.find<Consumer>(queue.state.active.str()))
+            fields.add("active_consumer", active->order);
     if (store.head.group != kOwner)
         fields.add("keyspace", kv::keyspace_name(facet_of(store.head.group)));
     add_policies(fields.add_table("arguments", definition.arguments), queue);

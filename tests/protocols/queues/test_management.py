@@ -189,6 +189,40 @@ def test_a_queue_shows_its_depth_its_counters_and_its_consumers(api, vhost, chan
     assert narrow == [{"name": "q", "message_stats": {"publish": 5}}]
 
 
+def test_only_one_consumer_of_such_a_queue_is_shown_as_active(api, vhost, channel):
+    def await_states(**wanted):
+        def states(consumers):
+            return {one["consumer_tag"]: (one["active"], one["activity_status"]) for one in consumers}
+
+        api.await_item(f"consumers/{vhost}", lambda consumers: states(consumers) == wanted)
+
+    channel.queue_declare("q", durable=True, arguments={"x-single-active-consumer": True})
+    channel.queue_declare("other", durable=True)
+    for tag, queue in ("a", "q"), ("b", "q"), ("c", "other"):
+        channel.basic_consume(queue, print, consumer_tag=tag)
+    await_states(a=(True, "single_active"), b=(False, "waiting"), c=(True, "up"))
+    channel.basic_cancel("a")
+    await_states(b=(True, "single_active"), c=(True, "up"))
+
+
+def test_an_imported_vhost_gives_its_default_type_to_new_durable_queues(api, broker):
+    metadata = {"description": "orders", "tags": ["eu"], "default_queue_type": "quorum"}
+    old = {"vhost": (vhost := new_name()), "name": "old", "type": "classic", "arguments": {}}
+    export = {"vhosts": [{"name": vhost, "metadata": metadata}], "queues": [old | {"durable": True}]}
+    export["queues"][0]["auto_delete"] = False
+    assert api.status("POST", "definitions", export) in (200, 204)
+    part(api.get(f"vhosts/{vhost}"), metadata)
+    api.status("PUT", f"permissions/{vhost}/guest", ALL)
+    with connect(broker[0], virtual_host=vhost) as connection:
+        channel = connection.channel()
+        for _ in range(2):
+            channel.queue_declare("new", durable=True)
+        channel.queue_declare("chosen", durable=True, arguments={"x-queue-type": "classic"})
+        channel.queue_declare("own", exclusive=True)
+        types = {one["name"]: one["type"] for one in api.get(f"queues/{vhost}")}
+    assert types == {"new": "quorum", "old": "classic", "chosen": "classic", "own": "classic"}
+
+
 def test_messages_are_published_and_fetched(api, vhost):
     dead = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
     api.create(f"queues/{vhost}/q", arguments=dead)
