@@ -221,7 +221,9 @@ private:
         if (breach) add_finding("broker", std::move(*breach));
         for (const auto& [site, hits] : brokers_.books().sites)
             count(site.c_str(), hits);
-        return is_empty || failed(brokers_.missing());
+        if (!is_empty) return failed(brokers_.missing());
+        brokers_.rest();
+        return true;
     }
 
     void start_devices() {

@@ -62,7 +62,7 @@ void AmqpClient::begin() {
 }
 
 void AmqpClient::step() {
-    if (is_open_ && calls_ == 0) work();
+    if (is_open_ && calls_ == 0 && !books_.is_closed) work();
     if (!has_heartbeats_ || books_.seen.now() - sent_at_ < kHeartbeatGap) return;
     Chain frames;
     amqp::write_heartbeat(frames);

@@ -38,6 +38,7 @@ struct Books {
     std::map<std::string, uint64_t> sites{};
     bool is_declared = false;  // the queues, the exchange and its bindings exist
     bool has_groups = false;   // the cluster is large enough to spread its queues
+    bool is_closed = false;    // the history is judged, and the clients send only heartbeats
     uint64_t last_number = 0;
 };
 

@@ -19,6 +19,8 @@ public:
     // For `expect returns`. Each node must have lost a consumer that held a message, and no
     // node may have ended a connection itself.
     std::string late_return(Duration within) const;
+    // Even a consumer that finds no message writes to the log, so the groups rest only after this.
+    void rest() { books_.is_closed = true; }
     const Books& books() const { return books_; }
 
 private:

@@ -87,7 +87,7 @@ void QueueWorker::settle() {
 
 // With a short lease, the worker often skips its turn, so the lease ends before it acknowledges.
 void QueueWorker::step() {
-    if (asked_ != Asked::Nothing || !books_.is_declared) return;
+    if (asked_ != Asked::Nothing || !books_.is_declared || books_.is_closed) return;
     if (configured_ < kBrokerQueues.size())
         return ask(Asked::Configure, {std::string("QUEUE.CREATE ") + kBrokerQueues[configured_] +
                                       " BACKOFFMAX 1000"});
@@ -149,7 +149,7 @@ std::string QueueAuditor::missing() const {
 }
 
 void QueueAuditor::step() {
-    if (is_asking_ || !books_.seen.stopping || !prng_.chance(0.2)) return;
+    if (is_asking_ || !books_.seen.stopping || books_.is_closed || !prng_.chance(0.2)) return;
     is_asking_ = true;
     deliveries_asked_ = books_.history.deliveries.size();
     std::string commands = "MULTI\r\n";
