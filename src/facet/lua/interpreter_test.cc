@@ -58,7 +58,8 @@ TEST_F(Lua, EveryWayToWorkForEverIsCounted) {
              "for _ in ('a'):rep(200):gmatch(('a?'):rep(90) .. 'b') do end",
              "return ('('):rep(100000):gsub('%b()', '')",
              "local t = {} for i = 1, 9000 do t[i] = i * 7919 % 9001 end table.sort(t)",
-             "table.insert({}, -5000000, 1)",
+             "table.insert({}, -5000000, 1)", "load(math.random)", "loadstring('while 1 do end')()",
+             "local t = {} for i = 1, 9000 do t[i] = i end table.sort(t, rawequal)",
              "local t = {} t[1], t[2], t[3], t[4] = t, t, t, t return cmsgpack.pack(t)",
              "local t = {} for i = 1, 90 do t = {t, t} end return cjson.encode(t)",
              "local t = {} t[1], t[2] = t, t return t", conditions})
@@ -78,6 +79,38 @@ TEST_F(Lua, AFunctionInCPaysForItsArguments) {
                  TestHost::Tired);
     EXPECT_EQ(text("local s = ('0'):rep(1e5) for i = 1, 1000 do s:byte(i) end return 'cheap'"),
               "cheap");
+}
+
+// Equal strings must be one object, also if the collector was about to free the earlier one.
+TEST_F(Lua, LongStringsThatDifferInOnePlaceStayDistinctAndUnique) {
+    EXPECT_EQ(run("local tail, kept, found = ('x'):rep(300), {}, 0 "
+                  "for i = 1, 2000, 2 do kept['{' .. 10000 + i .. tail] = i end "
+                  "for round = 1, 5 do for i = 1, 2000 do "
+                  "  local text = '{' .. 10000 + i .. tail "
+                  "  collectgarbage('step') "
+                  "  assert(text == table.concat{'{', 10000 + i, tail}) "
+                  "  assert(text:sub(2, 6) + 0 == 10000 + i) "
+                  "  if kept[text] == i then found = found + 1 end "
+                  "end end return found",
+                  UINT64_MAX)
+                  .integer,
+              5000);
+}
+
+TEST_F(Lua, TextIsCompiledWithTheGlobalsOfScripts) {
+    EXPECT_EQ(text("return loadstring('return type(redis.call) .. ...')('!')"), "function!");
+    EXPECT_EQ(text("local rest = {\"'b'\", \"return 'a' .. \"} "
+                   "return load(function() return table.remove(rest) end)()"),
+              "ab");
+}
+
+TEST_F(Lua, AnEmptyJsonArrayCanStayAnArray) {
+    const std::string again = "cjson.encode(cjson.decode('[[],{}]'))";
+    EXPECT_EQ(text("cjson.decode_array_with_array_mt(true) return " + again), "[[],{}]");
+    EXPECT_EQ(text("cjson.new().decode_array_with_array_mt(true) return " + again), "[{},{}]");
+    EXPECT_EQ(text("local cjson = cjson.new() cjson.decode_array_with_array_mt(true) return " + again), "[[],{}]");
+    EXPECT_EQ(text("return cjson.encode(setmetatable({}, {__is_cjson_array = true}))"), "[]");
+    EXPECT_TRUE(text("cjson.decode_array_with_array_mt(true) getmetatable(cjson.decode('[]')).x = 1").contains("readonly table"));
 }
 
 TEST_F(Lua, GarbageIsCollectedBeforeTheLimit) {
@@ -140,10 +173,12 @@ TEST_F(Lua, AScriptChangesNothingForTheNextOne) {
 
 TEST_F(Lua, NothingLeadsOutOfTheSandbox) {
     for (const std::string name :
-         {"load", "loadstring", "loadfile", "dofile", "getfenv", "setfenv", "newproxy",
-          "collectgarbage", "package", "require", "os", "io", "debug", "print"})
+         {"loadfile", "dofile", "getfenv", "setfenv", "newproxy", "package", "require", "io", "debug", "print"})
         EXPECT_TRUE(text("return " + name).contains("nonexistent global variable")) << name;
     EXPECT_EQ(text("return type(string.dump) .. type(('').dump)"), "nilnil");
+    EXPECT_EQ(text("return type(os.clock) .. type(os.exit) .. type(os.getenv)"), "functionnilnil");
+    EXPECT_TRUE(text("return select(2, loadstring('\\27Lua'))").contains("precompiled code"));
+    EXPECT_TRUE(text("loadstring('x = 1')()").contains("readonly table"));
     EXPECT_TRUE(text("\033Lua").contains("precompiled code is not accepted"));
     EXPECT_TRUE(text("return unpack({}, -2^31, 2^31 - 1)").contains("too many results"));
     EXPECT_TRUE(text("return ('a'):rep(999):find(('a?'):rep(999))").contains("too complex"));

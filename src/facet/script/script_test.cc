@@ -3,6 +3,7 @@
 #include "facet/all/kv_test_store.h"
 #include "facet/all/translate.h"
 #include "facet/lua/sha1.h"
+#include "facet/script/questions.h"
 #include "facet/script/use.h"
 #include "proto/resp/request_test_words.h"
 
@@ -131,6 +132,26 @@ TEST_F(Script, HasTheLimitsOfItsGateway) {
 
 TEST_F(Script, ThatWouldWaitAnswersAtOnce) {
     EXPECT_EQ(eval("return redis.call('blmpop', 0, 1, 'none', 'left')"), "(nil)");
+    EXPECT_EQ(eval("return redis.call('blpop', 'none', 0)"), "(nil)");
+    EXPECT_EQ(eval("return redis.call('xread', 'block', 0, 'streams', 'none', '$')"), "(nil)");
+}
+
+TEST_F(Script, MayOverwriteMoreThanAnEntryHolds) {
+    limits.script_timeout_ms = 60'000;
+    EXPECT_EQ(eval(std::string(kFillHash) + "local text = ('x'):rep(1990) "
+                   "for i = 1, 26000 do redis.call('hset', 'h', 1, text .. i) end return 'done'"),
+              "done");
+}
+
+TEST(Questions, AScriptOnAnotherThreadRunsAgainOnlyAfterAWrongGuess) {
+    const Questions::Words counted{Bytes::literal("count")}, told{Bytes::literal("tell")};
+    Questions questions;
+    EXPECT_EQ(questions.ask(counted, Reply::number(0)), Reply::number(0));
+    EXPECT_THROW(questions.ask(told), Aborted);
+    EXPECT_TRUE(questions.settle(counted, Reply::number(0)));
+    EXPECT_FALSE(questions.settle(told, Reply::ok()));
+    EXPECT_EQ(questions.ask(told), Reply::ok());
+    EXPECT_TRUE(questions.open.empty());
 }
 
 TEST_F(Script, OnlyRunScriptsMakeRoomForLaterOnes) {
