@@ -45,7 +45,8 @@ bool awaits_users(const resp::CommandSpec& spec) {
 // The flag kNoScript marks connection commands and admin commands. Only the former count here.
 bool needs_connection(const resp::CommandSpec& spec) {
     if (spec.id == CommandId::Select || spec.id == CommandId::Monitor ||
-        spec.id == CommandId::ReplConf || spec.id == CommandId::Sync)
+        spec.id == CommandId::ReplConf || spec.id == CommandId::Sync ||
+        spec.id == CommandId::Wait || spec.id == CommandId::WaitAof)
         return true;
     const bool stored = spec.by == resp::CommandClass::Keyed || spec.by == resp::CommandClass::Span;
     if (stored || spec.wraps_command() || spec.id == CommandId::AsteriasFeed ||

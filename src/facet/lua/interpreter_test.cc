@@ -47,7 +47,8 @@ TEST_F(Lua, EveryWayToWorkForEverIsCounted) {
     for (int i = 0; i < 50'000; ++i)
         conditions += " and a";
     for (const std::string_view script : std::initializer_list<std::string_view>{
-             "while true do end", "local function f() return f() end f()",
+             "while true do end",
+             "local function f() return f() end f()",
              "while true do pcall(function() while true do end end) end",
              "local function f() while true do end end while true do xpcall(f, f) end",
              "local function f() while true do end end xpcall(error, f)",
@@ -58,11 +59,14 @@ TEST_F(Lua, EveryWayToWorkForEverIsCounted) {
              "for _ in ('a'):rep(200):gmatch(('a?'):rep(90) .. 'b') do end",
              "return ('('):rep(100000):gsub('%b()', '')",
              "local t = {} for i = 1, 9000 do t[i] = i * 7919 % 9001 end table.sort(t)",
-             "table.insert({}, -5000000, 1)", "load(math.random)", "loadstring('while 1 do end')()",
+             "table.insert({}, -5000000, 1)",
+             "load(math.random)",
+             "loadstring('while 1 do end')()",
              "local t = {} for i = 1, 9000 do t[i] = i end table.sort(t, rawequal)",
              "local t = {} t[1], t[2], t[3], t[4] = t, t, t, t return cmsgpack.pack(t)",
              "local t = {} for i = 1, 90 do t = {t, t} end return cjson.encode(t)",
-             "local t = {} t[1], t[2] = t, t return t", conditions})
+             "local t = {} t[1], t[2] = t, t return t",
+             conditions})
         EXPECT_THROW(run(script), TestHost::Tired) << script.substr(0, 100);
     EXPECT_EQ(text("return 'still usable' .. (''):rep(2^40)"), "still usable");
 }
@@ -108,9 +112,13 @@ TEST_F(Lua, AnEmptyJsonArrayCanStayAnArray) {
     const std::string again = "cjson.encode(cjson.decode('[[],{}]'))";
     EXPECT_EQ(text("cjson.decode_array_with_array_mt(true) return " + again), "[[],{}]");
     EXPECT_EQ(text("cjson.new().decode_array_with_array_mt(true) return " + again), "[{},{}]");
-    EXPECT_EQ(text("local cjson = cjson.new() cjson.decode_array_with_array_mt(true) return " + again), "[[],{}]");
+    EXPECT_EQ(
+        text("local cjson = cjson.new() cjson.decode_array_with_array_mt(true) return " + again),
+        "[[],{}]");
     EXPECT_EQ(text("return cjson.encode(setmetatable({}, {__is_cjson_array = true}))"), "[]");
-    EXPECT_TRUE(text("cjson.decode_array_with_array_mt(true) getmetatable(cjson.decode('[]')).x = 1").contains("readonly table"));
+    EXPECT_TRUE(
+        text("cjson.decode_array_with_array_mt(true) getmetatable(cjson.decode('[]')).x = 1")
+            .contains("readonly table"));
 }
 
 TEST_F(Lua, GarbageIsCollectedBeforeTheLimit) {
@@ -172,8 +180,8 @@ TEST_F(Lua, AScriptChangesNothingForTheNextOne) {
 }
 
 TEST_F(Lua, NothingLeadsOutOfTheSandbox) {
-    for (const std::string name :
-         {"loadfile", "dofile", "getfenv", "setfenv", "newproxy", "package", "require", "io", "debug", "print"})
+    for (const std::string name : {"loadfile", "dofile", "getfenv", "setfenv", "newproxy",
+                                   "package", "require", "io", "debug", "print"})
         EXPECT_TRUE(text("return " + name).contains("nonexistent global variable")) << name;
     EXPECT_EQ(text("return type(string.dump) .. type(('').dump)"), "nilnil");
     EXPECT_EQ(text("return type(os.clock) .. type(os.exit) .. type(os.getenv)"), "functionnilnil");

@@ -1,9 +1,12 @@
 #include "facet/script/call.h"
 
+#include <array>
+
 #include "base/ascii.h"
 #include "base/check.h"
 #include "facet/lua/interpreter.h"
 #include "facet/parse/use.h"
+#include "facet/rights/check.h"
 #include "facet/script/use.h"
 
 namespace asterias::kv {
@@ -13,6 +16,17 @@ Bytes terms_of(const TranslateLimits& limits) {
     wire::Writer out(24);
     out.varint(limits.key_bytes_max).varint(limits.value_bytes_max).u16(limits.databases);
     return out.u32(limits.script_timeout_ms).u8(limits.reads_only).raw(limits.rights).take();
+}
+
+bool may_run_writing_scripts(const TranslateLimits& limits) {
+    if (limits.reads_only) return false;
+    if (limits.rights.empty()) return true;
+    const auto selectors = users::decode_selectors(Bytes::copy(limits.rights));
+    const users::Rights rules(selectors.value_or(users::Selectors()), rights::vocabulary());
+    using enum resp::CommandId;
+    return std::ranges::any_of(std::array{Eval, EvalSha, FCall}, [&rules](resp::CommandId id) {
+        return rules.runs(std::to_underlying(id));
+    });
 }
 
 Command command_of_row(resp::CommandId id, std::vector<Bytes> values) {
@@ -61,10 +75,10 @@ Translation parse_load(const CommandWords& asked) {
     return made;
 }
 
+// Unlike in Redis, this also ends a script that has written. So it is only for users who may write.
 Translation parse_kill(const CommandWords& asked) {
-    if (!asked.limits.reads_only) return as_call(asked);
-    return Refused{"NOPERM this user has no permissions to run the '" +
-                   std::string(asked.spec.name) + "' command"};
+    if (may_run_writing_scripts(asked.limits)) return as_call(asked);
+    return Refused{"UNKILLABLE this user may not run EVAL or FCALL, and so may not end a script"};
 }
 
 Command ask_for_source(const Command& call) {

@@ -32,7 +32,8 @@ Reply without_listeners(std::span<const Bytes> channels) {
 
 bool is_about_node(const resp::CommandSpec& spec) {
     using enum CommandId;
-    constexpr CommandId kContainers[] = {Cluster, Command, Info, Lolwut, Memory, PubSub, SlowLog};
+    constexpr CommandId kContainers[] = {Asking, Cluster,  Command,   Info,    Lolwut, Memory,
+                                         PubSub, ReadOnly, ReadWrite, SlowLog, Wait,   WaitAof};
     return std::ranges::count(kContainers, spec.container) > 0 || spec.name.ends_with("|help");
 }
 
@@ -123,10 +124,6 @@ Reply ScriptRun::call_other(const resp::CommandSpec& spec, const resp::Request& 
         case CommandId::RandomKey:
         case CommandId::Scan:
             return read_all_keys(*this, spec, words);
-        case CommandId::Asking:
-        case CommandId::ReadOnly:
-        case CommandId::ReadWrite:
-            return ask_node(spec, words);
         default:
             return is_about_node(spec) ? ask_node(spec, words) : Reply::error(kNotFromScript);
     }

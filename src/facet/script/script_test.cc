@@ -138,7 +138,8 @@ TEST_F(Script, ThatWouldWaitAnswersAtOnce) {
 
 TEST_F(Script, MayOverwriteMoreThanAnEntryHolds) {
     limits.script_timeout_ms = 60'000;
-    EXPECT_EQ(eval(std::string(kFillHash) + "local text = ('x'):rep(1990) "
+    EXPECT_EQ(eval(std::string(kFillHash) +
+                   "local text = ('x'):rep(1990) "
                    "for i = 1, 26000 do redis.call('hset', 'h', 1, text .. i) end return 'done'"),
               "done");
 }
