@@ -1,9 +1,11 @@
 """The processor time of scripts, on one node and on a Redis that syncs every write.
 
 Both figures come from INFO, so they include the network, the log and all threads. Each is the
-median of `rounds` runs on the same server."""
+median of `rounds` runs on the same server. The server rests for a second before each run. Work that
+it puts off until after its reply, such as a compaction, is not counted."""
 import functools
 import statistics
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -77,11 +79,11 @@ def limiting_rates(client: Resp) -> Callable[[], None]:
 
 
 LOADS: dict[str, Load] = {
-    "one script removes 100,000 jobs": removing_jobs,
     "10,000 arguments that differ in a counter": similar_arguments,
     "a script builds 10,000 such strings": similar_built_strings,
     "a loop of 3 million steps": computing,
     "32,000 calls of a rate limiter, in pipelines of 16": limiting_rates,
+    "one script removes 100,000 jobs": removing_jobs,
 }
 
 
@@ -95,6 +97,7 @@ def cost_of(load: Load, address: tuple[str, int], rounds: int) -> float:
     with Resp(address, 60) as client:
         for _ in range(rounds):
             run = load(client)
+            time.sleep(1)
             before = seconds_used(client)
             run()
             costs.append(seconds_used(client) - before)

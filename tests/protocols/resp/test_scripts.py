@@ -101,6 +101,7 @@ def test_a_script_that_never_ends_leaves_nothing_and_causes_no_election(cluster)
             with pytest.raises(Error, match="script-timeout"):
                 client.call("EVAL", f"redis.call('set', 'left', 1) {script}", 0)
         client.call("CONFIG", "SET", "script-timeout", "30s")
+        leader.call("CONFIG", "SET", "script-memory-max", "32MiB")
         with pytest.raises(Error, match="script-memory-max"):
             client.call("EVAL", f"redis.call('set', 'left', 1) {FILL}", 0)
         assert client.call("GET", "left") is None

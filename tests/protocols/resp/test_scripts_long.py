@@ -1,0 +1,72 @@
+"""Scripts that leave the event loop: they outlast command-timeout, hold up others with BUSY, can be
+killed, and ask their node."""
+import pytest
+from _resp import Error, encode, send
+from _tap import poll
+
+pytestmark = pytest.mark.together
+LEAVE_LOOP = "for _ = 1, 2e6 do end "
+RUNS = "asterias_group_background_commands_total"
+
+
+@pytest.fixture(scope="module")
+def nodes(start_shared):
+    """The leader of the keyspace `app`, and another node."""
+    options = ["--balance", "off", "--command-timeout", "60s"]
+    cluster = start_shared(keyspaces=["app"], options=options)
+    return cluster.leader("app"), cluster.followers("app")[0]
+
+
+def test_a_script_outlasts_the_patience_of_its_gateway(nodes):
+    wait = "while os.clock() < 2.5 do end "  # a gateway asks another node after two silent seconds
+    with nodes[1].resp_client(60) as writer, nodes[1].resp_client(60) as reader:
+        nodes[1].call("CONFIG", "SET", "command-timeout", "2s")
+        before = nodes[0].metric(RUNS)
+        reader.send(encode("EVAL_RO", wait + "return 'read'", 1, "app:n"))
+        poll(lambda: nodes[0].metric(RUNS) > before, 30, "the start of the script")
+        writer.send(encode("EVAL", wait + "return redis.call('incr', KEYS[1])", 1, "app:n"))
+        replies = [reader.reply(), writer.reply()]
+        nodes[1].call("CONFIG", "SET", "command-timeout", "60s")
+    assert replies == [b"read", 1]
+
+
+def test_a_busy_script_is_killed_through_another_node_and_leaves_nothing(nodes):
+    leader, other = nodes
+    assert send(other.resp, [("SCRIPT", "KILL")])[0].code == "NOTBUSY"
+    leader.call("CONFIG", "SET", "lua-time-limit", 10)
+    with leader.resp_client(60) as client:
+        client.send(encode("EVAL", "redis.call('set', KEYS[1], 1) while 1 do end", 1, "app:left"))
+        poll(lambda: "BUSY" in str(send(other.resp, [("GET", "app:left")])[0]), 30, "the refusal")
+        refused, served = send(other.resp, [("SET", "app:refused", 1), ("SET", "elsewhere", 1)])
+        assert (refused.code, served) == ("BUSY", "OK")
+        assert other.call("SCRIPT", "KILL") == "OK"
+        reply = client.reply()
+        assert isinstance(reply, Error) and "killed" in str(reply)
+        leader.call("CONFIG", "SET", "lua-time-limit", 5000)
+        assert client.call("EXISTS", "app:left", "app:refused") == 0
+
+
+@pytest.mark.parametrize("beginning", ["", LEAVE_LOOP], ids=["short", "long"])
+def test_a_script_asks_its_node_and_takes_effect_once(nodes, beginning):
+    script = """return {redis.call('incr', KEYS[1]), redis.call('publish', 'news', 'once'),
+        redis.call('pubsub', 'numsub', 'news', 'none'), redis.call('pubsub', 'channels', 'n*'),
+        redis.call('info', 'server'):find('uptime_in_seconds') ~= nil,
+        redis.call('wait', 0, 0) >= 0, redis.call('command', 'count') > 200}"""
+    with nodes[0].resp_client(60) as listener, nodes[1].resp_client(60) as client:
+        listener.call("SUBSCRIBE", "news")
+        client.call("DEL", "app:asked")
+        reply = client.call("EVAL", beginning + script, 1, "app:asked")
+        assert reply == [1, 1, [b"news", 1, b"none", 0], [b"news"], 1, 1, 1]
+        nodes[0].call("PUBLISH", "news", "last")
+        assert [listener.reply()[2], listener.reply()[2]] == [b"once", b"last"]
+        listener.call("UNSUBSCRIBE")
+
+
+def test_a_function_that_runs_again_for_an_answer_does_not_see_its_first_run(nodes):
+    body = f"{LEAVE_LOOP} runs = runs + 1 redis.call('publish', 'calls', runs) return runs"
+    code = f"#!lua name=lib\nlocal runs = 0 redis.register_function('f', function() {body} end)"
+    with nodes[0].resp_client(60) as listener, nodes[1].resp_client(60) as client:
+        listener.call("SUBSCRIBE", "calls")
+        client.call("FUNCTION", "LOAD", code)
+        assert client.call("FCALL", "f", 1, "app:k") == 1
+        assert listener.reply()[2] == b"1"
