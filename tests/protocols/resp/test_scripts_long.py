@@ -37,8 +37,8 @@ def test_a_busy_script_is_killed_through_another_node_and_leaves_nothing(nodes):
     with leader.resp_client(60) as client:
         client.send(encode("EVAL", "redis.call('set', KEYS[1], 1) while 1 do end", 1, "app:left"))
         poll(lambda: "BUSY" in str(send(other.resp, [("GET", "app:left")])[0]), 30, "the refusal")
-        refused, served = send(other.resp, [("SET", "app:refused", 1), ("SET", "elsewhere", 1)])
-        assert (refused.code, served) == ("BUSY", "OK")
+        assert send(other.resp, [("SET", "app:refused", 1)])[0].code == "BUSY"
+        assert other.call("SET", "elsewhere", 1) == "OK"
         assert other.call("SCRIPT", "KILL") == "OK"
         reply = client.reply()
         assert isinstance(reply, Error) and "killed" in str(reply)
