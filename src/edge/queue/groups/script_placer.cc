@@ -1,5 +1,6 @@
 #include "edge/queue/groups/script_placer.h"
 
+#include "core/store/well_formed.h"
 #include "edge/queue/groups/placed.h"
 #include "wire/errors/kinds.h"
 
@@ -72,7 +73,7 @@ private:
         for (const Bytes& question : inquiry.questions()) {
             const auto found = routes_->find(question);
             if (found == routes_->end())
-                return fail(Errc::Unavailable, std::string(queue::kElsewhereError));
+                return fail(Errc::Unavailable, std::string(kv::kQueueElsewhere));
             routes.push_back(found->second);
         }
         const kv::Command whole = TRY(placed.place(batch, routes, groups()));
@@ -88,7 +89,7 @@ private:
     }
 
     bool forgets_after(const kv::Reply& refusal) override {
-        if (refusal.text.view() != queue::kElsewhereError) return false;
+        if (refusal.text.view() != kv::kQueueElsewhere) return false;
         routes_->clear();
         ++misses_;
         return true;
