@@ -226,7 +226,7 @@ void Evaluator::recall() {
 }
 
 bool Evaluator::is_drained(const Incoming& request) const {
-    return request.command.is_step() && queue_.waits_for(Need::NoLocks);
+    return request.command.is_step() && queue_.waits_for(Need::NoLocks, request.arrived);
 }
 
 // Back-pressure: the engine stalls, or too much waits for a quorum. The queue waits; what passes

@@ -55,7 +55,7 @@ private:
     bool may_evaluate();
     Round begin_round();
     void recall();
-    // It is a step, and another command waits until no lock is left.
+    // It is a step, and an earlier command waits until no lock is left.
     bool is_drained(const Incoming& request) const;
     void log_removals(Round& round);
     void give_up(const Round& round);

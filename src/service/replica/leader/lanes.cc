@@ -10,8 +10,10 @@ namespace {
 constexpr size_t kLanesMax = 64;  // further commands share the last one
 }
 
-bool Lanes::has(Need need) const {
-    return std::ranges::any_of(lanes_, [need](const Lane& lane) { return lane.need == need; });
+bool Lanes::has(Need need, Instant arrived) const {
+    return std::ranges::any_of(lanes_, [=](const Lane& lane) {
+        return lane.need == need && lane.commands.front().arrived <= arrived;
+    });
 }
 
 Lane* Lanes::lane_for(const Incoming& request) {

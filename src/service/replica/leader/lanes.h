@@ -38,7 +38,8 @@ public:
     bool block(const Incoming& request) const {
         return !lanes_.empty() && !request.lane && (exclusive_ || !request.stream);
     }
-    bool has(Need need) const;
+    // True if a command that has arrived until then waits for this.
+    bool has(Need need, Instant arrived) const;
     bool has_exclusive() const { return exclusive_ != nullptr; }
     // The lane that the command has to wait in, or nullptr.
     Lane* lane_for(const Incoming& request);

@@ -3,7 +3,7 @@
 //
 // 1. A command that names a locked key waits in a lane (lanes.h), unless it is an impatient step.
 // 2. A read of all keys waits for the locks that were there when it came.
-// 3. What may touch any key waits until no lock is left, and no new one is given meanwhile.
+// 3. What may touch any key waits until no lock is left, and no later step gets one meanwhile.
 // 4. The steps that follow a Prepare name no key and have a stream of their own, so no lane that
 //    waits for a lock holds them up.
 // 5. The host hears of a transaction whose coordinator has been silent for kPatience. For a

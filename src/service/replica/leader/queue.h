@@ -68,7 +68,7 @@ public:
     // Makes the next command of a lane the head, if one may go on.
     void recall(const IsThere& is_there);
     bool has_lanes() const { return !lanes_.empty(); }
-    bool waits_for(Need need) const { return lanes_.has(need); }
+    bool waits_for(Need need, Instant arrived) const { return lanes_.has(need, arrived); }
 
     enum class Pruned : uint8_t { Nothing, BehindHead, Head };
     // If an exclusive lane holds up the queue, the commands of clients whose deadline is not later
