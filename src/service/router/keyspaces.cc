@@ -266,6 +266,7 @@ void Router::release(uint64_t serial, Parked&& what, const Wanted& wanted) {
 }
 
 void Router::cross(uint64_t serial, Parked what) {
+    if (cross_together(serial, what)) return;
     const Instant begun = shard_.clock().now();
     held_[what.stream].is_crossing = true;
     execute::Request request{what.command, {}, what.deadline - begun, what.stream};

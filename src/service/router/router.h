@@ -171,6 +171,7 @@ private:
         uint64_t above = 0;           // the catalogue has to be newer
         bool for_good = false;        // that group will never take it
         bool has_left_group = false;  // a script, for a coordinator
+        bool runs_alone = false;      // a script whose batch has failed
     };
     struct Held {                           // a connection (R5)
         std::map<uint64_t, Parked> parked;  // by serial
@@ -213,6 +214,8 @@ private:
     void end_script(Flight& flight);
     void note_follower(execute::StreamId stream, uint64_t serial);
     bool follow_script(Flight& flight, const kv::Reply& reply);
+    bool cross_together(uint64_t serial, Parked& first);
+    void end_together(std::map<uint64_t, Parked> scripts, Instant begun, execute::Outcome outcome);
     // modes.cc
     std::optional<replica::Freshness> freshness_of(const Parked& what, const Wanted& wanted);
     bool is_writing(execute::StreamId stream);

@@ -10,6 +10,13 @@ constexpr std::string_view kScriptOvertaken =
     "TRYAGAIN nothing was done: the script has used another partition, a queue or a topic for the "
     "first time, and later commands of its pipeline were under way; send it again";
 
+// Of the scripts of a pipeline that share one transaction.
+constexpr size_t kScriptsTogether = 128, kKeysTogether = 4096;
+
+bool is_plain_script(const kv::Command& command) {
+    return kv::runs_script(command) && command.request.client.empty() && command.fence.empty();
+}
+
 }  // namespace
 
 void Router::begin_script(Flight& f) {
@@ -58,6 +65,71 @@ bool Router::follow_script(Flight& f, const kv::Reply& reply) {
     what.has_left_group = true;
     park(f.serial, std::move(what));
     return true;
+}
+
+// A connection has one transaction under way at a time, and each takes several rounds of consensus.
+// So the scripts that wait behind each other run as one batch. Returns false if `first` is alone.
+bool Router::cross_together(uint64_t serial, Parked& first) {
+    const auto may_join = [this](const Parked& what) {
+        if (what.runs_alone || !is_plain_script(what.command)) return false;
+        const Wanted wanted = look_at(what.command);
+        return wanted.crosses && !wanted.has_ap && !wanted.has_async && !must_wait(wanted, what);
+    };
+    Held& held = held_[first.stream];
+    if (!catalogue_->has_crossing_scripts || held.parked.empty() || !may_join(first) ||
+        !may_join(held.parked.begin()->second))
+        return false;
+    const Instant begun = shard_.clock().now();
+    execute::Request request{{.op = kv::Op::Batch}, {}, first.deadline - begun, first.stream};
+    size_t keys = first.command.keys.size();
+    std::map<uint64_t, Parked> scripts;
+    scripts.emplace(serial, std::move(first));
+    while (!held.parked.empty() && scripts.size() < kScriptsTogether && keys < kKeysTogether &&
+           may_join(held.parked.begin()->second)) {
+        Parked& next = scripts.insert(held.parked.extract(held.parked.begin())).position->second;
+        --parked_;
+        next.deadline += held.served;
+        keys += next.command.keys.size();
+    }
+    for (auto& [own_serial, what] : scripts) {
+        request.command.batch.push_back(what.command);
+        what.refused_by = {};
+    }
+    held.is_crossing = true;
+    crossings_->run(std::move(request), catalogue_,
+                    [this, begun, all = std::move(scripts)](execute::Outcome outcome) mutable {
+                        end_together(std::move(all), begun, std::move(outcome));
+                    });
+    return true;
+}
+
+// An error of the whole batch may be that of one script, so each is then tried alone.
+void Router::end_together(std::map<uint64_t, Parked> scripts, Instant begun,
+                          execute::Outcome outcome) {
+    const execute::StreamId stream = scripts.begin()->second.stream;
+    const Duration taken = shard_.clock().now() - begun;
+    Held& held = held_.at(stream);
+    held.is_crossing = false;
+    look_again(stream);
+    kv::Reply& reply = outcome.reply;
+    const bool is_done = reply.kind == kv::Reply::Kind::Array;
+    const bool is_unknown =
+        reply.text.view() == execute::kUnknown || reply.text.view() == execute::kUnknownResult;
+    const Duration served = outcome.evidence.leader ? taken : Duration();
+    held.served += served;
+    outcome.evidence.group = {};
+    for (size_t i = 0; auto& [serial, what] : scripts) {
+        if (!is_done && !is_unknown) {
+            what.runs_alone = true;
+            what.deadline += served;
+            park(serial, std::move(what));
+            continue;
+        }
+        const auto group = groups_.find(catalogue_->holder_of(what.command.keys[0].view()).group);
+        if (group != groups_.end() && group->second.durations)
+            group->second.durations->record_micros(static_cast<uint64_t>(taken / microseconds(1)));
+        what.done({is_done ? std::move(reply.items.at(i++)) : kv::Reply(reply), outcome.evidence});
+    }
 }
 
 }  // namespace asterias::router

@@ -64,6 +64,18 @@ def test_a_pipeline_keeps_its_order_around_undeclared_keys(client):
     assert pipeline(client, *itertools.chain(*calls)) == len(keys) * ["OK", 4, b"4"]
 
 
+def test_the_scripts_of_a_pipeline_succeed_and_fail_one_by_one(client):
+    client.call("QUEUE.CREATE", "tiny", "MAXLEN", 1)
+    script = "local count = redis.call('incr', KEYS[1]) "
+    script += "if ARGV[1] then redis.call(unpack(ARGV)) end return count"
+    count, put = ("EVAL", script, 2, "counted", "app:counted"), ("QUEUE.PUT", "tiny", 1)
+    assert pipeline(client, *300 * [count]) == list(range(1, 301))
+    replies = pipeline(client, count, count, (*count, "LLEN", "counted"), count)
+    assert [code_of(reply) for reply in replies] == [301, 302, "WRONGTYPE", 304]
+    replies = pipeline(client, count, (*count, *put), (*count, *put), count)
+    assert [code_of(reply) for reply in replies] == [305, 306, "FULL", 307]
+
+
 def test_contending_workers_do_each_job_once(node, client):
     jobs, workers = 25, 6
 
