@@ -15,6 +15,19 @@ const resp::Value& queue_field(const resp::Value& map, std::string_view name) {
     return map;
 }
 
+// A script that declares no key, and replies as a transaction of these inline commands would.
+std::string script_of_lines(const std::vector<std::string>& commands) {
+    std::string line =
+        "EVAL \"local replies, words, failure = {}, {} for _, word in ipairs(ARGV) do "
+        "if word ~= ';' then words[#words + 1] = word else "
+        "local reply = redis.pcall(unpack(words)) replies[#replies + 1], words = reply, {} "
+        "if type(reply) == 'table' and reply.err then failure = reply end end end "
+        "return failure or replies\" 0";
+    for (const std::string& command : commands)
+        line += " " + command + " ;";
+    return line;
+}
+
 }  // namespace
 
 QueueWorker::QueueWorker(port::Shard& shard, std::vector<port::Address> doors, Books& books,
@@ -51,6 +64,7 @@ void QueueWorker::ask_for_change(Asked what, std::string command) {
     if (prng_.chance(0.15)) insert("COPY " + all[from] + "-none " + all[to] + "-none");
     must_fail_ = prng_.chance(0.1);
     if (must_fail_) insert("LSET " + all[prng_.below(all.size())] + "-none 0 0");
+    if (change_ % 3 == 0) return ask(what, {script_of_lines(commands)});
     commands.insert(commands.begin(), "MULTI");
     commands.emplace_back("EXEC");
     ask(what, commands);
