@@ -37,7 +37,7 @@ void Incoming::turn_away() {
 }
 
 void Queue::refuse(const Incoming& request) {
-    Gateway& g = gateways_[request.session];
+    Gateway& g = gateway(request);
     // The sweep's requests are of no order, and of one epoch.
     if (request.session != session::SessionId())
         g.refused_epoch = std::max(g.refused_epoch, request.origin.epoch);
@@ -53,7 +53,7 @@ void Queue::submit(Incoming&& request) {
         group_.core->step({group_.now(), raft::Wake{}});
         group_.wake();
     }
-    Gateway& g = gateways_[request.session];
+    Gateway& g = gateway(request);
     // What an earlier epoch sent was sent again, in order, under a later one; and behind a refusal
     // nothing of the same epoch may pass, or it would overtake.
     if (request.origin.epoch < g.epoch || request.origin.epoch <= g.refused_epoch ||
@@ -95,7 +95,7 @@ bool Queue::known_already(Incoming& request, Round& round) {
         return true;
     }
     auto& writes = round.writes;
-    const bool wrote = gateways_[request.session].stands_on == round.index;
+    const bool wrote = gateway(request).stands_on == round.index;
     if (wrote)
         for (auto w = writes.rbegin(); w != writes.rend(); ++w) {
             const bool numbered = w->session == request.session && w->sequence > 0;
@@ -110,13 +110,13 @@ bool Queue::known_already(Incoming& request, Round& round) {
 
 // It is certain that this number was not evaluated, and never will be.
 void Queue::decline(const Incoming& request, Answer::Kind kind) {
-    Gateway& g = gateways_[request.session];
+    Gateway& g = gateway(request);
     g.highest = std::max(g.highest, request.sequence);
     group_.answer(request.origin, {kind, {}, {}, {}, {}});
 }
 
 bool Queue::admit(Incoming& request, Round& round) {
-    Gateway& g = gateways_[request.session];
+    Gateway& g = gateway(request);
     g.highest = std::max(g.highest, applier_.sessions().highest(request.session));
     const auto refuse_for_good = [&](Answer::Kind kind = Answer::Kind::Refused) {
         decline(request, kind);
@@ -184,7 +184,7 @@ Queue::Pruned Queue::prune(bool keep_head, std::optional<Instant> behind_script)
 // Patience, and then the head is turned away: a gateway that does not take its answers must not
 // hold up the others.
 bool Queue::answer_can_leave(Incoming& head) {
-    auto& since = gateways_[head.session].no_room_since;
+    auto& since = gateway(head).no_room_since;
     if (head.turned_away) return true;
     if (group_.parts.host.has_room(head.origin)) {
         since.reset();
@@ -205,8 +205,8 @@ bool Queue::answer_can_leave(Incoming& head) {
 // number; before a read is answered the gateway's low-water mark is put into the log.
 bool Queue::wants_fence(const Incoming& request) const {
     if (request.sequence || request.given_up == 0) return false;
-    const auto gateway = gateways_.find(request.session);
-    const uint64_t logged = gateway == gateways_.end() ? 0 : gateway->second.logged;
+    const auto known = gateways_.find(request.session);
+    const uint64_t logged = known == gateways_.end() ? 0 : known->second.logged;
     const uint64_t settled = std::max(applier_.sessions().highest(request.session), logged);
     return request.low_water > 0 && std::min(request.given_up, request.low_water - 1) > settled;
 }
@@ -271,7 +271,7 @@ void Queue::release(const Incoming& request) {
 Incoming Queue::take_head() {
     Incoming request = std::move(queue_.front());
     queue_.pop_front();
-    Gateway& g = gateways_[request.session];
+    Gateway& g = gateway(request);
     g.highest = std::max(g.highest, request.sequence);
     return request;
 }

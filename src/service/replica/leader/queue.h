@@ -47,7 +47,11 @@ public:
     bool empty() const { return queue_.empty(); }
     Incoming& front() { return queue_.front(); }
     void pop();
-    Gateway& gateway(const Incoming& request) { return gateways_[request.session]; }
+    Gateway& gateway(const Incoming& request) {
+        if (!last_gateway_ || last_gateway_->first != request.session)
+            last_gateway_ = &*gateways_.try_emplace(request.session).first;
+        return last_gateway_->second;
+    }
 
     // False: the head has to wait.
     bool answer_can_leave(Incoming& head);
@@ -93,7 +97,9 @@ private:
     size_t queue_bytes_ = 0;  // also of the lanes
     size_t expiring_ = 0;     // commands that answer_expired() added
     Instant next_prune_;
-    std::map<session::SessionId, Gateway> gateways_;
+    std::map<session::SessionId, Gateway> gateways_;  // none is ever erased
+    // Commands of one session come in runs, and each of them asks several times.
+    std::pair<const session::SessionId, Gateway>* last_gateway_ = nullptr;
 };
 
 }  // namespace asterias::replica
