@@ -35,7 +35,9 @@ bool Run::has_other_type(Type type) const {
 void Run::put(Bytes key, Record record, std::initializer_list<std::string_view> more) {
     record.commit_time = context.commit_time;
     record.version = context.revision;
-    writes.push_back({std::move(key), encode(record, more)});
+    // With room for the few elements or the deadline that most commands add.
+    if (writes.empty()) writes.reserve(std::max<size_t>(c.keys.size(), 4));
+    writes.emplace_back(std::move(key), encode(record, more));
 }
 
 void Run::set_expiry(size_t i, int64_t expiry_ms) {

@@ -552,7 +552,7 @@ Evaluation evaluate(const Command& command, const std::vector<Bytes>& keys,
     if (command.op == Op::Call) evaluation.grows = file::takes_space(command, evaluation.reply);
     add_notices(run, evaluation.notices);
     elements.move_to(run.writes);
-    evaluation.writes = std::move(run.writes);
+    evaluation.writes.swap(run.writes);
     return evaluation;
 }
 

@@ -626,7 +626,7 @@ void Evaluator::hold_read(const Incoming& request, kv::Reply&& reply, LogIndex d
 
 // Puts the evaluation into the round, if the quota, the disk and the log take it.
 Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation&& evaluation,
-                                  LogIndex depends_on, Round& round, kv::MarkWrites marks) {
+                                  LogIndex depends_on, Round& round, kv::MarkWrites&& marks) {
     // A read needs no entry. A write that changed nothing does: a copy of it that is still on its
     // way could find another state at another leader, and take effect after its client was told
     // that it did not (sim/regressions/no_effect_not_logged.txt).
@@ -673,8 +673,9 @@ Evaluator::Step Evaluator::settle(Incoming& request, kv::Evaluation&& evaluation
     }
     round.bytes += bytes;
     quota_.note(std::move(weight));
-    Recorder::add(std::move(events), {request.session.node, request.session.shard, request.stream},
-                  round);
+    if (!events.empty())
+        Recorder::add(std::move(events),
+                      {request.session.node, request.session.shard, request.stream}, round);
     log_write(request, std::move(evaluation), fresh, round);
     return Step::Done;
 }

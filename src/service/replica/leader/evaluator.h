@@ -79,7 +79,7 @@ private:
                   kv::Evaluation& evaluation, const Round& round);
     // `marks` are stored whatever becomes of the evaluation, unless the quota has no room for them.
     Step settle(Incoming& request, kv::Evaluation&& evaluation, LogIndex depends_on, Round& round,
-                kv::MarkWrites marks = {});
+                kv::MarkWrites&& marks = {});
     void hold_read(const Incoming& request, kv::Reply&& reply, LogIndex depends_on, Round& round);
     void follow_era();
     void conclude_step(const kv::Command& command, kv::Evaluation& evaluation,

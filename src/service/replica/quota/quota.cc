@@ -65,7 +65,7 @@ bool Quota::take_news() {
     return true;
 }
 
-void Quota::note(Weight weight) {
+void Quota::note(Weight&& weight) {
     if (!meter_.is_started()) return;
     grown_ += weight.growth;
     const bool shrinks = weight.growth < 0 || !weight.unknown.empty();

@@ -38,7 +38,7 @@ public:
     Weight weigh(const std::vector<kv::Write>& writes, NewCollections fresh, uint64_t& work) {
         return meter_.is_started() ? meter_.weigh(writes, fresh, work) : Weight();
     }
-    void note(Weight weight);
+    void note(Weight&& weight);
     std::optional<kv::Write> record(HybridTime label) { return meter_.record(label); }
     // The size is worth an entry of its own, so that the next leader need not count.
     bool has_news() const { return meter_.is_unrecorded(); }
