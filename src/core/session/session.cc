@@ -12,6 +12,13 @@ auto position(const std::deque<Result>& results, uint64_t sequence) {
     return std::lower_bound(results.begin(), results.end(), sequence,
                             [](const Result& r, uint64_t s) { return r.sequence < s; });
 }
+
+Result& insert_overtaken(std::deque<Result>& results, uint64_t sequence) {
+    const auto at = position(results, sequence);
+    CHECK(at == results.cend() || at->sequence != sequence,
+          "a number of a session is evaluated once");
+    return *results.insert(at, Result{sequence, {}});
+}
 }  // namespace
 
 Found Table::find(const SessionId& id, uint64_t sequence) const {
@@ -47,15 +54,16 @@ bool Table::apply(const Advance& advance) {
     if (advance.id.incarnation > w.incarnation) w = Window{advance.id.incarnation, 0, 0, {}, 0};
     w.low_water = std::max(w.low_water, advance.low_water);
     for (const Result& result : advance.results) {
-        const auto at =
-            result.sequence > w.highest ? w.results.cend() : position(w.results, result.sequence);
-        CHECK(at == w.results.end() || at->sequence != result.sequence,
-              "a number of a session is evaluated once");
+        Result& added = result.sequence > w.highest ? w.results.emplace_back(result.sequence)
+                                                    : insert_overtaken(w.results, result.sequence);
         w.highest = std::max(w.highest, result.sequence);
-        kv::Reply& kept = w.results.insert(at, result)->reply;
-        w.reply_bytes += kept.content_bytes();
+        w.reply_bytes += result.reply.content_bytes();
         // The reply may be a slice of the whole entry; the window must not keep that alive.
-        kept.text = Bytes::copy(kept.text.view());
+        kv::Reply& kept = added.reply;
+        kept.kind = result.reply.kind;
+        kept.integer = result.reply.integer;
+        if (!result.reply.text.empty()) kept.text = Bytes::copy(result.reply.text.view());
+        if (!result.reply.items.empty()) kept.items = result.reply.items;
         for (auto& item : kept.items)
             item.text = Bytes::copy(item.text.view());
     }
