@@ -2,6 +2,17 @@
 
 namespace asterias::kv {
 
+Translation CommandWords::on_key_with(Op op, size_t first_value, int64_t number) const {
+    Translation made(std::in_place_type<Translated>);
+    Command& command = std::get<Translated>(made).command;
+    command.op = op;
+    command.database = database;
+    command.number = number;
+    command.keys.assign(1, words[1]);
+    if (first_value < words.size()) command.values.assign(words.begin() + first_value, words.end());
+    return made;
+}
+
 Translated CommandWords::on_keys(Op op, size_t first, size_t count) const {
     Translated made{{.op = op, .database = database}};
     made.command.keys.reserve(count);
@@ -27,13 +38,7 @@ Translation as_call(const CommandWords& asked) {
                        "' is not a command on keys, and cannot be used here"};
     const bool has_one_key = spec.first_key == 1 && spec.last_key == 1 && !spec.count_at &&
                              !(spec.flags & resp::kMovableKeys) && asked.words.size() > 1;
-    if (has_one_key) {
-        Translation made = asked.on_key(Op::Call);
-        Command& call = std::get<Translated>(made).command;
-        call.number = spec.call;
-        call.values.assign(asked.words.begin() + 2, asked.words.end());
-        return made;
-    }
+    if (has_one_key) return asked.on_key_with(Op::Call, 2, spec.call);
     auto found = resp::key_positions(spec, asked.words);
     if (auto* refused = std::get_if<resp::CommandRefused>(&found))
         return Refused{std::move(refused->text)};

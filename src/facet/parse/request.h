@@ -59,6 +59,8 @@ struct CommandWords {
         made.command.keys.assign(1, words[1]);
         return made;
     }
+    // The same with all words from `first_value` on as its values, built where it is returned.
+    Translation on_key_with(Op op, size_t first_value, int64_t number = 0) const;
     // An operation on `count` keys from words[first] on.
     Translated on_keys(Op op, size_t first, size_t count) const;
 };

@@ -25,9 +25,7 @@ Translation increment(const CommandWords& asked, int64_t sign) {
         if (sign < 0 && by == std::numeric_limits<int64_t>::min())
             return Refused{std::string(resp::kDecrementOverflow)};
     }
-    Translated made = asked.on_key(Op::IncrBy);
-    made.command.number = sign * by;
-    return made;
+    return asked.on_key_with(Op::IncrBy, asked.words.size(), sign * by);
 }
 
 enum class StringCall : int16_t {
@@ -53,7 +51,7 @@ void turn_into_call(Command& command, StringCall call) {
 
 }  // namespace
 
-Translation parse_get(const CommandWords& asked) { return asked.on_key(Op::Get); }
+Translation parse_get(const CommandWords& asked) { return asked.on_key_with(Op::Get, 2); }
 Translation parse_get_del(const CommandWords& asked) { return asked.on_key(Op::GetDel); }
 Translation parse_str_len(const CommandWords& asked) { return asked.on_key(Op::StrLen); }
 Translation parse_append(const CommandWords& asked) { return with_value(asked, Op::Append, 2); }
@@ -70,7 +68,7 @@ Translation parse_mget(const CommandWords& asked) {
 }
 
 Translation parse_set(const CommandWords& asked) {
-    if (asked.words.size() == 3) return with_value(asked, Op::Set, 2);
+    if (asked.words.size() == 3) return asked.on_key_with(Op::Set, 2);
     auto parsed = resp::parse_set_options(asked.words);
     if (auto refused = refusal(parsed)) return *refused;
     const auto& options = std::get<resp::SetOptions>(parsed);
