@@ -1,5 +1,5 @@
 // What commands read at their place in the queue: from memory, from disk, and how much of it.
-#include "service/replica/replica_test_bench.h"
+#include "service/replica/leader_test_bench.h"
 
 namespace asterias::replica::lookups_test {
 namespace {
@@ -17,6 +17,26 @@ TEST(ReplicaLookup, AReadMissesTheCacheAndKeepsItsPlaceInTheQueue) {
     EXPECT_EQ(b.ask(4, 0, get("n")).reply.text.view(), "6");
     EXPECT_EQ(b.answer_to(2).reply.text.view(), "5");
     EXPECT_EQ(b.answer_to(3).reply, kv::Reply::number(6));
+}
+
+TEST(ReplicaLookup, AGetOfACachedKeySeesItsTypeItsDatabaseAndItsDeadline) {
+    Leader b(1, {}, 1 << 20);
+    const kv::Reply value = kv::Reply::bulk(Bytes::literal("v"));
+    b.run(set_for("brief", "v", 2000));
+    b.run(call("sadd", "members", {"m"}));
+    kv::Command elsewhere = get("brief");
+    elsewhere.database = 1;
+    for (int i = 0; i < 2; ++i) {  // the first read of an absent key brings it into the cache
+        EXPECT_EQ(b.run(get("brief")), value);
+        EXPECT_EQ(b.run(elsewhere), kv::Reply::nil());
+        EXPECT_EQ(b.run(get("members")).kind, kv::Reply::Kind::Error);
+    }
+    const uint64_t before = b.post(get("k"));
+    b.post(set("k", "v"));
+    EXPECT_EQ(b.run(get("k")), value);
+    EXPECT_EQ(b.answer_to(before).reply, kv::Reply::nil());
+    b.run_for(seconds(2));
+    EXPECT_EQ(b.run(get("brief")), kv::Reply::nil());
 }
 
 // `count` keys k0, k1, ... with the values 0, 1, ...; half of the looks into memory will miss.
