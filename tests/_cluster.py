@@ -2,6 +2,7 @@
 a while, started again. $ASTERIAS is the program; data lives in a temporary directory that goes with
 the cluster, unless a test failed with it."""
 import contextlib
+import functools
 import json
 import os
 import pathlib
@@ -80,6 +81,12 @@ def run(*arguments, timeout=60, program=ASTERIAS, code=None, **keywords):
     return done
 
 
+@functools.cache
+def has_no_majority_setting(program):
+    """The programs of earlier releases always give the errors."""
+    return run("config", "--no-majority", "error", program=program).returncode == 0
+
+
 def preloadable(name, directory):
     """Compiles tests/NAME.c into a library in this directory, and returns its path."""
     library, source = f"{directory}/{name}.so", ROOT / f"tests/{name}.c"
@@ -103,6 +110,8 @@ class Node:
         self.join = None  # the node that introduces it
         self.options = options
         self.program = ASTERIAS
+        # The checkers learn more from CLUSTERDOWN than from the lost connection of the default.
+        self.gives_errors = True
         self.process = None
         self.stopped = False
         self.prefix = []  # a program that limits the node and becomes it
@@ -136,6 +145,7 @@ class Node:
         # A new directory would get a shard for each core, and the nodes of a test share the cores.
         is_new = not os.path.exists(f"{self.data}/identity")
         shards = ["--shards", "1"] if is_new and "--shards" not in self.options else []
+        gives_errors = self.gives_errors and has_no_majority_setting(self.program)
         return [
             *self.prefix,
             self.program,
@@ -149,6 +159,7 @@ class Node:
             f"n{self.index + 1}",
             *join,
             *shards,
+            *(["--no-majority", "error"] if gives_errors else []),
             *self.options,
         ]
 
@@ -213,6 +224,10 @@ class Node:
         offset = self.options[self.options.index("--cluster-port-offset") + 1]
         return self.host, self.resp[1] + int(offset)
 
+    def sentinel_address(self):
+        offset = self.options[self.options.index("--sentinel-port-offset") + 1]
+        return self.host, self.resp[1] + int(offset)
+
     def resp_client(self, timeout=10.0):
         return Resp(self.resp, timeout)
 
@@ -243,16 +258,21 @@ class Cluster:
         options=(),
         hosts=7 * (HOST,),
         slots=False,
+        sentinels=False,
+        gives_errors=True,
         **doors,
     ):
         """`slots`: the nodes have a port for cluster clients, at Node.slots_address().
+        `sentinels`: they have a Sentinel port instead, at Node.sentinel_address().
+        `gives_errors=False`: they keep the default of the setting no-majority.
         `etcd=True`: they have an etcd port, at Node.etcd; likewise for the other DOORS."""
         self.directory = tempfile.mkdtemp(prefix="asterias-test-")
         self.keyspaces = list(keyspaces)
         self.when_ended = []  # called between the nodes' end and that of the directory
-        ports = free_ports(3 * nodes * (2 if slots else 1))
+        ports = free_ports(3 * nodes * (2 if slots or sentinels else 1))
         extra = ["--shards", str(shards), *options]
         extra += ["--cluster-port-offset", str(3 * nodes)] if slots else []
+        extra += ["--sentinel-port-offset", str(3 * nodes)] if sentinels else []
         self.shards = shards
         self.nodes = [
             Node(i, f"{self.directory}/n{i + 1}", ports[3 * i : 3 * i + 3], extra, hosts[i])
@@ -261,6 +281,7 @@ class Cluster:
         for node in self.nodes[1:]:
             node.join = self.nodes[0]
         for node in self.nodes:
+            node.gives_errors = gives_errors
             node.open_doors(*(door for door, is_open in doors.items() if is_open))
 
     def found(self):

@@ -1,4 +1,4 @@
-"""Starts the workers and producers in queues/."""
+"""Starts the workers and producers in queues/, and chooses the leader that they lose."""
 import contextlib
 import os
 import pathlib
@@ -6,10 +6,21 @@ import signal
 import subprocess
 from collections.abc import Iterator
 
-from _cluster import Node
+from _cluster import Cluster, Node, run
+from _tap import poll
 
 HERE = pathlib.Path(__file__).resolve().parent
 PATIENCE_SECONDS = 180
+
+
+def give_lead(cluster: Cluster, node: Node) -> None:
+    def leads() -> bool:
+        door = "{}:{}".format(*cluster.nodes[0].http)
+        words = ["--keyspace", "default", "--node", node.status()["node"], "--node-address", door]
+        run("replica", "transfer", *words)
+        return cluster.leader() is node
+
+    poll(leads, 60, f"{node} leads")
 
 
 @contextlib.contextmanager

@@ -10,9 +10,9 @@ import contextlib
 import threading
 
 import pytest
-from _cluster import Cluster, Node, run
+from _cluster import Cluster, Node
 from _tap import Failure, equal, poll
-from soak.queue_programs import PATIENCE_SECONDS, started
+from soak.queue_programs import PATIENCE_SECONDS, give_lead, started
 
 CELERY = ["/usr/bin/python3", "-B", "-m", "celery", "-A", "celery_jobs", "worker"]
 # The commands of a worker, and of the producer.
@@ -61,16 +61,6 @@ class Library:
             lost = sorted(self.accepted - set(self.runs()))
             raise Failure(f"{self.name}: {failure}; accepted and not run: {lost}") from failure
         return sum(count > 1 for count in self.runs().values())
-
-
-def give_lead(cluster: Cluster, node: Node) -> None:
-    def leads() -> bool:
-        door = "{}:{}".format(*cluster.nodes[0].http)
-        words = ["--keyspace", "default", "--node", node.status()["node"], "--node-address", door]
-        run("replica", "transfer", *words)
-        return cluster.leader() is node
-
-    poll(leads, 60, f"{node} leads")
 
 
 @pytest.mark.soak("job_queues", packages="test queues", npm="bench/soak/queues")

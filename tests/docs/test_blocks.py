@@ -65,6 +65,7 @@ SESSIONS = (
     ("README.md", "docs/guide/calls.md"),
     ("README.md", "docs/guide/consistency.md"),
     ("README.md", "docs/guide/clients.md", "docs/guide/http.md", "docs/guide/feed.md"),
+    ("README.md", "docs/guide/failover.md"),
     ("docs/operate/deploy.md", "docs/operate/scale.md", "docs/operate/recover.md"),
 )
 DATA = ("toml", "ini", "text")

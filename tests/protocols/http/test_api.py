@@ -20,7 +20,9 @@ OWN_CONNECTION = set(
     """auth hello quit reset select monitor multi exec discard watch unwatch subscribe psubscribe
     ssubscribe unsubscribe punsubscribe sunsubscribe client|getname client|setname client|setinfo
     client|id client|info client|reply client|caching client|tracking client|trackinginfo
-    client|getredir asterias.consistency asterias.evidence""".split()
+    role wait waitaof sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|help
+    sentinel|master sentinel|masters sentinel|myid sentinel|replicas sentinel|sentinels
+    sentinel|slaves client|getredir asterias.consistency asterias.evidence""".split()
 )
 # The replies of these commands depend on the time, on chance, or on the commands before them.
 VARYING = re.compile(

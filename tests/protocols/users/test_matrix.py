@@ -34,6 +34,9 @@ COMMANDS = [
         script|show select slowlog|help sunsubscribe time unsubscribe unwatch xgroup|help
         xinfo|help asterias.id asterias.time lease.ttl service.list service.find service.watch
         file.buckets vhost.list vhost.getmeta
+        role wait waitaof sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|help
+        sentinel|master sentinel|masters sentinel|myid sentinel|replicas sentinel|sentinels
+        sentinel|slaves
         asterias.keys asterias.consistency asterias.evidence"""),
     (WRITERS, "lease.grant lease.renew lease.revoke"),
     # They read the keys or channels that they name, or all keys.
