@@ -2,8 +2,8 @@
 Each node is killed in turn, once as the master and once as another node, while they work.
 
 A program takes numbers on its input, and prints each when its library has accepted it. The numbers
-end up in the hash runs:LIBRARY. Sidekiq takes a job with BRPOP, so it may lose the jobs that were on
-their way when a connection broke, as it does with Redis."""
+end up in the hash runs:LIBRARY. Sidekiq takes a job with BRPOP, so it may lose the jobs that were
+on their way when a connection broke, as it does with Redis."""
 import contextlib
 import threading
 import time

@@ -126,8 +126,8 @@ class Net {
 public:
     virtual ~Net() = default;
     // Port 0 picks a free one. Several shards of one node may listen on the same address: each gets
-    // a share of the connections. On a machine with IPv6, a listener on 127.0.0.1 or on 0.0.0.0 also
-    // takes the connections to ::1.
+    // a share of the connections. On a machine with IPv6, a listener on 127.0.0.1 or on 0.0.0.0
+    // also takes the connections to ::1.
     virtual Result<std::unique_ptr<Listener>> listen(const Address& address,
                                                      AcceptHandler accept) = 0;
     // `expected` empty: any peer. Errors: Unavailable (refused, unreachable), Timeout, Conflict

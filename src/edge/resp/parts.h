@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "edge/resp/budgets.h"
-#include "edge/resp/sentinel.h"
+#include "edge/resp/failover/sentinel.h"
 #include "edge/resp/tracking.h"
 
 namespace asterias::edge_resp {

@@ -4,7 +4,7 @@
 
 #include "base/mutant.h"
 #include "edge/resp/client.h"
-#include "edge/resp/outage.h"
+#include "edge/resp/failover/outage.h"
 
 namespace asterias::edge_resp {
 

@@ -1,6 +1,6 @@
 #include "edge/resp/session.h"
 
-#include "edge/resp/outage.h"
+#include "edge/resp/failover/outage.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/messages.h"
 #include "edge/shared/users/permits.h"

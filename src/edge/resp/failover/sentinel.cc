@@ -1,4 +1,4 @@
-#include "edge/resp/sentinel.h"
+#include "edge/resp/failover/sentinel.h"
 
 #include <algorithm>
 #include <ranges>

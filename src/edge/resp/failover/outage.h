@@ -1,4 +1,4 @@
-// edge/resp/outage.h: a command that has found no leader with a majority.
+// edge/resp/failover/outage.h: a command that has found no leader with a majority.
 //
 // Programs for Redis wait for a server that is away, and ask Sentinel again after a lost
 // connection. But an error that Redis does not have ends many of them. So the node closes the

@@ -1,4 +1,4 @@
-#include "edge/resp/outage.h"
+#include "edge/resp/failover/outage.h"
 
 #include "wire/errors/kinds.h"
 

@@ -1,4 +1,4 @@
-// edge/resp/sentinel.h: the node as a Redis Sentinel
+// edge/resp/failover/sentinel.h: the node as a Redis Sentinel
 // (docs/internals/adr/0083-failover-of-redis-clients.md).
 // 1. The master is the leader of `default`, or of its first partition, so that all nodes name the
 //    same one. While no live leader is known, the master stays, or is the first live node.
