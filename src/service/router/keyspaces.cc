@@ -30,11 +30,6 @@ Router::Wanted Router::look_at(const kv::Command& command) const {
         wanted.has_async |= holder.mode == dial::Mode::Async;
         wanted.to = holder;
     };
-    if (command.keys.size() == 1 && command.facet == kv::Facet::None && command.batch.empty() &&
-        !command.on_all_keys()) {
-        add(catalogue_->holder_of(command.keys.front().view()));
-        return wanted;
-    }
     const auto add_command = [&](const kv::Command& one) {
         if (one.facet != kv::Facet::None) return add(catalogue_->holder_of(one.facet));
         for (const Bytes& key : one.keys)
@@ -64,6 +59,22 @@ Router::Wanted Router::look_at(const kv::Command& command) const {
     // Where keys are that wait is not known yet.
     wanted.crosses &= !wanted.waits;
     return wanted;
+}
+
+// Most commands have one key, and meet none of the reasons for which must_wait() and release() keep
+// a command from its leader. Returns the group of such a command, and fills in its keyspace.
+Router::Group* Router::route_at_once(execute::Request& request) {
+    kv::Command& command = request.command;
+    if (command.keys.size() != 1 || command.facet != kv::Facet::None || !command.batch.empty() ||
+        !command.fence.empty() || command.on_all_keys() || request.demand.wish ||
+        !followed_.empty() || held_.contains(request.stream) || catalogue_->generation == 0)
+        return nullptr;
+    const Partition holder = catalogue_->holder_of(command.keys.front().view());
+    if (!holder.group || holder.mode == dial::Mode::Ap) return nullptr;
+    Group& g = groups_.at(holder.group);
+    if (g.usual.age_ms || g.usual.lag || g.flights.size() >= options_.inflight_max) return nullptr;
+    command.keyspace = holder.id;
+    return &g;
 }
 
 bool Router::goes_to_default(const kv::Command& command) const {

@@ -86,12 +86,20 @@ void Router::execute(execute::Request request, execute::Completion done) {
     if (kv::kills_script(request.command)) [[unlikely]]
         return kill_scripts(std::move(request), std::move(done));
     commands_.add();
-    const uint64_t serial = next_serial_++;
-    Parked what{shard_.clock().now() + request.remaining, request.stream,
-                std::move(request.command), std::move(done), std::move(request.demand)};
     // Before it has a number: nobody will ever hear of it.
-    if (execute::bytes_of(what.command) > kCommandBytesMax)
-        return fail_later(std::move(what.done), execute::kTooLarge);
+    if (execute::bytes_of(request.command) > kCommandBytesMax)
+        return fail_later(std::move(done), execute::kTooLarge);
+    const uint64_t serial = next_serial_++;
+    const Instant now = shard_.clock().now();
+    if (Group* g = route_at_once(request)) {
+        Flight& f =
+            g->flights.emplace_back(uint64_t{0}, now, now + request.remaining, request.stream,
+                                    std::move(request.command), std::move(done));
+        f.demand.may_be_stale = request.demand.may_be_stale;
+        return take_off(*g, f, serial, false);
+    }
+    Parked what{now + request.remaining, request.stream, std::move(request.command),
+                std::move(done), std::move(request.demand)};
     if (!catalogue_->has_transactions && (what.command.has_facet() || !what.command.fence.empty()))
         return fail_later(std::move(what.done), kv::kNotReleased);
     const Wanted wanted = look_at(what.command);
@@ -120,9 +128,14 @@ void Router::depart(Group& g, uint64_t serial, Parked&& what, bool internal) {
         return fail_later(std::move(what.done), execute::kBusy);
     Flight& f = g.flights.emplace_back(uint64_t{0}, shard_.clock().now(), what.deadline,
                                        what.stream, std::move(what.command), std::move(what.done));
+    f.demand = std::move(what.demand);
+    take_off(g, f, serial, internal);
+}
+
+// Requires: the flight is the newest of its group, and has only its times, command and completion.
+void Router::take_off(Group& g, Flight& f, uint64_t serial, bool internal) {
     f.write = f.command.is_write() || !f.command.request.client.empty();
     if (f.write) f.sequence = g.next_sequence++;
-    f.demand = std::move(what.demand);
     f.internal = internal;
     if (f.write && writing_) ++(*writing_)[f.stream.value];
     f.serial = serial;

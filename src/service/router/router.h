@@ -192,7 +192,9 @@ private:
     };
 
     void depart(Group& group, uint64_t serial, Parked&& what, bool internal);
+    void take_off(Group& group, Flight& flight, uint64_t serial, bool internal);
     // keyspaces.cc
+    Group* route_at_once(execute::Request& request);
     Wanted look_at(const kv::Command& command) const;
     std::string why_it_crosses(const kv::Command& command) const;
     void list_keyspaces();
