@@ -1,6 +1,6 @@
-// facet/script/questions.h: the commands of a script that only its node can answer, such as INFO and
-// PUBSUB. The node is asked on its event loop. So a script on another thread leaves its questions
-// here, the loop answers them, and the script runs again unless it has guessed every answer.
+// facet/script/questions.h: the commands of a script that only its node can answer, such as INFO
+// and PUBSUB. The node is asked on its event loop. So a script on another thread leaves its
+// questions here, the loop answers them, and the script runs again unless it has guessed them all.
 // Threading: the thread of the evaluation, and the loop between two runs.
 #pragma once
 

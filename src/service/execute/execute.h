@@ -92,7 +92,7 @@ using StreamId = TaggedId<struct StreamIdTag>;
 struct Request {
     kv::Command command;
     Demand demand{};
-    // Above 0. The completion is called at most a tick later, unless the command's script still runs.
+    // Above 0. The completion is called at most a tick later, unless a script still runs.
     Duration remaining = seconds(5);
     StreamId stream;
 };
@@ -123,7 +123,9 @@ public:
     // caller with many of them should then wait, before further ones are refused. Cheap.
     virtual bool crowded() const { return false; }
 
-    ScriptGateway* script_gateway = nullptr;  // set by the gateway of the shard, while there is one
+    // The gateway of the shard puts itself here for as long as it lives. It shares this place, so
+    // the two may be destroyed in either order.
+    std::shared_ptr<ScriptGateway*> script_gateway = std::make_shared<ScriptGateway*>();
 };
 
 // Errors that say whether a command took effect. No other errors are used for these two cases.

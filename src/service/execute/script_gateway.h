@@ -24,8 +24,8 @@ public:
     using Later = std::function<void(kv::Reply)>;
 
     virtual ScriptSettings settings() const = 0;
-    // Runs a command about the node, such as INFO or PUBSUB, with all rights. If it returns nullopt,
-    // `later` receives the reply in a later turn. Requires: the words are a valid command.
+    // Runs a command about the node, such as INFO or PUBSUB, with all rights. If it returns
+    // nullopt, `later` receives the reply in a later turn. Requires: the words are a valid command.
     virtual std::optional<kv::Reply> answer(std::span<const Bytes> words, Later later) = 0;
     // For the calls of queues and topics in one script, which this client has sent under this name.
     virtual Placers placers_for(uint64_t client, const kv::ClientRequest& identity) = 0;

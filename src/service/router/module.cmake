@@ -1,3 +1,3 @@
 module(DEPS base port core/dial core/raft core/store core/catalogue facet/script service/execute
-            service/forward
+            service/forward wire/errors
        TEST_DEPS runtime/sim)

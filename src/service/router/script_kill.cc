@@ -1,6 +1,7 @@
 // SCRIPT KILL and FUNCTION KILL name no key, and the script may run in any keyspace or partition.
 // So every group is asked.
 #include "service/router/router.h"
+#include "wire/errors/kinds.h"
 
 namespace asterias::router {
 namespace {
@@ -15,7 +16,7 @@ struct Killing {
         --unanswered;
         if (!done) return;
         const bool has_killed = outcome.reply.kind != kv::Reply::Kind::Error;
-        if (!worst || has_killed || worst->reply.text.view().starts_with("NOTBUSY"))
+        if (!worst || has_killed || errors::is(worst->reply, errors::NotBusy))
             worst = std::move(outcome);
         if (has_killed || unanswered == 0) std::exchange(done, nullptr)(std::move(*worst));
     }

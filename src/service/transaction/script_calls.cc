@@ -20,7 +20,7 @@ kv::Reply reply_with(std::string_view error) {
 // of those calls are left out. `script` outlives the task.
 port::Task<ScriptAttempt::Failure> ScriptAttempt::answer_calls(across::RemoteScript& script) {
     if (footprint_.placers.empty()) {
-        execute::ScriptGateway* gateway = exchange_.router().script_gateway;
+        execute::ScriptGateway* gateway = *exchange_.router().script_gateway;
         if (!gateway) co_return kv::Reply::error(execute::kClusterDown);
         footprint_.placers =
             gateway->placers_for(transaction_.stream.value, transaction_.command.request);

@@ -22,7 +22,7 @@ public:
           engine_(engine),
           messages_(messages),
           log_(log),
-          answers_(shard, [&strategy] { return strategy.script_gateway; }) {}
+          answers_(shard, [&strategy] { return *strategy.script_gateway; }) {}
 
     // Runs the script once, on another thread if it is long.
     port::Task<std::optional<across::Remote::Result>> run(

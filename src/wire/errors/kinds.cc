@@ -36,6 +36,7 @@ constexpr std::pair<std::string_view, Kind> kCodeWords[] = {
     {"NOMEMBER", NoMember},
     {"NOPERM", NoPerm},
     {"NORESULT", NoResult},
+    {"NOTBUSY", NotBusy},
     {"NOTFOUND", NotFound},
     {"OOM", OutOfMemory},
     {"READONLY", ReadOnly},

@@ -46,6 +46,7 @@ enum class Kind : uint8_t {
     NoMember,
     NoPerm,
     NoResult,
+    NotBusy,
     NotFound,
     OutOfMemory,
     ReadOnly,

@@ -53,12 +53,13 @@ std::optional<kv::Reply> answer_pubsub(const Gateway& gateway, const Queued& com
 
 }  // namespace
 
-ScriptQuestions::ScriptQuestions(Gateway& gateway) : gateway_(gateway) {
-    gateway.strategy.script_gateway = this;
+ScriptQuestions::ScriptQuestions(Gateway& gateway)
+    : gateway_(gateway), place_(gateway.strategy.script_gateway) {
+    *place_ = this;
 }
 
 ScriptQuestions::~ScriptQuestions() {
-    if (gateway_.strategy.script_gateway == this) gateway_.strategy.script_gateway = nullptr;
+    if (*place_ == this) *place_ = nullptr;
 }
 
 execute::ScriptSettings ScriptQuestions::settings() const { return gateway_.options.scripts; }

@@ -2,6 +2,8 @@
 // as they would be answered for a client. Threading: one shard.
 #pragma once
 
+#include <memory>
+
 #include "service/execute/script_gateway.h"
 
 namespace asterias::edge {
@@ -21,6 +23,7 @@ public:
 
 private:
     Gateway& gateway_;
+    const std::shared_ptr<execute::ScriptGateway*> place_;
 };
 
 }  // namespace asterias::edge

@@ -85,7 +85,7 @@ private:
         messages_.publish({kind_of(message), message.channel, message.payload}, [](uint64_t) {});
     }
     execute::ScriptGateway* script_gateway() const override {
-        return context_.router.script_gateway;
+        return *context_.router.script_gateway;
     }
     NodeId self() const override { return self_; }
     std::optional<uint64_t> copy_rate() const override { return copy_rate_; }

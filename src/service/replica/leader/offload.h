@@ -12,8 +12,8 @@
 #include "core/catalogue/boundary.h"
 #include "service/replica/leader/answers.h"
 #include "service/replica/leader/lookups.h"
-#include "service/replica/leader/scripting.h"
 #include "service/replica/leader/views.h"
+#include "service/replica/scripts/scripting.h"
 
 namespace asterias::replica {
 

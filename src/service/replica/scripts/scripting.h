@@ -1,6 +1,7 @@
-// service/replica/leader/scripting.h: a leader's state for scripts, namely the Lua interpreters,
-// the scripts that run on other threads, the positions of scan cursors, and the time of the last script timeout. Threading: one shard. A
-// lent kv::ScriptHost belongs to the evaluating thread until take_back().
+// service/replica/scripts/scripting.h: a leader's state for scripts, namely the Lua interpreters,
+// the scripts that run on other threads, the positions of scan cursors, and the time of the last
+// script timeout. Threading: one shard. A lent kv::ScriptHost belongs to the evaluating thread
+// until take_back().
 #pragma once
 
 #include <deque>
@@ -9,7 +10,7 @@
 #include "core/catalogue/boundary.h"
 #include "facet/script/host.h"
 #include "service/replica/driver/group.h"
-#include "service/replica/leader/long_scripts.h"
+#include "service/replica/scripts/long_scripts.h"
 
 namespace asterias::replica {
 

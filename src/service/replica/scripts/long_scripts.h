@@ -1,11 +1,11 @@
-// service/replica/leader/long_scripts.h: the scripts of a leader that run on other threads.
+// service/replica/scripts/long_scripts.h: the scripts of a leader that run on other threads.
 //
-// 1. While one runs, its gateway and those of the waiting commands receive Answer::Kind::Running. So
-//    they do not take the leader for dead, and the script may outlast command-timeout.
-// 2. After busy-reply-threshold, the commands that it holds up are refused with BUSY. So is a command
-//    whose deadline comes first, because its gateway would have to answer UNKNOWN.
-// 3. SCRIPT KILL ends only scripts that have passed that threshold. It waits until one has, or until
-//    those that ran when it arrived have ended.
+// 1. While one runs, its gateway and those of the waiting commands receive Answer::Kind::Running.
+//    So they do not take the leader for dead, and the script may outlast command-timeout.
+// 2. After busy-reply-threshold, the commands that it holds up are refused with BUSY. So is a
+//    command whose deadline comes first, because its gateway would have to answer UNKNOWN.
+// 3. SCRIPT KILL ends only scripts that have passed that threshold. It waits until one has, or
+//    until those that ran when it arrived have ended.
 // All times are those of the stopwatch, so none of this happens in the simulator.
 // Threading: one shard.
 #pragma once

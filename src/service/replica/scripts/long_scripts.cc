@@ -1,4 +1,4 @@
-#include "service/replica/leader/long_scripts.h"
+#include "service/replica/scripts/long_scripts.h"
 
 #include <algorithm>
 #include <set>

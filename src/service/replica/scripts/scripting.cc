@@ -1,4 +1,4 @@
-#include "service/replica/leader/scripting.h"
+#include "service/replica/scripts/scripting.h"
 
 #include "facet/script/call.h"
 
