@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <charconv>
 
 #include "base/big_endian.h"
 #include "base/hash.h"
@@ -187,7 +188,8 @@ std::optional<Document::Entry> Document::entry_of(Node& object, std::string_view
         const Value item = at(index, rank);
         if (item.name != key) break;
         work.spend(kValueWork + name.size());
-        const auto position = static_cast<uint64_t>(number_in(item.text).integer);
+        uint64_t position = 0;
+        std::from_chars(item.text.data(), item.text.data() + item.text.size(), position);
         if (at(object, position).name == name) return Entry{rank, position};
     }
     return std::nullopt;
@@ -240,8 +242,7 @@ bool Document::equal(const Value& a, const Value& b, Numbers numbers) {
     work.spend(kValueWork + std::min(a.text.size(), b.text.size()));
     if (a.is(Kind::Number) && b.is(Kind::Number)) {
         const Number x = number_in(a.text), y = number_in(b.text);
-        if (x.is_integer && y.is_integer) return x.integer == y.integer;
-        return x.real == y.real && (numbers == Numbers::ByValue || x.is_integer == y.is_integer);
+        return x.value == y.value && (numbers == Numbers::ByValue || x.is_integer == y.is_integer);
     }
     if (!a.node || !b.node || a.text != b.text) return a.text == b.text;
     return a.node->count == b.node->count &&

@@ -81,7 +81,8 @@ Reply string_reply(Workspace& work, std::string_view token) {
 
 Reply number_reply(std::string_view token) {
     const Number number = number_in(token);
-    return number.is_integer ? Reply::number(number.integer) : Reply::real(number.real);
+    return number.fits_signed() ? Reply::number(static_cast<int64_t>(number.value))
+                                : Reply::real(static_cast<double>(number.value));
 }
 
 Reply shaped_reply(Document& document, const Value& value, Shape shape, const Layout& layout) {

@@ -12,31 +12,29 @@ using kv::Reply;
 
 enum class Operation : uint8_t { Add, Multiply, Raise };
 
-// False if the result does not fit.
-bool raise_to(int64_t base, int64_t exponent, int64_t& power) {
-    if (exponent < 0 || exponent > UINT32_MAX) return false;
-    for (power = 1; exponent > 0; exponent /= 2) {
-        if (exponent % 2 == 1 && __builtin_mul_overflow(power, base, &power)) return false;
-        if (exponent > 1 && __builtin_mul_overflow(base, base, &base)) return false;
-    }
-    return true;
+// Exact if the result has at most 64 bits, which std::pow() does not promise.
+long double integer_power(long double base, long double exponent) {
+    if (exponent < 0 || exponent > UINT32_MAX) return INFINITY;
+    long double power = 1;
+    for (auto left = static_cast<uint32_t>(exponent); left > 0; left /= 2, base *= base)
+        if (left % 2 == 1) power *= base;
+    return power;
 }
 
-// Only two integers give an integer.
-std::string calculate(Operation operation, Number a, Number b) {
+// Only two integers give an integer. As in RedisJSON, they may be unsigned only in an array.
+std::string calculate(Operation operation, Number a, Number b, bool is_element) {
     using enum Operation;
-    if (a.is_integer && b.is_integer) {
-        int64_t result = 0;
-        const bool fits = operation == Add ? !__builtin_add_overflow(a.integer, b.integer, &result)
-                          : operation == Multiply
-                              ? !__builtin_mul_overflow(a.integer, b.integer, &result)
-                              : raise_to(a.integer, b.integer, result);
-        if (!fits) refuse("ERR numeric overflow");
-        return std::to_string(result);
+    if (is_element ? a.is_integer && b.is_integer : a.fits_signed() && b.fits_signed()) {
+        const long double result = operation == Add        ? a.value + b.value
+                                   : operation == Multiply ? a.value * b.value
+                                                           : integer_power(a.value, b.value);
+        if (result >= INT64_MIN && result <= INT64_MAX)
+            return std::to_string(static_cast<int64_t>(result));
+        if (!is_element || result < 0 || result > UINT64_MAX) refuse("ERR numeric overflow");
+        return std::to_string(static_cast<uint64_t>(result));
     }
-    const double result = operation == Add        ? a.real + b.real
-                          : operation == Multiply ? a.real * b.real
-                                                  : std::pow(a.real, b.real);
+    const auto x = static_cast<double>(a.value), y = static_cast<double>(b.value);
+    const double result = operation == Add ? x + y : operation == Multiply ? x * y : std::pow(x, y);
     if (!std::isfinite(result)) refuse("ERR result is not a number");
     std::string token;
     json::append_real_token(token, result);
@@ -55,7 +53,8 @@ Reply change_numbers(Call& call) {
         if (!operand) operand = call.json(1).value;
         if (!operand->is(Kind::Number)) refuse("bad input number");
         const std::string_view token = call.work.keep(
-            calculate(operation, number_in(match.value.text), number_in(operand->text)));
+            calculate(operation, number_in(match.value.text), number_in(operand->text),
+                      match.depth > 0 && match.value.name.empty()));
         call.work.spend(kCalculationWork);
         call.work.answer(token.size());
         call.document().replace(*match.parent, match.position, {.text = token});

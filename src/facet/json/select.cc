@@ -21,9 +21,7 @@ std::partial_ordering order_of(const Value& a, const Value& b) {
     if (a.node || a.kind() != b.kind()) return std::partial_ordering::unordered;
     if (a.is(Kind::String)) return json::text_in_token(a.text) <=> json::text_in_token(b.text);
     if (!a.is(Kind::Number)) return a.text <=> b.text;
-    const Number x = number_in(a.text), y = number_in(b.text);
-    if (x.is_integer && y.is_integer) return x.integer <=> y.integer;
-    return x.real <=> y.real;
+    return number_in(a.text).value <=> number_in(b.text).value;
 }
 
 class Selector {

@@ -2,6 +2,7 @@
 
 #include <charconv>
 #include <cmath>
+#include <limits>
 
 #include "core/store/evaluation.h"
 
@@ -10,15 +11,15 @@ namespace asterias::rejson {
 void refuse(std::string_view error) { throw Refusal(std::string(error)); }
 
 Number number_in(std::string_view text) {
-    Number number;
-    const char* const end = text.data() + text.size();
-    const auto [stop, error] = std::from_chars(text.data(), end, number.integer);
-    number.is_integer = error == std::errc{} && stop == end;
-    if (number.is_integer)
-        number.real = static_cast<double>(number.integer);
-    else if (std::from_chars(text.data(), end, number.real).ec != std::errc{})
-        number.real = NAN;
-    return number;
+    static_assert(std::numeric_limits<long double>::digits >= 64);
+    const auto read = [text](auto& number) {
+        const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+        return error == std::errc{} && stop == text.data() + text.size();
+    };
+    if (int64_t integer = 0; read(integer)) return {static_cast<long double>(integer), true};
+    if (uint64_t large = 0; read(large)) return {static_cast<long double>(large), true};
+    double real = 0;
+    return {read(real) ? real : NAN, false};
 }
 
 void Workspace::announce() {

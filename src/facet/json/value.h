@@ -63,9 +63,9 @@ struct Node {
 };
 
 struct Number {
-    bool is_integer = false;  // and within 64 signed bits
-    int64_t integer = 0;
-    double real = 0;  // also of an integer
+    long double value = 0;  // exact for every double, and for every integer of 64 bits
+    bool is_integer = false;
+    bool fits_signed() const { return is_integer && value <= INT64_MAX; }
 };
 Number number_in(std::string_view text);
 

@@ -15,6 +15,11 @@ using kv::Reply;
 
 constexpr std::string_view kOnlyAtRoot = "ERR new objects must be created at the root";
 
+// A path names no place for a new value.
+struct NoPlace : Refusal {
+    using Refusal::Refusal;
+};
+
 enum class Wanted : uint8_t { Always, IfAbsent, IfPresent };
 
 // The format of the value. RedisJSON also has BSON, which its manual does not name.
@@ -28,10 +33,10 @@ bool add_member(Document& document, std::span<const Step> steps, const Parsed& g
     const auto names_one = [](const Step& step) {
         return step.form <= Step::Form::Indexes && step.names.size() + step.indexes.size() == 1;
     };
-    if (!std::ranges::all_of(steps, names_one)) refuse("Err wrong static path");
+    if (!std::ranges::all_of(steps, names_one)) throw NoPlace("Err wrong static path");
     if (steps.empty()) return false;
     if (steps.back().form == Step::Form::Indexes) {
-        if (select(document, steps).empty()) refuse("ERR array index out of range");
+        if (select(document, steps).empty()) throw NoPlace("ERR array index out of range");
         return false;
     }
     const Matches parents = select(document, steps.first(steps.size() - 1));
@@ -106,8 +111,13 @@ Reply set_in_several(Call& call) {
     std::set<Bytes> changed;
     for (size_t i = 0; i < keys.size(); ++i) {
         Document& document = documents.try_emplace(keys[i], call.run, i, call.work).first->second;
-        if (set_at(document, call.path(2 * i), call.json(2 * i + 1), Wanted::Always))
-            changed.insert(keys[i]);
+        try {
+            if (set_at(document, call.path(2 * i), call.json(2 * i + 1), Wanted::Always))
+                changed.insert(keys[i]);
+        } catch (const NoPlace&) {
+            // As in RedisJSON, it is no error if an earlier value has taken the place away.
+            if (!changed.contains(keys[i])) throw;
+        }
     }
     for (const Bytes& key : keys)
         if (changed.erase(key) > 0) documents.at(key).store();
@@ -204,7 +214,7 @@ Reply clear_values(Call& call) {
     uint64_t cleared = 0;
     for (const Match& match : call.select(call.path(0))) {
         const Value& value = match.value;
-        const bool is_number = value.is(Kind::Number) && number_in(value.text).real != 0;
+        const bool is_number = value.is(Kind::Number) && number_in(value.text).value != 0;
         if (!is_number && (!value.node || value.node->count == 0)) continue;
         const auto position = position_of(document, match);
         if (!position) continue;
