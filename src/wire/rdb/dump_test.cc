@@ -43,6 +43,31 @@ TEST(RdbDump, TheChecksumIsThatOfRedis) {
     EXPECT_EQ(crc64(""), 0u);
 }
 
+// A value of the module ReJSON-RL with one string.
+std::string document_dump(char version, const std::string& data) {
+    return sealed(std::string("\x07\x81\x45\xe2\x52\x38\xdf\x91\x2c") + version + '\x05' +
+                  static_cast<char>(data.size()) + data + '\0');
+}
+
+TEST(RdbDump, DocumentsAreWrittenAsTextAndReadAsTextOrCbor) {
+    using std::string_literals::operator""s;
+    DumpBuilder out(Type::Json);
+    out.add({.value = "[1]"});
+    EXPECT_EQ(out.payload().view(), document_dump(3, "[1]"));
+    EXPECT_EQ(restored(document_dump(3, "[1]")), "[1]");
+    EXPECT_EQ(Dump::open(document_dump(0, "[1]"))->type, Type::Module);
+    const auto of_cbor = [](const std::string& cbor) { return restored(document_dump(4, cbor)); };
+    EXPECT_EQ(of_cbor("\xa2\x61\n\x84\x19\x01\x00\x20\xf9\x3e\x00\xf6\x61z\xf5"s),
+              R"({"\n":[256,-1,1.5,null],"z":true})");
+    EXPECT_EQ(of_cbor("\xd8\x4d\x44\xff\xff\x00\x01"s), "[-1,256]");
+    EXPECT_EQ(of_cbor("\xd8\x54\x44\xcd\x34\x00\xc0"s), "[0.3,-2.0]");
+    EXPECT_EQ(of_cbor("\xd8\x55\x44\x9a\x99\x99\x3e"s), "[0.3]");
+    EXPECT_EQ(of_cbor("\xda\x00\x01\x00\x00\x42\x9a\x3e"s), "[0.3]");
+    for (const std::string& wrong :
+         {""s, "\x82\x01"s, "\x01\x01"s, "\xa1\x01\x01"s, "\x61\xff"s, "\xf9\x7c\x00"s})
+        EXPECT_EQ(of_cbor(wrong), kBad);
+}
+
 TEST(RdbDump, StringsAndNumbersAreDumpedByteForByteAsRedisDoes) {
     using std::string_view_literals::operator""sv;
     EXPECT_EQ(dump_string("ohmytext").view(),
