@@ -1,0 +1,91 @@
+"""The commands and options that Redis 7.2 to 8.8 gave the types and connections of Redis 7.0."""
+import pytest
+from _redis_8_replies import WAYS, check_replies
+from _resp import encode, refusal
+from _tap import poll
+
+pytestmark = pytest.mark.together
+
+
+@pytest.fixture(scope="module")
+def node(start_shared):
+    cluster = start_shared(nodes=1, options=["--databases", 40])
+    cluster.divide(4)
+    return cluster.nodes[0]
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_the_replies_are_those_of_redis(node, way):
+    with node.resp_client() as client:
+        check_replies(client, way)
+
+
+def test_a_waiting_reader_claims_an_entry_that_becomes_idle_or_is_returned(node):
+    read = ("XREADGROUP", "GROUP", "g", "heir", "BLOCK", 0, "CLAIM")
+    with node.resp_client() as client, node.resp_client() as waiter:
+        client.call("XGROUP", "CREATE", "work", "g", 0, "MKSTREAM")
+        client.call("XADD", "work", 1, "f", "v")
+        client.call("XREADGROUP", "GROUP", "g", "dead", "STREAMS", "work", ">")
+        ((_, [(entry, _, idle_ms, deliveries)]),) = waiter.call(*read, 50, "STREAMS", "work", ">")
+        assert (entry, deliveries) == (b"1-0", 1) and idle_ms >= 50
+        waiter.send(encode(*read, 3_600_000, "STREAMS", "work", ">"))
+        poll(lambda: b"blocked_clients:1" in client.call("INFO", "clients"), 30, "the wait")
+        assert client.call("XNACK", "work", "g", "FAIL", "IDS", 1, 1) == 1
+        assert waiter.reply()[0][1][0][::3] == [b"1-0", 2]
+
+
+def test_a_copy_of_a_stream_keeps_its_returned_entries(node):
+    with node.resp_client() as client:
+        client.call("XADD", "returned", 1, "f", "v")
+        client.call("XGROUP", "CREATE", "returned", "g", "$")
+        client.call("XNACK", "returned", "g", "FAIL", "IDS", 1, 1, "FORCE", "RETRYCOUNT", 3)
+        client.call("RESTORE", "copy", 0, client.call("DUMP", "returned"))
+        assert client.call("XPENDING", "copy", "g", "-", "+", 9) == [[b"1-0", b"", -1, 3]]
+        assert client.call("XINFO", "CONSUMERS", "copy", "g") == []
+
+
+def test_the_new_commands_have_the_events_of_redis(node):
+    with node.resp_client() as client, node.resp_client() as listener:
+        client.call("CONFIG", "SET", "notify-keyspace-events", "KA")
+        listener.call("SUBSCRIBE", "__keyspace@0__:told")
+
+        def hears_of_a_write():
+            client.call("SET", "told", 1)
+            listener.send(encode("PING"))
+            heard = listener.reply()[0] == b"message"
+            while heard and listener.reply()[0] != b"pong":
+                pass
+            return heard
+
+        poll(hears_of_a_write, 30, "the first event")
+        client.call("SET", "told", 2, "IFEQ", 1, "EX", 100)
+        client.call("INCREX", "told", "PERSIST")
+        client.call("MSETEX", 1, "told", 5)
+        client.call("DELEX", "told", "IFEQ", 5)
+        events = [listener.reply()[2]]
+        while events[-1] != b"del":
+            events.append(listener.reply()[2])
+        assert events[-6:] == [b"set", b"expire", b"incrby", b"persist", b"set", b"del"]
+
+
+def test_a_connection_shows_its_library_and_can_be_killed_by_its_age(node):
+    with node.resp_client() as client:
+        client.call("CLIENT", "SETINFO", "LIB-NAME", "mine")
+        client.call("CLIENT", "SETINFO", "lib-ver", "1.2")
+        client.call("CLIENT", "NO-TOUCH", "on")
+        client.call("WATCH", "a", "b")
+        shown = set(client.call("CLIENT", "INFO").split())
+        assert {b"lib-name=mine", b"lib-ver=1.2", b"flags=T", b"watch=2"} <= shown
+        assert "cannot contain spaces" in refusal(client, "CLIENT", "SETINFO", "lib-name", "a b")
+        assert client.call("CLIENT", "KILL", "MAXAGE", 3600, "SKIPME", "no") == 0
+        assert client.call("HELLO", 2)[2:4] == [b"version", b"8.8.0"]
+
+
+def test_there_are_as_many_databases_as_the_setting_says(node):
+    with node.resp_client() as client:
+        client.call("SET", "moved", 1)
+        assert client.call("MOVE", "moved", 39) == 1
+        assert refusal(client, "SELECT", 40) == "ERR DB index is out of range"
+        client.call("SELECT", 39)
+        assert client.call("KEYS", "*") == [b"moved"]
+        assert b"db39:keys=1," in client.call("INFO", "keyspace")
