@@ -316,7 +316,7 @@ class Draw:
         how = p.choice(["less", "more", "other", "other", "other"])
         if how == "less" or words[0].endswith(b"scan"):
             return words[:-1]
-        if how == "more":
+        if how == "more" and not words[0].endswith((b"zrank", b"zrevrank")):  # 7.0 lacks WITHSCORE
             return [*words, p.choice(STRANGE)]
         at = p.randrange(1, len(words))
         return [*words[:at], p.choice(STRANGE), *words[at + 1 :]]

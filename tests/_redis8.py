@@ -1,6 +1,6 @@
-"""Asterias answers as Redis 7.0, which Debian 12 has. Debian 13 has Redis 8.0. This file names
-where that version differs from 7.0, so that the comparisons can run with it. With 7.0 none of it
-applies."""
+"""Asterias answers the commands of Redis 7.0 as that version does, which Debian 12 has. Debian 13
+has Redis 8.0. This file names where that version differs from 7.0, so that the comparisons can run
+with it. With 7.0 none of it applies."""
 import subprocess
 
 import redis
@@ -30,7 +30,7 @@ REPLIES_OF_7 = {
 }
 # In a transaction 8.0 sends no reply for a failed login, so that the reply to EXEC is incomplete.
 UNANSWERED_IN_TRANSACTION = ([b"auth", b"nobody", b"z"], [b"hello", b"2", b"auth", b"nobody", b"z"])
-ARITY_OF_7 = {b"command|getkeys": -4, b"zrank": 3, b"zrevrank": 3}
+ARITY_OF_7 = {b"command|getkeys": -4}
 # Scripts may call these commands here and in 8.0.
 NO_SCRIPT_IN_7 = b"blmove blpop brpop brpoplpush bzpopmax bzpopmin wait".split()
 NOT_WHILE_LOADING_IN_7 = (b"cluster|shards", b"cluster|slots")
@@ -94,8 +94,6 @@ def described_as_in_7(name, arity, flags, *rest):
 def differs(words):
     """Whether 8.0 may answer this command of tests/_drawn.py differently."""
     name = words[0]
-    if name in (b"zrank", b"zrevrank"):
-        return len(words) > 3  # it takes WITHSCORE
     if name in (b"lset", b"lindex"):  # it takes the largest index for the last element
         return any(word.lstrip(b"-").isdigit() and abs(int(word)) >= 2**31 for word in words[2:3])
     if name.startswith(b"b"):  # it has another error for a timeout that is too large

@@ -37,6 +37,12 @@ TEST(Rights, SourcesAreReadAndTargetsAreWritten) {
                                 "ZUNIONSTORE w 2 r r2", "EXISTS r w", "BITFIELD r GET u4 0"})
         EXPECT_EQ(verdict(kRules, allowed), "OK") << allowed;
     EXPECT_EQ(verdict(kRules, "SET w v GET"), "key w");
+    EXPECT_EQ(verdict(kRules, "SET w v IFEQ old"), "key w");
+    EXPECT_EQ(verdict(kRules, "DELEX w IFDNE digest"), "key w");
+    EXPECT_EQ(verdict(kRules, "MSETEX 2 w r r w"), "key r");
+    EXPECT_EQ(verdict(kRules, "XREADGROUP GROUP g c CLAIM 1 STREAMS r >"), "key r");
+    EXPECT_NE(verdict(kRules, "SYNC"), "OK");
+    EXPECT_EQ(verdict("+sync %R~*", "SYNC"), "OK");
     EXPECT_EQ(verdict(kRules, "RENAME r w"), "key r");
     EXPECT_EQ(verdict(kRules, "SUNIONSTORE w r w"), "key w");
     EXPECT_EQ(verdict(kRules, "SORT r STORE w STORE r2"), "key r2");

@@ -331,7 +331,12 @@ TEST_P(DrawnStreams, AgreeWithAModelAndLeaveNoRecord) {
     const size_t before = records();
     ASSERT_EQ(call({"RESTORE", "t", "0", call(split("DUMP s")).text.str()}), Reply::ok());
     const auto content = [this](const string& key) {
-        return call({"XINFO", "STREAM", key, "FULL", "COUNT", "0"}).items;
+        Reply all = call({"XINFO", "STREAM", key, "FULL", "COUNT", "0"});
+        // A payload has only one time for each consumer, so active-time is left out.
+        for (Reply& group : all.items.back().items)
+            for (Reply& consumer : group.items.back().items)
+                consumer.items[5] = {};
+        return all.items;
     };
     // Behind the sizes of the blocks, which follow the last entry that was added.
     EXPECT_TRUE(

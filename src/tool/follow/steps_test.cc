@@ -34,6 +34,20 @@ TEST_F(Steps, MsetBecomesANumberedStepForEachKeyInItsKeyspace) {
     EXPECT_EQ(steps[2].words, (Link::Command{"SET", "orders:", "c"}));
 }
 
+TEST_F(Steps, ConditionsThatHeldInRedisAreDropped) {
+    EXPECT_EQ(plan({"set", "a", "w", "ifeq", "nx", "keepttl"}).steps[0].words,
+              (Link::Command{"set", "a", "w", "keepttl"}));
+    const auto steps = plan({"msetex", "2", "a", "1", "users:1", "2", "nx", "PXAT", "9"}).steps;
+    ASSERT_EQ(steps.size(), 2u);
+    EXPECT_EQ(steps[1].words, (Link::Command{"SET", "users:1", "2", "PXAT", "9"}));
+}
+
+TEST_F(Steps, AnEntryThatRedisFoundRepeatedIsNotAdded) {
+    EXPECT_EQ(plan({"xadd", "s", "acked", "idmp", "p", "i", "1-1", "f", "v"}).steps[0].words,
+              (Link::Command{"xadd", "s", "acked", "1-1", "f", "v"}));
+    EXPECT_TRUE(plan({"xadd", "s", "idmpauto", "p", "*", "f", "v"}).steps.empty());
+}
+
 TEST_F(Steps, TheStepsOfATransactionAreJoined) {
     plan({"MULTI"});
     EXPECT_FALSE(plan({"incr", "a"}).steps[0].is_joined);

@@ -22,7 +22,8 @@ OWN_CONNECTION = set(
     client|id client|info client|reply client|caching client|tracking client|trackinginfo
     role wait waitaof sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|help
     sentinel|master sentinel|masters sentinel|myid sentinel|replicas sentinel|sentinels
-    sentinel|slaves client|getredir asterias.consistency asterias.evidence""".split()
+    sentinel|slaves client|no-touch replconf sync
+    client|getredir asterias.consistency asterias.evidence""".split()
 )
 # The replies of these commands depend on the time, on chance, or on the commands before them.
 VARYING = re.compile(

@@ -398,6 +398,9 @@ def test_commands_have_the_arity_flags_keys_and_categories_of_redis(ours, theirs
         wanted = {name: _redis8.described_as_in_7(name, *one) for name, one in wanted.items()}
         del wanted[b"wait"], wanted[b"waitaof"]  # 8.0 counts them as blocking
     del wanted[b"role"]  # it is not for admins only, because Sentinel clients send it
+    for name in b"zrank", b"zrevrank":  # with WITHSCORE
+        wanted[name][0] = -3
+    wanted[b"sync"][1] = ["admin", "noscript"]  # no other command has its further flags
     for name, found in described(ours).items():
         assert found == wanted.get(name, found), name
 

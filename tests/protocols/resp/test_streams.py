@@ -37,6 +37,7 @@ LINES = """
 """
 RARE = ["del K", "copy K K replace", "rename K K", "set K text"]
 VARYING = {b'"radix-tree-keys', b'"radix-tree-nodes', b'"idle', b'"seen-time'}
+VARYING |= {b'"active-time', b'"inactive'}  # which Redis 7.0 lacks
 
 
 class Draw:
@@ -81,7 +82,8 @@ def timeless(words, reply):
         return b"time" if is_time else reply
     if words[0] == b"xpending" and len(words) > 3:
         return [[*row[:3], int(row[3][1:]) // 3_600_000, row[4]] for row in reply[1:]]
-    hidden = [False] + [isinstance(item, bytes) and item in VARYING for item in reply]
+    is_name = [isinstance(item, bytes) and item in VARYING for item in reply]
+    hidden = [name or value for name, value in zip(is_name, [False, *is_name])]
     return [timeless(words, item) for item, hide in zip(reply, hidden) if not hide]
 
 

@@ -25,6 +25,7 @@ COMMANDS = [
         cluster|myid cluster|nodes cluster|shards cluster|slots
         acl|cat acl|genpass acl|help acl|whoami client|caching client|getname client|getredir
         client|help client|id client|info client|reply client|setinfo client|setname
+        client|no-touch
         client|tracking client|trackinginfo command command|count command|docs command|getkeys
         command|help command|info command|list config|help discard echo exec function|dump
         function|help function|kill function|list function|show function|stats info keys
@@ -42,6 +43,7 @@ COMMANDS = [
     # They read the keys or channels that they name, or all keys.
     (READERS, """
         asterias.backup asterias.expect asterias.feed bitcount bitfield_ro bitpos dbsize dump
+        digest
         eval_ro evalsha_ro exists expiretime fcall_ro geodist geohash geopos georadius_ro
         georadiusbymember_ro geosearch get getbit getrange hexists hexpiretime hget hgetall
         hkeys hlen hmget hpexpiretime hpttl hrandfield hscan hstrlen httl hvals lcs lindex
@@ -60,6 +62,7 @@ COMMANDS = [
     # They change the keys that they name, or publish.
     (ADMIN, WRITES := """
         asterias.apply
+        delex increx msetex xackdel xcfgset xdelex xidmprecord xnack
         append asterias.request asterias.xmerge bitfield bitop blmove blmpop blpop brpop
         brpoplpush bzmpop bzpopmax bzpopmin copy decr decrby del eval evalsha expire expireat
         fcall geoadd georadius georadiusbymember geosearchstore getdel getex getset hdel
@@ -87,6 +90,7 @@ COMMANDS = [
         client|unblock client|unpause config|resetstat config|set debug flushall
         flushdb function|delete function|flush function|load function|restore latency|doctor
         latency|graph latency|histogram latency|history latency|latest latency|reset monitor
+        replconf sync
         amqp.connections amqp.close vhost.setmeta job.run job.cron job.kill job.delete file.bypass
         policy.set policy.delete flow.retry flow.skip proxy.set proxy.delete proxy.list proxy.stats
         pfdebug script|flush slowlog|get slowlog|len slowlog|reset vhost.create vhost.delete
@@ -107,6 +111,7 @@ ARGUMENTS = {
     "asterias.with": "age=1s GET K",
     "blmpop": "0.01 1 K LEFT",
     "bzmpop": "0.01 1 K MIN",
+    "msetex": "1 K v",
     "xread": "STREAMS K 0",
     "xreadgroup": "GROUP g c STREAMS K 0",
     **dict.fromkeys("sintercard zdiff zinter zintercard zunion lmpop zmpop".split(), "1 K K"),
@@ -251,7 +256,8 @@ def test_transactions_scripts_and_http_refuse_the_same_commands(node, rows, user
         for name in (name for name in rows if user not in WHO_MAY[name]):
             words = words_of(name, rows[name], "own:k")
             client.send(encode("MULTI") + encode(*words) + encode("DISCARD"))
-            assert [client.reply() for _ in range(3)][1].code == "NOPERM", name
+            refused = [client.reply() for _ in range(3)][1]
+            assert refused.code == ("ERR" if name == "sync" else "NOPERM"), name
             with pytest.raises(Error, match="NOPERM|not allowed from script"):
                 client.call("EVAL_RO", "return redis.call(unpack(ARGV))", 0, *words)
             assert web.command(*words)["code"] in ("NOPERM", "NOCONNECTION"), name
