@@ -12,7 +12,7 @@
 namespace asterias::users {
 
 // A bit for each command, by its number in the program that runs. It is never stored or sent.
-using CommandSet = std::bitset<512>;
+using CommandSet = std::bitset<768>;
 
 // The names that rules may use, in lower case.
 struct Vocabulary {
