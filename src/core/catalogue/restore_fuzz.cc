@@ -167,6 +167,8 @@ constexpr std::string_view kStreamCalls[] = {
     "xrange K N + count N", "xrevrange K + N", "xsetid K N entriesadded N", "xack K g N N",
     "xreadgroup K N - - - g M >", "xreadgroup K N - - - g M N", "xpending K g", "xpending K g - + N M",
     "xclaim K g M 0 N N force", "xautoclaim K g M 0 N", "xinfo|stream K - full", "xinfo|groups K -",
+    "xnack K g fail ids 2 N N force", "xackdel K g acked ids 1 N", "xtrim K maxlen N delref",
+    "xreadgroup K N - - - g M > N", "xadd K acked idmp M M maxlen N * f M",
     "xgroup|create K - g N", "xgroup|destroy K - g", "xgroup|delconsumer K - g M", "dump K"};
 constexpr std::string_view kStringCalls[] = {
     "dump K", "setbit K N 1", "getbit K N", "bitcount K N N bit", "bitpos K 0 N", "bitop O K O xor",
