@@ -73,7 +73,7 @@ def compare(name, title, needed, usage, run):
                 is_worse |= first.get(test, False)
                 print("failed", "only here:" if first.get(test) else "in the first run:", test)
         passed = sum(results.values())
-        print(f"{title} against {layout}: {passed} of {len(results)} passed; see {folder}", flush=True)
+        print(f"{title} against {layout}: {passed} of {len(results)} passed", flush=True)
         is_worse |= passed == 0
         if layout in ("1", "8") and not found["only"] and found["nodes"] == "3":
             row = f"{title}, one partition" if layout == "1" else f"{title}, 8 partitions"

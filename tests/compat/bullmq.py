@@ -1,9 +1,10 @@
 #!/usr/bin/python3
 """usage: ./dev compat bullmq=CHECKOUT [NAME=VALUE...]
 
-Runs the default tests of BullMQ against $ASTERIAS, with their default prefix, in a network namespace
-that has only loopback. CHECKOUT is taskforcesh/bullmq at the tag v6.2.0, in which you have installed
-the packages and run `npm run pretest`. Its default tests leave out those with fixed addresses.
+Runs the default tests of BullMQ against $ASTERIAS, with their default prefix, in a network
+namespace that has only loopback. CHECKOUT is taskforcesh/bullmq at the tag v6.2.0, in which you
+have installed the packages and run `npm run pretest`. Its default tests leave out those with fixed
+addresses.
 
   against=LIST  one run for each number of partitions, or `redis` for the installed Redis (1,8)
   only=WORDS    only the files whose names contain one of these words, separated by commas

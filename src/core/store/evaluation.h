@@ -77,6 +77,22 @@ struct Aborted {
     Reply error;
 };
 
+// Ends a script that needs more than its group has, so that its gateway runs it over several groups
+// (docs/internals/adr/0081-scripts-over-groups.md). No client receives this error, and no script
+// can return it.
+inline constexpr std::string_view kLeavesGroup = "MOVED to a coordinator";
+inline constexpr std::string_view kMayNotLeaveYet =
+    "CROSSKEYSPACE nothing was done: the script uses another keyspace or partition, a queue or a "
+    "topic. Run asterias upgrade finalize to lift this limit";
+
+[[noreturn]] inline void leave_group(const Context& context) {
+    throw Aborted{Reply::error(context.level >= Level::Packs ? kLeavesGroup : kMayNotLeaveYet)};
+}
+
+inline bool leaves_group(const Reply& reply) {
+    return reply.kind == Reply::Kind::Error && reply.text.view() == kLeavesGroup;
+}
+
 // What would need a newer level than that of the cluster.
 inline constexpr std::string_view kNotReleased =
     "ERR this cluster was upgraded, and stores only what the earlier version can read until "

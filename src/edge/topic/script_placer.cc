@@ -90,7 +90,8 @@ private:
         return {};
     }
 
-    // A record without a key keeps the partition of the call that it replaces, whose group is locked.
+    // A record without a key keeps the partition of the call that it replaces, whose group is
+    // locked.
     Result<> make(const kv::Command& words, Made& made) {
         topic_commands::Request asked = topic_commands::request_in(words);
         const std::optional<TopicPtr> topic = topic_for(asked);

@@ -1,5 +1,5 @@
-// edge/topic/script_placer.h: turns the calls of TOPIC.APPEND and TOPIC.COMMIT in a script into calls
-// to their groups, as routes.h does for a transaction, and checks Kafka's ACLs for them.
+// edge/topic/script_placer.h: turns the calls of TOPIC.APPEND and TOPIC.COMMIT in a script into
+// calls to their groups, as routes.h does for a transaction, and checks Kafka's ACLs for them.
 #pragma once
 
 #include "edge/topic/routes.h"

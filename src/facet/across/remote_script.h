@@ -3,10 +3,11 @@
 // needs nothing that the coordinator has not locked, fetched or called.
 //
 // 1. A run that meets an unknown key takes it for absent, and goes on for a while. It takes the
-//    unknown reply of a queue or a topic for nil. So one run finds many keys, and is then discarded.
+//    unknown reply of a queue or a topic for nil. So one run finds many keys, and is then
+//    discarded.
 // 2. A run that reads a range of keys, or flushes, claims whole groups.
-// 3. Time and chance are the same in all runs, so a run repeats the one before it as far as that one
-//    did not guess.
+// 3. Time and chance are the same in all runs, so a run repeats the one before it as far as that
+//    one did not guess.
 // Threading: one owner at a time.
 #pragma once
 

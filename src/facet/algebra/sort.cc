@@ -3,7 +3,7 @@
 #include <cmath>
 #include <cstdlib>
 
-#include "core/store/leaving.h"
+#include "core/store/evaluation.h"
 #include "facet/algebra/limits.def"
 #include "facet/hash/hash.h"
 #include "facet/list/list.h"

@@ -5,7 +5,7 @@
 #include "base/glob.h"
 #include "base/hash.h"
 #include "base/prng.h"
-#include "core/store/leaving.h"
+#include "core/store/evaluation.h"
 #include "core/store/span.h"
 #include "facet/rights/check.h"
 #include "facet/script/script_run.h"

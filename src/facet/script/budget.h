@@ -1,5 +1,6 @@
 // facet/script/budget.h: the part of lua::Host that every use of Lua has. It moves long work off
-// the event loop, and ends it at script-timeout or SCRIPT KILL. All scripts of a transaction share that time.
+// the event loop, and ends it at script-timeout or SCRIPT KILL. All scripts of a transaction share
+// that time.
 #pragma once
 
 #include "core/store/run.h"

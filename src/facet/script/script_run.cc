@@ -1,6 +1,6 @@
 #include "facet/script/script_run.h"
 
-#include "core/store/leaving.h"
+#include "core/store/evaluation.h"
 #include "facet/rights/check.h"
 #include "facet/script/shebang.h"
 

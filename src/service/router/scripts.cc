@@ -1,5 +1,5 @@
 // Scripts that may leave their group, and the order of their connections (R8).
-#include "core/store/leaving.h"
+#include "core/store/evaluation.h"
 #include "facet/script/call.h"
 #include "service/router/router.h"
 

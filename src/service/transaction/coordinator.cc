@@ -2,7 +2,7 @@
 
 #include "base/mutant.h"
 #include "core/store/calls.h"
-#include "core/store/leaving.h"
+#include "core/store/evaluation.h"
 
 namespace asterias::txn {
 namespace {

@@ -6,8 +6,8 @@
 //    other lock that is taken ends the attempt, and the next one locks that key in its turn.
 // 3. After a few such conflicts, or with many keys, the script locks whole groups. It can then fail
 //    only once more for each group, so it does not starve.
-// 4. The calls of queues and topics are prepared again whenever the script makes others. Their groups
-//    stay locked and keep their time meanwhile, so the earlier calls get the same replies.
+// 4. The calls of queues and topics are prepared again whenever the script makes others. Their
+//    groups stay locked and keep their time meanwhile, so the earlier calls get the same replies.
 // Threading: one shard.
 #pragma once
 

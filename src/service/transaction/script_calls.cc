@@ -96,7 +96,8 @@ port::Task<ScriptAttempt::Failure> ScriptAttempt::create_keyspace(kv::Facet face
     co_return kv::Reply::error(execute::kMoved);
 }
 
-// All transactions lock facets in ascending order, so a lower one needs the others to be given back.
+// All transactions lock facets in ascending order, so a lower one needs the others to be given
+// back.
 port::Task<ScriptAttempt::Failure> ScriptAttempt::lock_facets(
     std::span<const execute::PlacedCall> calls) {
     for (const execute::PlacedCall& call : calls)

@@ -1,5 +1,6 @@
-// service/transaction/script_hosts.h: what the scripts that a shard coordinates share: interpreters,
-// threads, cursors of SCAN, and the ways to the log and to subscribers. Threading: one shard.
+// service/transaction/script_hosts.h: what the scripts that a shard coordinates share:
+// interpreters, threads, cursors of SCAN, and the ways to the log and to subscribers. Threading:
+// one shard.
 #pragma once
 
 #include <deque>

@@ -52,8 +52,8 @@ def test_every_form_of_a_script_uses_keys_of_any_partition_and_keyspace(client):
                                 callback=function() {read} end}}"""
     client.call("FUNCTION", "LOAD", library)
     digest = hashlib.sha1((body + read).encode()).hexdigest()
-    calls = [("EVAL", body + read, 0), ("EVALSHA", digest, 2, "a", "b"), ("FCALL", "add", 1, "app:d")]
-    calls += [("EVAL_RO", read, 1, "c"), ("FCALL_RO", "get", 0)]
+    calls = [("EVAL", body + read, 0), ("EVALSHA", digest, 2, "a", "b")]
+    calls += [("FCALL", "add", 1, "app:d"), ("EVAL_RO", read, 1, "c"), ("FCALL_RO", "get", 0)]
     assert pipeline(client, *calls) == [4 * [count] for count in (b"1", b"2", b"3", b"3", b"3")]
 
 

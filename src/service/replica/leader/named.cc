@@ -2,8 +2,8 @@
 
 #include "core/catalogue/results.h"
 #include "core/store/command.h"
+#include "core/store/evaluation.h"
 #include "core/store/fence.h"
-#include "core/store/leaving.h"
 #include "core/store/well_formed.h"
 #include "core/transaction/step.h"
 #include "service/execute/fingerprint.h"
