@@ -7,7 +7,7 @@ namespace asterias::edge_amqp {
 
 void Pacer::submit(size_t cost, std::move_only_function<void()> depart) {
     cost = std::min(cost, kCostMost);
-    waiting_.emplace(virtual_time_ + cost, Waiting{cost, std::move(depart)});
+    waiting_.emplace(virtual_time_ + cost * kTicksOfCost, Waiting{cost, std::move(depart)});
     release();
 }
 
@@ -30,7 +30,7 @@ void Pacer::note_round_trip(NodeId leader, Duration round_trip) {
 void Pacer::release() {
     while (in_flight_ < window_ && !waiting_.empty()) {
         auto next = waiting_.extract(waiting_.begin());
-        virtual_time_ = next.key();
+        virtual_time_ += next.mapped().cost * kTicksOfCost / (waiting_.size() + 1);
         in_flight_ += next.mapped().cost;
         next.mapped().depart();
     }

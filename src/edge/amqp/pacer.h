@@ -4,8 +4,9 @@
 // 1. The commands in flight cost at most a window, plus one command. The window shrinks while their
 //    round trips exceed twice the shortest one by kDelayAllowed, and otherwise grows on demand. So
 //    it covers slow links and slow disks, but no long queue at the leader.
-// 2. Waiting commands leave in the order of self-clocked fair queueing (Golestani, 1994). Each
-//    channel gets an equal share, and a cheap command passes costly ones without starving them.
+// 2. Waiting commands leave in the order in which they would end if all were served at once (fair
+//    queueing). Each channel gets an equal share, and a cheap command passes costly ones without
+//    starving them.
 // Threading: one shard.
 #pragma once
 
@@ -32,6 +33,8 @@ public:
     void drop_waiting() { waiting_.clear(); }
 
 private:
+    static constexpr uint64_t kTicksOfCost = 1 << 16;  // the resolution of the virtual time
+
     struct Waiting {
         size_t cost;
         std::move_only_function<void()> depart;
