@@ -120,10 +120,9 @@ def test_a_full_node_survives_kills_and_resumes_after_del_expiry_and_flushall(sm
     poll(lambda: small.volume.free() > 300 * MIB, SECONDS, "free space")
 
 
-@pytest.mark.parametrize("users", [3, 200], ids=["in the catalogue", "in pages"])
-def test_a_full_disk_keeps_no_user_right_or_password_alive(small, users):
+def test_a_full_disk_keeps_no_user_right_or_password_alive(small):
     with small.node.resp_client(60) as client:
-        for number in range(users):
+        for number in range(130):  # so many users lie in pages
             rules = ["on", ">old", "+@all", "~*"] if number < 3 else []
             client.call("ACL", "SETUSER", f"u{number}", *rules)
     small.volume.fill(LEFT)

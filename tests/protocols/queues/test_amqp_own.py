@@ -268,8 +268,8 @@ def test_a_certificate_logs_in_as_the_user_of_its_subject(cluster, tmp_path):
 def test_the_history_of_a_dead_letter_is_shortened_until_it_fits_the_consumers_frame(node, channel):
     def history(**headers):
         dead = new_queue(channel)
-        queue = new_queue(channel, {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead})
-        put(channel, queue, "body", headers=headers)
+        arguments = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead}
+        put(channel, queue := new_queue(channel, arguments), "body", headers=headers)
         channel.basic_reject(next_message(channel, queue)[0].delivery_tag, requeue=False)
         await_depth(channel, dead, 1)
         with connect(node.amqp, frame_max=4096) as narrow:

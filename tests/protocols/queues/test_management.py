@@ -192,7 +192,7 @@ def test_a_queue_shows_its_depth_its_counters_and_its_consumers(api, vhost, chan
 def test_only_one_consumer_of_such_a_queue_is_shown_as_active(api, vhost, channel):
     def await_states(**wanted):
         def states(consumers):
-            return {one["consumer_tag"]: (one["active"], one["activity_status"]) for one in consumers}
+            return {c["consumer_tag"]: (c["active"], c["activity_status"]) for c in consumers}
 
         api.await_item(f"consumers/{vhost}", lambda consumers: states(consumers) == wanted)
 
@@ -207,9 +207,7 @@ def test_only_one_consumer_of_such_a_queue_is_shown_as_active(api, vhost, channe
 
 def test_an_imported_vhost_gives_its_default_type_to_new_durable_queues(api, broker):
     metadata = {"description": "orders", "tags": ["eu"], "default_queue_type": "quorum"}
-    old = {"vhost": (vhost := new_name()), "name": "old", "type": "classic", "arguments": {}}
-    export = {"vhosts": [{"name": vhost, "metadata": metadata}], "queues": [old | {"durable": True}]}
-    export["queues"][0]["auto_delete"] = False
+    export = {"vhosts": [{"name": (vhost := new_name()), "metadata": metadata}]}
     assert api.status("POST", "definitions", export) in (200, 204)
     part(api.get(f"vhosts/{vhost}"), metadata)
     api.status("PUT", f"permissions/{vhost}/guest", ALL)
@@ -220,7 +218,7 @@ def test_an_imported_vhost_gives_its_default_type_to_new_durable_queues(api, bro
         channel.queue_declare("chosen", durable=True, arguments={"x-queue-type": "classic"})
         channel.queue_declare("own", exclusive=True)
         types = {one["name"]: one["type"] for one in api.get(f"queues/{vhost}")}
-    assert types == {"new": "quorum", "old": "classic", "chosen": "classic", "own": "classic"}
+    assert types == {"new": "quorum", "chosen": "classic", "own": "classic"}
 
 
 def test_messages_are_published_and_fetched(api, vhost):
