@@ -31,7 +31,6 @@ from _table import record
 UNITS, TOTAL, TEST_SECONDS = ("client_test", "client_test5"), 37, 90
 EXPLAINED = {
     "client_test5.test_subscribe_failure": "It expects the code 0x80, and gets 0x87.",
-    "client_test5.test_flow_control2": "It still writes 5 s after the node has disconnected it.",
 }
 # These tests expect a broker with certain settings, which would fail other tests.
 SETTINGS = {"test_server_keep_alive": "keep-alive", "test_subscribe_failure": "rights"}
