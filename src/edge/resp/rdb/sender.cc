@@ -77,8 +77,8 @@ void RdbSender::on_opened(kv::Reply opened) {
     end_mark_.resize(kMarkDigits);
     client_.pushes.hold();
     client_.connection->out().append(Bytes::copy("$EOF:" + end_mark_ + "\r\n"));
-    // Redis reads a newer encoding whatever the version says. So Redis 7.0 can load the file, unless
-    // the file has an encoding that it does not know.
+    // Redis reads a newer encoding whatever the version says. So Redis 7.0 can load the file,
+    // unless the file has an encoding that it does not know.
     wire::Writer header;
     rdb::write_header(header, rdb::kRedis7);
     write(header.take());
