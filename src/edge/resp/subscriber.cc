@@ -243,8 +243,14 @@ void Subscriber::stop_listening(CommandId id, const resp::Request& request,
     }
 }
 
-// Not in the middle of a reply, nor ahead of the notice that a subscription stands.
+// A library takes its password to the address in +switch-master, so no client may announce one.
 void Subscriber::on_message(const pubsub::Message& message, const std::string* pattern) {
+    if (pattern || message.kind != Kind::Channel || message.channel.view() != kSwitchChannel)
+        push(message, pattern);
+}
+
+// Not in the middle of a reply, nor ahead of the notice that a subscription stands.
+void Subscriber::push(const pubsub::Message& message, const std::string* pattern) {
     if (client_.ended) return;
     const users::Rights* rules = client_.is_sentinel ? nullptr : client_.user.restrictions();
     if (rules && !rights::may_receive(*rules, message.channel.view(), message.payload.view()))
@@ -262,10 +268,10 @@ void Subscriber::on_message(const pubsub::Message& message, const std::string* p
 // On the Redis port, a pattern stands for the channels of applications.
 void Subscriber::on_switch(const Bytes& message) {
     const pubsub::Message event{Kind::Channel, Bytes::literal(kSwitchChannel), message};
-    if (names_of(Kind::Channel).contains(std::string(kSwitchChannel))) on_message(event, nullptr);
+    if (names_of(Kind::Channel).contains(std::string(kSwitchChannel))) push(event, nullptr);
     if (!client_.is_sentinel) return;
     for (const std::string& pattern : names_of(Kind::Pattern))
-        if (Glob(pattern).matches(kSwitchChannel)) on_message(event, &pattern);
+        if (Glob(pattern).matches(kSwitchChannel)) push(event, &pattern);
 }
 
 // A library that listens to only one Sentinel then turns to another.

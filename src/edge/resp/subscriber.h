@@ -44,6 +44,7 @@ private:
     void on_message(const pubsub::Message& message, const std::string* pattern) override;
     void on_switch(const Bytes& message) override;
     void on_cut_off() override;
+    void push(const pubsub::Message& message, const std::string* pattern);
     void forget(pubsub::Kind kind, std::string_view name);
     std::string_view why_full() const;
     pubsub::Messages::Taken listen(pubsub::Kind kind, const resp::Request& request,

@@ -93,6 +93,16 @@ def test_all_sentinels_name_the_leader_and_each_other(three):
         assert first.call("PUBLISH", "news", "private") == 0
 
 
+def test_a_client_cannot_announce_a_master(three):
+    node = three.nodes[0]
+    with node.resp_client() as listener, node.resp_client() as other:
+        listener.call("SUBSCRIBE", "+switch-master")
+        listener.call("SUBSCRIBE", "end")
+        pipeline(other, ["PUBLISH", "+switch-master", "forged"], ["PUBLISH", "end", "last"])
+        while (payload := listener.reply()[2]) != b"last":
+            assert payload != b"forged"
+
+
 def test_redis_py_follows_the_master_until_the_majority_is_lost(three):
     sentinel = Sentinel([node.sentinel_address() for node in three.nodes], socket_timeout=10)
     client, (witness, second) = sentinel.master_for(NAME), three.followers()
