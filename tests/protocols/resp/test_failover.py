@@ -65,6 +65,19 @@ def test_a_repeated_transaction_takes_effect_once(three):
     assert transaction(third, order[0], order[0], order[1]).code == "ERR"
 
 
+def test_a_transaction_without_keys_is_found_after_its_topic_has_grown(three):
+    node = three.nodes[0]
+    run("topic", "create", "grows", "--partitions", "1", "--node", three.endpoints(), code=0)
+    orders = [[["ASTERIAS.REQUEST", f"sale-{n}", 1], ["TOPIC.APPEND", "grows", n]] for n in "abcd"]
+    for order in orders:
+        assert len(transaction(node, *order)) == 2
+    node.call("TOPIC.ALTER", "grows", "PARTITIONS", 8)
+    for order in orders:
+        assert len(transaction(three.nodes[1], *order)) == 2
+    sold = run("topic", "read", "grows", "--values", "--node", three.endpoints(), code=0)
+    assert sorted(sold.stdout.split()) == list("abcd")
+
+
 @pytest.mark.parametrize("other", ["taken", "cart:taken"])
 def test_a_failed_watch_leaves_the_sequence_free(three, other):
     take = [["MULTI"], ["ASTERIAS.REQUEST", other, 1], ["INCR", other], ["EXEC"]]

@@ -1,5 +1,6 @@
 #include "edge/shared/commands/batch.h"
 
+#include "base/hash.h"
 #include "core/store/fence.h"
 #include "edge/shared/commands/admin.h"
 #include "edge/shared/commands/client_search.h"
@@ -78,6 +79,20 @@ std::optional<Refused> take_guard(const Client& client, const Queued& part, kv::
     return std::nullopt;
 }
 
+// The groups that such a command goes to depend on bindings and partitions, which may change.
+bool is_routed(const Queued& part) {
+    return part.spec->group == resp::CommandGroup::Queue ||
+           part.spec->group == resp::CommandGroup::Topic;
+}
+
+// The result of a request lies with its first key. This read gives every retry the same one, in the
+// keyspace `default`.
+kv::Command anchor_of(const kv::ClientRequest& request) {
+    const std::string key =
+        "asterias-request-" + std::to_string(stable_hash(request.client.view()));
+    return {.op = kv::Op::Exists, .keys = {Bytes::copy(key)}};
+}
+
 }  // namespace
 
 size_t content_bytes(const kv::Command& command) {
@@ -152,6 +167,8 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
     uint16_t database = client.database;
     size_t content = 0;  // may exceed the arguments' size, because RESTORE decompresses
     const bool is_atomic = queue.rider || std::ranges::any_of(queue.commands, is_of_feature);
+    const bool has_routes = std::ranges::any_of(queue.commands, is_routed) &&
+                            std::ranges::none_of(queue.commands, joins_alone);
     for (Queued& part : queue.commands) {
         if (part.spec->by != CommandClass::Keyed && part.spec->by != CommandClass::Span) {
             // SELECT applies to the later commands. The client's database changes only at the end.
@@ -181,18 +198,18 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
         command.batch.push_back(std::move(made.command));
     }
     if (queue.rider) command.batch.push_back(std::move(*queue.rider));
-    batch.is_numbered_ = !command.request.client.empty();
+    if (command.request.client.empty()) return prepared;
+    if (has_routes && !command.first_key()) command.batch.push_back(anchor_of(command.request));
+    batch.replies_of_numbered_ = command.batch.size() - watched.size();
     return prepared;
 }
 
 bool Batch::ran(Client& client, kv::Reply& stored) {
     using enum kv::Reply::Kind;
-    if (std::exchange(is_numbered_, false) && stored.kind != Error && stored.kind != Nil) {
-        const auto asked = std::ranges::count_if(
-            parts_, [](const auto& part) { return std::holds_alternative<Stored>(part); });
-        if (stored.kind != Array || std::cmp_not_equal(stored.items.size(), asked))
-            stored = kv::Reply::error(kIdentityReused);
-    }
+    const auto asked = std::exchange(replies_of_numbered_, std::nullopt);
+    if (asked && stored.kind != Error && stored.kind != Nil &&
+        (stored.kind != Array || stored.items.size() != *asked))
+        stored = kv::Reply::error(kIdentityReused);
     const bool done = stored.kind == kv::Reply::Kind::Array;
     const Shown shown = std::exchange(shown_, {});
     if (done) client.gateway.monitors.show(shown.queued);

@@ -82,8 +82,9 @@ private:
 
     std::vector<std::variant<Stored, NotRun, Queued>> parts_;
     Duration sleep_{};
-    bool is_numbered_ = false;  // so the answer may be the stored one of another request
-    size_t local_bytes_ = 0;    // of the commands that are not for the store
+    // Set for a numbered transaction, whose answer may be the stored one of another request.
+    std::optional<size_t> replies_of_numbered_;
+    size_t local_bytes_ = 0;  // of the commands that are not for the store
     Shown shown_;
     size_t next_ = 0, next_stored_ = 0;
     size_t emitted_ = 0;  // bytes, by the commands that are not for the store
