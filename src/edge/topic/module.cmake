@@ -1,2 +1,2 @@
 module(DEPS base wire/admin wire/errors port core/store proto/records facet/consumer facet/topic
-            facet/topic_commands service/feed edge/shared)
+            facet/topic_commands service/execute service/feed edge/shared)
