@@ -30,7 +30,7 @@ public:
         BridgeMetrics& metrics;
         port::Scope& scope;
         mqtt::StoredBridge& stored;
-        // True from a refusal of the other broker until it accepts a message, also across crossings.
+        // True from a refusal of the other broker until it accepts a message.
         bool& was_refused;
         mqtt::Broker broker;
         // Called when the bridge is connected, and when the crossing has ended.
