@@ -59,6 +59,11 @@ void repeat_at(kv::Command& prepare, int64_t now_ms) {
 
 int64_t repeated_at(const kv::Command& command) { return command.is_step() ? command.number2 : 0; }
 
+uint64_t seed_of(const kv::Command& repeated) {
+    const auto step = step_of(repeated);
+    return step ? wire::Reader(step->data).u64() : 0;
+}
+
 Result<Step> step_of(const kv::Command& command) {
     using enum Step::What;
     wire::Reader in(command.values.empty() ? Bytes() : command.values.front());

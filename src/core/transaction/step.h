@@ -76,6 +76,8 @@ bool locks_whole_group(const kv::Command& command);
 void repeat_at(kv::Command& prepare, int64_t now_ms);
 // Returns that time, or 0 for any other command.
 int64_t repeated_at(const kv::Command& command);
+// Requires: repeated_at(). The data of such a step are the seed of its evaluation.
+uint64_t seed_of(const kv::Command& repeated);
 
 // Errors that a group returns to a coordinator. Clients never see them.
 inline constexpr std::string_view kLocked = "LOCKED another transaction has these keys";

@@ -7,7 +7,7 @@
 // 3. After a few such conflicts, or with many keys, the script locks whole groups. It can then fail
 //    only once more for each group, so it does not starve.
 // 4. The calls of queues and topics are prepared again whenever the script makes others. Their
-//    groups stay locked and keep their time meanwhile, so the earlier calls get the same replies.
+//    groups stay locked and keep their time and seed, so the earlier calls get the same replies.
 // Threading: one shard.
 #pragma once
 
@@ -76,6 +76,7 @@ private:
     Instant& deadline_;                      // that of the transaction
     std::set<GroupId> whole_;                // the groups that this attempt holds as a whole
     std::map<kv::Facet, int64_t> facet_ms_;  // the locked facets, and the time of each
+    const uint64_t calls_seed_ = all_.shard.entropy().next();
     size_t extensions_ = 0;
     bool has_failed_to_lock_ = false;  // a facet
     bool has_stale_replies_ = false;  // the facets were unlocked after the script got their replies

@@ -146,7 +146,9 @@ port::Task<ScriptAttempt::Failure> ScriptAttempt::prepare_calls(
     for (const execute::PlacedCall& call : calls)
         for (const kv::Command& piece : call.pieces)
             shares[piece.facet].batch.push_back(piece);
-    const Step step{.what = Step::What::Prepare, .id = id_, .anchor = anchor_};
+    wire::Writer seed;
+    seed.u64(calls_seed_);
+    const Step step{.what = Step::What::Prepare, .id = id_, .anchor = anchor_, .data = seed.take()};
     std::vector<Question> questions;
     for (const auto& [facet, now_ms] : facet_ms_) {
         Share& share = shares[facet];

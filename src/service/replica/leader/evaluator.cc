@@ -104,6 +104,11 @@ bool is_chance_needed(const kv::Command& command) {
     return command.op == kv::Op::Call || command.op == kv::Op::Batch;
 }
 
+// A script acknowledges a message with the receipt of an earlier run, which has a random part.
+uint64_t seed_for(const kv::Command& command, const Group& group) {
+    return txn::repeated_at(command) ? txn::seed_of(command) : group.parts.shard.entropy().next();
+}
+
 // A late copy of such a write may still take effect, and its row says that this does no harm.
 bool refuses_quietly(const kv::Command& command) {
     const kv::CallRow* row = command.op == kv::Op::Call ? kv::find_call(command.number) : nullptr;
@@ -722,7 +727,7 @@ kv::Evaluation Evaluator::evaluate_head(Incoming& request,
     LiveView view(overlay_, group_.parts.engine, {group_.id(), context.revision},
                   served_keys(command));
     context.view = &view;
-    if (is_chance_needed(command)) context.random = group_.parts.shard.entropy().next();
+    if (is_chance_needed(command)) context.random = seed_for(command, group_);
     if (locks_.ledger().has_locks()) view.mind(locks_.ledger());
     const auto evaluate = [&] {
         if (command.op >= kv::Op::Step)
@@ -770,7 +775,7 @@ Evaluator::Step Evaluator::evaluate_elsewhere(Incoming& request, std::vector<kv:
         if (request.command.op == kv::Op::Boundary) work->boundary = bounds();
         // A stream may open meanwhile. A script, whose notices are dear, then runs again.
         work->context.wants_notices |= !kv::uses_scripts(request.command);
-        work->context.random = group_.parts.shard.entropy().next();
+        work->context.random = seed_for(request.command, group_);
         work->scripts = scripting_.lend(request.command, bounds(), false);
         if (reads) {
             evaluated_.add();
