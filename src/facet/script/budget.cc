@@ -7,7 +7,7 @@ namespace {
 
 // The counted work normally moves a script off the loop long before this.
 constexpr Duration kOnLoopMost = milliseconds(10);
-// Where time stands still during an evaluation, counted work takes the place of the clock.
+// More than a machine does. Where time stands still, counted work takes the place of the clock.
 constexpr uint64_t kWorkInMillisecond = 4'000'000;
 constexpr size_t kLogLinesMost = 16;
 
@@ -30,7 +30,9 @@ void TimedHost::spend(uint64_t work) {
     const Duration taken = time_used(host);
     if (host.is_on_loop && taken > kOnLoopMost) throw MustWait{.is_long = true};
     if (host.is_killed.load(std::memory_order_relaxed)) throw Aborted{Reply::error(kKilled)};
-    if (taken <= milliseconds(limits.script_timeout_ms)) return;
+    // A function in C that cannot be ended reports its work in advance, which the clock has not seen.
+    const Duration ahead = milliseconds(host.clock ? work / kWorkInMillisecond : 0);
+    if (taken + ahead <= milliseconds(limits.script_timeout_ms)) return;
     host.timed_out = true;
     throw Aborted{error_of("ERR " + std::string(activity_) +
                            " timeout: nothing was done, because it " + "ran for more than " +
