@@ -42,6 +42,22 @@ TEST(LuaBudget, ALongStringThatAnEarlierScriptHasLeftMakesReportsAsFrequent) {
     }
 }
 
+TEST(LuaBudget, CallbacksInCMakeReportsAsFrequentAsInstructions) {
+    const std::string prepare =
+        "local t = setmetatable({}, {__lt = redis.breakpoint, __index = table.maxn}) "
+        "local list = {} for i = 1, 400 do list[i] = t end local long = ('x'):rep(4e6) ";
+    const auto reports = [&prepare](const std::string& script) {
+        Interpreter interpreter;
+        TestHost host(UINT64_MAX);
+        host.run(interpreter, prepare + script);
+        return host.reports;
+    };
+    const uint64_t idle = reports("");
+    EXPECT_GT(reports("string.gsub(('a'):rep(400), '.', t)"), idle + 150);
+    EXPECT_GT(reports("table.foreach(list, redis.debug)"), idle + 150);
+    EXPECT_GT(reports("table.sort(list)"), idle + 500);
+}
+
 TEST_F(Lua, EveryWayToWorkForEverIsCounted) {
     std::string conditions = "local a = 1 return a";
     for (int i = 0; i < 50'000; ++i)

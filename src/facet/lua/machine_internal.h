@@ -98,6 +98,12 @@ inline void spend(lua_State* lua, uint64_t work) {
 // number of arguments pays for them in advance.
 void spend_on_arguments(lua_State* lua);
 
+// For a loop in C that may call a function in C, also as a metamethod. No instruction runs there,
+// and a call such as table.maxn may walk all memory, so it brings a report as near as one does.
+inline void spend_on_callback(lua_State* lua) {
+    spend(lua, kWorkBetweenReports / static_cast<uint64_t>(machine_of(lua).interval));
+}
+
 // Lua would catch an exception of the host, and take it for an error that pcall may handle.
 // Requires: `ask` does not call Lua.
 template <typename Ask>

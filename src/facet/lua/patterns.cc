@@ -311,6 +311,7 @@ void add_template(lua_State* lua, const Matcher& matcher, std::string_view whole
 
 void add_replacement(lua_State* lua, const Matcher& matcher, std::string_view whole, Text& out) {
     if (lua_isstring(lua, kReplacementAt)) return add_template(lua, matcher, whole, out);
+    spend_on_callback(lua);
     if (lua_istable(lua, kReplacementAt)) {
         matcher.push_capture(0, whole);
         lua_gettable(lua, kReplacementAt);

@@ -86,6 +86,7 @@ int guard_arguments(lua_State* lua) {
 // The upvalue is a function in C, which is called with no instruction in between.
 int call_counted(lua_State* lua) {
     spend(lua, 64);
+    spend_on_callback(lua);
     spend_on_arguments(lua);
     lua_pushvalue(lua, lua_upvalueindex(1));
     lua_insert(lua, 1);
@@ -126,6 +127,7 @@ int guard_remove(lua_State* lua) {
 
 int compare_counted(lua_State* lua) {
     spend(lua, 32 + (lua_type(lua, 1) == LUA_TSTRING ? lua_objlen(lua, 1) : 0));
+    if (lua_istable(lua, 1)) spend_on_callback(lua);
     lua_pushboolean(lua, lua_lessthan(lua, 1, 2));
     return 1;
 }
