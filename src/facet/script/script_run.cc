@@ -119,6 +119,8 @@ Reply ScriptRun::call_other(const resp::CommandSpec& spec, const resp::Request& 
         case CommandId::FlushAll:
         case CommandId::FlushDb:
             return flush(spec, words);
+        case CommandId::SlowLogReset:  // it could not be undone, and the audit log would miss it
+            return Reply::error(kNotFromScript);
         case CommandId::DbSize:
         case CommandId::Keys:
         case CommandId::RandomKey:

@@ -80,6 +80,10 @@ TEST_F(Script, ThatTimesOutLeavesNothingOfItsTransaction) {
     EXPECT_TRUE(store.state.empty());
 }
 
+TEST_F(Script, CannotEmptyTheSlowLog) {
+    EXPECT_TRUE(eval("return redis.call('slowlog', 'reset')").contains("not allowed from script"));
+}
+
 TEST_F(Script, SeesItsTransactionAndIsSeenByIt) {
     const std::string text = "return redis.call('incr', 'n')", digest = lua::sha1_hex(text);
     EXPECT_EQ(
