@@ -63,8 +63,8 @@ if(NOT ASTERIAS_FUZZ)
           wrong_clocks rot_votes witness removed_leader snapshot_compaction joint
           loss cut crash_loop oneway_long bridge_long expiry expiry_clocks
           failover idle jitter overload sharding sharding_all_keys transactions
-          transactions_swarm scripts_across lost_decision names locks disaster_locks etcd broker broker_returns
-          broker_groups devices
+          transactions_swarm scripts_across lost_decision names locks disaster_locks etcd broker
+          broker_returns broker_groups devices
           flows programs topics topics_growth capture files files_growth
           ap ap_nodes ap_expiry ap_restarts
           bounded_reads sync async)

@@ -1,1 +1,2 @@
-module(DEPS base proto/resp facet/parse facet/string facet/hash facet/list facet/set facet/zset)
+module(DEPS base core/store proto/resp facet/parse facet/string facet/hash facet/list facet/set
+       facet/zset)

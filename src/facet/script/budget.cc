@@ -30,7 +30,7 @@ void TimedHost::spend(uint64_t work) {
     const Duration taken = time_used(host);
     if (host.is_on_loop && taken > kOnLoopMost) throw MustWait{.is_long = true};
     if (host.is_killed.load(std::memory_order_relaxed)) throw Aborted{Reply::error(kKilled)};
-    // A function in C that cannot be ended reports its work in advance, which the clock has not seen.
+    // A function in C that cannot be ended reports its work in advance, unseen by the clock.
     const Duration ahead = milliseconds(host.clock ? work / kWorkInMillisecond : 0);
     if (taken + ahead <= milliseconds(limits.script_timeout_ms)) return;
     host.timed_out = true;
