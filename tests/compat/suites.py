@@ -5,6 +5,7 @@ docs/internals/redis-suite.md, which it writes.
     suites.py redis=CHECKOUT redis-py=CHECKOUT      both, and write the document
     suites.py redis=CHECKOUT unit=unit/multi        one unit (may be repeated), no document
     suites.py redis=CHECKOUT against=HOST:PORT      against a server that runs, no document
+    suites.py redis-py=NEWER_CHECKOUT               the tests of JSON of redis-py 7 or later
 
 CHECKOUT is a directory: redis/redis at tag 7.0.15, redis/redis-py at tag v4.3.4. Ends with 1 if
 fewer than 98 % of the counted tests pass, or if a table does not know a test. In the first form it
@@ -114,6 +115,11 @@ def folded(text, width=100):
 
 def main():
     found = options(sys.argv[1:])
+    if "redis-py" in found and _redis_py.version_of(found["redis-py"]) != "4.3.4":
+        with server(found.get("against")) as (address, alive):
+            passed = _redis_py.run_json(found["redis-py"], address, say)
+            alive()
+        sys.exit(0 if passed else 1)
     out, figures, enough = [], {}, True
     for name in [name for name in TABLES if name in found]:
         with server(found.get("against")) as (address, alive):  # a suite leaves users behind
