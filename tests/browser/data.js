@@ -33,6 +33,17 @@ async function open(key) {
   await see(key, content.getByRole("heading"));
 }
 
+await claim("a JSON document is created and edited", async () => {
+  await page.goto(`${places.dev}#data`);
+  await press("New key");
+  await dialog.getByRole("combobox").selectOption("ReJSON-RL");
+  await confirm("Save", { Key: "document", Value: '{"a": 1}' });
+  await press("Edit");
+  await confirm("Save", { Value: '{"a": [2]}' });
+  assert.equal(await redis("JSON.GET", "document"), '{"a":[2]}');
+  await redis("DEL", "document");
+});
+
 await claim("a key of every type is created and edited", async () => {
   const cases = [
     [

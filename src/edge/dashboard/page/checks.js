@@ -39,7 +39,7 @@ export async function expectContent(item) {
   await expectKey(item);
   const { length, page } = TYPES[item.type];
   const run = runIn(item.db);
-  if ((await run(length, item.key)) !== item.length) throw changed("the key");
+  if ((await run(...length, item.key)) !== item.length) throw changed("the key");
   const rows = [];
   let cursor = "0";
   do {

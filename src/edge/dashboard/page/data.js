@@ -71,7 +71,7 @@ async function open(key) {
     ["TYPE", "PTTL", "PEXPIRETIME"].map((name) => run(name, key)),
   );
   if (TYPES[next.type])
-    [next.length] = await Promise.all([run(TYPES[next.type].length, key), moreRows(next)]);
+    [next.length] = await Promise.all([run(...TYPES[next.type].length, key), moreRows(next)]);
   if (wanted !== next || next.db !== list.db) return;
   if (next.type === "none") list.keys = list.keys.filter((k) => identity(k.key) !== identity(key));
   item = next;
@@ -191,7 +191,7 @@ function valueParts() {
       Size: plural(length, TYPES[type].unit),
       Expires: ttl < 0 ? "never" : `in ${millis(ttl)}`,
     }),
-    type === "string" ? stringValue(rows) : collection(rows),
+    TYPES[type].unit === "byte" ? stringValue(rows) : collection(rows),
   ];
 }
 

@@ -1,4 +1,5 @@
 // How each type of value is read and changed. A row has one cell for each of `columns`.
+//   length:  the words of the command that returns the size, without the key
 //   page:    reads rows from a cursor, and returns the next cursor ("0" at the end) and the rows
 //   current: reads the last cell of a row again, or returns null if the row is gone
 //   add, change, remove:    the commands of one transaction. A single command answers null or 0 if
@@ -12,12 +13,13 @@ const PAGE = 100;
 const pairs = (flat) => flat.flatMap((first, i) => (i % 2 ? [] : [[first, flat[i + 1]]]));
 const range = (from) => [from, String(Number(from) + PAGE - 1)];
 const after = (from, rows) => [rows.length < PAGE ? "0" : String(Number(from) + PAGE), rows];
+const documentAt = (run, key) => run("JSON.GET", key, "INDENT", "  ", "NEWLINE", "\n", "SPACE", " ");
 
 export const TYPES = {
   string: {
     columns: ["Value"],
     unit: "byte",
-    length: "STRLEN",
+    length: ["STRLEN"],
     page: async (run, key) => ["0", [[(await run("GET", key)) ?? ""]]],
     current: (run, key) => run("GET", key),
     add: (key, [value]) => [["SET", key, value, "NX"]],
@@ -26,7 +28,7 @@ export const TYPES = {
   hash: {
     columns: ["Field", "Value"],
     unit: "field",
-    length: "HLEN",
+    length: ["HLEN"],
     async page(run, key, cursor) {
       const [next, flat] = await run("HSCAN", key, cursor, "COUNT", String(PAGE));
       return [next, pairs(flat)];
@@ -39,7 +41,7 @@ export const TYPES = {
   list: {
     columns: ["Index", "Value"],
     unit: "element",
-    length: "LLEN",
+    length: ["LLEN"],
     async page(run, key, from) {
       const values = await run("LRANGE", key, ...range(from));
       return after(
@@ -63,7 +65,7 @@ export const TYPES = {
   set: {
     columns: ["Member"],
     unit: "member",
-    length: "SCARD",
+    length: ["SCARD"],
     async page(run, key, cursor) {
       const [next, members] = await run("SSCAN", key, cursor, "COUNT", String(PAGE));
       return [next, members.map((member) => [member])];
@@ -80,7 +82,7 @@ export const TYPES = {
   zset: {
     columns: ["Member", "Score"],
     unit: "member",
-    length: "ZCARD",
+    length: ["ZCARD"],
     async page(run, key, from) {
       const scored = await run("ZRANGE", key, ...range(from), "WITHSCORES");
       return after(
@@ -93,10 +95,19 @@ export const TYPES = {
     change: (key, [member, score]) => [["ZADD", key, "XX", "CH", score, member]],
     remove: (key, [member]) => [["ZREM", key, member]],
   },
+  "ReJSON-RL": {
+    columns: ["Value"],
+    unit: "byte",
+    length: ["JSON.DEBUG", "MEMORY"],
+    page: async (run, key) => ["0", [[(await documentAt(run, key)) ?? ""]]],
+    current: documentAt,
+    add: (key, [value]) => [["JSON.SET", key, "$", value, "NX"]],
+    change: (key, [value]) => [["JSON.SET", key, "$", value, "XX"]],
+  },
   stream: {
     columns: ["ID", "Fields"],
     unit: "entry",
-    length: "XLEN",
+    length: ["XLEN"],
     async page(run, key, last) {
       const entries = await run("XRANGE", key, `(${last}`, "+", "COUNT", String(PAGE));
       const text = (fields) =>
