@@ -27,10 +27,11 @@ protected:
 };
 
 TEST_F(JsonCommands, NumbersAndStringsHaveOneSpelling) {
-    set("[1, 1.0, 1e2, -0.5, 1e15, 1e16, 0.00001, 0.000001, 12.5e300, 18446744073709551615, 18446744073709551616]");
-    EXPECT_EQ(
-        get(),
-        "[1,1.0,100.0,-0.5,1000000000000000.0,1e16,0.00001,1e-6,1.25e301,18446744073709551615,1.8446744073709552e19]");
+    set("[1, 1.0, 1e2, -0.5, 1e15, 1e16, 0.00001, 0.000001, 12.5e300, "
+        "18446744073709551615, 18446744073709551616]");
+    EXPECT_EQ(get(),
+              "[1,1.0,100.0,-0.5,1000000000000000.0,1e16,0.00001,1e-6,1.25e301,"
+              "18446744073709551615,1.8446744073709552e19]");
     set(R"("\u0041\/\u00e9\ud83d\ude00\u0001\b\"\\")");
     EXPECT_EQ(get(), R"("A/é😀\u0001\b\"\\")");
     EXPECT_EQ(number({"JSON.STRLEN", "k"}), 12);
@@ -68,7 +69,8 @@ TEST_F(JsonCommands, TheLastMemberTakesThePlaceOfARemovedOne) {
 }
 
 TEST_F(JsonCommands, PathsSelect) {
-    set(R"({"a":[0,1,2,3,4],"o":{"a":"x","b c":{"a":null}},"max":2,"l":[{"n":"Ab","p":1.5},{"n":"cd","p":3,"t":true}]})");
+    set(R"({"a":[0,1,2,3,4],"o":{"a":"x","b c":{"a":null}},"max":2,)"
+        R"("l":[{"n":"Ab","p":1.5},{"n":"cd","p":3,"t":true}]})");
     const std::pair<std::string, std::string> cases[] = {
         {"$..a", R"([[0,1,2,3,4],"x",null])"},
         {"o.a", R"("x")"},

@@ -1,5 +1,5 @@
 // Lines of a letter for the command, and its arguments between tabs. The word W stands for a wide
-// array, and V for a wide object. After each line the document must be valid JSON of its stated size.
+// array, and V for a wide object. After each line the document must be JSON of its stated size.
 #include <ranges>
 
 #include "base/check.h"

@@ -1,4 +1,4 @@
-// Large arrays and objects, against a model. They grow into several levels of pages and shrink again.
+// Large arrays and objects, against a model. They grow into levels of pages, and shrink again.
 #include <gtest/gtest.h>
 
 #include "base/prng.h"

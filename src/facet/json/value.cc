@@ -26,7 +26,8 @@ void Workspace::announce() {
     work_ += unannounced_;
     if (work_ > kWorkMax)
         refuse(
-            "ERR nothing was done: the command takes too long; use a narrower path (document-work-max)");
+            "ERR nothing was done: the command takes too long; use a narrower "
+            "path (document-work-max)");
     view_.expect(std::exchange(unannounced_, 0));
 }
 

@@ -412,7 +412,7 @@ rdb::FileReader reader_of(const TransferFile& file) {
 const char* obstacle(const rdb::Key& key, const Link::Cluster& cluster) {
     if (key.type == Type::Array) return "arrays are not supported";
     if (key.type == Type::Module)
-        return "values of modules are not supported, other than documents of RedisJSON 2.0 or later";
+        return "values of modules are not supported, except those of RedisJSON 2.0 or later";
     if (key.database >= cluster.databases) return "the cluster has fewer databases";
     return key.name.size() > cluster.key_bytes_max ? "the key is longer than key-bytes-max"
                                                    : nullptr;

@@ -38,7 +38,7 @@ double as_printed(auto number, auto... style) {
     return read;
 }
 
-// RedisJSON shows an element of a typed array by the fewest digits that tell it from its neighbours.
+// RedisJSON shows a typed element by the fewest digits that tell it from its neighbours.
 double shown_half(uint64_t bits, HalfFormat format) {
     constexpr int kDigitsMost = 5;
     const double exact = half_value(bits, format);

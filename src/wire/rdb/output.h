@@ -10,7 +10,7 @@
 
 namespace asterias::rdb {
 
-// For a string, a list, a set, a sorted set, a stream, a JSON document, or a hash without deadlines.
+// For a string, a list, a set, a sorted set, a stream, a document, or a hash without deadlines.
 Encoding plain_encoding(Type type);
 // The earliest version of the format, from Redis 5 on, that has an encoding which is written here.
 uint16_t version_for(Encoding encoding);

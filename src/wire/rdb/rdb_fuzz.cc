@@ -1,5 +1,5 @@
-// Any bytes as a file, as CBOR, and as a payload of RESTORE with a correct checksum. A value that can be
-// read is written, and must be read as the same again.
+// Any bytes as a file, as CBOR, and as a payload of RESTORE with a correct checksum. A value
+// that can be read is written, and must be read as the same again.
 #include <cstdlib>
 
 #include "wire/json/json.h"
