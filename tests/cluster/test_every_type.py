@@ -31,6 +31,10 @@ SAMPLES = {
         ],
         ("XINFO", "STREAM", "K", "FULL", "COUNT", 0),
     ),
+    "json": (
+        [("JSON.SET", "K", "$", json.dumps({f"m{number}": 9 * [number / 7] for number in MANY}))],
+        ("JSON.GET", "K"),
+    ),
     "stream without entries": (
         [("XADD", "K", "MAXLEN", 0, 7, "f", "v")],
         ("XINFO", "STREAM", "K"),
