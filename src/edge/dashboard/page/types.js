@@ -13,7 +13,8 @@ const PAGE = 100;
 const pairs = (flat) => flat.flatMap((first, i) => (i % 2 ? [] : [[first, flat[i + 1]]]));
 const range = (from) => [from, String(Number(from) + PAGE - 1)];
 const after = (from, rows) => [rows.length < PAGE ? "0" : String(Number(from) + PAGE), rows];
-const documentAt = (run, key) => run("JSON.GET", key, "INDENT", "  ", "NEWLINE", "\n", "SPACE", " ");
+const documentAt = (run, key) =>
+  run("JSON.GET", key, "INDENT", "  ", "NEWLINE", "\n", "SPACE", " ");
 
 export const TYPES = {
   string: {
