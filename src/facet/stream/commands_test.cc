@@ -142,12 +142,17 @@ TEST_F(Streams, AReaderThatWaitsMissesNoEntryBetweenItsTries) {
     EXPECT_EQ(shown(reply), "[s, [[3-0, [f, v]]], t, [[1-0, [f, v]]]]");
 }
 
-TEST_F(Streams, AConsumerThatWaitsWritesNothingAndIsToldWhatHasGone) {
+TEST_F(Streams, AConsumerThatWaitsIsCreatedOnceAndIsToldWhatHasGone) {
     say("XGROUP CREATE s g $ MKSTREAM");
     Command command = command_of("XREADGROUP GROUP g streams BLOCK 0 STREAMS s >");
     begin_stream_wait(command);
     Reply reply = store.run(command);
     EXPECT_TRUE(must_wait_for_stream(command, reply));
+    EXPECT_EQ(say("XGROUP CREATECONSUMER s g streams"), "0");
+    EXPECT_EQ(say("XREADGROUP GROUP g streams STREAMS s >"), "(nil)");
+    EXPECT_EQ(store.last_writes, 0U);
+    say("XGROUP DELCONSUMER s g streams");
+    store.run(command);
     EXPECT_EQ(store.last_writes, 0U);
     say("XGROUP DESTROY s g");
     EXPECT_TRUE(store.run(command).text.view().starts_with("NOGROUP"));

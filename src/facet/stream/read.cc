@@ -189,11 +189,15 @@ private:
         auto entries = behind_[key] ? deliver_again(key, stream, group)
                                     : std::optional(deliver_new(key, stream, group));
         if (!entries) return false;
+        const Bytes& name = values_[kReadConsumer];
         if (!entries->items.empty() || behind_[key]) {
             answer(key, std::move(*entries));
-            Consumer& consumer = group.open_consumer(values_[kReadConsumer]);
+            Consumer& consumer = group.open_consumer(name);
             consumer.seen_ms = run_.context.now_ms;
             if (!behind_[key] && values_[kReadNoAck].empty()) consumer.active_ms = consumer.seen_ms;
+        } else if (!has_waited() && !group.find_consumer(name)) {
+            // A later try must not do this, because XGROUP DELCONSUMER causes such a try.
+            group.open_consumer(name).seen_ms = run_.context.now_ms;
         } else if (!has_changed_index_) {
             return true;
         }

@@ -75,6 +75,16 @@ class Draw:
         return [str(part).encode() for word in words for part in self.expand(word)]
 
 
+def with_consumers(commands):
+    """Redis creates the consumer of a read that finds nothing only from version 7.2 on."""
+    for words in commands:
+        if words[0] == b"xreadgroup":
+            streams = words[words.index(b"streams") + 1 :]
+            for key in streams[: len(streams) // 2]:
+                yield [b"xgroup", b"createconsumer", key, *words[2:4]]
+        yield words
+
+
 def timeless(words, reply):
     """Without times, and without what describes the memory of Redis."""
     if not isinstance(reply, list):
@@ -104,7 +114,7 @@ def test_random_commands_and_payloads_are_as_in_redis(cluster, peer, seed):
     pairs = [(Client(node.resp, version), Client(peer, version)) for version in (2, 3)]
     for batch in range(COUNT // 100):
         ours, theirs = pairs[batch % 2]
-        commands = [draw.command() for _ in range(100)]
+        commands = list(with_consumers(draw.command() for _ in range(100)))
         replies = ours.exchange(commands), theirs.exchange(commands)
         for words, found, wanted in zip(commands, *replies):
             assert timeless(words, found) == timeless(words, wanted), b" ".join(words)[:200]
