@@ -154,6 +154,9 @@ edge::About Gateways::about(ShardId shard) {
     about.carries_traces = [&member] {
         return member.known_catalogue()->level >= kv::Level::Collections;
     };
+    about.has_newer_commands = [&member] {
+        return member.known_catalogue()->level >= kv::Level::Packs;
+    };
     about.process = [&node, &member] {
         edge::Process process = describe_process();
         process.cache = node.cache_use();

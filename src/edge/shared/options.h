@@ -98,6 +98,12 @@ struct About {
     std::string incarnation;  // of the cluster
     // Whether all nodes can read a command with a trace. Empty: they can.
     std::function<bool()> carries_traces;
+    // Whether the cluster may run the commands that came after Redis 7.0. Empty: it may.
+    std::function<bool()> has_newer_commands;
+    // Clients choose their commands by this version, so it must not promise any that are refused.
+    std::string_view redis_version() const {
+        return !has_newer_commands || has_newer_commands() ? kRedisVersion : "7.0.15";
+    }
     std::function<std::string()> replication;  // lines "name:value\r\n"; on this shard
     std::function<Process()> process;          // empty: nothing is known of it
     const Counter* expired = nullptr;          // keys that the groups led here found expired
