@@ -88,8 +88,9 @@ void RdbSender::on_opened(kv::Reply opened) {
 void RdbSender::go_on() {
     unsent_ = client_.connection->unsent();
     progressed_ = client_.gateway.now();
+    // A closed connection has only a few seconds to send its rest, so the end waits for the client.
     if (!wish_.has_functions && (!wish_.has_keys || group_ == views_.groups().size()))
-        return finish();
+        return unsent_ > 0 ? wait_for_client() : finish();
     unsent_ > kRdbUnsentMost ? wait_for_client() : read();
 }
 
