@@ -236,8 +236,13 @@ void Remote::carry_over(std::vector<kv::Write>& writes, Result& result) {
     const auto is_carried = [&carried](const kv::Write& write) {
         return kv::is_element(write.key.view()) && carried.contains(id_in(write.key));
     };
+    // A script may run again after this, so `known_` has to stay as it was fetched.
+    std::map<Bytes, Bytes> changed;
+    for (const auto& [key, value] : known_)
+        if (kv::is_element(key.view()) && carried.contains(id_in(key)))
+            changed.emplace_hint(changed.end(), key, value);
     for (const kv::Write& write : writes)
-        if (is_carried(write)) apply(write, known_);
+        if (is_carried(write)) apply(write, changed);
     std::vector<kv::Write> elements;
     uint16_t number = kLastNumber;
     for (auto& [id, head] : carried) {
@@ -251,8 +256,8 @@ void Remote::carry_over(std::vector<kv::Write>& writes, Result& result) {
         for (const kv::Space space : kv::element_spaces()) {
             const Bytes from = kv::element_prefix(space, old.key, id);
             const Bytes to = kv::element_prefix(space, head->key, new_id.view());
-            for (auto it = known_.lower_bound(from);
-                 it != known_.end() && it->first.view().starts_with(from.view()); ++it)
+            for (auto it = changed.lower_bound(from);
+                 it != changed.end() && it->first.view().starts_with(from.view()); ++it)
                 elements.push_back(
                     {kv::element_key(to, it->first.view().substr(from.size())), it->second});
         }

@@ -202,6 +202,15 @@ def test_the_queue_commands_of_a_transaction_and_of_its_script_keep_their_order(
     assert [fields(message)["body"] for message in taken] == [b"1", b"2", b"3"]
 
 
+def test_a_repeated_run_does_not_see_the_writes_to_a_collection_that_it_moved(client):
+    client.call("SADD", "large", *(f"member:{number}" for number in range(2000)))
+    script = "local added = redis.call('sadd', 'large', 'new') "
+    script += "redis.call('rename', 'large', 'app:large') return added"
+    whole = [("MULTI",), ("EVAL", script, 0), ("QUEUE.PUT", "renamed", 1), ("EXEC",)]
+    assert pipeline(client, *whole)[-1][0] == 1
+    assert client.call("SCARD", "app:large") == len(client.call("SMEMBERS", "app:large")) == 2001
+
+
 def test_rights_hold_for_undeclared_keys_and_queues(node, client):
     client.call("ACL", "SETUSER", "shop", "on", ">pw", "+@all", "-@admin", "~shop:*", "~app:shop:*")
     script = "redis.call('incr', 'app:shop:tries') " + CALL
