@@ -71,7 +71,9 @@ bool RemoteScript::serves(std::string_view user_key) {
     if (groups_.contains(Bytes::literal(user_key))) return true;
     const auto& [key, group] =
         *groups_.emplace(Bytes::copy(user_key), places_.of_key(user_key)).first;
+    const bool is_first = asked_.empty();
     claim(key, group);
+    if (is_first) guess();  // get() will take the key for absent
     return true;
 }
 

@@ -82,7 +82,11 @@ port::Task<ScriptAttempt::Failure> ScriptAttempt::lock_footprint(across::Claims 
 
 port::Task<ScriptAttempt::Failure> ScriptAttempt::lock_more(across::Claims claims) {
     if (!note_claims(claims)) co_return kv::Reply::error(kLocked);
-    if (claims.empty()) co_return std::nullopt;
+    if (claims.empty()) {
+        // The next run may need no answer either, and the clock advances only between turns.
+        co_await port::sleep(all_.shard, microseconds(1));
+        co_return std::nullopt;
+    }
     ++extensions_;
     std::vector<Part> parts;
     for (auto& [group, claim] : claims)

@@ -111,6 +111,11 @@ def test_a_script_follows_long_chains_and_long_lists_of_keys(client):
     assert client.call("EXISTS", "long", "long:0", "long:4999") == 0
 
 
+def test_a_guess_about_the_first_key_does_not_keep_a_script_waiting(client):
+    client.call("SET", "app:there", 1)
+    assert client.call("EVAL", "while not redis.call('get', 'app:there') do end return 1", 0) == 1
+
+
 def test_a_lua_error_keeps_the_writes_and_expiry_follows_the_clock(client):
     failing = "for key = 1, 8 do redis.call('set', 'kept:' .. key, 1, 'EX', 100) end error('stop')"
     failure, *lives = pipeline(client, ("EVAL", failing, 0), ("TTL", "kept:1"), ("TTL", "kept:8"))
