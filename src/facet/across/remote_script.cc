@@ -144,6 +144,7 @@ void RemoteScript::want_small_collections() {
 }
 
 void RemoteScript::expect(uint64_t work) {
+    if (is_killed_.load(std::memory_order_relaxed)) throw Missed{};
     work_ += work;
     if (host_->is_on_loop && work_ > kLoopWork) throw kv::MustWait{.is_long = true};
     if (guessed_at_ && work_ > 2 * *guessed_at_ + kGuessedWork) throw Missed{};
@@ -217,6 +218,10 @@ std::optional<Remote::Result> RemoteScript::run(kv::ScriptHost& host) {
         result = evaluate(random_);
     } catch (const kv::MustWait&) {
         was_long_ = true;
+    }
+    if (is_killed_) {
+        calls_.clear();
+        return Result{kv::Reply::error(kv::kKilled)};
     }
     if (MUTANT(across_script_ignores_undeclared)) claims_.clear();
     // Keys come first, because a guess about a key may have led to a call.

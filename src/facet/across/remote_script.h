@@ -55,6 +55,8 @@ public:
     // Returns nullopt if the script has to run again. After a result, calls() has the calls that
     // take effect with it.
     std::optional<Result> run(kv::ScriptHost& host);
+    // Ends the present run and all later ones with an error. Any thread may call it.
+    void kill() { is_killed_ = true; }
 
 private:
     // A command of the batch on a queue or a topic.
@@ -94,6 +96,7 @@ private:
     std::vector<int64_t> times_;
     size_t missed_collections_ = 0, missed_ranges_ = 0;
     bool was_long_ = false, lacks_replies_ = false;
+    std::atomic<bool> is_killed_ = false;
     // Of the present or the last run.
     kv::ScriptHost* host_ = nullptr;
     std::vector<FacetCall> calls_;

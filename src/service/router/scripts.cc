@@ -113,13 +113,14 @@ void Router::end_together(std::map<uint64_t, Parked> scripts, Instant begun,
     look_again(stream);
     kv::Reply& reply = outcome.reply;
     const bool is_done = reply.kind == kv::Reply::Kind::Array;
-    const bool is_unknown =
-        reply.text.view() == execute::kUnknown || reply.text.view() == execute::kUnknownResult;
+    const std::string_view error = reply.text.view();
+    const bool is_final =
+        error == execute::kUnknown || error == execute::kUnknownResult || error == kv::kKilled;
     const Duration served = outcome.evidence.leader ? taken : Duration();
     held.served += served;
     outcome.evidence.group = {};
     for (size_t i = 0; auto& [serial, what] : scripts) {
-        if (!is_done && !is_unknown) {
+        if (!is_done && !is_final) {
             what.runs_alone = true;
             what.deadline += served;
             park(serial, std::move(what));

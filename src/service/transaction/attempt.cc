@@ -1,6 +1,7 @@
 #include "service/transaction/attempt.h"
 
 #include "base/mutant.h"
+#include "facet/script/call.h"
 
 namespace asterias::txn {
 namespace {
@@ -48,9 +49,18 @@ void Attempts::keep_alive() {
     for (auto& [id, one] : running) {
         if (exchange.now() < one.next_keep) continue;
         one.next_keep = exchange.now() + kKeepInterval;
+        Step keep{.what = What::Keep, .id = id};
+        if (one.busy_at && exchange.now() >= *one.busy_at) keep.data = Bytes::literal("busy");
         for (const GroupId group : one.groups)
-            exchange.tell(group, {.what = What::Keep, .id = id});
+            exchange.tell(group, keep, [kill = one.kill](const execute::Outcome& outcome) {
+                if (kill && is_error(outcome.reply, kv::kKilled)) kill();
+            });
     }
+}
+
+void Attempts::kill_scripts() {
+    for (const auto& [id, one] : running)
+        if (one.kill) one.kill();
 }
 
 Attempt::Attempt(Attempts& all, const Transaction& transaction, GroupId anchor, bool in_order)

@@ -46,12 +46,16 @@ struct Attempts {
     struct Running {
         Instant next_keep;
         std::vector<GroupId> groups;
+        // Of a script that is being run: when it passes busy-reply-threshold, and how to end it.
+        std::optional<Instant> busy_at{};
+        std::function<void()> kill{};
     };
     std::map<Id, Running> running{};
     size_t fetched_bytes = 0;
 
     // Tells the groups of those that take long that their coordinator is alive.
     void keep_alive();
+    void kill_scripts();
 };
 
 class Attempt {

@@ -27,7 +27,10 @@ public:
     Resolver& resolver() { return resolver_; }
     void tick();
     // All that runs ends soon, and answers nobody.
-    void close() { exchange_.close(); }
+    void close() {
+        attempts_.kill_scripts();
+        exchange_.close();
+    }
 
 private:
     port::Task<> serve(execute::Request request, std::shared_ptr<const router::Catalogue> routes,

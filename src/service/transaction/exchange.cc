@@ -74,7 +74,11 @@ port::Task<execute::Outcome> Exchange::wait_for(Start start) {
 }
 
 void Exchange::tell(GroupId group, const Step& step) {
-    if (!is_closed_) send({group, command_of(step)}, now() + kStepTime, [](execute::Outcome) {});
+    tell(group, step, [](execute::Outcome) {});
+}
+
+void Exchange::tell(GroupId group, const Step& step, execute::Completion done) {
+    if (!is_closed_) send({group, command_of(step)}, now() + kStepTime, std::move(done));
 }
 
 void Exchange::close() {

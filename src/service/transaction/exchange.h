@@ -33,6 +33,8 @@ public:
     port::Task<execute::Outcome> wait_for(Start start);
     // Nobody waits for the answer.
     void tell(GroupId group, const Step& step);
+    // `done` may be called after close().
+    void tell(GroupId group, const Step& step, execute::Completion done);
 
     const router::Router& router() const { return router_; }
     void close();

@@ -56,12 +56,19 @@ port::Task<std::optional<execute::Outcome>> ScriptAttempt::run() {
     if (Failure refusal = refusal_for(anchor_)) co_return give_up(std::move(*refusal));
     const auto script = std::make_shared<across::RemoteScript>(
         transaction_.command, transaction_.places, all_.shard.entropy().next());
+    Attempts::Running& running = all_.running.at(id_);
+    running.kill = [weak = std::weak_ptr(script)] {
+        if (const auto killed = weak.lock()) killed->kill();
+    };
     Failure failure = co_await lock_footprint(script->take_claims());
     while (!failure) {
         failure = co_await fetch(*script);
         if (failure) break;
         const Instant began = exchange_.now();
+        if (const uint32_t threshold_ms = hosts_.settings().busy_after_ms)
+            running.busy_at = began + milliseconds(threshold_ms);
         std::optional<across::Remote::Result> result = co_await hosts_.run(script);
+        running.busy_at.reset();
         credit(exchange_.now() - began);
         if (result) co_return co_await conclude(std::move(*result), !script->calls().empty());
         if (exchange_.now() >= transaction_.deadline || exchange_.is_closed()) {

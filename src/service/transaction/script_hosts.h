@@ -28,6 +28,7 @@ public:
     // Runs the script once, on another thread if it is long.
     port::Task<std::optional<across::Remote::Result>> run(
         std::shared_ptr<across::RemoteScript> script);
+    execute::ScriptSettings settings() const { return answers_.settings(); }
     void publish(const std::vector<kv::Published>& published);
 
 private:

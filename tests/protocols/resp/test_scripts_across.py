@@ -116,6 +116,16 @@ def test_a_guess_about_the_first_key_does_not_keep_a_script_waiting(client):
     assert client.call("EVAL", "while not redis.call('get', 'app:there') do end return 1", 0) == 1
 
 
+def test_script_kill_ends_a_script_over_partitions(node, client):
+    endless = "redis.call('set', KEYS[1], 1) redis.call('set', KEYS[2], 1) while 1 do end"
+    node.call("CONFIG", "SET", "lua-time-limit", 10)
+    client.send(encode("EVAL", endless, 2, "killed", "app:killed"))
+    poll(lambda: send(node.resp, [("SCRIPT", "KILL")]) == ["OK"], 30, "the script is busy")
+    node.call("CONFIG", "SET", "lua-time-limit", 5000)
+    assert "killed" in str(client.reply())
+    assert client.call("EXISTS", "killed", "app:killed") == 0
+
+
 def test_a_lua_error_keeps_the_writes_and_expiry_follows_the_clock(client):
     failing = "for key = 1, 8 do redis.call('set', 'kept:' .. key, 1, 'EX', 100) end error('stop')"
     failure, *lives = pipeline(client, ("EVAL", failing, 0), ("TTL", "kept:1"), ("TTL", "kept:8"))

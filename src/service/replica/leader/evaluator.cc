@@ -147,7 +147,9 @@ void Evaluator::submit(Incoming&& request) {
     if (kv::is_backup_step(command, kv::CutStep::Release) ||
         kv::is_backup_step(command, kv::ViewStep::Close))
         spans_.backup_views().hold().end(command.number2);
-    if (kv::kills_script(command) && scripting_.long_scripts().take_kill(request.origin)) return;
+    if (kv::kills_script(command) &&
+        scripting_.long_scripts().take_kill(request.origin, locks_.kill_scripts()))
+        return;
     request.arrived = group_.now();
     queue_.submit(std::move(request));
 }

@@ -5,6 +5,7 @@
 #include "core/store/items.h"
 #include "core/transaction/participant.h"
 #include "facet/all/evaluate.h"
+#include "facet/script/call.h"
 #include "service/execute/execute.h"
 #include "service/replica/limits.def"
 
@@ -83,8 +84,14 @@ std::optional<kv::Evaluation> Locks::evaluate(const kv::Command& command,
     const auto answer = [](kv::Reply reply) { return kv::Evaluation{std::move(reply), {}}; };
     const auto step = txn::step_of(command);
     if (!step) return answer(kv::Reply::error(txn::kNoStep));
-    if (const auto known = heard_.find(step->id); known != heard_.end() && step->what != Settle)
-        known->second.last = group_.now();
+    if (const auto known = heard_.find(step->id); known != heard_.end() && step->what != Settle) {
+        Heard& heard = known->second;
+        heard.last = group_.now();
+        if (heard.is_killed && (step->what == Keep || step->what == Stage))
+            return answer(kv::Reply::error(kv::kKilled));
+        heard.busy_until =
+            step->what == Keep && !step->data.empty() ? heard.last + kPatience : Instant();
+    }
     if (step->what == Fetch) return std::nullopt;
     if (step->what == Keep) return answer(kv::Reply::ok());
     if (step->what == List) {
@@ -130,6 +137,14 @@ bool Locks::has_doubted_lock() const {
     return std::ranges::any_of(heard_, [this](const auto& one) {
         return group_.now() - one.second.first > kPatience && ledger().intent(one.first);
     });
+}
+
+bool Locks::kill_scripts() {
+    bool has_killed = false;
+    for (auto& [id, heard] : heard_)
+        if (!heard.is_killed && group_.now() < heard.busy_until)
+            has_killed = heard.is_killed = true;
+    return has_killed;
 }
 
 void Locks::suspect(NodeId coordinator) {

@@ -23,9 +23,9 @@ void LongScripts::remove(const kv::ScriptHost& host) {
     answer_kills();
 }
 
-bool LongScripts::take_kill(const Origin& origin) {
+bool LongScripts::take_kill(const Origin& origin, bool has_killed) {
     if (!group_.leading || group_.stopped() || kills_.size() >= kWaitingKillsMost) return false;
-    kills_.push_back({last_serial_, origin});
+    kills_.push_back({last_serial_, origin, has_killed});
     answer_kills();
     return true;
 }
@@ -38,7 +38,7 @@ bool LongScripts::is_busy(const Script& script) const {
 
 void LongScripts::answer_kills() {
     for (const Kill& kill : std::exchange(kills_, {})) {
-        bool has_killed = false, waits = false;
+        bool has_killed = kill.has_killed, waits = false;
         for (const Script& script : scripts_) {
             if (script.serial > kill.up_to_serial || script.host->is_killed) continue;
             if (is_busy(script)) has_killed = script.host->is_killed = true;

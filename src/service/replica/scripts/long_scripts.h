@@ -22,8 +22,8 @@ public:
 
     void add(const Origin& origin, std::shared_ptr<kv::ScriptHost> host);
     void remove(const kv::ScriptHost& host);
-    // Returns true if this object answers the SCRIPT KILL.
-    bool take_kill(const Origin& origin);
+    // Returns true if this object answers the SCRIPT KILL. `has_killed`: it has ended another script.
+    bool take_kill(const Origin& origin, bool has_killed);
     void tick(const port::PooledDeque<Incoming>& waiting);
     // The waiting commands whose deadline is not later than this are to be refused.
     std::optional<Instant> refuses_until() const;
@@ -39,6 +39,7 @@ private:
     struct Kill {
         uint64_t up_to_serial;
         Origin origin;
+        bool has_killed;
     };
 
     bool is_busy(const Script& script) const;
