@@ -125,7 +125,8 @@ void Socket::start_linger_round(unsigned round) {
     linger_timer_ =
         net_.shard().timers().after(net_.shard().common().options.linger, [this, round] {
             const bool still_answers = discarded_ > 0 && discarded_ <= kAnswerBytesMax;
-            still_answers&& round < kRoundsMax ? start_linger_round(round + 1) : close_descriptor();
+            if (still_answers && round < kRoundsMax) return start_linger_round(round + 1);
+            close_descriptor();
         });
 }
 
