@@ -136,6 +136,12 @@ def test_a_full_disk_keeps_no_user_right_or_password_alive(small):
     poll(lambda: small.call("AUTH", "u2", "new") == "OK", SECONDS, "the new password")
     assert [small.call("AUTH", user, "old").code for user in ("u0", "u2")] == 2 * ["WRONGPASS"]
     assert b"no permissions" in small.call("ACL", "DRYRUN", "u1", "SET", "k", "v")
+    # A series of changes ends before it has used up the space for deletions.
+    poll(lambda: not small.has_room(), SECONDS, "a full disk")
+    keys = [f"~{number:0900}" for number in range(200)]
+    changes = (("ACL", "SETUSER", "u1", "resetkeys", f"~{n}", *keys) for n in range(60))
+    assert not all(small.accepts(*change) for change in changes)
+    assert small.accepts("DEL", "probe")
 
 
 def test_a_restore_that_has_stopped_at_a_full_disk_can_be_cancelled(small):

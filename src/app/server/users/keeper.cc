@@ -326,13 +326,12 @@ port::Task<Result<std::optional<UserKeeper::Stored>>> UserKeeper::try_to_store(
     const users::Surroundings around{rights::vocabulary(), configured, now().millis() / 1000};
     const uint64_t random = home().entropy().next();
     Stored stored;
-    // A full disk must not keep a leaked password or a wrong right alive.
-    bool may_use_reserve = false;
+    bool adds_users = false;
     const auto write = [&]() -> Result<users::Written> {
         const users::Table after = TRY(checked_change(before->table, change, around));
         const size_t had = before->table.users.size();
         stored.removed = had - std::min(had, after.users.size());
-        may_use_reserve = after.users.size() <= had;
+        adds_users = after.users.size() > had;
         return users::written(recorded.catalogue, *before, after, random);
     };
     const users::Written written = CO_TRY(co_await on_thread(pages_thread_, write));
@@ -342,8 +341,17 @@ port::Task<Result<std::optional<UserKeeper::Stored>>> UserKeeper::try_to_store(
         stored.page_bytes += page.size();
         at_hand_[number] = page;
     }
-    const auto is_stored =
-        co_await store_with_pages(access(), recorded.version, written, may_use_reserve);
+    auto is_stored = co_await store_with_pages(access(), recorded.version, written, false);
+    if (is_stored.value_or(false)) reserve_used_ = 0;
+    // A full disk must not keep a leaked password or a wrong right alive. But an import or a series
+    // of changes must leave room for the deletions that end the shortage.
+    if (!is_stored && is_disk_full(is_stored.error()) && !adds_users) {
+        const size_t bytes = stored.page_bytes + encode(written.catalogue).size();
+        if (reserve_used_ + bytes <= kUserReserveBytesMax) {
+            reserve_used_ += bytes;
+            is_stored = co_await store_with_pages(access(), recorded.version, written, true);
+        }
+    }
     if (is_stored ? *is_stored : is_stored.error().code == Errc::Timeout)
         report_lost_pages(*before);
     if (!is_stored) co_return std::unexpected(is_stored.error());

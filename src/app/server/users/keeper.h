@@ -101,6 +101,7 @@ private:
     bool lacks_pages_ = false, has_started_ = false, has_write_failed_ = false;
     Turns following_, storing_;
     size_t orders_ = 0;
+    size_t reserve_used_ = 0;  // bytes of the changes since the last one that found room
     bool is_watching_ = false;
     std::atomic<bool> stops_ = false;
     std::optional<runtime::Workers> thread_, pages_thread_;  // made when they are needed

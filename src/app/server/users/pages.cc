@@ -130,6 +130,8 @@ Bytes answer_for_pages(const users::Pages& held, const Bytes& question) {
     return out.take();
 }
 
+bool is_disk_full(const Error& error) { return error.context == kNoRoom; }
+
 // While the catalogue keeps its version, it names none of the keys that are set here.
 port::Task<Result<bool>> store_with_pages(node::ClusterAccess& access, int64_t version,
                                           const users::Written& written, bool may_use_reserve) {
@@ -165,7 +167,7 @@ port::Task<Result<bool>> store_with_pages(node::ClusterAccess& access, int64_t v
             on_system_key(kv::Op::Del, users::page_key(number, users::id_of_page(page) ^ 1)));
     commands.push_back(setting_of(catalogue::kRecordKey, catalogue::encode(written.catalogue)));
     const auto stored = co_await run_in_system(access, std::move(commands), may_use_reserve);
-    if (!stored && stored.error().context == kNoRoom) co_return std::unexpected(stored.error());
+    if (!stored && is_disk_full(stored.error())) co_return std::unexpected(stored.error());
     if (!stored)
         co_return fail(Errc::Timeout,
                        "the change may or may not take effect; the list of users shows it");

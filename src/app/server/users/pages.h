@@ -24,5 +24,6 @@ Bytes answer_for_pages(const users::Pages& held, const Bytes& question);
 // deletion. Errors: Timeout (the outcome is unknown); Unavailable.
 port::Task<Result<bool>> store_with_pages(node::ClusterAccess& access, int64_t version,
                                           const users::Written& written, bool may_use_reserve);
+bool is_disk_full(const Error& error);
 
 }  // namespace asterias::app
