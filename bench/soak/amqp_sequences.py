@@ -4,7 +4,7 @@ A sequence has two queues with random arguments, and a queue for the dead letter
 each step the client waits until the broker is quiet. The sequences avoid what RabbitMQ leaves to
 chance, and the differences that docs/guide/rabbitmq.md lists:
 1. A channel consumes from one queue, and all consumers have different priorities.
-2. A message with a TTL of 0 goes only to an empty queue.
+2. A message with a TTL of 0 goes only to an empty queue, to which no other message can return.
 3. A transaction meets no queue with a limit, and no deletion. It settles at most once, at its end.
 4. A global prefetch is for one consumer, and is not set while the channel holds a basic.get.
 5. No message returns to a queue that drops messages and has consumers.
@@ -235,7 +235,7 @@ class Player:
         if channel.settling:
             return
         is_alone = not channel.has_transactions and not any(n for n, _ in self.depths.values())
-        if expiration == "0" and not is_alone:
+        if expiration == "0" and (not is_alone or any(c.held for c in self.channels.values())):
             expiration = None
         headers = {copy: ["b"]} if copy else None
         properties = pika.BasicProperties(priority=priority, expiration=expiration, headers=headers)
