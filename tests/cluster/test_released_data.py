@@ -10,6 +10,7 @@ from _cli import asterias
 from _kafka import read_all, servers
 from _locks import fields, surely
 from _released import FOLDER, Released, unpack_backups
+from _resp import send
 from _tap import poll
 from paho.mqtt import subscribe
 
@@ -31,6 +32,8 @@ def move_to_packs(cluster):
     surely(cluster.nodes[1], "FILE.PUT", "photos/early", noise(2 * _s3.MIB))
     asterias(cluster.nodes[1], "verify", "@files")
     assert not any(holds(one, "**/*.pack") or holds(one, "*-bulk") for one in cluster.nodes)
+    documents = ("JSON.MSET", "doc", "$", 1, "wide:doc", "$", 1)  # evaluated at the coordinator
+    poll(lambda: "finalize" in str(send(cluster.nodes[1].resp, [documents])), 60, "a refusal")
     cluster.finalize()
     poll(lambda: all(holds(one, "**/*.pack") for one in cluster.nodes), 60, "the first packs")
     cluster.restart(*cluster.nodes)

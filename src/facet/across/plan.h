@@ -16,6 +16,7 @@
 #include <variant>
 
 #include "core/store/command.h"
+#include "core/store/level.h"
 
 namespace asterias::across {
 
@@ -25,6 +26,7 @@ struct Places {
     std::function<std::vector<GroupId>(const kv::Command&)> of_keyless;
     // All groups that may have keys with this beginning.
     std::function<std::vector<GroupId>(std::string_view prefix)> of_prefix{};
+    kv::Level level = kv::kNewestLevel;  // of the formats that all groups may store
 
     // The group of the command's first key. Requires: it has one.
     GroupId of_first_key(const kv::Command& command) const;

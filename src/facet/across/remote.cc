@@ -301,6 +301,7 @@ std::optional<Remote::Result> Remote::evaluate(uint64_t random) {
                                   .revision = {},
                                   .view = this,
                                   .random = random,
+                                  .level = places_.level,
                                   .wants_notices = true};
         distribute(evaluate_command(context), result);
         return result;

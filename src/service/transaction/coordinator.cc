@@ -20,8 +20,10 @@ across::Places places_in(const std::shared_ptr<const router::Catalogue>& routes)
             groups.push_back(holder.group);
         return groups;
     };
+    // No command crosses groups below Level::Sections.
     return {[routes](std::string_view key) { return routes->holder_of(key).group; }, of_keyless,
-            [routes](std::string_view prefix) { return routes->groups_with(prefix); }};
+            [routes](std::string_view prefix) { return routes->groups_with(prefix); },
+            routes->has_crossing_scripts ? kv::Level::Packs : kv::Level::Sections};
 }
 
 bool may_be_read_twice(const Transaction& transaction) {
