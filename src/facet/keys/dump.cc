@@ -50,8 +50,11 @@ Reply restore(Run& run) {
     Run filling(run.c, run.keyspace(), run.keys, records, run.context, run.allowance, run.elements);
     constexpr uint64_t kByteWork = 64;  // a few bytes can encode an element
     run.elements.expect(run.c.values[0].size() * kByteWork);
-    if (!run.is_past(empty) && !operations_of(*type).fill(filling, *dump))
-        return Reply::error(kBadData);
+    const auto filled = run.is_past(empty) ? Result<>() : operations_of(*type).fill(filling, *dump);
+    // Only here is a document compared with its limits, so the error has to name them.
+    if (!filled && *type == Type::Json)
+        return error_of(std::string(kBadData) + ": " + filled.error().context);
+    if (!filled) return Reply::error(kBadData);
     if (exists && filling.writes.empty()) run.remove(0);
     std::ranges::move(filling.writes, std::back_inserter(run.writes));
     return Reply::ok();

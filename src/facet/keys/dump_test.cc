@@ -48,6 +48,13 @@ TEST_F(DumpAndRestore, AStringIsDumpedWholeWhereverItLies) {
     }
 }
 
+TEST_F(DumpAndRestore, TheErrorNamesTheLimitThatADocumentExceeds) {
+    const std::string nested = std::string(128, '[') + std::string(128, ']');
+    rdb::DumpBuilder document(rdb::Type::Json);
+    document.add({.value = nested});
+    EXPECT_TRUE(restore("k", document.payload()).text.view().contains("document-depth-max"));
+}
+
 TEST_F(DumpAndRestore, ARepeatedMemberIsRefusedAndTheOldValueStays) {
     call({"SET", "k", "old"});
     for (const auto type : {rdb::Type::Hash, rdb::Type::Set, rdb::Type::SortedSet})

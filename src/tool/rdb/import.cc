@@ -251,13 +251,20 @@ Result<> Import::write(ImportedValue& value, Queued queued) {
     return {};
 }
 
+// The error names its cause only for a JSON document, which may be valid but beyond a limit.
+std::string why_not_restored(const resp::Value& error) {
+    const size_t cause = error.text.view().find(": ");
+    if (cause == std::string_view::npos) return "its value in the file is invalid";
+    return "its document is refused" + error.text.str().substr(cause);
+}
+
 Result<> Import::flush() {
     const auto replies = TRY(link_.ask_all(std::exchange(commands_, {})));
     for (size_t i = 0; i < replies.size(); ++i) {
         if (replies[i].is_null() || errors::is(replies[i], errors::BusyKey))
             to_compare_.push_back(std::move(to_write_[i]));
         else if (errors::is(replies[i], errors::BadDump))
-            TRY(ledger_.add({database_, to_write_[i].key, "its value in the file is invalid"}));
+            TRY(ledger_.add({database_, to_write_[i].key, why_not_restored(replies[i])}));
         else if (errors::is(replies[i], errors::Coordination))
             TRY(ledger_.add({database_, to_write_[i].key, kNotForRing}));
         else if (replies[i].is_error())
