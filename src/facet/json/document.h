@@ -51,6 +51,27 @@ public:
         });
     }
 
+    // Calls `visit(value)` for each item, and frees each page that it had to read for that.
+    // Requires: `visit` changes nothing, and keeps no value.
+    template <typename Visit>
+    void pass_through(Node& node, const Visit& visit) {
+        pages_.open(node);
+        for (const Value& item : node.items) {
+            work.spend(kValueWork);
+            if (!item.is(Kind::Page)) {
+                visit(item);
+                continue;
+            }
+            const std::optional closed =
+                item.node->is_open ? std::nullopt : std::optional(*item.node);
+            const Workspace::Mark mark = work.mark();
+            pass_through(*item.node, visit);
+            if (!closed) continue;
+            *item.node = Node(*closed);  // a plain copy would keep the memory of the items
+            work.rewind(mark);
+        }
+    }
+
     // A member keeps its name.
     void replace(Node& container, uint64_t position, Value value);
     void insert(Node& array, uint64_t position, Value value);

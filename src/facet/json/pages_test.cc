@@ -105,6 +105,14 @@ TEST_F(JsonPages, AnObjectEqualsItsModel) {
     EXPECT_EQ(unreachable(), 0u);
 }
 
+TEST_F(JsonPages, PagesThatWerePrintedCanBeReadAgain) {
+    const std::string list = "[" + join_text(std::vector<std::string>(2000, "[1]"), ",") + "]";
+    change({"JSON.SET", "k", "$", "[" + list + "]"});
+    EXPECT_TRUE(get("$[0,0]") == "[" + list + "," + list + "]");
+    EXPECT_TRUE(call({"JSON.GET", "k", "$[0][700]", "$[0]"}).text.view() ==
+                R"({"$[0][700]":[[1]],"$[0]":[)" + list + "]}");
+}
+
 TEST_F(JsonPages, AChangeOfOneMemberWritesFewPages) {
     std::string text = "{";
     for (int i = 0; i < 100'000; ++i)

@@ -32,8 +32,9 @@ private:
     void print(const Value& value, size_t depth) {
         if (!value.node || value.node->count == 0) return append(value.text);
         const bool is_object = value.is(Kind::Object);
-        document_.for_each(*value.node, [&](uint64_t position, const Value& item) {
-            append(position > 0 ? "," : is_object ? "{" : "[");
+        std::string_view before = is_object ? "{" : "[";
+        document_.pass_through(*value.node, [&](const Value& item) {
+            append(std::exchange(before, ","));
             begin_line(depth + 1);
             if (is_object) {
                 append(item.name);

@@ -1,4 +1,5 @@
 // What a JSON document does for commands on any key.
+#include "base/check.h"
 #include "core/collection/type_operations.h"
 #include "facet/json/parse.h"
 #include "facet/json/print.h"
@@ -7,9 +8,16 @@ namespace asterias::kv {
 namespace {
 
 void visit_document(Run& run, const Record&, const rdb::Visitor& visit) {
-    rejson::Workspace work(run.elements);
-    rejson::Document document(run, 0, work);
-    visit({.value = rejson::text_reply(document, document.root()).text.view()});
+    std::optional<Bytes> text;
+    try {
+        rejson::Workspace work(run.elements);
+        rejson::Document document(run, 0, work);
+        text = rejson::text_reply(document, document.root()).text;
+    } catch (const rejson::Refusal&) {
+        text.reset();  // no limit refuses to print a whole document, so this one is damaged
+    }
+    CHECK(text.has_value(), "a stored JSON document can be read");
+    visit({.value = text->view()});
 }
 
 Result<> fill_document(Run& run, const rdb::Dump& dump) {
@@ -26,7 +34,8 @@ Result<> fill_document(Run& run, const rdb::Dump& dump) {
         document.store();
         return {};
     } catch (const rejson::Refusal& refusal) {
-        return fail(Errc::Corrupt, refusal.what());
+        const std::string_view why = refusal.what();
+        return fail(Errc::Corrupt, std::string(why.substr(why.starts_with("ERR ") ? 4 : 0)));
     }
 }
 

@@ -69,4 +69,10 @@ std::string_view Workspace::keep(Bytes bytes) {
     return records_.emplace_back(std::move(bytes)).view();
 }
 
+void Workspace::rewind(const Mark& to) {
+    nodes_.resize(to.nodes);
+    records_.resize(to.records);
+    held_ = to.held;
+}
+
 }  // namespace asterias::rejson

@@ -90,6 +90,13 @@ public:
     std::string_view keep(std::string_view text);
     std::string_view keep(Bytes bytes);
 
+    struct Mark {
+        size_t nodes, records, held;
+    };
+    Mark mark() const { return {nodes_.size(), records_.size(), held_}; }
+    // Frees the nodes and records that came after the mark. Requires: nothing refers to them.
+    void rewind(const Mark& to);
+
 private:
     static constexpr uint64_t kAnnouncedLeast = 4 * 1024;
     void announce();
