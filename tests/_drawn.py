@@ -319,6 +319,8 @@ class Draw:
         if how == "more" and not words[0].endswith((b"zrank", b"zrevrank")):  # 7.0 lacks WITHSCORE
             return [*words, p.choice(STRANGE)]
         at = p.randrange(1, len(words))
+        if words[at - 1] == b"aggregate":  # 7.0 lacks COUNT
+            return words
         return [*words[:at], p.choice(STRANGE), *words[at + 1 :]]
 
     def value(self):

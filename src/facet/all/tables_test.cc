@@ -26,7 +26,9 @@ TEST(CommandTables, TheSyntaxOfEachCommandFitsItsArity) {
         EXPECT_EQ(name + words_at_least(syntax), static_cast<size_t>(std::abs(spec.arity)))
             << spec.name;
         const bool is_open = std::ranges::any_of(syntax, varies);
-        EXPECT_EQ(spec.arity < 0, is_open || spec.id == resp::CommandId::Quit) << spec.name;
+        // Redis declares more arguments for these two than it documents.
+        const bool takes_more = spec.name == "quit" || spec.name == "json.merge";
+        EXPECT_EQ(spec.arity < 0, is_open || takes_more) << spec.name;
     }
 }
 

@@ -9,7 +9,7 @@ pytestmark = pytest.mark.together
 
 @pytest.fixture(scope="module")
 def node(start_shared):
-    cluster = start_shared(nodes=1, options=["--databases", 40])
+    cluster = start_shared(nodes=1, options=["--databases", "40"])
     cluster.divide(4)
     return cluster.nodes[0]
 

@@ -131,7 +131,7 @@ def test_redis_cli_helps_and_answers_in_a_terminal(node, tmp_path):
         for line, answer in (
             (b"", b"> "),
             (b"help set\n", b"Sets a key to a string"),
-            (b"help set\n", b"key value [NX|XX] [GET] [EX seconds|PX milliseconds|"),
+            (b"help set\n", b"IFDNE digest] [GET] [EX seconds|PX milliseconds|"),
             (b"help asterias.request\n", b"client sequence [command [argument [argument ...]]]"),
             (b"set typed 1\n", b"OK"),
             (b"get typed\n", b'"1"'),

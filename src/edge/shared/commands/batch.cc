@@ -169,6 +169,7 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
     const bool is_atomic = queue.rider || std::ranges::any_of(queue.commands, is_of_feature);
     const bool has_routes = std::ranges::any_of(queue.commands, is_routed) &&
                             std::ranges::none_of(queue.commands, joins_alone);
+    bool opens_with_route = true;
     for (Queued& part : queue.commands) {
         if (part.spec->by != CommandClass::Keyed && part.spec->by != CommandClass::Span) {
             // SELECT applies to the later commands. The client's database changes only at the end.
@@ -194,12 +195,16 @@ std::variant<Batch::Prepared, Refused> Batch::prepare(Client& client, std::vecto
         content += content_bytes(made.command);
         if (content > transaction_bytes_max(gateway))
             return Refused{too_long(transaction_bytes_max(gateway))};
+        if (command.batch.empty()) opens_with_route = is_routed(part);
         batch.parts_.emplace_back(Stored{made.show, part.spec});
         command.batch.push_back(std::move(made.command));
     }
     if (queue.rider) command.batch.push_back(std::move(*queue.rider));
     if (command.request.client.empty()) return prepared;
-    if (has_routes && !command.first_key()) command.batch.push_back(anchor_of(command.request));
+    if (has_routes && watched.empty() && (opens_with_route || command.batch.front().keys.empty())) {
+        command.batch.insert(command.batch.begin(), anchor_of(command.request));
+        batch.next_stored_ = 1;  // the client has not asked for the anchor's reply
+    }
     batch.replies_of_numbered_ = command.batch.size() - watched.size();
     return prepared;
 }
