@@ -142,8 +142,10 @@ void Wait::run() {
 // The keys are then rotated, so that the wrong key does not hide the next one.
 bool Wait::found_nothing(kv::Reply& reply) {
     if (spec_.lists_streams()) {
+        // XNACK and XCLAIM make an entry idle without an event.
+        constexpr Duration kPauseMost = milliseconds(250);
         if (const auto pause = kv::pause_before_claim(reply))
-            claim_timer_.start(*pause, [this] {
+            claim_timer_.start(std::min(*pause, kPauseMost), [this] {
                 if (ticket_ && wants_change()) call();
             });
         return kv::must_wait_for_stream(command_, reply);
