@@ -34,8 +34,7 @@ Result<> fill_document(Run& run, const rdb::Dump& dump) {
         document.store();
         return {};
     } catch (const rejson::Refusal& refusal) {
-        const std::string_view why = refusal.what();
-        return fail(Errc::Corrupt, std::string(why.substr(why.starts_with("ERR ") ? 4 : 0)));
+        return fail(Errc::Corrupt, refusal.what());
     }
 }
 

@@ -48,8 +48,8 @@ public:
     // How long this leader has had its oldest unfinished transaction.
     Duration oldest() const;
     bool has_doubted_lock() const;  // one that is older than kPatience
-    // SCRIPT KILL, for the busy scripts of coordinators that hold a lock here. They learn of it from
-    // the reply to their next Keep or Stage. Returns false if there is none.
+    // SCRIPT KILL, for the busy scripts of coordinators that hold a lock here. They learn of it
+    // from the reply to their next Keep or Stage. Returns false if there is none.
     bool kill_scripts();
     void suspect(NodeId coordinator);
     void tick();

@@ -22,7 +22,7 @@ public:
 
     void add(const Origin& origin, std::shared_ptr<kv::ScriptHost> host);
     void remove(const kv::ScriptHost& host);
-    // Returns true if this object answers the SCRIPT KILL. `has_killed`: it has ended another script.
+    // Returns true if this object answers the SCRIPT KILL. `has_killed`: another script has ended.
     bool take_kill(const Origin& origin, bool has_killed);
     void tick(const port::PooledDeque<Incoming>& waiting);
     // The waiting commands whose deadline is not later than this are to be refused.
