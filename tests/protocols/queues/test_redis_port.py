@@ -58,17 +58,17 @@ def test_a_transaction_with_a_queue_command_is_all_or_nothing(cluster):
 
 
 @pytest.mark.cluster(nodes=1)
-def test_keys_and_scripts_never_reach_the_queues(cluster):
+def test_commands_on_keys_never_reach_the_queues(cluster):
     node = cluster.nodes[0]
     put = ["QUEUE.PUT", "q", "m"]
     script = ["EVAL", "return redis.call('del', 'store')", 0]
     assert transaction(node, put, script)[1] == 0
     assert transaction(node, ["SET", "store", 1], put, ["GET", "store"], ["FLUSHALL"])[2] == b"1"
-    assert code_of(surely(node, "EVAL", "return redis.call('queue.put', 'q', 'm')", 0)) == "ERR"
+    surely(node, "EVAL", "return redis.call('queue.put', 'q', 'm')", 0)
     numbered = ["ASTERIAS.REQUEST", "me", 1, *put]
     assert surely(node, *numbered) == surely(node, *numbered)
     assert surely(node, "DBSIZE") == 0
-    assert len(bodies(node, "q")) == 3
+    assert len(bodies(node, "q")) == 4
 
 
 @pytest.mark.cluster(nodes=3)

@@ -37,13 +37,14 @@ COMMANDS = [
         file.buckets vhost.list vhost.getmeta
         role wait waitaof sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|help
         sentinel|master sentinel|masters sentinel|myid sentinel|replicas sentinel|sentinels
-        sentinel|slaves
+        sentinel|slaves json.debug|help module|help
         asterias.keys asterias.consistency asterias.evidence"""),
     (WRITERS, "lease.grant lease.renew lease.revoke"),
     # They read the keys or channels that they name, or all keys.
     (READERS, """
         asterias.backup asterias.expect asterias.feed bitcount bitfield_ro bitpos dbsize dump
-        digest
+        digest json.arrindex json.arrlen json.debug|memory json.get json.mget json.objkeys
+        json.objlen json.resp json.strlen json.type
         eval_ro evalsha_ro exists expiretime fcall_ro geodist geohash geopos georadius_ro
         georadiusbymember_ro geosearch get getbit getrange hexists hexpiretime hget hgetall
         hkeys hlen hmget hpexpiretime hpttl hrandfield hscan hstrlen httl hvals lcs lindex
@@ -63,6 +64,9 @@ COMMANDS = [
     (ADMIN, WRITES := """
         asterias.apply
         delex increx msetex xackdel xcfgset xdelex xidmprecord xnack
+        json.arrappend json.arrinsert json.arrpop json.arrtrim json.clear json.del json.forget
+        json.merge json.mset json.numincrby json.nummultby json.numpowby json.set json.strappend
+        json.toggle
         append asterias.request asterias.xmerge bitfield bitop blmove blmpop blpop brpop
         brpoplpush bzmpop bzpopmax bzpopmin copy decr decrby del eval evalsha expire expireat
         fcall geoadd georadius georadiusbymember geosearchstore getdel getex getset hdel
@@ -90,7 +94,7 @@ COMMANDS = [
         client|unblock client|unpause config|resetstat config|set debug flushall
         flushdb function|delete function|flush function|load function|restore latency|doctor
         latency|graph latency|histogram latency|history latency|latest latency|reset monitor
-        replconf sync
+        module|list replconf sync
         amqp.connections amqp.close vhost.setmeta job.run job.cron job.kill job.delete file.bypass
         policy.set policy.delete flow.retry flow.skip proxy.set proxy.delete proxy.list proxy.stats
         pfdebug script|flush slowlog|get slowlog|len slowlog|reset vhost.create vhost.delete
