@@ -145,7 +145,7 @@ bool Wait::found_nothing(kv::Reply& reply) {
         // XNACK and XCLAIM make an entry idle without an event.
         constexpr Duration kPauseMost = milliseconds(250);
         if (const auto pause = kv::pause_before_claim(reply))
-            claim_timer_.start(std::min(*pause, kPauseMost), [this] {
+            claim_timer_.start(std::min<Duration>(*pause, kPauseMost), [this] {
                 if (ticket_ && wants_change()) call();
             });
         return kv::must_wait_for_stream(command_, reply);
