@@ -132,7 +132,7 @@ def test_random_commands_have_the_same_replies_and_redis_loads_their_result(
             found, wanted = (timeless(words, attempt(one, *words)) for one in (ours, theirs))
             assert found == wanted, (number, words)
     file = tmp_path / "ours.rdb"
-    download = [programs / "redis-cli", "-p", str(node.resp[1]), "--rdb", file]
+    download = [str(programs / "redis-cli"), "-p", str(node.resp[1]), "--rdb", str(file)]
     subprocess.run(download, check=True)
     subprocess.run([programs / "redis-check-rdb", file], check=True)
     with redis(file, programs / "redis-server") as loaded:

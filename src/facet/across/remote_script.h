@@ -97,7 +97,7 @@ private:
     size_t missed_collections_ = 0, missed_ranges_ = 0;
     bool was_long_ = false, lacks_replies_ = false;
     std::atomic<bool> is_killed_ = false;
-    // Of the present or the last run.
+    // The following members describe the current run of the script, or else its last run.
     kv::ScriptHost* host_ = nullptr;
     std::vector<FacetCall> calls_;
     size_t matched_ = 0;  // the first calls are those of `answered_`

@@ -42,21 +42,21 @@ int return_kilobytes(lua_State* lua) {
 
 // The state serves later scripts too, so the options that tune the collector have no effect.
 int collect_garbage(lua_State* lua) {
-    enum Option : uint8_t { Collect, Step, Count, SetPause, SetStepMul };
+    enum Option : uint8_t { kCollect, kStep, kCount, kSetPause, kSetStepMul };
     constexpr const char* kOptions[] = {"collect",    "step", "count",   "setpause",
                                         "setstepmul", "stop", "restart", nullptr};
     constexpr int kUsualPercent = 200;
     const int option = luaL_checkoption(lua, 1, "collect", kOptions);
-    if (option == Count) {
+    if (option == kCount) {
         lua_pushnumber(lua, lua_gc(lua, LUA_GCCOUNT, 0) + lua_gc(lua, LUA_GCCOUNTB, 0) / 1024.0);
-    } else if (option == Step) {
+    } else if (option == kStep) {
         spend(lua, kWorkBetweenReports);
         lua_pushboolean(lua, lua_gc(lua, LUA_GCSTEP, 0));
-    } else if (option == Collect) {
+    } else if (option == kCollect) {
         spend(lua, machine_of(lua).used);
         lua_pushinteger(lua, lua_gc(lua, LUA_GCCOLLECT, 0));
     } else {
-        lua_pushinteger(lua, option == SetPause || option == SetStepMul ? kUsualPercent : 0);
+        lua_pushinteger(lua, option == kSetPause || option == kSetStepMul ? kUsualPercent : 0);
     }
     return 1;
 }

@@ -10,7 +10,7 @@ constexpr std::string_view kScriptOvertaken =
     "TRYAGAIN nothing was done: the script has used another partition, a queue or a topic for the "
     "first time, and later commands of its pipeline were under way; send it again";
 
-// Of the scripts of a pipeline that share one transaction.
+// One transaction takes at most this many scripts of a pipeline, with this many keys in all.
 constexpr size_t kScriptsTogether = 128, kKeysTogether = 4096;
 
 bool is_plain_script(const kv::Command& command) {

@@ -46,7 +46,7 @@ struct Attempts {
     struct Running {
         Instant next_keep;
         std::vector<GroupId> groups;
-        // Of a script that is being run: when it passes busy-reply-threshold, and how to end it.
+        // A running script passes busy-reply-threshold at `busy_at`, and `kill` ends it.
         std::optional<Instant> busy_at{};
         std::function<void()> kill{};
     };
