@@ -7,12 +7,12 @@ namespace asterias::replica {
 namespace {
 constexpr port::ScanLimit kResultScannerStep{.entries = 1024, .value_bytes = kv::kResultHeadBytes};
 // A new leader has other work first.
-constexpr int64_t kFirstWalkMs = 600'000, kBetweenWalksMs = 3'600'000;
+constexpr Duration kFirstWalk = seconds(600), kBetweenWalks = seconds(3600);
 }  // namespace
 
 void ResultScanner::reset() {
     ++lead_;
-    next_walk_ms_ = now_ms() + kFirstWalkMs;
+    next_walk_ = now() + kFirstWalk;
     from_ = {};
     reading_ = false;
     held_.clear();
@@ -48,7 +48,7 @@ port::Task<> ResultScanner::step(uint64_t lead) {
 }
 
 void ResultScanner::end_walk() {
-    next_walk_ms_ = now_ms() + kBetweenWalksMs;
+    next_walk_ = now() + kBetweenWalks;
     from_ = {};
     reading_ = false;
 }
@@ -61,7 +61,7 @@ void ResultScanner::give_up(const Error& error) {
 
 bool ResultScanner::is_expired(const Bytes& head) const {
     const int64_t deadline_ms = kv::deadline_of_result(head);
-    return deadline_ms != 0 && deadline_ms <= now_ms();
+    return deadline_ms != 0 && deadline_ms <= group_.parts.shard.clock().wall().millis();
 }
 
 }  // namespace asterias::replica

@@ -1,7 +1,8 @@
 // service/replica/cleanup/result_scanner.h: finds the stored results of requests
 // (kv::RequestResult) that are past their deadline, for a leader, which puts the deletions into the
 // log. A result may stay longer than its deadline, so there is no index: an hourly walk reads the
-// head of each.
+// head of each. The walks follow the monotonic clock. Otherwise a wall clock that is set right would
+// start one at once, and delete a result of the last seconds, whose client is about to retry.
 //
 // A step holds the keys that its scan found, and reads them again. touch() releases a key that is
 // written meanwhile, so the deletion of front() is right at that moment.
@@ -20,7 +21,7 @@ public:
 
     // A lead begins or ends.
     void reset();
-    bool is_due() const { return !reading_ && held_.empty() && now_ms() >= next_walk_ms_; }
+    bool is_due() const { return !reading_ && held_.empty() && now() >= next_walk_; }
     // Begins the next step if it is due. The engine has all that was applied.
     void search();
     // The leader proposes a write of this result.
@@ -35,12 +36,12 @@ private:
     void end_walk();
     void give_up(const Error& error);
     bool is_expired(const Bytes& head) const;
-    int64_t now_ms() const { return group_.parts.shard.clock().wall().millis(); }
+    Instant now() const { return group_.parts.shard.clock().now(); }
 
     Group& group_;
     Applier& applier_;
     uint64_t lead_ = 0;  // a step of an earlier lead is void
-    int64_t next_walk_ms_ = 0;
+    Instant next_walk_{};
     Bytes from_;  // where the walk continues; empty: at the beginning
     bool reading_ = false;
     std::set<Bytes> held_;

@@ -22,8 +22,8 @@ struct Results : testing::Test {
         return b.read("k").text.view() == value;
     }
     void pass_hours(int hours) {
-        b.shard->step_wall(seconds(3600) * hours);
-        b.run_for(seconds(2));
+        b.shard->step_wall(seconds(3600) * (hours - 1));
+        b.run_for(seconds(3602));
     }
     size_t stored() { return count_under(b, kv::request_key(kKeyspace, "")); }
 
@@ -67,6 +67,13 @@ TEST_F(Results, ANumberedResultHoldsForAWeekAndThatOfAnAgentLonger) {
     pass_hours(2);
     EXPECT_EQ(stored(), 2u);
     EXPECT_TRUE(takes_effect("shop", 1));
+}
+
+TEST_F(Results, AJumpOfTheClockStartsNoWalk) {
+    ASSERT_TRUE(takes_effect("shop", 1));
+    b.shard->step_wall(seconds(3600) * 24 * 30);
+    b.run_for(seconds(60));
+    EXPECT_FALSE(takes_effect("shop", 1));
 }
 
 TEST_F(Results, ALaterLeaderDeletesWhatAnEarlierOneStored) {
