@@ -9,6 +9,7 @@
 #include "facet/across/remote_script.h"
 #include "port/engine.h"
 #include "port/sync.h"
+#include "service/execute/execute.h"
 #include "service/pubsub/messages.h"
 #include "service/questions/node_answers.h"
 
