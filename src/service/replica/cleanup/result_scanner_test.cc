@@ -22,8 +22,8 @@ struct Results : testing::Test {
         return b.read("k").text.view() == value;
     }
     void pass_hours(int hours) {
-        b.shard->step_wall(seconds(3600) * (hours - 1));
-        b.run_for(seconds(3602));
+        b.shard->stand_still(seconds(3600) * hours);
+        b.run_for(seconds(2));
     }
     size_t stored() { return count_under(b, kv::request_key(kKeyspace, "")); }
 
