@@ -123,6 +123,14 @@ def test_a_refusal_of_one_group_leaves_nothing_in_the_others(divided):
         assert client.call("KEYS", "*") == [b"bank:b"]
 
 
+@pytest.mark.parametrize("flush", ["FLUSHDB", "FLUSHALL"])
+def test_a_transaction_flushes_default_and_a_younger_keyspace(start_cluster, flush):
+    cluster = start_cluster(nodes=1)
+    cluster.keyspace("create", "young")
+    commands = [("MSET", "a", 1, "young:a", 1), ("MULTI",), (flush,), ("SET", "b", 1), ("EXEC",)]
+    assert send(cluster.nodes[0].resp, [*commands, ("KEYS", "*")])[-1] == [b"b"]
+
+
 @pytest.mark.parametrize("command", [("MGET", "a", "bank:a"), ("SINTER", "a", "bank:a")])
 def test_a_command_whose_keys_are_missing_fails_alone(divided, command):
     transaction = [("MULTI",), ("SINTERCARD", 0, "x"), command, ("EXEC",)]

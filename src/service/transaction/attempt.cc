@@ -16,6 +16,15 @@ Id next_id(Attempts& all) {
     return all.last;
 }
 
+// A group refuses a flush that was planned before its keys last changed their places.
+kv::Command part_of(const Transaction& transaction, const Step& step,
+                    std::vector<kv::Command> batch) {
+    kv::Command command = command_of(step, std::move(batch));
+    command.fence = transaction.command.fence;
+    if (command.spans()) command.generation = transaction.generation;
+    return command;
+}
+
 }  // namespace
 
 bool is_unknown(const kv::Reply& reply) {
@@ -107,10 +116,8 @@ port::Task<Answers> Attempt::prepare(size_t parts) {
     const bool waits = in_order_ || parts == 1;
     const Step step{.what = What::Prepare, .id = id_, .anchor = anchor_, .waits = waits};
     std::vector<Question> questions;
-    for (const auto& [group, batch] : std::span(transaction_.plan.parts()).first(parts)) {
-        questions.push_back({group, command_of(step, batch), transaction_.stream});
-        questions.back().command.fence = transaction_.command.fence;
-    }
+    for (const auto& [group, batch] : std::span(transaction_.plan.parts()).first(parts))
+        questions.push_back({group, part_of(transaction_, step, batch), transaction_.stream});
     Answers answers = co_await ask_in_waves(exchange_, std::move(questions), transaction_.deadline,
                                             waits ? 1 : kWave);
     for (size_t i = 0; i < answers.replies.size(); ++i)
@@ -164,9 +171,8 @@ port::Task<Attempt::Verdict> Attempt::commit_with_last_part(std::vector<kv::Repl
                     .id = id_,
                     .participants = others(),
                     .forgotten = all_.resolver.take_forgotten(anchor_)};
-    Question question{anchor_, command_of(step, transaction_.plan.parts().back().batch),
+    Question question{anchor_, part_of(transaction_, step, transaction_.plan.parts().back().batch),
                       transaction_.stream};
-    question.command.fence = transaction_.command.fence;
     execute::Outcome outcome = co_await exchange_.ask(std::move(question), transaction_.deadline);
     if (outcome.reply.kind != kv::Reply::Kind::Array)
         co_return after_failed_commit(std::move(outcome.reply));

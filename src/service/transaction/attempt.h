@@ -18,7 +18,8 @@ struct Transaction {
     execute::StreamId stream;
     Instant deadline;
     across::Places places;
-    across::Plan plan{};  // empty for a script
+    uint64_t generation = 0;  // of the catalogue that has these places
+    across::Plan plan{};      // empty for a script
 };
 
 struct Answers {

@@ -70,7 +70,8 @@ port::Task<> Coordinator::serve(execute::Request request,
                                 std::shared_ptr<const router::Catalogue> routes,
                                 execute::Completion done) {
     Transaction transaction{std::move(request.command), request.stream,
-                            exchange_.now() + request.remaining, places_in(routes)};
+                            exchange_.now() + request.remaining, places_in(routes),
+                            routes->generation};
     execute::Outcome outcome;
     if (routes->has_crossing_scripts && across::is_scripted(transaction.command)) {
         outcome = co_await decide_script(transaction, *routes);
