@@ -6,6 +6,7 @@
 #include "client/endpoints.h"
 #include "proto/psync/handshake.h"
 #include "tool/rdb/import.h"
+#include "tool/transfer/transfer_link.h"
 #include "tool/transfer/transfer_report.h"
 #include "wire/rdb/output.h"
 
@@ -81,21 +82,6 @@ private:
     const bool tells_deadlines_;  // the server has PEXPIRETIME (Redis 7)
     uint16_t version_ = rdb::kRedis5;
 };
-
-// Parses lines such as "db0:keys=5,expires=0" into a key count per database.
-std::map<uint64_t, uint64_t> databases_in(std::string_view info) {
-    std::map<uint64_t, uint64_t> keys;
-    constexpr std::string_view kKeys = ":keys=";
-    for (const auto part : std::views::split(info, '\n')) {
-        const std::string_view line(part);
-        const size_t at = line.find(kKeys);
-        if (!line.starts_with("db") || at == line.npos) continue;
-        const std::string_view rest = line.substr(at + kKeys.size());
-        if (const auto database = psync::parse_count(line.substr(2, at - 2)))
-            keys[*database] = psync::parse_count(rest.substr(0, rest.find(','))).value_or(0);
-    }
-    return keys;
-}
 
 // Returns the keys of one page, and moves the cursor.
 Result<std::vector<KeyName>> scan_page(Source& source, uint64_t database, std::string& cursor) {

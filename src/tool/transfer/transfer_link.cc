@@ -30,6 +30,19 @@ uint64_t number_at(const resp::Value& reply, size_t item) {
 
 }  // namespace
 
+std::map<uint64_t, uint64_t> databases_in(std::string_view info) {
+    std::map<uint64_t, uint64_t> keys;
+    constexpr std::string_view kKeys = ":keys=";
+    for (const auto part : std::views::split(info, '\n')) {
+        const std::string line(part.begin(), part.end());
+        const size_t at = line.find(kKeys);
+        if (!line.starts_with("db") || at == line.npos) continue;
+        keys[std::strtoull(line.c_str() + 2, nullptr, 10)] =
+            std::strtoull(line.c_str() + at + kKeys.size(), nullptr, 10);
+    }
+    return keys;
+}
+
 std::unexpected<Error> refusal(const resp::Value& reply) {
     return fail(Errc::Conflict, reply.is_error() ? "the cluster refused: " + reply.text.str()
                                                  : "unexpected reply: " + reply.describe());

@@ -5,6 +5,8 @@
 // cluster refuses a command. Threading: one thread.
 #pragma once
 
+#include <map>
+
 #include "tool/transfer/transfer.h"
 
 namespace asterias::app {
@@ -59,6 +61,9 @@ private:
     std::string client_id_;
     uint64_t sequence_ = 0;
 };
+
+// Parses lines of INFO such as "db0:keys=5,expires=0" into a number of keys for each database.
+std::map<uint64_t, uint64_t> databases_in(std::string_view info);
 
 // Returns a Conflict error with the text of the error reply.
 std::unexpected<Error> refusal(const resp::Value& reply);
