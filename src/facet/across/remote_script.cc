@@ -185,10 +185,12 @@ void RemoteScript::answer(std::vector<kv::Reply> replies) {
     lacks_replies_ = false;
 }
 
-int64_t RemoteScript::repeated_time(int64_t micros) {
-    if (next_time_ == kRepeatedTimes) return micros;
-    if (next_time_ == times_.size()) times_.push_back(micros);
-    return times_[next_time_++];
+int64_t RemoteScript::repeated_time(Clock clock, int64_t micros) {
+    std::vector<int64_t>& times = times_[std::to_underlying(clock)];
+    size_t& next = next_times_[std::to_underlying(clock)];
+    if (next == kRepeatedTimes) return micros;
+    if (next == times.size()) times.push_back(micros);
+    return times[next++];
 }
 
 // ------------------------------------------------------------------------------- runs
@@ -210,7 +212,8 @@ std::optional<Remote::Result> RemoteScript::run(kv::ScriptHost& host) {
     host_ = &host;
     host.reach = this;
     calls_.clear();
-    matched_ = next_own_ = next_time_ = call_bytes_ = wanted_bytes_ = 0;
+    matched_ = next_own_ = call_bytes_ = wanted_bytes_ = 0;
+    next_times_ = {};
     work_ = 0;
     guessed_at_.reset();
     std::optional<Result> result;

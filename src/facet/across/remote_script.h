@@ -11,6 +11,7 @@
 // Threading: one owner at a time.
 #pragma once
 
+#include <array>
 #include <set>
 
 #include "facet/across/remote.h"
@@ -76,7 +77,7 @@ private:
     kv::Evaluation evaluate_command(kv::Context context) override;
     kv::Reply call(const kv::Command& script, const kv::Command& command,
                    const resp::Request& words) override;
-    int64_t repeated_time(int64_t micros) override;
+    int64_t repeated_time(Clock clock, int64_t micros) override;
 
     void claim(const Bytes& user_key, GroupId group);
     void claim_whole(const std::vector<GroupId>& groups);
@@ -93,7 +94,7 @@ private:
     std::set<GroupId> whole_;
     std::set<Bytes> asked_;  // the data keys that were wanted
     std::vector<std::pair<FacetCall, kv::Reply>> answered_;
-    std::vector<int64_t> times_;
+    std::array<std::vector<int64_t>, 2> times_;  // for each Clock
     size_t missed_collections_ = 0, missed_ranges_ = 0;
     bool was_long_ = false, lacks_replies_ = false;
     std::atomic<bool> is_killed_ = false;
@@ -101,7 +102,8 @@ private:
     kv::ScriptHost* host_ = nullptr;
     std::vector<FacetCall> calls_;
     size_t matched_ = 0;  // the first calls are those of `answered_`
-    size_t next_own_ = 0, next_time_ = 0, call_bytes_ = 0, wanted_bytes_ = 0;
+    size_t next_own_ = 0, call_bytes_ = 0, wanted_bytes_ = 0;
+    std::array<size_t, 2> next_times_{};
     uint64_t work_ = 0;
     std::optional<uint64_t> guessed_at_;  // the work before the first guess
 };

@@ -15,14 +15,27 @@ constexpr size_t kLogLineBytesMost = 1024;
 constexpr size_t kDescriptionBytesMost = 1024;
 enum LogLevel : uint8_t { kLogDebug, kLogVerbose, kLogNotice, kLogWarning };
 
-// Formats a number with 17 digits, so that it parses back to the same value.
+// Spells a number as Redis 8 does, with the fewest digits that parse back to the same value.
 Bytes word_of_number(double number) {
-    char text[32];
-    const bool is_whole = std::abs(number) < 1e17 && number == std::trunc(number);
-    const auto written =
-        is_whole ? std::to_chars(text, std::end(text), static_cast<int64_t>(number))
-                 : std::to_chars(text, std::end(text), number, std::chars_format::general, 17);
-    return Bytes::copy({text, written.ptr});
+    char text[40];
+    const auto written = [&](auto... value) {
+        return std::string_view(text, std::to_chars(text, std::end(text), value...).ptr);
+    };
+    if (std::abs(number) <= 0x1p62 && number == std::trunc(number))
+        return Bytes::copy(written(static_cast<int64_t>(number)));
+    if (!std::isfinite(number)) return Bytes::copy(written(number));
+    const std::string scientific(written(number, std::chars_format::scientific));
+    std::string mantissa = scientific.substr(0, scientific.find('e'));
+    const int exponent = std::stoi(scientific.substr(mantissa.size() + 1));
+    const auto digits =
+        static_cast<int>(std::ranges::count_if(mantissa, [](char c) { return c >= '0'; }));
+    const int zeros = exponent + 1 - digits;  // negative for digits behind the point
+    if (zeros < 0 && (zeros > -7 || std::abs(exponent) < 4))
+        return Bytes::copy(written(number, std::chars_format::fixed));
+    if (zeros < 0 || zeros > 7)
+        return Bytes::copy(mantissa + (exponent < 0 ? "e" : "e+") + std::to_string(exponent));
+    std::erase(mantissa, '.');
+    return Bytes::copy(mantissa.append(zeros, '0'));
 }
 
 // Converts the Lua arguments into the words of a command. Returns an error text, or an empty one.

@@ -41,7 +41,9 @@ void TimedHost::spend(uint64_t work) {
 }
 
 double TimedHost::seconds_used() const {
-    return std::chrono::duration<double>(time_used(host)).count();
+    int64_t micros = time_used(host) / microseconds(1);
+    if (host.reach) micros = host.reach->repeated_time(Reach::Clock::Used, micros);
+    return static_cast<double>(micros) / 1e6;
 }
 
 Reply TimedHost::call(const resp::Request&) {

@@ -184,7 +184,7 @@ Reply ScriptRun::select(const Bytes& number) {
 Reply ScriptRun::time() const {
     int64_t micros = std::max(host.made_at_micros, context.now_ms * 1000) +
                      host.since(host.made_at) / microseconds(1);
-    if (host.reach) micros = host.reach->repeated_time(micros);
+    if (host.reach) micros = host.reach->repeated_time(Reach::Clock::Wall, micros);
     Reply reply = Reply::list();
     for (const int64_t part : {micros / 1'000'000, micros % 1'000'000})
         reply.items.push_back(Reply::bulk(Bytes::copy(std::to_string(part))));

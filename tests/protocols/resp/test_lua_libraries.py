@@ -40,7 +40,7 @@ xpcall(function() error({7}) end, function(e) return e[1] end)
 redis.setresp(3), true
 redis.setresp(3) or true, false, redis.call('get', 'none') == nil
 redis.call('set', 'n', 1e15), redis.call('get', 'n')
-redis.call('echo', 0.1)
+redis.call('echo', 0.5)
 redis.call('zadd', 'z', 1.5, 'a'), redis.call('zrange', 'z', 0, -1, 'withscores')
 redis.setresp(3) or redis.call('zrange', 'z', 0, -1, 'withscores'), redis.call('zscore', 'z', 'a')
 redis.call('xadd', 'x', 'maxlen', 1, '0-*', 'f', 'v') and redis.call('xread', 'streams', 'x', 0)

@@ -183,6 +183,22 @@ def test_a_script_with_a_queue_or_a_topic_takes_effect_whole_or_not_at_all(clien
     assert fields(client.call("TOPIC.APPEND", "paid", "last"))["offset"] == 2
 
 
+def test_both_clocks_repeat_in_the_runs_of_a_script(client):
+    script = """for i = 1, 1000 do end
+        local used, now = os.clock(), redis.call('time')
+        redis.call('queue.put', 'timed', used .. now[2])
+        return {math.floor(used / 60), now[1] + 0}"""
+    minutes, now = client.call("EVAL", script, 0)
+    assert minutes == 0 and now > 10**9 and ready(client, "timed") == 1
+
+
+def test_numbers_become_the_words_that_redis_8_makes_of_them(client):
+    words = """19.99 -0.5 0.00001 1e-7 0.0012345678 1.2345678e-4 123456.789 100000000000000000
+        1e+19 12345678901234500000 1.5e+300 5e-324 inf -inf""".split()
+    script = "redis.call('set', 'number', tonumber(ARGV[1])) return redis.call('get', 'number')"
+    assert [client.call("EVAL", script, 0, word).decode() for word in words] == words
+
+
 def test_a_call_that_only_a_guess_has_led_to_does_not_fail_the_script(client):
     script = """if not redis.call('queue.put', 'guessed', 1) then
             redis.call('topic.append', 'missing', 1)
