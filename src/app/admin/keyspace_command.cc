@@ -266,7 +266,7 @@ private:
         if (call_.arguments.has("partitions") && call_.arguments.text("partitions") != "1")
             call_.caller.tell(
                 "with partitions, pipelined commands keep their order only for each key and hash "
-                "tag, and all keys of a script need one hash tag, as in cart:{42}:items");
+                "tag, and a script is fastest with keys of one hash tag, as in cart:{42}:items");
         if (op_ == "set" && call_.arguments.has("copies"))
             call_.caller.tell(
                 "the balancer adds or removes replicas as needed, and asterias node list shows "

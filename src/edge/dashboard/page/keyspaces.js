@@ -115,8 +115,8 @@ function divide(keyspace) {
       "Number of partitions",
       input("partitions", { value: follows ? "auto" : partitions, required: true }),
       "From 1 to 1024, or auto. The keys are copied while they are served. With several " +
-        "partitions, pipelines keep their order only for each key and hash tag, and all keys of " +
-        "a script need one hash tag.",
+        "partitions, pipelines keep their order only for each key and hash tag, and a script " +
+        "is fastest with keys of one hash tag.",
     ),
     verb: "Save",
     async submit(form) {
