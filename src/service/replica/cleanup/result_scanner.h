@@ -1,8 +1,8 @@
 // service/replica/cleanup/result_scanner.h: finds the stored results of requests
 // (kv::RequestResult) that are past their deadline, for a leader, which puts the deletions into the
 // log. A result may stay longer than its deadline, so there is no index: an hourly walk reads the
-// head of each. The walks follow the monotonic clock. Otherwise a wall clock that is set right would
-// start one at once, and delete a result of the last seconds, whose client is about to retry.
+// head of each. The walks follow the monotonic clock. Otherwise a wall clock that is set right
+// would start one at once, and delete a young result, whose client is about to retry.
 //
 // A step holds the keys that its scan found, and reads them again. touch() releases a key that is
 // written meanwhile, so the deletion of front() is right at that moment.
