@@ -173,6 +173,7 @@ await claim(
     await signIn("kiosk", decodeURIComponent(password));
     await see("@kiosk/jobs", card("Queues"));
     await see("kiosk.sales", card("Topics"));
+    assert.doesNotMatch((await offered().allInnerTexts()).join(), /SQL|Jobs|Flows|Services|Agents/);
     await signIn("ann", places.password, "#apps");
     await press("Delete kiosk");
     await confirm("Delete", { "Type its name to confirm": "kiosk" });

@@ -15,7 +15,8 @@ class Download::Stream {
 public:
     using Done = Pending<Bytes>::Done;
 
-    Stream(Files& files, const file::Object& object, Range range, std::string_view customer_key);
+    Stream(Files& files, const file::Object& object, Range range, std::string_view customer_key,
+           uint16_t application);
     Stream(const Stream&) = delete;
     ~Stream();
 
@@ -39,6 +40,7 @@ private:
     void renew();
 
     Files& files_;
+    const uint16_t application_;
     const uint64_t version_;
     const std::vector<file::Extent> extents_;
     const kv::Striping striping_;
@@ -54,8 +56,9 @@ private:
 };
 
 Download::Stream::Stream(Files& files, const file::Object& object, Range range,
-                         std::string_view customer_key)
+                         std::string_view customer_key, uint16_t application)
     : files_(files),
+      application_(application),
       version_(object.entry.version),
       extents_(object.manifest.extents),
       striping_(object.striping) {
@@ -120,7 +123,7 @@ void Download::Stream::ask_ahead() {
             [self = anchor_.weak(), number](const kv::Reply& reply) {
                 if (self.get()) self.get()->on_chunk(number, reply);
             },
-            [self = anchor_.weak()] { return self.get() != nullptr; });
+            [self = anchor_.weak()] { return self.get() != nullptr; }, application_);
     }
 }
 
@@ -182,8 +185,8 @@ void Download::Stream::renew() {
 }
 
 Download::Download(Files& files, const file::Object& object, Range range,
-                   std::string_view customer_key)
-    : stream_(std::make_unique<Stream>(files, object, range, customer_key)) {}
+                   std::string_view customer_key, uint16_t application)
+    : stream_(std::make_unique<Stream>(files, object, range, customer_key, application)) {}
 
 Download::~Download() = default;
 

@@ -23,8 +23,9 @@ public:
     struct Range {
         uint64_t offset = 0, bytes = UINT64_MAX;
     };
+    // `application` is that of the user, for its turn in Files::send().
     Download(Files& files, const file::Object& object, Range range,
-             std::string_view customer_key = {});
+             std::string_view customer_key = {}, uint16_t application = 0);
     Download(const Download&) = delete;
     ~Download();
 

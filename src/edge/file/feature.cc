@@ -377,7 +377,7 @@ std::string FileSteps::key_after() const {
 }
 
 void FileSteps::write_value(DataKey key, std::function<void()> commit) {
-    upload_.emplace(files_, std::move(key))
+    upload_.emplace(files_, std::move(key), client_.user.application())
         .write(request_.value)
         .then(then([commit](file::Nothing) { commit(); }));
 }
@@ -405,8 +405,8 @@ void FileSteps::copy() {
                 request_.target, source.entry.etag, source.manifest.headers, {request_.if_absent}};
             copy_.attributes.tags = source.attributes.tags;
             copy_.cause = file::EventKind::Copy;
-            download_.emplace(files_, source, Download::Range());
-            upload_.emplace(files_, key);
+            download_.emplace(files_, source, Download::Range(), "", client_.user.application());
+            upload_.emplace(files_, key, client_.user.application());
             copy_on();
         }));
     }));
@@ -488,7 +488,8 @@ void FileSteps::open(const file::Object& object) {
     if (gateway_.command_budget.refuses()) return finish(error_of(execute::kBusyMemory));
     charge(bytes);
     content_ = BytesBuilder(bytes);
-    download_.emplace(files_, object, Download::Range{request_.offset, bytes});
+    download_.emplace(files_, object, Download::Range{request_.offset, bytes}, "",
+                      client_.user.application());
     read_on();
 }
 

@@ -56,6 +56,7 @@ struct Files::Sending {
     Manner manner;
     Replied replied;
     std::move_only_function<bool()> is_wanted;
+    uint16_t application;
     Instant deadline;
     Backoff backoff{kFirstPause, kLongestPause};
     bool is_in_doubt = false;
@@ -136,28 +137,46 @@ bool Files::has_room(size_t chunks) const {
 }
 
 void Files::send(kv::Command command, Manner manner, Replied replied,
-                 std::move_only_function<bool()> is_wanted) {
+                 std::move_only_function<bool()> is_wanted, uint16_t application) {
     if (needs_upgrade(command) && !is_upgraded())
         return shard().post([self = anchor_.weak(), then = std::move(replied)]() mutable {
             if (self.get()) then(kv::Reply::error(kv::kNotReleased));
         });
     const Duration patience =
         manner == Manner::Plain ? gateway_.options.command_timeout : kPatience;
-    auto sending = std::make_unique<Sending>(std::move(command), manner, std::move(replied),
-                                             std::move(is_wanted), gateway_.now() + patience);
+    auto sending =
+        std::make_unique<Sending>(std::move(command), manner, std::move(replied),
+                                  std::move(is_wanted), application, gateway_.now() + patience);
     if (!sending->is_bulk()) return attempt(std::move(sending));
-    waiting_.push_back(std::move(sending));
+    waiting_[application].push_back(std::move(sending));
     send_waiting();
+}
+
+// Returns null if no command may be sent. Writes have fewer places than reads, so the turns for
+// those places are counted separately.
+std::unique_ptr<Files::Sending> Files::take_waiting() {
+    const bool may_write = writes_under_way_ < kChunkWritesMax;
+    uint16_t& served_last = served_last_[may_write];
+    auto line = waiting_.upper_bound(served_last);
+    for (size_t left = waiting_.size(); left > 0; --left, ++line) {
+        if (line == waiting_.end()) line = waiting_.begin();
+        const auto first = std::ranges::find_if(line->second, [may_write](const auto& one) {
+            return one->manner != Manner::BulkWrite || may_write;
+        });
+        if (first == line->second.end()) continue;
+        auto next = std::move(*first);
+        served_last = line->first;
+        line->second.erase(first);
+        if (line->second.empty()) waiting_.erase(line);
+        return next;
+    }
+    return nullptr;
 }
 
 void Files::send_waiting() {
     while (bulk_under_way_ < kChunksUnderWayMax) {
-        const auto first = std::ranges::find_if(waiting_, [this](const auto& one) {
-            return one->manner != Manner::BulkWrite || writes_under_way_ < kChunkWritesMax;
-        });
-        if (first == waiting_.end()) return;
-        auto next = std::move(*first);
-        waiting_.erase(first);
+        auto next = take_waiting();
+        if (!next) return;
         if (next->is_wanted && !next->is_wanted()) continue;
         ++bulk_under_way_;
         if (next->manner == Manner::BulkWrite) ++writes_under_way_;
@@ -203,7 +222,8 @@ void Files::on_reply(std::unique_ptr<Sending> sending, kv::Reply reply) {
         shard().timers().after(pause, [self = anchor_.weak(), own = std::move(sending)]() mutable {
             if (!self.get()) return;
             if (!own->is_bulk()) return self.get()->attempt(std::move(own));
-            self.get()->waiting_.push_front(std::move(own));
+            auto& line = self.get()->waiting_[own->application];
+            line.push_front(std::move(own));
             self.get()->send_waiting();
         });
         return send_waiting();

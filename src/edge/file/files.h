@@ -10,7 +10,9 @@
 // Threading: one shard. Uploads and downloads are destroyed before this object.
 #pragma once
 
+#include <array>
 #include <deque>
+#include <map>
 #include <memory>
 
 #include "edge/file/pending.h"
@@ -69,9 +71,10 @@ public:
     static kv::Command with_premise(kv::Command command, const file::Premise& premise);
     using Replied = std::move_only_function<void(const kv::Reply&)>;
     // After an attempt with an unknown outcome, a failure is reported as unknown too. A Bulk
-    // command is dropped without a reply if `is_wanted` returns false before it is sent.
+    // command is dropped without a reply if `is_wanted` returns false before it is sent. The Bulk
+    // commands of each `application` (User::application) take turns with those of the others.
     void send(kv::Command command, Manner manner, Replied replied,
-              std::move_only_function<bool()> is_wanted = nullptr);
+              std::move_only_function<bool()> is_wanted = nullptr, uint16_t application = 0);
     port::Shard& shard() const { return gateway_.shard; }
     size_t group_count() const { return gateway_.bulk_group_count(kv::Facet::Chunks); }
     // Returns true if a stream that holds `chunks` chunks may take one more.
@@ -90,10 +93,12 @@ private:
     void read_settings(const std::string& bucket, Pending<BucketSettings>::Done done);
     void attempt(std::unique_ptr<Sending> sending);
     void on_reply(std::unique_ptr<Sending> sending, kv::Reply reply);
+    std::unique_ptr<Sending> take_waiting();
     void send_waiting();
 
     Context& gateway_;
-    std::deque<std::unique_ptr<Sending>> waiting_;
+    std::map<uint16_t, std::deque<std::unique_ptr<Sending>>> waiting_;  // by application
+    std::array<uint16_t, 2> served_last_{};  // by whether a write could be sent
     size_t bulk_under_way_ = 0, writes_under_way_ = 0;
     uint64_t streams_ = 0;
     Anchor<Files> anchor_{*this};

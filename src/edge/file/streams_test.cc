@@ -101,6 +101,25 @@ TEST_F(FileStreams, SlowGroupsHoldUpTheWritersAndBoundWhatIsUnderWay) {
     EXPECT_EQ(groups.totals().garbage, 6u);
 }
 
+TEST_F(FileStreams, ApplicationsTakeTurnsHoweverManyUploadsTheyHave) {
+    groups.holds_chunks = true;
+    const Bytes chunk = Bytes::copy(pattern(kChunkBytes));
+    std::deque<Upload> flood;
+    for (int i = 0; i < 20; ++i)
+        wait(flood.emplace_back(*files, DataKey(), 4096).write(chunk), seconds(1));
+    Upload other(*files, DataKey(), 4097);
+    wait(other.write(chunk), seconds(1));
+    const auto release = [this] {
+        for (execute::Completion& done : std::exchange(groups.held, {}))
+            done({kv::Reply::ok(), {}});
+        world.run_for(milliseconds(10));
+    };
+    release();
+    flood.clear();
+    release();
+    EXPECT_EQ(files->held_chunks, 0u) << "its chunk was among the next four";
+}
+
 TEST_F(FileStreams, SlowClientsRenewTheirLeases) {
     put(pattern(kChunkBytes)).value();
     const int& renewals = groups.asked[std::to_underlying(kv::LeaseStep::Renew)];

@@ -24,7 +24,8 @@ public:
     enum class Goal : uint8_t { Room, Object, Part };
     using Done = Pending<file::Nothing>::Done;
 
-    Stream(Files& files, DataKey key) : files_(files), key_(std::move(key)) {
+    Stream(Files& files, DataKey key, uint16_t application)
+        : files_(files), key_(std::move(key)), application_(application) {
         files_.figures.uploads.add(1);
     }
     Stream(const Stream&) = delete;
@@ -56,6 +57,7 @@ private:
 
     Files& files_;
     const DataKey key_;
+    const uint16_t application_;
     Bytes piece_;  // the rest of the last piece, for which the buffer has no room
     BytesBuilder buffer_;
     Goal goal_ = Goal::Room;
@@ -176,7 +178,7 @@ void Upload::Stream::send_chunk() {
             if (reply.kind != kv::Reply::Kind::Ok) stream->fail(reply);
             stream->advance();
         },
-        [self = anchor_.weak()] { return self.get() != nullptr; });
+        [self = anchor_.weak()] { return self.get() != nullptr; }, application_);
 }
 
 // Only a commit with a blob is retried, because the store detects a duplicate by its blob.
@@ -194,8 +196,8 @@ void Upload::Stream::commit(const Question& question,
                 });
 }
 
-Upload::Upload(Files& files, DataKey key)
-    : stream_(std::make_unique<Stream>(files, std::move(key))) {}
+Upload::Upload(Files& files, DataKey key, uint16_t application)
+    : stream_(std::make_unique<Stream>(files, std::move(key), application)) {}
 
 Upload::~Upload() = default;
 

@@ -19,7 +19,8 @@ namespace asterias::edge {
 
 class Upload {
 public:
-    Upload(Files& files, DataKey key);
+    // `application` is that of the user, for its turn in Files::send().
+    Upload(Files& files, DataKey key, uint16_t application = 0);
     Upload(const Upload&) = delete;
     ~Upload();
 

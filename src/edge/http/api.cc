@@ -116,7 +116,14 @@ port::Task<Response> show_user(const Request& request) {
                          .add("operate", missing_right(user, Rule::Operator, true).empty())
                          .add("list_users", missing_right(user, Rule::Users, false).empty())
                          .add("edit_users", missing_right(user, Rule::Users, true).empty());
-    return at_once(json_response(body.add("may", may).text()));
+    const auto runs = [rules = user.restrictions()](resp::CommandId command) {
+        return !rules || rules->runs(std::to_underlying(command));
+    };
+    const auto lists = json::Object()
+                           .add("jobs", runs(resp::CommandId::JobList))
+                           .add("flows", runs(resp::CommandId::FlowList))
+                           .add("services", runs(resp::CommandId::ServiceList));
+    return at_once(json_response(body.add("may", may).add("may_list", lists).text()));
 }
 
 }  // namespace

@@ -48,6 +48,7 @@ public:
     // Fails if the user is an application that has reached its quota.
     Checked<> expect_room();
     const edge::Access& access() const { return access_; }
+    uint16_t application() const { return access_.user.application(); }
     std::string user_name() const {
         return std::string(has_user() ? access_.user.shown_name() : "anonymous");
     }

@@ -59,7 +59,7 @@ port::Task<Checked<Copied>> rewrite(Call& call, const Source& source, Target tar
     for (const file::Header& old : checksum_headers(commit.headers))
         std::erase(commit.headers, old);
     CO_TRY(call.expect_bucket());
-    edge::Upload upload(call.files, target.key);
+    edge::Upload upload(call.files, target.key, call.application());
     const s3::Range whole{0, source.object.entry.bytes};
     const auto summary = CO_TRY(co_await pass_on(call, source, whole, algorithm, upload));
     commit.etag = target.etag_of(summary.md5);
@@ -124,7 +124,7 @@ Served put_object(Call& call) {
     s3::Payload payload = CO_TRY(call.payload());
     CO_TRY(call.expect_bucket());
     const Target target = CO_TRY(new_target(call));
-    edge::Upload upload(call.files, target.key);
+    edge::Upload upload(call.files, target.key, call.application());
     const s3::Payload::Summary summary = CO_TRY(co_await receive(call, payload, upload));
     commit.etag = target.etag_of(summary.md5);
     http::Pairs fields{{"ETag", in_quotes(commit.etag)}};
@@ -194,7 +194,7 @@ Served get_object(Call& call) {
     const auto [range, status] = CO_TRY(select_bytes(request, object, fields));
     if (request.method == "GET" && range.length > 0) {
         edge::Download download(call.files, object, {range.offset, range.length},
-                                encryption.customer_key);
+                                encryption.customer_key, call.application());
         co_return co_await send_content(call, download, status, std::move(fields));
     }
     call.exchange.begin(status, fields, range.length);

@@ -170,7 +170,7 @@ port::Task<Checked<s3::Payload::Summary>> pass_on(Call& call, const Source& sour
                                                   std::optional<s3::Algorithm> algorithm,
                                                   edge::Upload& upload) {
     edge::Download download(call.files, source.object, {range.offset, range.length},
-                            source.encryption.customer_key);
+                            source.encryption.customer_key, call.application());
     s3::Digest md5(s3::Algorithm::Md5);
     std::optional<s3::Digest> digest(algorithm);
     while (download.left() > 0) {

@@ -48,7 +48,7 @@ port::Task<Answered<>> open_file(const Visit& visit) {
         co_return problem(Trouble::BehindEnd, "the offset is behind the end of " + place.shown());
     if (!has_version) co_return redirect(visit, "version=" + std::to_string(object->entry.version));
 
-    edge::Download download(visit.tree.files(), *object, range);
+    edge::Download download(visit.tree.files(), *object, range, "", visit.tree.application());
     const uint64_t length = download.left();
     auto piece = co_await download.read();
     if (!piece) co_return problem_of(piece.error(), place);
@@ -77,7 +77,7 @@ port::Task<Answered<>> create_file(const Visit& visit) {
     visit.exchange.be_patient(kTransferPatience);
     auto key = co_await edge::default_key(visit.tree.files(), place.bucket);
     if (!key) co_return problem_of(key.error(), place);
-    edge::Upload upload(visit.tree.files(), std::move(*key));
+    edge::Upload upload(visit.tree.files(), std::move(*key), visit.tree.application());
     for (;;) {
         auto piece = co_await visit.exchange.read();
         if (!piece) co_return problem(Trouble::Failed, piece.error().context);

@@ -53,6 +53,7 @@ public:
           peer_(peer) {}
 
     edge::Files& files() const { return edge::files_of(gateway_); }
+    uint16_t application() const { return access_.user.application(); }
     // Reads the policy of the place's bucket. Call it before any other method gets the place.
     port::Task<Answered<>> consult(const Place& place);
     // Checks the user's right and the policy, and writes a denial to the audit log.

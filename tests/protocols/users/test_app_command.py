@@ -2,6 +2,7 @@
 port, and neither can read or delete what the other has."""
 import contextlib
 import json
+import select
 import struct
 import urllib.parse
 
@@ -15,7 +16,7 @@ import pytest
 from _cli import REFUSED, USAGE
 from _cluster import Cluster
 from _http import Http, basic
-from _resp import Error, attempt, pipeline, refusal
+from _resp import Error, attempt, encode, pipeline, refusal
 from _tap import poll
 from _users import close, logged_in, operate, order
 from kafka.protocol import commit
@@ -219,6 +220,19 @@ def test_a_pipeline_beyond_the_share_is_served_whole(blog):
     assert max(client.reply() for client in clients for _ in range(1000)) == 8000
     for client in clients:
         client.close()
+
+
+def test_endless_scripts_do_not_starve_another_application(shop, blog):
+    with contextlib.ExitStack() as stack:
+        flood = [stack.enter_context(blog.connect()) for _ in range(20)]
+        for client in flood:
+            client.send(encode("EVAL", "while true do end", 0))
+        links = [client.socket for client in flood]
+        assert select.select(links, [], [], PATIENCE)[0], "no script has ended"
+        assert shop.redis.call("SET", "turn", 1) == "OK"
+        assert len(select.select(links, [], [], 0)[0]) < len(flood) / 2, "it came after all scripts"
+        assert all(isinstance(client.reply(), Error) for client in flood)
+    assert poll(lambda: attempt(blog.redis, "SET", "turn", 1) == "OK", PATIENCE, "its next turn")
 
 
 def test_one_quota_covers_all_ports_and_lets_deletions_pass(node, blog):

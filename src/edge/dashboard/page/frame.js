@@ -20,13 +20,14 @@ import { actions, badge, button, icon } from "./parts.js";
 import { programsPage } from "./programs.js";
 import { queuesPage } from "./queues.js";
 import { servicesPage } from "./services.js";
-import { may, me, ownPrefixes } from "./session.js";
+import { may, mayList, me, ownPrefixes } from "./session.js";
 import { sqlPage } from "./sql.js";
 import { live } from "./stream.js";
 import { topicsPage } from "./topics.js";
 import { usersPage } from "./users.js";
 
 const views = () => may("view");
+const lists = (kind) => () => mayList(kind);
 
 // A page has its name in the address, a title, its function, and whether the user is offered it.
 const GROUPS = {
@@ -42,7 +43,7 @@ const GROUPS = {
   Storage: [
     ["data", "Data", dataPage],
     ["files", "Files", filesPage],
-    ["sql", "SQL", sqlPage],
+    ["sql", "SQL", sqlPage, lists("services")],
     ["etcd", "etcd", etcdPage, views],
   ],
   Messaging: [
@@ -51,11 +52,11 @@ const GROUPS = {
     ["mqtt", "MQTT", mqttPage, views],
   ],
   Workloads: [
-    ["programs", "Jobs", programsPage],
-    ["flows", "Flows", flowsPage],
+    ["programs", "Jobs", programsPage, lists("jobs")],
+    ["flows", "Flows", flowsPage, lists("flows")],
     ["locks", "Locks", locksPage, views],
-    ["services", "Services", servicesPage],
-    ["agents", "Agents", agentsPage],
+    ["services", "Services", servicesPage, lists("services")],
+    ["agents", "Agents", agentsPage, lists("services")],
   ],
   Administration: [
     ["apps", "Applications", appsPage, views],

@@ -5,7 +5,7 @@ import { Source } from "./source.js";
 
 const whoami = new Source(() => glance("whoami"), 15e3);
 
-export const me = { isKnown: false, user: null, may: {}, prefixes: [""] };
+export const me = { isKnown: false, user: null, may: {}, may_list: {}, prefixes: [""] };
 
 export function learnUser() {
   const { value, error } = whoami.get(authorization);
@@ -15,6 +15,9 @@ export function learnUser() {
 // `right` is view, operate, list_users or edit_users. Without a user everything is offered,
 // because a refusal then leads to the form for signing in.
 export const may = (right) => me.user === null || me.may[right];
+
+// `kind` is jobs, flows or services. A node of version 0.2 does not tell.
+export const mayList = (kind) => me.may_list[kind] ?? true;
 
 // The prefixes of the names that the user may read, or null if the user may read all names.
 export const ownPrefixes = () => (me.prefixes.includes("") ? null : me.prefixes);

@@ -59,7 +59,8 @@ struct Incoming {
     // Set by the replica: the lane where the request waited, and its evaluation on another thread.
     Lane* lane = nullptr;
     std::shared_ptr<Work> work{};
-    uint8_t spoiled = 0;  // off-thread evaluations discarded because their keys changed
+    uint8_t spoiled = 0;   // off-thread evaluations discarded because their keys changed
+    uint32_t arrival = 0;  // set by the replica; counts the requests of the session, and wraps
     // Set by the replica when the command has to wait for a lock (locks.h).
     struct Awaited {
         Bytes key{};                // the locked key

@@ -30,6 +30,9 @@ constexpr size_t kIntentBytesMax = 4 * 1024 * 1024;  // beside the effects in it
 constexpr size_t kHeldKeysMax = 64;                  // that a removal is compared with
 constexpr std::string_view kTooManyRecords =
     "ERR this command stores more than 262144 records (effects-records-max); use several";
+constexpr std::string_view kBeyondShare =
+    "TRYAGAIN nothing was done: the long commands of this application have used up its share of "
+    "the keyspace's time (application-time-credit). Send fewer of them at once";
 // Kept in any case: what would stand for it is no shorter.
 constexpr size_t kShortReply = 256;
 static_assert(kShortReply > 2 * execute::kUnknownResult.size());
@@ -130,7 +133,7 @@ Evaluator::Evaluator(Group& group, Applier& applier, const DiskSpace& space, Pub
       queue_(group, applier, space, answers_),
       lookups_(group, overlay_, queue_.all()),
       scripting_(group),
-      offload_(group, overlay_, answers_, scripting_,
+      offload_(group, overlay_, answers_, scripting_, shares_,
                std::bind_front(&Queue::answer_expired, &queue_)),
       quota_(group, overlay_, locks_),
       removals_(group, applier, quota_,
@@ -231,6 +234,9 @@ void Evaluator::recall() {
         queue_.recall([this](Need need, const Incoming& request) {
             if (need == Need::Moment)
                 return !bounds().role.is_between_moments() || group_.now() > request.deadline;
+            if (need == Need::Share)
+                return !shares_.must_wait(application_of(request.command), group_.now()) ||
+                       !queue_.may_linger(request);
             if (need >= Need::Lock) return locks_.may_go_on(need, request, is_drained(request));
             return need == Need::Quota ? quota_.has_changed()
                                        : offload_.has_thread(need == Need::LongThread);
@@ -363,10 +369,28 @@ Evaluator::Step Evaluator::take_head(Round& round) {
     if (locks_.ledger().has_locks())
         if (const Need need = locks_.need_of(head, is_drained(head)); need != Need::Nothing)
             return wait_for_locks(head, need, round);
-    const Step step = fence(head, round) ? evaluate_one(head, round) : Step::GoesOn;
+    if (!fence(head, round)) return Step::GoesOn;
+    const uint16_t application = application_of(head.command);
+    const Step step =
+        application ? evaluate_in_share(head, application, round) : evaluate_one(head, round);
     if (step == Step::Done && hot_keys_.is_due()) hot_keys_.note(head.command, group_.now());
     if (step == Step::Done && !head.command.trace.empty()) [[unlikely]]
         log_trace(group_, head, round);
+    return step;
+}
+
+// A unit of work takes about a nanosecond.
+Evaluator::Step Evaluator::evaluate_in_share(Incoming& request, uint16_t application,
+                                             Round& round) {
+    const bool has_begun = request.work || request.concluded || lookups_.head().begun;
+    if (!has_begun && may_be_overtaken(request) && shares_.must_wait(application, group_.now())) {
+        if (!queue_.may_linger(request)) return refuse(request, kBeyondShare, round);
+        queue_.hold(false, Need::Share);
+        return Step::InLane;
+    }
+    const uint64_t before = round.work;
+    const Step step = evaluate_one(request, round);
+    shares_.charge(application, group_.now(), Duration(round.work - before));
     return step;
 }
 

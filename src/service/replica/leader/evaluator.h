@@ -65,6 +65,7 @@ private:
     bool fence(const Incoming& request, Round& round);
     Step take_head(Round& round);
     Step evaluate_one(Incoming& request, Round& round);
+    Step evaluate_in_share(Incoming& request, uint16_t application, Round& round);
     Step wait_for_locks(Incoming& request, Need need, Round& round);
     Step answer_locked(Incoming& request, Round& round);
     Step refuse(Incoming& request, std::string_view error, Round& round);
@@ -102,6 +103,7 @@ private:
     Locks locks_{group_, applier_};
     Leases leases_{group_, applier_, queue_};
     Scripting scripting_;
+    TimeShares shares_;
     Offload offload_;
     Quota quota_;
     Removals removals_;

@@ -16,6 +16,18 @@ bool Lanes::has(Need need, Instant arrived) const {
     });
 }
 
+bool Lanes::only_shares() const {
+    return std::ranges::all_of(lanes_, [](const Lane& lane) { return lane.need == Need::Share; });
+}
+
+Lane* Lanes::lane_of_share(const Incoming& request) {
+    const auto found = std::ranges::find_if(lanes_, [&](const Lane& lane) {
+        return lane.need == Need::Share &&
+               application_of(lane.commands.front().command) == application_of(request.command);
+    });
+    return found == lanes_.end() ? nullptr : &*found;
+}
+
 Lane* Lanes::lane_for(const Incoming& request) {
     if (lanes_.empty() || request.lane) return nullptr;
     const auto stream = streams_.find({request.session, request.stream});
@@ -54,6 +66,9 @@ void Lanes::forget_keys(Lane& lane) {
 }
 
 void Lanes::hold(Incoming request, bool exclusive, Need need) {
+    if (Lane* const shared =
+            need == Need::Share && !request.lane ? lane_of_share(request) : nullptr)
+        return append(*shared, std::move(request));
     // A lock may be held for a second, and whoever releases it must not wait behind it.
     const bool needs_own_lane = exclusive || need >= Need::Lock || request.command.is_step() ||
                                 (!lanes_.empty() && lanes_.back().need >= Need::Lock);
@@ -71,7 +86,7 @@ void Lanes::hold(Incoming request, bool exclusive, Need need) {
     const bool keeps_none = !request.sequence && !request.concluded &&
                             (need == Need::Thread || need == Need::LongThread);
     request.command.for_each_key([&](const Bytes& key) {
-        if (keeps_none) return;
+        if (keeps_none || need == Need::Share) return;
         if (!keeps_all && key != request.awaited->key) return;
         const auto [first, end] = keys_.equal_range(key);
         if (std::any_of(first, end, [&](const auto& one) { return one.second == &lane; })) return;

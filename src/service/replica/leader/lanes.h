@@ -2,11 +2,12 @@
 // is evaluated on another thread. The queue goes on with the commands that do not depend on them.
 //
 // 1. The first command of a lane is being evaluated, or waits for a thread, the quota, a lock,
-//    or the next moment of a standby.
+//    the next moment of a standby, or its application's share of the time.
 //    Behind it wait commands on its keys, and later commands of every stream (connection) in it.
 //    A read that waits for a thread holds up only its stream.
 // 2. A stream is in at most one lane, so its commands take effect in the order sent.
-// 3. Nothing overtakes an exclusive lane, and a command without a stream overtakes no lane.
+// 3. Nothing overtakes an exclusive lane, and a command without a stream overtakes only the lanes
+//    that wait for a share of the time. These hold no keys, and an application has one of them.
 // 4. The commands of a lane return to the head of the queue one at a time, and count as part of the
 //    lane until they are done.
 // Threading: one shard.
@@ -22,7 +23,7 @@
 namespace asterias::replica {
 
 // What the first command of a lane waits for, beside an evaluation that has begun.
-enum class Need : uint8_t { Nothing, Thread, LongThread, Quota, Lock, NoLocks, Moment };
+enum class Need : uint8_t { Nothing, Thread, LongThread, Quota, Lock, NoLocks, Moment, Share };
 using IsThere = std::function<bool(Need, const Incoming&)>;
 
 struct Lane {
@@ -37,7 +38,8 @@ public:
     size_t commands() const { return commands_; }
     // The command has to stay at the head of the queue.
     bool block(const Incoming& request) const {
-        return !lanes_.empty() && !request.lane && (exclusive_ || !request.stream);
+        return !lanes_.empty() && !request.lane &&
+               (exclusive_ || (!request.stream && !only_shares()));
     }
     // True if a command that has arrived until then waits for this.
     bool has(Need need, Instant arrived) const;
@@ -64,6 +66,8 @@ private:
         size_t commands = 0;
     };
 
+    bool only_shares() const;
+    Lane* lane_of_share(const Incoming& request);
     void enter(Lane& lane, Incoming& request);
     void note_number(Incoming& request);
     void forget_keys(Lane& lane);

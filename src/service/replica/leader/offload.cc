@@ -153,6 +153,7 @@ void Offload::lose(const Answer& lost) {
 port::Task<> Offload::run(std::shared_ptr<Work> work, uint64_t read) {
     kv::ScriptHost* const scripts = work->scripts.get();
     std::shared_ptr<port::EngineSnapshot> view = std::move(work->view);
+    const Instant began = group_.now();
     for (bool runs = true; runs;) {
         auto visited = scripts ? view : std::move(view);  // a script may run again
         co_await group_.parts.engine.visit(
@@ -168,6 +169,7 @@ port::Task<> Offload::run(std::shared_ptr<Work> work, uint64_t read) {
     }
     --running_;
     running_long_ -= work->is_long;
+    if (work->is_long) shares_.charge(application_of(work->command), began, group_.now() - began);
     if (work->damage && !group_.stopped())
         group_.stop("the engine cannot read a collection", *work->damage);
     if (group_.stopped()) co_return;

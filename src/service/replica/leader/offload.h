@@ -12,6 +12,7 @@
 #include "core/catalogue/boundary.h"
 #include "service/replica/leader/answers.h"
 #include "service/replica/leader/lookups.h"
+#include "service/replica/leader/time_shares.h"
 #include "service/replica/leader/views.h"
 #include "service/replica/scripts/scripting.h"
 
@@ -59,11 +60,12 @@ struct Work {
 class Offload {
 public:
     Offload(Group& group, Overlay& overlay, Answers& answers, Scripting& scripting,
-            AnswerExpired answer_expired)
+            TimeShares& shares, AnswerExpired answer_expired)
         : group_(group),
           overlay_(overlay),
           answers_(answers),
           scripting_(scripting),
+          shares_(shares),
           answer_expired_(std::move(answer_expired)) {}
 
     // The two calls below require this. The group is woken when it becomes true again.
@@ -87,6 +89,7 @@ private:
     Overlay& overlay_;
     Answers& answers_;
     Scripting& scripting_;
+    TimeShares& shares_;
     const AnswerExpired answer_expired_;
     std::map<uint64_t, LongRead> long_reads_;
     uint64_t next_read_ = 1;

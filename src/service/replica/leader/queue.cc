@@ -16,6 +16,7 @@ constexpr Duration kRoomPatience = milliseconds(100);
 constexpr Duration kPruneInterval = milliseconds(100);
 // Commands of the leader's own that wait, as for fields and leases. Others are found again later.
 constexpr size_t kExpiringMax = 4096;
+constexpr uint32_t kOvertakenMax = 8192;  // below half of router-inflight-max
 
 // Leads, and will evaluate: a witness has no state, and hands the lead over as soon as it can.
 bool will_evaluate(const raft::Core& core, ReplicaId self) {
@@ -64,6 +65,7 @@ void Queue::submit(Incoming&& request) {
     g.epoch = request.origin.epoch;
     if (group_.mode == dial::Mode::Sync && group_.core->missing_voter())
         return decline(request, Answer::Kind::Short);
+    request.arrival = ++g.arrivals;
     request.bytes = request.held();
     const bool full = size() >= group_.parts.queue_max ||
                       queue_bytes_ + request.bytes > group_.parts.queue_bytes_max;
@@ -280,6 +282,13 @@ bool Queue::moves_to_lane() {
     Lane* lane = lanes_.lane_for(queue_.front());
     if (lane) lanes_.append(*lane, take_head());
     return lane != nullptr;
+}
+
+// A gateway bounds the distance between its oldest and its newest unanswered command, so a command
+// that waited too long would make it refuse the commands of other users.
+bool Queue::may_linger(const Incoming& request) {
+    return gateway(request).arrivals - request.arrival < kOvertakenMax &&
+           group_.now() + kRefusalTravels < request.deadline;
 }
 
 void Queue::hold(bool exclusive, Need need) { lanes_.hold(take_head(), exclusive, need); }

@@ -22,6 +22,7 @@ struct Gateway {  // a session's traffic as this leader sees it; memory only
     uint64_t refused_epoch = 0;
     uint64_t highest = 0;
     uint64_t logged = 0;  // this leader's log says something of all numbers up to here
+    uint32_t arrivals = 0;
     std::optional<Instant> no_room_since;  // for answers, on the way to it
     LogIndex stands_on;                    // the newest entry that an answer to it depends on
     Answers::Cursor found;
@@ -71,6 +72,8 @@ public:
     void hold(bool exclusive, Need need);
     // Makes the next command of a lane the head, if one may go on.
     void recall(const IsThere& is_there);
+    // False if the command is better refused than kept in a lane any longer.
+    bool may_linger(const Incoming& request);
     bool has_lanes() const { return !lanes_.empty(); }
     bool waits_for(Need need, Instant arrived) const { return lanes_.has(need, arrived); }
 

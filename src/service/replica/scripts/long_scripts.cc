@@ -9,7 +9,6 @@ namespace asterias::replica {
 namespace {
 
 constexpr Duration kRunningInterval = milliseconds(100);
-constexpr Duration kRefusalTravels = milliseconds(500);
 constexpr size_t kWaitingKillsMost = 64;  // further ones wait in the queue
 
 }  // namespace

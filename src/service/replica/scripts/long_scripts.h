@@ -16,6 +16,9 @@
 
 namespace asterias::replica {
 
+// A refusal must leave so long before the deadline, or the gateway answers UNKNOWN first.
+inline constexpr Duration kRefusalTravels = milliseconds(500);
+
 class LongScripts {
 public:
     LongScripts(Group& group, const questions::NodeAnswers& node) : group_(group), node_(node) {}
