@@ -86,7 +86,8 @@ public:
         Gauge &uploads, &downloads;
     };
     Figures figures;
-    size_t held_chunks = 0;  // the total of all streams of this shard
+    size_t held_chunks = 0;                       // the total of all streams of this shard
+    std::map<uint16_t, size_t> uploading_chunks;  // by application; no entry is erased
 
 private:
     struct Sending;

@@ -9,6 +9,9 @@ namespace {
 
 constexpr Duration kBlobRenewal = milliseconds(file::kBlobLeaseMs / 6);
 
+// The uploads of an application may always hold so many, or it would miss its turns.
+constexpr size_t kChunksOfApplication = 4;
+
 // Before the commit no object exists, so an unknown outcome is reported as Unavailable.
 file::Failure failure_before_commit(const kv::Reply& reply) {
     if (reply.kind == kv::Reply::Kind::Nil) return file::failure_of(file::Refusal::Expired);
@@ -58,6 +61,7 @@ private:
     Files& files_;
     const DataKey key_;
     const uint16_t application_;
+    size_t& of_application_ = files_.uploading_chunks[application_];
     Bytes piece_;  // the rest of the last piece, for which the buffer has no room
     BytesBuilder buffer_;
     Goal goal_ = Goal::Room;
@@ -74,6 +78,7 @@ private:
 Upload::Stream::~Stream() {
     files_.figures.uploads.add(-1);
     files_.held_chunks -= under_way_;
+    of_application_ -= under_way_;
     if (blob_ != 0 && !is_committed_)
         files_.send(file::command_of(file::AbandonBlob{blob_}), Files::Manner::Patient,
                     [](const kv::Reply&) {});
@@ -118,7 +123,7 @@ void Upload::Stream::advance() {
         fill_buffer();
         if (!has_chunk()) break;
         if (blob_ == 0) return open();
-        if (!files_.has_room(under_way_)) return;
+        if (!files_.has_room(under_way_) && of_application_ >= kChunksOfApplication) return;
         send_chunk();
     }
     const bool awaits_chunks = goal_ != Goal::Room && !MUTANT(edge_file_committed_before_chunks);
@@ -168,6 +173,7 @@ void Upload::Stream::send_chunk() {
     if (key_) content = key_.encrypt({blob_, place.index * chunk::kChunkBytes}, content.view());
     ++under_way_;
     ++files_.held_chunks;
+    ++of_application_;
     files_.send(
         chunk::put(place, chunk::seal(place, std::move(content))), Files::Manner::BulkWrite,
         [self = anchor_.weak()](const kv::Reply& reply) {
@@ -175,6 +181,7 @@ void Upload::Stream::send_chunk() {
             if (!stream) return;
             --stream->under_way_;
             --stream->files_.held_chunks;
+            --stream->of_application_;
             if (reply.kind != kv::Reply::Kind::Ok) stream->fail(reply);
             stream->advance();
         },
