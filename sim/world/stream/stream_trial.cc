@@ -1,9 +1,14 @@
 #include "sim/world/stream/stream_trial.h"
 
+#include <algorithm>
+
 #include "sim/world/stream/site_trial.h"
 #include "sim/world/stream/store_trial.h"
 
 namespace asterias::sim {
+namespace {
+constexpr uint64_t kBusyRate = 200;  // commands a second
+}
 
 std::unique_ptr<StreamTrial> StreamTrial::make(Cluster& cluster, const Profile& profile,
                                                Observations& seen, Inspector inspector) {
@@ -16,8 +21,14 @@ StreamTrial::StreamTrial(Cluster& cluster, const Profile& profile, Observations&
     : cluster_(cluster), profile_(profile), seen_(seen), prng_(cluster.prng().split()) {
     Sizes sizes = cluster.sizes();
     sizes.moment_interval = draw_ms(100, 1000);
-    // An outage of some seconds then leaves a gap.
-    if (prng_.chance(0.3)) sizes.stream_retained_bytes = sizes.segment_bytes * prng_.between(2, 6);
+    // An outage of some seconds then leaves a gap. Busy clients would fill so small a limit between
+    // two segments, and no backup could ever end.
+    const bool is_loaded = std::ranges::any_of(
+        profile.workloads, [](const Workload& one) { return one.rate.high >= kBusyRate; });
+    if (prng_.chance(0.3)) {
+        const uint64_t small = sizes.segment_bytes * prng_.between(2, 6);
+        if (!is_loaded) sizes.stream_retained_bytes = small;
+    }
     cluster.set_sizes(sizes);
 }
 

@@ -12,7 +12,7 @@ constexpr Duration kRestAfterError = seconds(1);
 // Without moments for so long, entries are shipped anyway, so that the replicas can drop them.
 constexpr Duration kNoMoments = seconds(10);
 constexpr Duration kSlowUpload = seconds(10);
-constexpr Duration kInexactShownAfter = seconds(60);
+constexpr Duration kInexactShownAfter = seconds(60), kOutrunShownFor = seconds(60);
 constexpr size_t kReadsAtOnce = 8;
 constexpr uint64_t kSegmentsOfRecord = 8;  // so many full ones are recorded at once
 constexpr LogIndex kEndOfLog{UINT64_MAX};
@@ -152,11 +152,22 @@ void Shipper::add(GroupId group, Result<stream::Run> run) {
             shift_.log.warn("the changes of keyspace " + name + " after entry " +
                             to_string(track->shipped) +
                             " are no longer kept, so the keyspace gets a new backup");
+        if (!track->base && track->draft) note_outrun(name);
         return track->skip_to(newest->index);
     }
     source_trouble_ =
         "the changes of keyspace " + name + " cannot be read: " + noted.error().context;
     resting_until_[group] = now + kRestAfterError;
+}
+
+// Such gaps may follow each other for as long as the load lasts, so not each one is logged.
+void Shipper::note_outrun(const std::string& keyspace) {
+    const bool is_news = shift_.access.now() >= outrun_until_;
+    outrun_ = "the changes of keyspace " + keyspace +
+              " were dropped again before its new backup was stored, because clients write more "
+              "than the store takes or than stream-retained-bytes-max holds";
+    outrun_until_ = shift_.access.now() + kOutrunShownFor;
+    if (is_news) shift_.log.warn(outrun_);
 }
 
 // The moments whose entries are not complete by now are dropped.
@@ -244,7 +255,8 @@ std::string Shipper::delay() const {
     const Duration age = sealed_.empty() ? Duration() : shift_.access.now() - sealed_.front().at;
     if (age > kSlowUpload)
         return "an upload to the store has not ended for " + span_text(age / milliseconds(1));
-    return source_trouble_;
+    const bool is_outrun = shift_.access.now() < outrun_until_ && shift_.progress.is_in_gap();
+    return source_trouble_.empty() && is_outrun ? outrun_ : source_trouble_;
 }
 
 std::string Shipper::inexact_server() const {

@@ -51,6 +51,7 @@ private:
     port::Task<> fill();
     port::Task<bool> reach(std::vector<stream::Position> targets);
     void add(GroupId group, Result<stream::Run> run);
+    void note_outrun(const std::string& keyspace);
     void add_moments_through(uint64_t number);
     void add(stream::Moment moment);
     void seal();
@@ -65,7 +66,8 @@ private:
     Instant newest_at_{};
     uint64_t hurried_ = 0;
     std::map<GroupId, Instant> resting_until_;  // groups whose last read brought nothing
-    std::string source_trouble_;
+    std::string source_trouble_, outrun_;
+    Instant outrun_until_{};
     Segment open_;
     std::optional<stream::Moment> open_moment_;  // the last one whose entries it completes
     size_t open_bytes_ = 0;
