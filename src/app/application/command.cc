@@ -41,12 +41,36 @@ std::string advice_after_sql(const Arguments& arguments, bool exists) {
            ", first run asterias app set " + name + (exists ? " --no-sql" : " --sql");
 }
 
+bool wants_sql(const Arguments& arguments) {
+    return arguments.flag("sql") || arguments.has("sql_in");
+}
+
+// Runs before the secrets change, so that a running application is not cut off for nothing.
+std::expected<void, int> check_sql(Invocation& call, bool is_new) {
+    if (!wants_sql(call.arguments)) return {};
+    const std::string name = call.arguments.text("name");
+    if (!is_new) {
+        const json::Value listed = json::parse_or_null(TRY(call.ask(Arguments{{{"name", name}}})));
+        for (const json::Value& row : listed.array("applications"))
+            if (row.boolean("sql")) return {};
+    }
+    const auto checked =
+        sql::run_for_application(sql::check_creation, sql_options_of(call), call.caller, "");
+    if (checked) return {};
+    call.caller.tell(
+        "nothing was changed. To give an existing database to the application, leave out this "
+        "option, and then run asterias app set " +
+        name + " --sql");
+    return std::unexpected(checked.error());
+}
+
 // Returns the connection string, or an empty text if the application has no database.
 std::expected<std::string, int> provide_sql(Invocation& call, bool exists,
                                             const std::string& host) {
-    if (!exists && !call.arguments.flag("sql") && !call.arguments.has("sql_in")) return "";
+    if (!exists && !wants_sql(call.arguments)) return "";
+    const auto on_created = [&] { exists = note_sql(call, true).has_value(); };
     auto url = sql::run_for_application(exists ? sql::reset_password : sql::create,
-                                        sql_options_of(call), call.caller, host);
+                                        sql_options_of(call), call.caller, host, on_created);
     if (url && !exists) TRY(note_sql(call, true));
     if (!url) call.caller.tell(advice_after_sql(call.arguments, exists));
     return url;
@@ -74,29 +98,33 @@ void tell_about(const json::Value& reply) {
 }
 
 // By default, the variables name the host by which this command has reached the node.
-int run_with_variables(Invocation& call) {
+int run_with_variables(Invocation& call, bool is_new) {
+    if (const auto checked = check_sql(call, is_new); !checked) return checked.error();
     const std::string given_host = call.arguments.text("host");
     if (given_host.empty()) call.arguments.values["host"] = call.address().host;
     const auto body = call.ask();
     if (!body) return body.error();
     const json::Value reply = json::parse_or_null(*body);
-    const auto url = provide_sql(call, reply.boolean("sql"), given_host);
-    // The old secrets no longer work, so the new ones are printed even without a DATABASE_URL.
-    if (!url && call.caller.json) return url.error();
-    std::vector<std::pair<std::string, std::string>> variables;
+    // The old secrets no longer work, so the new ones are printed before the wait for PostgreSQL.
+    json::Object all;
+    const auto add = [&](const std::string& name, const std::string& value) {
+        call.caller.json ? void(all.add(name, value)) : print_variable(name, value);
+    };
     const std::vector<json::Value>& items = reply["variables"].items;
     for (size_t i = 0; i + 1 < items.size(); i += 2)
-        variables.emplace_back(items[i].text.str(), items[i + 1].text.str());
-    if (url && !url->empty()) variables.emplace_back("DATABASE_URL", *url);
-    json::Object all;
-    for (const auto& [name, value] : variables)
-        call.caller.json ? void(all.add(name, value)) : print_variable(name, value);
-    if (call.caller.json)
-        print_json(json::Object().add("name", reply.string("name")).add("variables", all));
-    else
+        add(items[i].text.str(), items[i + 1].text.str());
+    std::fflush(stdout);
+    const auto url = provide_sql(call, reply.boolean("sql"), given_host);
+    if (url && !url->empty()) add("DATABASE_URL", *url);
+    if (!call.caller.json)
         tell_about(reply);
+    else if (url)
+        print_json(json::Object().add("name", reply.string("name")).add("variables", all));
     return url ? kDone : url.error();
 }
+
+int run_creation(Invocation& call) { return run_with_variables(call, true); }
+int run_renewal(Invocation& call) { return run_with_variables(call, false); }
 
 std::vector<std::string> cells_of(const json::Value& row) {
     const auto with_size = [&row](const char* count, const char* bytes) {
@@ -246,7 +274,7 @@ AdminCommand app_command() {
              .changes = true,
              .parameters = with_variable_parameters({application_name(), quota_parameter(), adopt}),
              .handler = application::create,
-             .run = run_with_variables},
+             .run = run_creation},
             {.name = "list",
              .help = "List the applications with what each one uses",
              .footer = "Example: asterias app list",
@@ -266,7 +294,7 @@ AdminCommand app_command() {
              .changes = true,
              .parameters = with_variable_parameters({application_name()}),
              .handler = application::renew_secrets,
-             .run = run_with_variables},
+             .run = run_renewal},
             {.name = "delete",
              .help = "Delete an application with all its data",
              .footer = "If the command is interrupted, repeat it.\n"

@@ -40,9 +40,10 @@ std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
                 name + " --as NEW_NAME. " + look);
     else if (wanted > 1 && missing == wanted - 1)
         say(FindingCode::SqlNoStandby, "has no standby, so its commits wait",
-            "Start a node that holds one of its other copies, or add a node with --jobs. To "
+            "Start a node that holds one of its other copies, or add a node with --jobs. If a copy "
+            "stays in the state starting, let the nodes reach each other on all TCP ports. To "
             "continue with one copy, run asterias sql set " +
-                name + " --copies 1.");
+                name + " --copies 1. " + look);
     else if (primary->commits_wait)
         say(FindingCode::SqlCommitsWaiting, "has commits that wait for a standby",
             "The primary stops waiting for a lost standby within half a minute. If the finding "

@@ -21,9 +21,10 @@ Outcome<> drop_unless_shared(Site& site, const Options& options) {
 }  // namespace
 
 Outcome<std::string> run_for_application(Operation& operation, const Options& options,
-                                         const app::Caller& caller, const std::string& host) {
+                                         const app::Caller& caller, const std::string& host,
+                                         std::function<void()> on_created) {
     Site site(TRY(app::JobClient::make(options.access, caller)), caller);
-    Site::Application application{host};
+    Site::Application application{host, std::move(on_created)};
     site.application = &application;
     TRY(operation(site, options));
     return application.printed.substr(0, application.printed.find('\n'));

@@ -87,6 +87,7 @@ Outcome<Server> found_server(Site& site, Server server, const Origin& origin) {
         return std::unexpected(started.error());
     }
     TRY(set_rules(site, name, own_keys_of(name)));
+    if (site.application && site.application->on_created) site.application->on_created();
     const auto whole = await_whole(site, name, origin.patience());
     if (whole) return whole;
     site.caller.tell("the server exists. When that is fixed, run asterias sql password " + name);
@@ -176,6 +177,18 @@ Outcome<std::vector<uint64_t>> nodes_to_restart(Site& site, const Server& server
 }
 
 }  // namespace
+
+Outcome<> check_creation(Site& site, const Options& options) {
+    TRY(expect_unused(site, options.name));
+    if (!options.server.empty()) {
+        TRY(site.server(options.server));
+        return {};
+    }
+    Server server{options.name, options.settings};
+    server.settings.insert(kUsualSettings.begin(), kUsualSettings.end());
+    TRY(plan_copies(site, server));
+    return {};
+}
 
 Outcome<> create(Site& site, const Options& options) {
     TRY(expect_unused(site, options.name));

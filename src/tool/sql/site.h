@@ -45,8 +45,9 @@ public:
 
     // For asterias app, which prints the result itself.
     struct Application {
-        std::string host;       // for the connection string, or empty for the first node
-        std::string printed{};  // the text of print()
+        std::string host;                  // for the connection string, or empty for the first node
+        std::function<void()> on_created;  // the new server has a primary; may be null
+        std::string printed{};             // the text of print()
     };
     Application* application = nullptr;
 

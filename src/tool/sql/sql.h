@@ -2,6 +2,7 @@
 // whose reason has already been printed. Threading: one thread.
 #pragma once
 
+#include <functional>
 #include <map>
 
 #include "client/access.h"
@@ -38,6 +39,8 @@ using Operation = Outcome<>(Site& site, const Options& options);
 Operation create, restore, change, restart, drop, restore_in_place, upgrade, import_database;
 // Refuses to erase the job `name` if it may have commits that no other replica has.
 Operation check_erasure;
+// Changes nothing, and refuses what `create` would refuse at once.
+Operation check_creation;
 Operation list, shell, reset_password, switch_over, back_up, set_outbox;
 
 // Returns the exit code.
@@ -45,8 +48,10 @@ int run(Operation& operation, const Options& options);
 
 // These two print no result. The first returns the connection string of `create` or
 // `reset_password`. That string has one host, which is `host` unless that is empty.
+// `on_created` runs when a new server stays even if the operation is interrupted.
 Outcome<std::string> run_for_application(Operation& operation, const Options& options,
-                                         const app::Caller& caller, const std::string& host);
+                                         const app::Caller& caller, const std::string& host,
+                                         std::function<void()> on_created = nullptr);
 // Does nothing if there is no such database, and refuses a server that has other databases.
 Outcome<> drop_for_application(const Options& options, const app::Caller& caller);
 

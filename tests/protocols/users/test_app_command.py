@@ -267,6 +267,15 @@ def test_delete_removes_all_and_only_its_own(node, shop, root):
     assert shop.row()["bytes"] == before["bytes"]
 
 
+def test_a_database_that_cannot_be_created_changes_no_application(node, blog):
+    for verb, name in ("create", "diary"), ("password", "blog"):
+        for options in ["--sql"], ["--sql-in", "absent"]:
+            failed = operate(node, "app", verb, name, *options)
+            assert failed.returncode != 0 and "nothing was changed" in failed.stderr, failed.stderr
+    assert "diary" not in operate(node, "app", "list").stdout
+    blog.connect().close()
+
+
 def test_new_secrets_replace_the_old_ones_and_reach_no_log(node):
     wiki = App(node, "wiki")
     wiki.redis.call("SET", "page", "1")
