@@ -90,6 +90,9 @@ Outcome<bool> try_programs(Site& site, const std::string& server) {
 
 Outcome<uint64_t> plan_copies(Site& site, Server& server, bool may_shrink) {
     std::map<uint64_t, uint64_t> room = TRY(room_of_nodes(site, server.name));
+    if (may_shrink)
+        if (const auto earlier = server.settings.extract(kCopiesBefore))
+            server.settings["copies"] = earlier.mapped();
     server.settings.emplace("copies",
                             std::to_string(std::clamp<size_t>(room.size(), 1, kUsualCopies)));
     std::erase_if(room, [&](auto& node) { return node.second < server.setting("memory_bytes"); });
@@ -99,7 +102,8 @@ Outcome<uint64_t> plan_copies(Site& site, Server& server, bool may_shrink) {
             std::to_string(room.size()) +
             ", because no more nodes have room. To add more later, run asterias sql set " +
             server.name + " --copies " + server.settings["copies"]);
-        server.settings["copies"] = std::to_string(room.size());
+        server.settings[kCopiesBefore] =
+            std::exchange(server.settings["copies"], std::to_string(room.size()));
     }
     if (!room.empty() && room.size() >= server.setting("copies"))
         return std::ranges::max_element(room, {}, [](auto& node) { return node.second; })->first;

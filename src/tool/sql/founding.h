@@ -8,6 +8,9 @@ namespace asterias::sql {
 
 inline constexpr Duration kStartTime = seconds(600), kRestoreTime = seconds(24 * 3600);
 
+// The setting with the number of replicas that a server had before it moved to fewer nodes.
+inline constexpr const char* kCopiesBefore = "copies_before";
+
 // What the first replica is made from (python/asterias_sql/founding.py). It is empty by default.
 struct Origin {
     std::string server{}, base{}, at{};
@@ -25,7 +28,7 @@ std::string lack_of_nodes(const std::vector<Node>& nodes);
 // Tests the permission to manage jobs by killing the job of node 0, which never exists.
 Outcome<bool> try_programs(Site& site, const std::string& server);
 // Sets the number of replicas if it was not given, and returns the node for the first replica.
-// With `may_shrink`, it lowers that number to what the nodes have room for.
+// With `may_shrink`, it lowers that number to what the nodes have room for, or raises it again.
 Outcome<uint64_t> plan_copies(Site& site, Server& server, bool may_shrink = false);
 
 Outcome<> stop_programs(Site& site, const std::string& server);

@@ -243,6 +243,7 @@ Outcome<> change(Site& site, const Options& options) {
                                         .add("parameters", json::Array::of(options.arguments))));
     for (const auto& [name, value] : options.settings)
         server.settings[name] = value;
+    if (options.settings.contains("copies")) server.settings.erase(kCopiesBefore);
     TRY(site.checked(site.try_store(server.name, server.settings)));
     site.print(json::Object().add("server", server.name),
                "Changed " + server.name +

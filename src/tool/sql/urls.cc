@@ -18,7 +18,7 @@ std::vector<std::string> hosts_of(Driver driver, const Entrance& entrance,
     std::vector<std::string> hosts;
     for (const Entrance::Port& one : entrance.ports) {
         port::Address address = one.address;
-        if (driver == Driver::Libpq && entrance.needs_tls)
+        if (driver == Driver::Libpq && entrance.needs_tls && !entrance.has_own_host)
             address.host = database + std::string(kHostEnding);
         else if (entrance.needs_host_name())
             address.host = host_name_of(database, entrance.dns_zone);
@@ -35,6 +35,7 @@ std::string tls_options_of(Driver driver, const Entrance& entrance) {
     if (driver == Driver::Jdbc) return "&sslmode=require&channelBinding=require";
     if (driver == Driver::Node) return "?sslmode=no-verify";
     if (driver == Driver::Pgx) return "?sslmode=require";
+    if (entrance.has_own_host) return "?sslmode=require&channel_binding=require";
     std::vector<std::string> addresses;
     addresses.reserve(entrance.ports.size());
     for (const Entrance::Port& one : entrance.ports)

@@ -25,9 +25,10 @@ struct Entrance {
     bool needs_tls = false;
     bool is_of_oldest = false;  // the oldest server gets the clients that name no other server
     std::string dns_zone{};     // without the last dot, or empty if no node has a DNS port
+    bool has_own_host = false;  // the host of the ports chooses the right server as it is
 
     // Only libpq can send one host name and connect to another address.
-    bool needs_host_name() const { return needs_tls && !is_of_oldest; }
+    bool needs_host_name() const { return needs_tls && !is_of_oldest && !has_own_host; }
 };
 
 // No member has a character that a URL would have to escape.

@@ -33,6 +33,10 @@ TEST(SqlUrls, WithTlsOnlyALaterServerNeedsAHostName) {
     EXPECT_EQ(url_of(Driver::Libpq, later, {"a", "b", ""}),
               "postgresql://b@a.sql.asterias:5432,a.sql.asterias:5432/a?hostaddr=10.0.0.1,10.0.0.2"
               "&sslmode=require&channel_binding=require");
+    const Entrance named{
+        .ports = {{{"a.example.org", 5432}, "10.0.0.1"}}, .needs_tls = true, .has_own_host = true};
+    EXPECT_EQ(url_of(Driver::Libpq, named, {"a", "b", ""}),
+              "postgresql://b@a.example.org:5432/a?sslmode=require&channel_binding=require");
 }
 
 }  // namespace

@@ -35,19 +35,34 @@ Outcome<std::vector<Node>> nodes_with_port(Site& site) {
     return site.fail(app::kRefused, "no node has an SQL port; start them with --sql-port 5432");
 }
 
-// SQLAlchemy and most other readers of DATABASE_URL accept only one host. With TLS, the string has
-// the host's address, because its host name chooses the server.
-void keep_one_host(const Site& site, Entrance& entrance) {
+// With TLS, the first label of the host name chooses the server. Returns the first of HOST and
+// DATABASE.HOST that chooses this one and resolves, or an empty text.
+std::string host_for(const Servers& all, const std::string& database, const port::Address& given) {
+    const Server* chosen = all.of_label(given.host.substr(0, given.host.find('.')));
+    if (!chosen && !all.all().empty()) chosen = &all.all()[0];
+    if (chosen == all.of_database(database)) return given.host;
+    const std::string own = database + "." + given.host;
+    return app::resolve({own, given.port}) ? own : "";
+}
+
+// SQLAlchemy and most other readers of DATABASE_URL accept only one host.
+void keep_one_host(const Site& site, const Servers& all, const std::string& database,
+                   Entrance& entrance) {
     entrance.ports.resize(1);
     auto& [address, numeric_host] = entrance.ports[0];
     if (site.application->host.empty()) return;
     address.host = site.application->host;
     if (!entrance.needs_tls) return;
+    if (std::string own = host_for(all, database, address); !own.empty()) {
+        address.host = std::move(own);
+        entrance.has_own_host = true;
+        return;
+    }
     if (const auto numeric = app::resolve(address))
         numeric_host = numeric->front().to_address().host;
-    else
-        site.caller.tell(address.host + " cannot be resolved here, so replace the hostaddr of " +
-                         "DATABASE_URL with its address");
+    site.caller.tell("DATABASE_URL depends on the one address " + numeric_host +
+                     ". To survive its loss, give all nodes a DNS name that begins with " +
+                     database + " and a dot, put it into the URL, and remove the hostaddr");
 }
 
 std::string as_pattern(const std::string& name) {
@@ -72,7 +87,7 @@ Outcome<> issue_password(Site& site, const Server& server, const std::string& da
     const Servers all = TRY(site.servers());
     writes.is_of_oldest = reads.is_of_oldest =
         !all.all().empty() && all.all()[0].name == server.name;
-    if (site.application && !writes.ports.empty()) keep_one_host(site, writes);
+    if (site.application && !writes.ports.empty()) keep_one_host(site, all, database, writes);
     const Account account{database, database, password.text};
     auto document = json::Object()
                         .add("server", server.name)

@@ -19,6 +19,9 @@ constexpr std::string_view kReportedElsewhere[] = {"bytes-max", "script-timeout"
 
 std::string way_past(const Limit& limit) {
     const std::string name(limit.name);
+    if (name == "application-bytes-max")
+        return "asterias app list shows which application is full. Delete some of its data, or "
+               "raise its quota with asterias app set.";
     if (limit.source == Limit::Source::Setting)
         return "Stay below the limit, or raise the setting " + name +
                " within its range (docs/reference/configuration.md).";
