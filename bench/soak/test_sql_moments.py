@@ -1,6 +1,7 @@
 """PostgreSQL has the same moment as the keys and queues, after a restore and on a standby site."""
 import contextlib
 import itertools
+import json
 import pathlib
 import subprocess
 import threading
@@ -135,6 +136,18 @@ def test_sites(nodes: int = 1) -> None:
             first.nodes.clear()
             site(second.cluster, "promote", "--force", "--yes")
             expect_one_moment(second, url)
+
+
+@pytest.mark.soak("sql_moments")
+def test_replicas_return_after_a_smaller_site() -> None:
+    with Site(Cluster(nodes=2)) as first:
+        open_shop(first)
+        with Site(Standby(site(first.cluster, "invite")["token"], nodes=1)) as second:
+            for new in second, first:
+                await_copy(new.cluster)
+                site(new.cluster, "promote")
+                (server,) = json.loads(new.run("sql", "list", "--json").stdout)["servers"]
+                assert len(server["copies"]) == len(new.nodes)
 
 
 @pytest.mark.soak("sql_moments")
