@@ -178,12 +178,12 @@ groups:
       - alert: AsteriasDiskNearlyFull
         expr: >-
           asterias_disk_free_bytes < 0.1 * asterias_disk_size_bytes
-          or asterias_disk_free_bytes < 2 * asterias_disk_reserve_bytes
+          or asterias_disk_free_bytes < 3 * asterias_disk_reserve_bytes
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left."
-          description: Delete data, or make room on the disk.
+          description: Delete data, or make room on the disk. PostgreSQL stops at twice the reserve.
       - alert: AsteriasDiskFillsUp
         expr: >-
           predict_linear(asterias_disk_free_bytes[1h], 6 * 3600) < asterias_disk_reserve_bytes

@@ -35,14 +35,14 @@ Outcome<std::vector<Node>> nodes_with_port(Site& site) {
     return site.fail(app::kRefused, "no node has an SQL port; start them with --sql-port 5432");
 }
 
-// With TLS, the first label of the host name chooses the server. Returns the first of HOST and
-// DATABASE.HOST that chooses this one and resolves, or an empty text.
+// With TLS, the first label of the host name chooses the server. Returns DATABASE.HOST if that
+// resolves, or else HOST if that chooses the right server, or an empty text.
 std::string host_for(const Servers& all, const std::string& database, const port::Address& given) {
     const Server* chosen = all.of_label(given.host.substr(0, given.host.find('.')));
-    if (!chosen && !all.all().empty()) chosen = &all.all()[0];
-    if (chosen == all.of_database(database)) return given.host;
     const std::string own = database + "." + given.host;
-    return app::resolve({own, given.port}) ? own : "";
+    if (!given.host.starts_with(database + ".") && app::resolve({own, given.port})) return own;
+    if (!chosen && !all.all().empty()) chosen = &all.all()[0];
+    return chosen == all.of_database(database) ? given.host : "";
 }
 
 // SQLAlchemy and most other readers of DATABASE_URL accept only one host.

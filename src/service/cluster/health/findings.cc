@@ -116,11 +116,18 @@ public:
                        "deletions are served",
                        "Delete keys, topics or files, which frees their space within a minute, or "
                        "make room on the disk of this node. No restart is needed.");
-        if (space.total == 0 || space.available > reserve + reserve / 2) return;
+        // The sandbox stops the jobs that have a directory at twice the reserve.
+        const bool has_jobs = std::ranges::count(scene_.catalogue.keyspaces, kv::Facet::Jobs,
+                                                 &catalogue::Keyspace::facet) > 0;
+        if (space.total == 0 || space.available > (has_jobs ? 3 * reserve : reserve + reserve / 2))
+            return;
+        const std::string jobs_stop = " With less than " + std::to_string(2 * reserve >> 20) +
+                                      " MiB, PostgreSQL and other jobs with a directory stop.";
         say({}, FindingCode::DiskNearlyFull,
             "the disk is nearly full: " + std::to_string(space.available >> 20) + " MiB left",
             "Delete keys, topics or files, or make room on the disk. With less than " +
-                std::to_string(reserve >> 20) + " MiB left, writes that need space are refused.");
+                std::to_string(reserve >> 20) + " MiB left, writes that need space are refused." +
+                (has_jobs ? jobs_stop : ""));
     }
     // Deadlines of keys follow the leader's clock.
     void look_at(const Clocks& clocks) {

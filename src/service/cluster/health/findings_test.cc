@@ -40,11 +40,14 @@ struct Bench {
     }
     std::string found() {
         std::string all;
-        for (const auto& f : findings_of({identity, shards, catalogue_at_birth(identity.founding),
-                                          space, now, cache, clocks, certificate}))
+        catalogue::Catalogue known = catalogue_at_birth(identity.founding);
+        if (has_jobs) known.keyspaces.emplace_back().name = "@jobs";
+        for (const auto& f :
+             findings_of({identity, shards, known, space, now, cache, clocks, certificate}))
             all += to_json(f).text() + "\n";
         return all;
     }
+    bool has_jobs = false;
     port::CacheUse cache;
     Clocks clocks;
     Certificate certificate;
@@ -238,6 +241,11 @@ TEST(Findings, ADiskThatIsSlowOrNearlyFullIsNamed) {
     b.shards[0].journal.last_sync = milliseconds(1200);
     EXPECT_TRUE(says(b.found(), "the last sync took 1200 ms"));
     b.shards[0].journal = {};
+    b.space.available = uint64_t{2500} << 20;
+    EXPECT_EQ(b.found(), "");
+    b.has_jobs = true;
+    EXPECT_TRUE(says(b.found(), "With less than 2048 MiB, PostgreSQL"));
+    b.has_jobs = false;
     b.space.available = uint64_t{200} << 20;
     EXPECT_TRUE(says(b.found(), "nearly full: 200 MiB left"));
     b.space = {};
