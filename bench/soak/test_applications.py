@@ -112,7 +112,7 @@ def test_three_applications(
 def use_once(redis: Resp, amqp: Any, etcd: _etcd.Routes, s3: Any, bucket: str) -> None:
     redis.call("SET", "k", "v")
     channel = _amqp.confirming(amqp)
-    _amqp.put(channel, _amqp.new_queue(channel, durable=True), "v")
+    _amqp.put(channel, _amqp.new_queue(channel), "v")
     etcd.put("k", "v")
     s3.put_object(Bucket=bucket, Key="k", Body=100_000 * b"v")
 
