@@ -123,16 +123,16 @@ def cost_at_rest(name: str, pids: list[int], seconds: float) -> tuple[float, flo
     return memory, busy
 
 
-def cost_of_node(chosen: argparse.Namespace, seconds: float) -> tuple[float, float]:
-    """The node is the busiest of three, which also exchange heartbeats."""
-    with new_cluster(chosen, amqp=True, s3=True, etcd=True) as cluster:
+def cost_of_node(chosen: argparse.Namespace, seconds: float, nodes: int) -> tuple[float, float]:
+    """Returns the cost of the busiest node."""
+    with new_cluster(chosen, nodes=nodes, amqp=True, s3=True, etcd=True) as cluster:
         node = cluster.nodes[0]
         _etcd.serving(node.etcd)
         s3 = _s3.client(node)
         _s3.make_bucket(s3, "bucket")
         with node.resp_client() as redis, _amqp.connect(node.amqp) as amqp:
             use_once(redis, amqp, _etcd.Routes(node.etcd), s3, "bucket")
-        costs = [cost_at_rest(str(one), [pid_of(one)], seconds) for one in cluster.nodes]
+        costs = [cost_at_rest(f"{one} of {nodes}", [pid_of(one)], seconds) for one in cluster.nodes]
     return max(memory for memory, _ in costs), max(busy for _, busy in costs)
 
 
@@ -163,7 +163,9 @@ def cost_of_peers(seconds: float) -> tuple[float, float]:
 def test_a_node_beside_its_peers(claims: Claims, chosen: argparse.Namespace) -> None:
     """An idle node takes at most a quarter of what Redis, RabbitMQ, MinIO and etcd take (5 min)."""
     seconds = chosen.seconds or 60
-    ours, theirs = cost_of_node(chosen, seconds), cost_of_peers(seconds)
-    for what, own, other in zip(("memory", "processor time"), ours, theirs):
-        with claims.claim(f"a node takes at most a quarter of their {what}"):
-            expect(4 * own <= other, f"it takes {own:.2f}, and they take {other:.2f}")
+    theirs = cost_of_peers(seconds)
+    for nodes in 1, 3:  # the peers have no replicas, and so exchange no heartbeats
+        ours = cost_of_node(chosen, seconds, nodes)
+        for what, own, other in zip(("memory", "processor time"), ours, theirs):
+            with claims.claim(f"a node of {nodes} takes at most a quarter of their {what}"):
+                expect(4 * own <= other, f"it takes {own:.2f}, and they take {other:.2f}")

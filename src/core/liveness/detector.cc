@@ -38,7 +38,7 @@ void Detector::watch(const std::vector<NodeId>& nodes) {
 }
 
 void Detector::advance(Instant now) {
-    clock_ += std::clamp<Duration>(now - last_input_, {}, 2 * timing_.tick);
+    clock_ += std::clamp<Duration>(now - last_input_, {}, pause_ + timing_.tick);
     last_input_ = std::max(last_input_, now);
 }
 
@@ -69,7 +69,8 @@ void Detector::learn(Peer& peer, Duration gap, Duration delay) {
 
 void Detector::tick(Instant now) {
     advance(now);
-    const Duration delay = now - std::exchange(last_tick_, now).value_or(now) - timing_.tick;
+    const Duration delay =
+        now - std::exchange(last_tick_, now).value_or(now) - std::exchange(pause_, timing_.tick);
     unreported_delay_ = std::max(unreported_delay_, delay);
     if (delay < timing_.outage) own_peak_.note(clock_, delay);
     for (auto& [node, peer] : peers_) {
@@ -80,6 +81,16 @@ void Detector::tick(Instant now) {
         peer.suspected = true;
         verdicts_.push_back({node, true, silence, timeout});
     }
+}
+
+// If this node stands still meanwhile, one more tick counts as silence.
+bool Detector::doze(Instant until) {
+    const Duration pause = std::max(until - last_input_, timing_.tick);
+    for (const auto& [node, peer] : peers_)
+        if (!peer.suspected && clock_ - peer.heard + pause + timing_.tick >= timing_.timeout_min)
+            return false;
+    pause_ = pause;
+    return true;
 }
 
 Duration Detector::timeout_of(const Peer& peer) const {

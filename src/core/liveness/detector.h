@@ -56,8 +56,11 @@ public:
     void watch(const std::vector<NodeId>& nodes);
     // A beat of a node that is not watched is ignored.
     void receive(Instant now, NodeId from, const Beat& beat);
-    // Every Timing::tick.
+    // Every Timing::tick, unless doze() has allowed a longer pause.
     void tick(Instant now);
+    // Call this after tick(). Returns true if the next tick may come at `until`, because no verdict
+    // can be due before then.
+    bool doze(Instant until);
     [[nodiscard]] std::vector<Verdict> take_verdicts();
 
     // For the next beat of this node.
@@ -92,6 +95,7 @@ private:
     Instant clock_;  // leaves out the time in which this node stood still
     Instant last_input_;
     std::optional<Instant> last_tick_;  // the time that a node takes to start is no delay
+    Duration pause_ = timing_.tick;     // that is expected before the next tick
     Peak own_peak_;
     Duration unreported_delay_{};
     std::map<NodeId, Peer> peers_;

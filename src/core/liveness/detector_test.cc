@@ -48,6 +48,24 @@ TEST_F(Liveness, APunctualNodeIsSuspectedOnceAfterTheShortestTimeout) {
               (std::vector<Verdict>{{kPeer, true, milliseconds(260), milliseconds(250)}}));
 }
 
+TEST_F(Liveness, DozingDelaysNoVerdictAndIsNoDelay) {
+    const auto tick_when_due = [this] {
+        now += detector->doze(now + 5 * kTick) ? 5 * kTick : kTick;
+        detector->tick(now);
+    };
+    for (int i = 0; i < 10; ++i) {
+        const Instant before = now;
+        tick_when_due();
+        EXPECT_EQ(now - before, 5 * kTick);
+        detector->receive(now, kPeer, beat);
+    }
+    EXPECT_EQ(detector->take_own_delay(), Duration());
+    for (int i = 0; i < 10; ++i)
+        tick_when_due();
+    EXPECT_EQ(detector->take_verdicts(),
+              (std::vector<Verdict>{{kPeer, true, milliseconds(260), milliseconds(250)}}));
+}
+
 TEST_F(Liveness, ALateBeatLengthensTheTimeoutUntilItIsForgotten) {
     beat_after(milliseconds(200));
     EXPECT_EQ(timeout_ms(), 500);

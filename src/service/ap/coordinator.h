@@ -23,6 +23,7 @@ public:
     void flush() { links_.flush(); }
     bool has_unsent() const { return links_.has_unsent(); }
     void tick();
+    bool has_keyspaces() const { return !views_.empty(); }
     // Notes which copies are away. The ticks do so too, but they may miss a short break.
     void look_at_copies();
     // All that runs ends soon.

@@ -151,6 +151,7 @@ void NodeShard::on_turn_end() {
     feed_.deliver();
     commands_.flush();
     messages_.flush();
+    if (usual_tick_ && !is_idle()) tick_at(*std::exchange(usual_tick_, std::nullopt));
     // Answers may have woken the router, too.
     if (replicas_.any_woken() || commands_.router_awake() || feed_.has_work() ||
         rings_.has_unsent())
@@ -171,7 +172,17 @@ void NodeShard::tick() {
     replicas_.pace_flushes();
     stream_->tick();
     catalogue_.persist();
-    ticker_ = shard_.timers().after(context_.options.tick, [this] { tick(); });
+    // An idle shard ticks only for its beats. All other work of a tick can wait that long.
+    const Instant usual = shard_.clock().now() + context_.options.tick;
+    const Instant next = std::max(is_idle() ? watch_.doze().value_or(usual) : usual, usual);
+    usual_tick_ = next > usual ? std::optional(usual) : std::nullopt;
+    tick_at(next);
+}
+
+void NodeShard::tick_at(Instant time) {
+    shard_.timers().cancel(ticker_);
+    ticker_ = shard_.timers().after(std::max(time - shard_.clock().now(), Duration()),
+                                    [this] { tick(); });
 }
 
 void NodeShard::on_catalogue(bool newer) {

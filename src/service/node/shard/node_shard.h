@@ -83,6 +83,10 @@ private:
     ap::Presence presence_of(const catalogue::RingCopy& copy) const;
     void tick();
     void on_catalogue(bool newer);
+    bool is_idle() const {
+        return replicas_.all_rest() && router_.in_flight() == 0 && !rings_.has_keyspaces();
+    }
+    void tick_at(Instant time);
     void receive_call(const rpc::Peer& from, const rpc::Frame& frame);
 
     port::Shard& shard_;
@@ -104,6 +108,7 @@ private:
     const std::unique_ptr<ShardStream> stream_;
     std::vector<NodeId> better_leaders_;
     port::TimerId ticker_;
+    std::optional<Instant> usual_tick_;  // set while the next tick is put off beyond this time
     bool started_ = false, hooked_ = false;
     port::Scope scope_;  // its tasks refer to all of the above
 };

@@ -66,6 +66,11 @@ void PeerWatch::tick() {
     send_beats();
 }
 
+std::optional<Instant> PeerWatch::doze() {
+    if (is_first() && !detector_.doze(next_beat_)) return std::nullopt;
+    return next_beat_;
+}
+
 void PeerWatch::count_hanging_shards() {
     const Options& options = context_.options;
     const int64_t most = options.election_timeout_min / options.heartbeat_interval;

@@ -20,6 +20,8 @@ public:
 
     void follow_catalogue();
     void tick();
+    // Call this after tick() on an idle shard. Returns the time until which it needs no tick.
+    std::optional<Instant> doze();
     void receive(const rpc::Peer& from, const Bytes& body);
     // A replica of this shard has stopped.
     void note_fault();

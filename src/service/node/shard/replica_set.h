@@ -58,6 +58,7 @@ public:
         if (replica::Replica* replica = find(group)) woken_.push_back(replica);
     }
     bool any_woken() const { return !woken_.empty(); }
+    bool all_rest() const { return woken_.empty() && ticks_.awake().empty() && changing_.empty(); }
     void run_woken();
     void tick();
     // Every replica gets the next tick.
