@@ -39,7 +39,7 @@ Outcome<std::vector<Node>> nodes_with_port(Site& site) {
 // resolves, or else HOST if that chooses the right server, or an empty text.
 std::string host_for(const Servers& all, const std::string& database, const port::Address& given) {
     const Server* chosen = all.of_label(given.host.substr(0, given.host.find('.')));
-    const std::string own = database + "." + given.host;
+    std::string own = database + "." + given.host;
     if (!given.host.starts_with(database + ".") && app::resolve({own, given.port})) return own;
     if (!chosen && !all.all().empty()) chosen = &all.all()[0];
     return chosen == all.of_database(database) ? given.host : "";
