@@ -154,6 +154,9 @@ port::Task<> StoreTrial::restore_again(port::Shard& shard) {
     FaultyStore left = store_->frozen();
     const auto restored = co_await restore(shard, left, {.to_ms = wanted.label_ms});
     count("stream.restored_again");
+    // Nodes that were given up may have gone on shipping, so two timelines can have this time.
+    const bool has_forked = latest_.front().moment.timeline != latest_.back().moment.timeline;
+    if (!restored && restored.error().code == Errc::Conflict && has_forked) co_return;
     if (!restored)
         breach(name_of(wanted) + " is no longer restorable: " + restored.error().describe());
     else if (restored->moment.label_ms != wanted.label_ms)
