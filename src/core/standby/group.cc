@@ -46,8 +46,7 @@ public:
           next_(now) {}
 
     Result<kv::Evaluation> run() {
-        if (order_.epoch < next_.role.epoch)
-            return fail(Errc::Conflict, "another node has taken over");
+        if (order_.epoch < next_.role.epoch) return fail(Errc::Conflict, std::string(kTakenOver));
         next_.role.epoch = order_.epoch;
         if (next_.role.is_standby()) progress_ = TRY(stream::decode<Progress>(row(kProgressRow)));
         const Progress stored = progress_;

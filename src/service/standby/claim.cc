@@ -1,6 +1,7 @@
 #include "service/standby/claim.h"
 
 #include "core/catalogue/restore.h"
+#include "core/standby/group.h"
 #include "core/stream/codec.h"
 #include "service/node/identity/keyspaces.h"
 
@@ -79,7 +80,7 @@ port::Task<Result<>> Claim::store(Change change, std::vector<kv::Command> comman
             co_return fail(Errc::Conflict,
                            "the phase of this site is now " + std::string(site::word_of(phase)));
         if (record_.epoch && read.record.epoch != record_.epoch)
-            co_return fail(Errc::Conflict, "another node has taken over");
+            co_return fail(Errc::Conflict, std::string(kTakenOver));
         const uint64_t generation = next.generation;
         CO_TRY(change(read.record, next));
         std::vector<kv::Command> all{if_version(catalogue::kRecordKey, recorded.version),

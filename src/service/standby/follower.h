@@ -35,7 +35,7 @@ public:
     // Takes a few seconds at most, apart from staging a backlog. After an error, another round may
     // be tried unless is_spent().
     port::Task<Result<>> round();
-    bool is_spent() const { return is_spent_; }
+    bool is_spent() const { return is_spent_ || groups_.is_taken_over(); }
 
 private:
     port::Task<Result<>> choose_moment();

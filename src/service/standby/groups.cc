@@ -1,6 +1,7 @@
 #include "service/standby/groups.h"
 
 #include "core/catalogue/rings.h"
+#include "core/standby/group.h"
 #include "core/stream/codec.h"
 #include "service/node/identity/keyspaces.h"
 
@@ -36,6 +37,7 @@ port::Task<Result<LogIndex>> Groups::give(GroupId group, Order order) {
     reports_.erase(group);
     if (!outcome) co_return fail(Errc::Closed, "this node is stopping");
     if (outcome->reply.kind != kv::Reply::Kind::Bulk) {
+        is_taken_over_ |= outcome->reply.text.view().ends_with(kTakenOver);
         const catalogue::RingCopy* copy = claim_.catalogue().ring_copy(group);
         co_return fail(Errc::Unavailable,
                        "keyspace " + node::keyspace_name(claim_.catalogue(), group) +

@@ -22,6 +22,8 @@ public:
     // The reply to the last order, or null if that has failed or there was none.
     const Report* report(GroupId group) const;
     void forget(GroupId group) { reports_.erase(group); }
+    // True once a group has refused the claim. A deposed leader may have taken a later one.
+    bool is_taken_over() const { return is_taken_over_; }
 
     // Returns the entry that has the order. Errors: Unavailable (it may take effect), Closed.
     port::Task<Result<LogIndex>> give(GroupId group, Order order);
@@ -41,6 +43,7 @@ private:
     const MayBeDown may_be_down_;
     std::map<GroupId, Report> reports_;
     std::map<GroupId, Instant> left_out_until_;
+    bool is_taken_over_ = false;
 };
 
 }  // namespace asterias::standby
