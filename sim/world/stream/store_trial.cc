@@ -110,7 +110,9 @@ port::Task<> StoreTrial::restore_latest(port::Shard& shard) {
     auto restored = co_await restore(shard, left, {});
     if (!restored) {
         last_failure_ = restored.error().describe();
-        if (!latest_.empty())
+        // After a jump ahead, a gap seems longer than restore-distance-max.
+        const bool names_earlier = last_failure_.contains("never reached the store. The last");
+        if (!latest_.empty() && (has_right_clocks_ || !names_earlier))
             breach("after " + name_of(latest_.back().moment) +
                    " was restored, the latest moment fails: " + last_failure_);
         co_return;

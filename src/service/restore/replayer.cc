@@ -278,10 +278,10 @@ port::Task<Result<std::optional<Shortfall>>> replay_to(Reader& reader, port::Eng
             CO_TRY(shortfall.note(backup.error()));
             continue;
         }
-        const bool is_later = backup->finished_ms > target.moment.label_ms;
-        if (is_later) shortfall.next_backup_ms = backup->finished_ms;
-        if (backup->first_segment > target.segment || !Coverage(*backup).precedes(target.moment))
+        if (backup->first_segment > target.segment || !Coverage(*backup).precedes(target.moment)) {
+            shortfall.next_backup_ms = backup->finished_ms;
             continue;
+        }
         if (!std::exchange(shortfall.has_backup, true)) result.identity = backup->identity;
         Replay replay(reader, engine, options, history, *backup, target);
         if (const Result<> loaded = co_await replay.load_bases(); !loaded) {
@@ -298,7 +298,7 @@ port::Task<Result<std::optional<Shortfall>>> replay_to(Reader& reader, port::Eng
         if (!shortfall.last_whole) shortfall.last_whole = std::move(replay.last_whole);
         if (shortfall.loss.empty()) shortfall.loss = std::move(replay.loss);
         // A later backup may lack a group that has ended since the moment.
-        if (!is_later) break;
+        if (backup->finished_ms <= target.moment.label_ms) break;
     }
     co_return shortfall;
 }
@@ -344,7 +344,9 @@ port::Task<Result<Replayed>> replay(Reader& reader, port::Engine& engine, Replay
         if (replays == kReplaysMost) co_return not_restorable(target, *shortfall);
         const bool has_new = CO_TRY(co_await reader.list_again(history, target.segment));
         if (has_new) continue;
-        if (!shortfall->last_whole || !is_near(shortfall->last_whole->moment, wanted_ms))
+        // Its label may be later than that of the latest moment, if the clocks have gone back.
+        if (!shortfall->last_whole ||
+            shortfall->last_whole->moment.label_ms < wanted_ms - kDistanceMsMax)
             co_return not_restorable(target, *shortfall);
         result.notes.push_back(not_restorable(target, *shortfall).error().context);
         target = *shortfall->last_whole;

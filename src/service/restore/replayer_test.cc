@@ -111,7 +111,7 @@ protected:
 
     std::string ship(std::vector<stream::WalPosition> wal = {}) {
         const auto number = static_cast<uint64_t>(++segments_);
-        backup::Segment segment{{kTimeline, number, shift_, segments_ * 1000},
+        backup::Segment segment{{kTimeline, number, shift_, segments_ * 1000 + skew_ms_},
                                 number - std::min(number, uploads_)};
         stream::Moment moment{1, number, segment.name.time_ms, 1, {}, std::move(wal)};
         for (const auto& [group, log] : logs_) {
@@ -152,7 +152,7 @@ protected:
     std::map<GroupId, std::vector<Bytes>> logs_;
     std::map<GroupId, std::map<Bytes, Bytes>> state_;
     std::map<GroupId, size_t> shipped_;
-    int64_t segments_ = 0;
+    int64_t segments_ = 0, skew_ms_ = 0;
     uint64_t backups_ = 0, shift_ = 1, uploads_ = 1;  // the last ones run at once
     MapStore store_;
     Reader reader_{store_, no_rest};
@@ -224,6 +224,18 @@ TEST_F(Replaying, ALostSegmentIsAnErrorThatNamesTheLastGoodMoment) {
     back_up();
     count_to(41);
     EXPECT_TRUE(restore());
+}
+
+TEST_F(Replaying, TheMomentBeforeAGapIsTheLatestAlsoIfTheClocksHaveGoneBack) {
+    count_to(5);
+    skew_ms_ = -3'600'000;
+    append(kFirst, set(kFirst, "n", "never shipped"));
+    ++shipped_[kFirst];
+    count_to(7);
+    const std::vector<std::string> notes = restore().value().notes;
+    EXPECT_EQ(value_of(), "5");
+    ASSERT_EQ(notes.size(), 1u);
+    EXPECT_FALSE(notes[0].contains("next backup")) << notes[0];
 }
 
 TEST_F(Replaying, ALostSegmentDoesNotEmptyAKeyspaceOfTheModeAp) {
