@@ -155,6 +155,7 @@ private:
             schedule.core = operator_->machines();
         }
         if (!finish_stream(&StreamTrial::missing, bound)) return false;
+        if (stream_ && stream_->is_stranded()) return true;
         if (const std::string missing = trial_ ? trial_->finish() : ""; !missing.empty())
             return failed(missing);
         const Duration healed = cluster_.now();

@@ -23,6 +23,10 @@ std::vector<std::string> http_addresses(const Cluster& site) {
     return all;
 }
 
+std::shared_ptr<const catalogue::Catalogue> catalogue_of(Cluster& site) {
+    return site.ready({0}) ? site.process(0)->whole_catalogue() : nullptr;
+}
+
 }  // namespace
 
 SiteTrial::SiteTrial(Cluster& cluster, const Profile& profile, Observations& seen)
@@ -260,7 +264,18 @@ void SiteTrial::take_promoted_state() {
     sites_[1].leads.push_back({now()});
 }
 
+bool SiteTrial::is_stranded() const {
+    if (stage_ != Stage::Discarding || !says(0, "following") ||
+        !sites_[0].status.waits_for.value_or("").contains("on empty directories"))
+        return false;
+    const auto old = catalogue_of(cluster_), promoted = catalogue_of(*sites_[1].cluster);
+    return old && promoted && std::ranges::any_of(promoted->keyspaces, [&old](const auto& one) {
+               return old->has_removed(one.group());
+           });
+}
+
 std::string SiteTrial::missing() {
+    if (is_stranded()) return {};
     if (stage_ == Stage::Resting && primary_ == 0 && !wants_force_ && follows(1)) return {};
     return "the sites do not come to rest: " + to_json(sites_[0].status).text() + " " +
            to_json(sites_[1].status).text();

@@ -6,7 +6,8 @@
 // 2. A read at a standby is of one moment, and at most one moment older than its lag says.
 // 3. A forced promotion keeps a moment within that lag (sim/check/moments.h), and a new history
 //    begins with it. Once the old site says that it is fenced, it takes no write.
-// 4. In the end, the standby has all that the primary has.
+// 4. In the end, the standby has all that the primary has. An old primary that has removed a group
+//    of the promoted moment cannot follow, and must say so.
 // 5. Over all changes of the primary, a key never gets an earlier ETag again, and revisions rise.
 #pragma once
 
@@ -30,6 +31,7 @@ public:
     void heal() override;
     std::string missing() override;
     std::string missing_at_end() override;
+    bool is_stranded() const override;
     const bool* second_site_writes() const override { return &second_writes_; }
     void prepare(History& history) override;
     CheckReport judge(const History& history, const std::vector<std::string>& checks) override;

@@ -32,6 +32,8 @@ public:
     // and the second one after their final reads. They say what has not come to its end.
     virtual std::string missing() = 0;
     virtual std::string missing_at_end() = 0;
+    // Whether the first site will never serve again, for a reason that the manual names.
+    virtual bool is_stranded() const { return false; }
     // Whether the clients of the second site may write.
     virtual const bool* second_site_writes() const { return nullptr; }
 

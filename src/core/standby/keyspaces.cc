@@ -122,9 +122,9 @@ Result<Catalogue> with_groups_of(const Catalogue& own, const Catalogue& source,
         if (!next.find(wanted.id)) {
             if (wanted.id < first_unused)
                 return fail(Errc::Conflict,
-                            "this site has dropped keyspace " + wanted.name +
-                                ", which the primary still has. Set the standby up again on empty "
-                                "directories");
+                            "this site has dropped or divided keyspace " + wanted.name +
+                                ", which the primary still has. Run asterias site remove at the "
+                                "primary, and set the standby up again on empty directories");
             if (nodes.empty()) return fail(Errc::Unavailable, "no active node is connected");
             // The name of a facet selects the engine of a group, so it cannot wait for its turn.
             if (wanted.is_of_facet())
