@@ -17,7 +17,7 @@ function buttonFor({ node, keyspace }) {
 
 // The same words about several keyspaces are shown once.
 function finding(alike) {
-  const [{ severity, node, what }] = alike;
+  const [{ code, severity, node, what }] = alike;
   const next = buttonFor(alike[0]) || alike[0].next;
   const names = alike.flatMap((f) => f.keyspaces ?? f.keyspace).filter(Boolean);
   const nodes = [...new Set(alike.flatMap((f) => f.nodes ?? f.node))];
@@ -25,9 +25,11 @@ function finding(alike) {
     node && `${nodes.length > 1 ? "Nodes" : "Node"} ${nodes.join(", ")}`,
     names.length > 5 ? plural(names.length, "keyspace") : names.join(", "),
   ].filter(Boolean);
+  // The node that has judged a server need not be one of those that run it.
+  const subject = code?.startsWith("sql-") ? "PostgreSQL" : about.join(" · ");
   return h(
     "li",
-    h("h3", badge(severity, severity), about.join(" · ")),
+    h("h3", badge(severity, severity), subject),
     h("p", sentence(what)),
     !!next && h("p.next", h("b", "Next step "), next),
   );
