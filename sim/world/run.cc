@@ -155,7 +155,8 @@ private:
             schedule.core = operator_->machines();
         }
         if (!finish_stream(&StreamTrial::missing, bound)) return false;
-        if (stream_ && stream_->is_stranded()) return true;
+        if (stream_ && stream_->is_stranded())
+            return stop_clients(bound) && finish_stream(&StreamTrial::missing_at_end, bound);
         if (const std::string missing = trial_ ? trial_->finish() : ""; !missing.empty())
             return failed(missing);
         const Duration healed = cluster_.now();
@@ -167,14 +168,9 @@ private:
         };
         if (!within(bound, served)) return failed("" + first_unserved(healed));
         if (!serves_most(bound)) return failed("" + first_refused());
-        seen_.stopping = true;
-        const auto idle = [&] {
-            return std::all_of(clients_.begin(), clients_.end(),
-                               [](const auto& client) { return client.lock()->idle(); });
-        };
-        if (!within(bound, idle)) return failed("" + first_busy());
+        if (!stop_clients(bound)) return false;
         start_readers(schedule);
-        if (!within(bound, idle)) return failed("final reads: " + first_busy());
+        if (!become_idle(bound)) return failed("final reads: " + first_busy());
         std::string missing;
         for (const auto& consumer : consumers_)
             if (!within(bound, [&] { return (missing = consumer.lock()->missing()).empty(); }))
@@ -195,6 +191,16 @@ private:
         if (operator_ && !operator_->waits_for().empty()) return failed(operator_->waits_for());
         cluster_.compare_contents(schedule.core);
         return true;
+    }
+
+    bool become_idle(Duration bound) {
+        const auto is_idle = [](const auto& client) { return client.lock()->idle(); };
+        return within(bound, [&] { return std::ranges::all_of(clients_, is_idle); });
+    }
+
+    bool stop_clients(Duration bound) {
+        seen_.stopping = true;
+        return become_idle(bound) || failed(first_busy());
     }
 
     bool finish_stream(std::string (StreamTrial::*ask)(), Duration bound) {

@@ -9,6 +9,8 @@ namespace {
 
 constexpr Duration kLookInterval = milliseconds(100);
 constexpr uint64_t kFinalStandbyReader = kSecondSiteClientsEnd, kPromotedState = 5000;
+constexpr uint64_t kFinalPrimaryReader =
+    kSecondSiteClientsEnd - 1;                         // if the first site is stranded
 constexpr uint64_t kProbeStreams = uint64_t{1} << 61;  // above those of connections and trials
 
 size_t site_of(const Op& op) {
@@ -283,9 +285,11 @@ std::string SiteTrial::missing() {
 
 std::string SiteTrial::missing_at_end() {
     if (!quiet_since_) quiet_since_ = now();
-    if (sites_[1].reads_through.rbegin()->second < *quiet_since_)
+    if (primary_ == 0 && sites_[1].reads_through.rbegin()->second < *quiet_since_)
         return "the standby does not catch up: " + to_json(sites_[1].status).text();
-    if (reader_.expired()) reader_ = read_second_site(seen_, kFinalStandbyReader);
+    if (reader_.expired())
+        reader_ =
+            read_second_site(seen_, primary_ == 0 ? kFinalStandbyReader : kFinalPrimaryReader);
     if (!reader_.lock()->idle()) return "the standby's final reads: " + reader_.lock()->describe();
     Cluster& second = *sites_[1].cluster;
     if (std::string unsettled = second.settled(second.founders()); !unsettled.empty())
