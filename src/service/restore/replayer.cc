@@ -36,8 +36,11 @@ public:
           target_(target),
           writer_(engine, [&reader](Duration time) { return reader.rest(time); }),
           coverage_(backup) {
+        // A shipper repeats the numbers that the one before it had used but not recorded. So the
+        // last whole moment before the target may be in a segment with a higher number.
         for (const backup::SegmentName& name : history.segments)
-            if (name.number >= backup.first_segment && name.number <= target.segment)
+            if (name.number >= backup.first_segment &&
+                (name.number <= target.segment.number || name.shift < target.segment.shift))
                 segments_.push_back(name);
         for (const stream::Position& position : target.moment.groups)
             ends_[position.group] = position.index;
@@ -65,14 +68,15 @@ public:
         reader_.expect(std::move(files));
         uint64_t next = backup_.first_segment;
         for (const backup::SegmentName& name : segments_) {
-            if (name.number > std::max<uint64_t>(next, 1))
+            const bool is_needed = name.number <= target_.segment.number;
+            if (is_needed && name.number > std::max<uint64_t>(next, 1))
                 note_loss("segment " + std::to_string(name.number - 1) + " is missing");
             next = name.number + 1;
             const auto segment = co_await reader_.segment_of(name);
             if (!segment && !is_loss(segment.error())) co_return std::unexpected(segment.error());
             if (segment)
                 CO_TRY(apply(*segment));
-            else
+            else if (is_needed)
                 note_loss(segment.error().context);
             CO_TRY(co_await end_file());
         }
@@ -215,7 +219,7 @@ private:
             loss.clear();
             if ((wish.allows_inexact || moment.is_exact()) &&
                 (!last_whole || moment.number > last_whole->moment.number))
-                last_whole = Found{moment, segment.name.number};
+                last_whole = Found{moment, segment.name};
         }
         return {};
     }
@@ -278,7 +282,8 @@ port::Task<Result<std::optional<Shortfall>>> replay_to(Reader& reader, port::Eng
             CO_TRY(shortfall.note(backup.error()));
             continue;
         }
-        if (backup->first_segment > target.segment || !Coverage(*backup).precedes(target.moment)) {
+        if (backup->first_segment > target.segment.number ||
+            !Coverage(*backup).precedes(target.moment)) {
             shortfall.next_backup_ms = backup->finished_ms;
             continue;
         }
@@ -342,7 +347,7 @@ port::Task<Result<Replayed>> replay(Reader& reader, port::Engine& engine, Replay
             CO_TRY(co_await replay_to(reader, engine, options, history, target, result));
         if (!shortfall) co_return result;
         if (replays == kReplaysMost) co_return not_restorable(target, *shortfall);
-        const bool has_new = CO_TRY(co_await reader.list_again(history, target.segment));
+        const bool has_new = CO_TRY(co_await reader.list_again(history, target.segment.number));
         if (has_new) continue;
         // Its label may be later than that of the latest moment, if the clocks have gone back.
         if (!shortfall->last_whole ||

@@ -113,7 +113,7 @@ protected:
         const auto number = static_cast<uint64_t>(++segments_);
         backup::Segment segment{{kTimeline, number, shift_, segments_ * 1000 + skew_ms_},
                                 number - std::min(number, uploads_)};
-        stream::Moment moment{1, number, segment.name.time_ms, 1, {}, std::move(wal)};
+        stream::Moment moment{1, ++moments_, segment.name.time_ms, 1, {}, std::move(wal)};
         for (const auto& [group, log] : logs_) {
             stream::Run run{group, LogIndex(shipped_[group]), LogIndex(log.size())};
             for (size_t& i = shipped_[group]; i < log.size(); ++i)
@@ -153,7 +153,7 @@ protected:
     std::map<GroupId, std::map<Bytes, Bytes>> state_;
     std::map<GroupId, size_t> shipped_;
     int64_t segments_ = 0, skew_ms_ = 0;
-    uint64_t backups_ = 0, shift_ = 1, uploads_ = 1;  // the last ones run at once
+    uint64_t moments_ = 0, backups_ = 0, shift_ = 1, uploads_ = 1;  // the last ones run at once
     MapStore store_;
     Reader reader_{store_, no_rest};
     engine::MemImage image_;
@@ -276,6 +276,20 @@ TEST_F(Replaying, TwoShippersMayWriteTheSameEntries) {
     ship();
     ASSERT_TRUE(restore());
     EXPECT_EQ(value_of(), "later");
+}
+
+TEST_F(Replaying, TheMomentBeforeAGapMayBeInAHigherSegmentOfAnEarlierShipper) {
+    count_to(6);
+    segments_ = 3;
+    ++shift_;
+    skew_ms_ = 4000;
+    append(kFirst, set(kFirst, "n", "never shipped"));
+    ++shipped_[kFirst];
+    count_to(4);
+    for (const Wish wish : {Wish{}, Wish{8000}}) {
+        ASSERT_TRUE(restore(wish));
+        EXPECT_EQ(value_of(), "6");
+    }
 }
 
 TEST_F(Replaying, WrongAnswersOfTheStoreChangeNothing) {

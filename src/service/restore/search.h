@@ -8,7 +8,7 @@ namespace asterias::restore {
 
 struct Found {
     stream::Moment moment;
-    uint64_t segment = 0;  // the number of the segment that has the moment
+    backup::SegmentName segment;  // that has the moment
 };
 
 // Adds to `notes` why a later moment was passed over. The caller awaits the task, so the references
