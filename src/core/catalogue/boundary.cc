@@ -352,7 +352,7 @@ Decided evaluate(const Boundary& now, const kv::Command& command, Place place,
     const bool there = at != next.fenced.end() && *at == order->name;
     switch (order->what) {
         case Order::What::Fence:
-            if (!check_name(order->name)) return refusal(kNoOrder);
+            if (!check_name(order->name) || order->generation == 0) return refusal(kNoOrder);
             if (there) break;
             // A half-restored key must not move out. The order is sent again until it is taken.
             if (now.restoring.position) return refusal(kRestoring);

@@ -124,6 +124,7 @@ TEST(Boundary, WhatIsNoOrderDoesNothing) {
     const Order bad{What::Import, 2, "cart", {{kv::data_key(kFrom, 3, "cart:1"), {}}}};
     EXPECT_FALSE(decide({}, bad).boundary) << "no record";
     EXPECT_FALSE(decide({}, {What::Fence, 2, "a:b", {}}).boundary) << "no name";
+    EXPECT_FALSE(decide({}, {What::Fence, 0, "cart", {}}).boundary) << "no generation";
 }
 
 TEST(Boundary, AWalkMeetsEveryKeyOfTheNameInEveryDatabase) {
