@@ -16,7 +16,8 @@ void require(bool condition) {
 }
 
 // A leader answers a failed CHECK with an error. Here only those may fail that are about what a
-// gateway adds to a script, because no client chooses those bytes.
+// gateway adds to a script, because no client chooses those bytes. The other exception is a facet
+// that finds `record` at its own key, which is in a keyspace that no client can write to.
 std::vector<Write> writes_of(const Command& command, const std::vector<Bytes>& keys,
                              const Record* record, int64_t now) {
     try {
@@ -24,7 +25,8 @@ std::vector<Write> writes_of(const Command& command, const std::vector<Bytes>& k
         const std::vector<const Record*> records(keys.size(), record);
         return evaluate(command, keys, records, {now, {}, Revision(1)}).writes;
     } catch (const CheckFailed& failed) {
-        if (!std::string_view(failed.what()).contains("(a gateway ")) throw;
+        const std::string_view what = failed.what();
+        if (!what.contains("(a gateway ") && !(record && what.contains("/facet_store.cc:"))) throw;
         return {};
     }
 }
