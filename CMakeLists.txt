@@ -2,7 +2,7 @@ cmake_minimum_required(VERSION 3.25)
 project(asterias VERSION 0.3.0 LANGUAGES C CXX)
 
 option(ASTERIAS_MUTANTS "compile the planted bugs in (never in a shipped build)" OFF)
-option(ASTERIAS_FUZZ "build the libFuzzer targets" OFF)
+option(ASTERIAS_FUZZ "measure coverage, and add the libFuzzer targets; needs a sanitizer" OFF)
 set(ASTERIAS_BATCH 16 CACHE STRING "how many source files compile as one unit")
 set(ASTERIAS_SANITIZE "" CACHE STRING "sanitizers, e.g. address,undefined")
 
@@ -32,19 +32,15 @@ endif()
 if(ASTERIAS_SANITIZE)
   add_compile_options(-fsanitize=${ASTERIAS_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${ASTERIAS_SANITIZE})
-endif()
-if(ASTERIAS_FUZZ)
-  add_compile_options(-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all)
-  add_link_options(-fsanitize=address,undefined)
-endif()
-# These options shorten a build with sanitizers.
-if(ASTERIAS_SANITIZE OR ASTERIAS_FUZZ)
-  add_compile_options(-O1)
+  # These options shorten the build.
+  add_compile_options(-O1 "SHELL:-mllvm -fast-isel" "SHELL:-mllvm -inline-threshold=25")
 endif()
 if(ASTERIAS_SANITIZE MATCHES "address")
-  # AddressSanitizer sees the use of a bad pointer. Only the fuzzers keep UBSan's checks of them.
+  # UBSan's checks of pointers are slow to compile, and AddressSanitizer sees the use of a bad
+  # pointer. So only the layers that read raw bytes keep these checks (cmake/modules.cmake).
+  set(POINTER_CHECKS alignment,null,object-size,pointer-overflow)
   add_compile_options(-fsanitize-address-outline-instrumentation
-                      -fno-sanitize=alignment,null,object-size,vptr,pointer-overflow)
+                      -fno-sanitize=vptr,${POINTER_CHECKS})
 endif()
 if(ASTERIAS_MUTANTS)
   add_compile_definitions(ASTERIAS_MUTANTS=1)

@@ -38,7 +38,7 @@ endfunction()
 
 precompiled(precompiled ${standard_headers})
 set(COLD_OPTIONS -O1)
-if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo AND NOT ASTERIAS_SANITIZE AND NOT ASTERIAS_FUZZ)
+if(CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo AND NOT ASTERIAS_SANITIZE)
   list(APPEND COLD_OPTIONS -g0)  # a profile or a stack trace still names the functions
 endif()
 

@@ -18,7 +18,7 @@ target_link_libraries(asterias-sim PRIVATE asterias_sim)
 
 # A quicker allocator for the programs that run for long (docs/internals/adr/0020-jemalloc.md).
 # Nothing names it: linked first, it takes the place of malloc. Sanitizers bring their own.
-if(NOT ASTERIAS_SANITIZE AND NOT ASTERIAS_FUZZ)
+if(NOT ASTERIAS_SANITIZE)
   find_library(ASTERIAS_JEMALLOC jemalloc REQUIRED)
   target_link_libraries(program_main INTERFACE ${ASTERIAS_JEMALLOC})
   target_link_libraries(asterias-sim PRIVATE ${ASTERIAS_JEMALLOC})

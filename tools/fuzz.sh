@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# tools/fuzz.sh SECONDS [NAME...]: builds the preset `fuzz` and runs every *_fuzz.cc, or the named,
+# tools/fuzz.sh SECONDS [NAME...]: builds the preset `asan` and runs every *_fuzz.cc, or the named,
 # for SECONDS of processor time, one after another, FUZZ_JOBS (1) at once. Seeds of x_fuzz.cc come
 # from corpus/x/ beside it, what is found stays in build/corpus/x_fuzz/, an input that breaks it in
 # build/corpus/x_fuzz-broken/. Exits 1 if any broke. Called by ./dev.
@@ -22,7 +22,7 @@ if (($#)); then
     fuzzers=("${chosen[@]}")
 fi
 names=("${fuzzers[@]##*/}")
-./dev build fuzz "${names[@]%.cc}"
+./dev build asan "${names[@]%.cc}"
 
 # What it has run already is in the file $1: "CPU-seconds inputs" a line.
 sums() { awk '{ cpu += $1; inputs += $2 } END { printf "%d %d\n", cpu, inputs }' "$1"; }
@@ -37,7 +37,7 @@ fuzz_one() {
     [[ -d "$seeds" ]] && directories+=("$seeds")
     # A copy: a build meanwhile shall not change what the key speaks of.
     program="build/corpus/$name.program"
-    cp "build/fuzz/$name" "$program"
+    cp "build/asan/$name" "$program"
     key="$(llvm-strip-19 -o - "$program" | sha256sum | cut -c1-16)"
     done_file="build/corpus/$name.runs"
     if [[ -n "${FUZZ_DONE:-}" ]]; then
