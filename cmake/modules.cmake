@@ -22,7 +22,7 @@ set(MAY_tool base wire core facet proto port runtime service edge client tool ap
 set(MAY_app base wire core facet proto port journal runtime engine service edge client lab sim tool
             app)
 
-# This guides libFuzzer. Unlike -fsanitize=fuzzer-no-link, it needs no precompiled header of its own.
+# This guides libFuzzer. Unlike -fsanitize=fuzzer-no-link, it fits the shared precompiled header.
 set(COVERAGE -fsanitize-coverage=inline-8bit-counters,pc-table,trace-cmp,indirect-calls)
 
 set(GENERATED ${CMAKE_BINARY_DIR}/generated)
