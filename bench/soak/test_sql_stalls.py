@@ -2,6 +2,7 @@
 has every commit."""
 import contextlib
 import glob
+import pathlib
 import signal
 import time
 from collections.abc import Callable
@@ -67,6 +68,53 @@ def lose_standbys(site: Site) -> None:
     check(ledger, roles["primary"])
 
 
+def processes(node: Node, *parts: str) -> list[int]:
+    """Those of the node whose command line has all these parts."""
+    assert node.process
+    found = []
+    for pid in family_of(node.process.pid):
+        with contextlib.suppress(OSError):
+            line = pathlib.Path(f"/proc/{pid}/cmdline").read_text()
+            found += [pid] if all(part in line for part in parts) else []
+    assert found, parts
+    return found
+
+
+def replay_past_the_fork(site: Site) -> None:
+    """A standby replays WAL that the new primary lacks, after Patroni has checked it."""
+    url = site.create("shop", "--memory", "512MiB")
+    old = site.whole()["primary"]
+    new, late = (site.numbered(number) for number in (1, 2, 3) if number != old.number)
+    ask(url, "create table paid as select 1")
+    replay, patroni = processes(late, "startup"), processes(late, "asterias_sql.guard")
+    receiver = processes(new, "walreceiver")
+    send(replay + patroni + receiver, signal.SIGSTOP)
+    ask(url, "set synchronous_commit = local; insert into paid values (2)")
+    (end,) = ask(url, "select pg_current_wal_lsn()")
+    jobs = {job["name"]: job for job in site.json("ps")["programs"]}
+    port = jobs[f"sql/shop/{late.number}"]["copies"][0]["ports"][0]
+    received = f"select pg_last_wal_receive_lsn() >= '{end}'"
+    direct = {"host": "127.0.0.1", "port": port, "target_session_attrs": "any"}
+    poll(lambda: ask(url, received, **direct)[0], PATIENCE, "the WAL")
+    send(family_of(old.process.pid), signal.SIGKILL)
+    old.kill()
+    send(receiver, signal.SIGKILL)  # with what its socket holds
+
+    def await_log(number: int, words: str) -> None:
+        job = f"sql/shop/{number}"
+        poll(lambda: words in site.run("logs", job, code=None).stderr, PATIENCE, words)
+
+    await_log(new.number, "selected new timeline")
+    send(patroni, signal.SIGCONT)
+    await_log(late.number, "primary: history=")
+    send(replay, signal.SIGCONT)
+    await_log(late.number, "pg_rewind exit code=0")
+    old.start()
+    site.whole()
+    ask(url, "insert into paid values (3)")
+    assert ask(url, "table paid order by 1") == [1, 3]
+
+
 def recover(site: Site, role: str) -> None:
     url = site.create("shop", "--memory", "512MiB")
     survivor = site.whole()[role]
@@ -127,12 +175,13 @@ def fill_the_disk(site: Site) -> None:
 
 
 SCENARIOS = [lose_standbys, recover_the_primary, recover_a_standby, fill_the_disk]
+SCENARIOS += [replay_past_the_fork]
 
 
 @pytest.mark.soak("sql_stalls")
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_stall(scenario: Callable[[Site], None]) -> None:
-    """PostgreSQL commits again after lost standbys, a lost majority and a full disk."""
+    """PostgreSQL commits again after lost or diverged standbys, a lost majority and a full disk."""
     began = time.monotonic()
     with Site(Cluster(nodes=1 if scenario is fill_the_disk else 3)) as site:
         scenario(site)

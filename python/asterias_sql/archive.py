@@ -3,7 +3,9 @@ restore_command.
 
 Every copy archives, because a primary may die with segments that only its standbys have. The first
 file of a name stays."""
+import glob
 import os
+import re
 import sys
 import time
 import zlib
@@ -116,8 +118,27 @@ def restore(link: Connection, path: str, local: str) -> int:
     return 0
 
 
+def is_superseded(name: str) -> bool:
+    """Whether the newest timeline that this standby knows has its own version of the segment.
+
+    Until that version is archived, PostgreSQL would take the old primary's, and replay it past the
+    fork. pg_rewind needs the old version, and gets it because it runs in another directory."""
+    histories = glob.glob("pg_wal/*.history")
+    if not histories or not is_segment(f"{name}.gz"):
+        return False
+    with open(max(histories), encoding="utf-8", errors="replace") as history:
+        forks = re.findall(r"^(\d+)\t(\w+)/(\w+)", history.read(), re.M)
+    timeline, *segment = (int(name[at : at + 8], 16) for at in (0, 8, 16))
+    return any(
+        int(parent) == timeline and segment >= [int(high, 16), int(low, 16) // SEGMENT_BYTES]
+        for parent, high, low in forks
+    )
+
+
 def main(verb: str, files: str, name: str, local: str) -> int:
     """`follow` is for a standby, which can also stream. `recover` has only the archive."""
+    if verb == "follow" and is_superseded(name):
+        return 1
     link = Home().connect({"archive": 5, "follow": 0, "recover": 120}[verb])
     try:
         code = (archive if verb == "archive" else restore)(link, f"{files}wal/{name}.gz", local)

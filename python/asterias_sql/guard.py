@@ -7,7 +7,10 @@
 3. Patroni compares its choice of standbys only with the key `sync`. So synchronous_standby_names
    keeps a standby that is lost before it has entered the key, and keeps its star when the strict
    mode ends. All commits then wait for ever. Here both are taken out.
-4. Patroni's own commit can wait for a standby, and Patroni then never replaces that standby."""
+4. Patroni's own commit can wait for a standby, and Patroni then never replaces that standby.
+5. Patroni checks only once whether a standby needs a rewind, and by the timeline that the standby
+   asks for. A standby that replays the old timeline past the fork then never follows the primary.
+   Here the check is repeated until the standby replays the primary's timeline."""
 import contextlib
 import json
 import os
@@ -25,6 +28,7 @@ from .home import say
 Message = dict[str, Any]
 plain_call = etcd3.Etcd3Client.call_rpc
 plain_choice, plain_query = Ha.process_sync_replication, Postgresql.query
+plain_follow = Ha.follow
 
 
 def read(client: Any, key: str, retry: Any) -> tuple[str, Message]:
@@ -100,9 +104,19 @@ def query(postgres: Any, text: str, *values: Any, **options: Any) -> Any:
     return plain_query(postgres, text, *values, **options)
 
 
+def follow(ha: Any, *values: Any, **options: Any) -> Any:
+    postgres, timeline = ha.state_handler, ha.cluster.leader and ha.cluster.leader.timeline
+    if timeline and postgres.role == "replica" and postgres.state == "running":
+        if postgres.replica_cached_timeline(timeline) != timeline:
+            ha._rewind.trigger_check_diverged_lsn()
+    return plain_follow(ha, *values, **options)
+
+
 def install() -> None:
     etcd3.Etcd3Client.call_rpc = call
     Ha.process_sync_replication, Postgresql.query = choose_standbys, query
+    Ha.follow = follow
+    Postgresql.received_timeline = lambda _: None  # Patroni then asks for the replayed timeline
 
 
 if __name__ == "__main__":

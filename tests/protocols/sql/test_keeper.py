@@ -9,7 +9,7 @@ import pytest
 from _cluster import ROOT
 
 sys.path.insert(0, str(ROOT / "python"))
-from asterias_sql import backups, outbox, parameters, placing, room  # noqa: E402
+from asterias_sql import archive, backups, outbox, parameters, placing, room  # noqa: E402
 from asterias_sql.connection import Access, AsteriasError, Connection, fields  # noqa: E402
 from asterias_sql.placing import Node, next_step  # noqa: E402
 from asterias_sql.state import Positions, Waits, standbys_needed  # noqa: E402
@@ -177,3 +177,29 @@ def test_rows_that_are_relayed_again_arrive_once(cluster, kind):
             found = [fields(one)["value"] for one in items]
     assert found == [b"a", b"b", b"c"]
     assert parent in repr(items[0]) and "a=1" in repr(items[0]) and "trace" not in repr(items[1:])
+
+
+@pytest.mark.parametrize(
+    "verb, name, is_fetched",
+    [
+        ("follow", "0000000A0000000100000011", True),
+        ("follow", "0000000A00000000000000FF", True),
+        ("follow", "0000000A0000000100000012", False),
+        ("follow", "0000000A0000000200000000", False),
+        ("follow", "000000090000000000000003", False),
+        ("follow", "0000000C0000000100000012", True),
+        ("follow", "0000000A.history", True),
+        ("recover", "0000000A0000000100000012", True),
+    ],
+)
+def test_a_standby_fetches_no_segment_that_goes_past_a_fork(
+    monkeypatch, tmp_path, verb, name, is_fetched
+):
+    (wal := tmp_path / "pg_wal").mkdir()
+    (wal / "0000000B.history").write_text("9\t0/3000000\tx\n\n10\t0/4000028\tx\n")  # abandoned
+    (wal / "0000000C.history").write_text("9\t0/3000000\tx\n\n10\t1/12048500\tx\n")
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(archive, "Home", lambda: SimpleNamespace(connect=lambda _: None))
+    monkeypatch.setattr(archive, "restore", lambda *_: 0)
+    monkeypatch.setattr(archive, "FETCHED_FILE", "fetched")
+    assert archive.main(verb, "files/", name, "pg_wal/RECOVERYXLOG") == (0 if is_fetched else 1)
