@@ -35,9 +35,11 @@ def succeeds(port: int, method: str, path: str, content: bytes = b"", bytes_min:
     with contextlib.closing(http.client.HTTPConnection(HOST, port, PATIENCE)) as link:
         link.request(method, path, content, dict(request.headers))
         response, buffer, count = link.getresponse(), bytearray(MIB), 0
+        if response.status >= 300:
+            raise OSError(f"{method} {path} got the status {response.status}: {response.read()!r}")
         while received := response.readinto(buffer):
             count += received
-        return response.status < 300 and count >= bytes_min
+        return count >= bytes_min
 
 
 class Minio(System):
@@ -92,7 +94,7 @@ def transfer(bench: Bench, system: System, port: int) -> Figures:
         with ThreadPoolExecutor(CLIENTS) as pool:
             try:
                 if not all(pool.map(request, paths)):
-                    raise OSError("the answer is an error, or too short")
+                    raise OSError("the answer is too short")
             except OSError as error:
                 raise RuntimeError(f"{system.name}: a request of '{name}': {error}") from error
         rate = mib / (time.monotonic() - begin)
@@ -107,8 +109,7 @@ def transfer(bench: Bench, system: System, port: int) -> Figures:
         figures = timed("written", lambda path: succeeds(port, "PUT", path, content))
         figures |= timed("read", lambda path: succeeds(port, "GET", path, b"", len(content)))
         for number in range(SMALL_OBJECTS):
-            if not succeeds(port, "PUT", f"/bench/small/{number}", content[:SMALL_BYTES]):
-                raise RuntimeError(f"{system.name}: a small object was refused")
+            succeeds(port, "PUT", f"/bench/small/{number}", content[:SMALL_BYTES])
         for method in ("PUT", "GET"):
             figures |= small_objects(bench, system, port, method)
     bench.raw.append(dict(figures, system=system.name, mode="objects"))
