@@ -6,7 +6,7 @@
 CMD starts a cluster, with {nodes}, {data}, {port} and {peer} filled in; by default `asterias dev`
 of --program. Node i's RESP door is expected at {port} + i * --port-step.
 
-Without --rows it prints all of them, in about two hours on two quiet cores. `test` tells what the
+Without --rows it prints all of them, in several hours on two quiet cores. `test` tells what the
 last whole `./dev test` took; `run-tests` runs it first and is not among the default ones. What
 cannot be measured here (no root for `failover`, say) is a row that says so.
 Each figure is the median of --runs runs that alternate between the systems on one machine, the load
