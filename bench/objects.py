@@ -110,7 +110,8 @@ def transfer(bench: Bench, system: System, port: int) -> Figures:
         figures |= timed("read", lambda path: succeeds(port, "GET", path, b"", len(content)))
         for number in range(SMALL_OBJECTS):
             succeeds(port, "PUT", f"/bench/small/{number}", content[:SMALL_BYTES])
-        for method in ("PUT", "GET"):
+        # wrk ends with uploads under way. After that, MinIO refuses some of the reads.
+        for method in ("GET", "PUT"):
             figures |= small_objects(bench, system, port, method)
     bench.raw.append(dict(figures, system=system.name, mode="objects"))
     return figures
