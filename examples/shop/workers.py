@@ -85,21 +85,20 @@ def warehouse(doors: Doors) -> None:
 
 def courier(doors: Doors, radio: Any, subscribed: threading.Event) -> None:
     """A device. While it is away, its session in the cluster keeps its calls."""
+    address, second = doors.some("mqtt"), doors.mqtt()
 
     def deliver(_radio: Any, _data: Any, call: Any) -> None:
         """paho acknowledges the call when this returns, so the news must be stored by then.
         A callback cannot wait on its own connection."""
-        second = doors.mqtt()
-        second.connect(*doors.some("mqtt"), TIMEOUT_SECONDS)
-        with contextlib.closing(second.socket()):
-            news = second.publish("shop/news", call.payload + b" delivered", qos=1)
-            listen(second, news.is_published)
-            second.disconnect()
+        news = second.publish("shop/news", call.payload + b" delivered", qos=1)
+        listen(second, news.is_published)
 
     radio.on_message, radio.on_subscribe = deliver, lambda *_: subscribed.set()
-    radio.connect(*doors.some("mqtt"), TIMEOUT_SECONDS)
-    radio.subscribe("shop/parcels", qos=1)
-    listen(radio)
+    second.connect(*address, TIMEOUT_SECONDS)
+    with contextlib.closing(second.socket()):
+        radio.connect(*address, TIMEOUT_SECONDS)
+        radio.subscribe("shop/parcels", qos=1)
+        listen(radio, until=lambda: second.loop(0) != 0)  # keeps both connections alive
 
 
 def accountant(doors: Doors) -> None:
