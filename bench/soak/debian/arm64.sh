@@ -37,6 +37,8 @@ cp build/release/asterias /arm64/program
 cp /usr/bin/qemu-aarch64-static /arm64
 cp -L /usr/lib/$triple/*.so.* /arm64/lib
 
+# These tests open the engine very often, and qemu 7.2 leaks 280 KiB for each thread.
+export GTEST_FILTER='-RocksDamage.of_any_byte_*:*.every_random_sequence_*:*.EveryRandomSequence*'
 ctest --test-dir build/release -L platform -j "$2" --no-tests=error --output-on-failure \
     --timeout 3600
 python3 tools/check_warnings.py build/release
