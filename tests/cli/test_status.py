@@ -106,6 +106,22 @@ def test_top_on_a_terminal_redraws_one_screen_and_restores_the_terminal(node, en
     assert output.split("\x1b[H")[1].split("\x1b[J")[0].count("\n") < 24
 
 
+def test_top_reads_q_although_a_frozen_node_delays_each_picture(start_cluster):
+    cluster = start_cluster()
+    node, frozen = cluster.followers()
+    terminal = Terminal("top", *at(node), "--interval", 100)
+    try:
+        terminal.until("3 of 3 nodes answer")
+        frozen.stop()
+        terminal.until("2 of 3 nodes answer")
+        terminal.type("q")
+        assert terminal.process.wait(60) == DONE
+    finally:
+        frozen.carry_on()
+        terminal.process.terminate()
+        terminal.finish()
+
+
 def test_top_and_status_name_a_killed_node_and_top_shows_the_gap(cluster):
     node, killed = cluster.followers()[0], cluster.leader()
 

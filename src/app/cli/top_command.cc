@@ -169,10 +169,13 @@ public:
         while (!ended) {
             const auto left =
                 std::chrono::duration_cast<std::chrono::milliseconds>(until - SteadyClock::now());
-            if (left.count() <= 0) return true;
+            // Keys are also read if the picture has taken the whole interval.
+            const int left_ms = std::max(static_cast<int>(left.count()), 0);
             pollfd input{STDIN_FILENO, POLLIN, 0};
-            if (::poll(&input, live_ && keys_ ? 1 : 0, static_cast<int>(left.count())) <= 0)
+            if (::poll(&input, live_ && keys_ ? 1 : 0, left_ms) <= 0) {
+                if (left_ms == 0) return true;
                 continue;
+            }
             char key = 0;
             const ssize_t n = ::read(STDIN_FILENO, &key, 1);
             if (n <= 0 || key == 'q' || key == 'Q') return false;
