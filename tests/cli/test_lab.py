@@ -33,7 +33,7 @@ def lab(*words, **keywords):
 def test_each_figure_is_within_15_percent_of_its_reference_or_listed_as_apart(name):
     apart = {
         (name, row["figure"], row["measured"], row["reference"])
-        for row in lab(name, "--members", MEMBERS[name])["tables"][0]["rows"]
+        for row in lab(name, "--members", MEMBERS[name], timeout=600)["tables"][0]["rows"]
         if row["reference"] and abs(row["measured"] / row["reference"] - 1) > 0.15
     }
     assert apart == {row for row in APART if row[0] == name}

@@ -119,7 +119,8 @@ def test_the_depth_of_a_chain_of_keys_adds_no_entries_to_the_logs(node, client):
     calls, before = 10, node.metric("asterias_group_entries_total")
     assert [client.call("EVAL", chain, 0) for _ in range(calls)] == [*range(1, calls + 1)]
     # Each partition prepares and resolves. One also refuses the first run and forgets a decision.
-    assert node.metric("asterias_group_entries_total") - before <= calls * (2 * 8 + 3)
+    # The MSET counts too, because it resolves after its reply.
+    assert node.metric("asterias_group_entries_total") - before <= (calls + 1) * (2 * 8 + 3)
 
 
 def test_a_script_that_waits_behind_one_over_keyspaces_is_stored(cluster):
