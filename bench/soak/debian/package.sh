@@ -18,6 +18,9 @@ fi
 cp bench/soak/debian/package_inside.bash "$BARE"
 in_root apt-get satisfy -y "$(dpkg-deb -f "$PACKAGE" Depends)" \
     "$(dpkg-deb -f "$PACKAGE" Recommends)" >"$STATE/dependencies"
+# What only the earlier package needs is not installed yet, so that the new one has to do without it.
+[[ -z "$EARLIER_PROGRAM" ]] ||
+    in_root apt-get install -y --download-only /old.deb >>"$STATE/dependencies"
 # A network of its own, because the nodes take their default ports.
 in_root unshare --net bash /package_inside.bash 2>&1 | tee "$STATE/output"
 echo "figure: $(sed -n 's/^package: //p' "$STATE/output" | paste -sd ';')"
