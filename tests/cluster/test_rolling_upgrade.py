@@ -45,6 +45,8 @@ class Mixed(Cluster):
         load.end()
         self.keys += load.all_keys()
         self.gaps.append(load.longest_keyspace_gap)
+        programs = ["earlier" if node.program == self.earlier else "new" for node in self.founders]
+        print(f"{step.__name__}, to {' '.join(programs)}: gap {self.gaps[-1] * 1000:.0f} ms")
 
     def levels(self, node):
         return fetch_json(node.http, "/v1/upgrade", 30)
