@@ -18,7 +18,7 @@ fi
 cp bench/soak/debian/package_inside.bash "$BARE"
 in_root apt-get satisfy -y "$(dpkg-deb -f "$PACKAGE" Depends)" \
     "$(dpkg-deb -f "$PACKAGE" Recommends)" >"$STATE/dependencies"
-# What only the earlier package needs is not installed yet, so that the new one has to do without it.
+# The earlier dependencies are only fetched, so that the new package has to do without them.
 [[ -z "$EARLIER_PROGRAM" ]] ||
     in_root apt-get install -y --download-only /old.deb >>"$STATE/dependencies"
 # A network of its own, because the nodes take their default ports.
