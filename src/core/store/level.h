@@ -20,7 +20,9 @@ enum class Level : uint8_t {
     Sections = 5,
     // The bulk engine keeps large values in packs. Topics and files have eight or more groups.
     Packs = 6,
+    // A history has an identity, a cluster can be paused, and internal names are reserved.
+    Histories = 7,
 };
-inline constexpr Level kNewestLevel = Level::Packs;
+inline constexpr Level kNewestLevel = Level::Histories;
 
 }  // namespace asterias::kv
