@@ -12,7 +12,8 @@ DONE, FAILED, USAGE, UNREACHABLE, CHECK_FAILED, REFUSED = range(6)
 def line_of(node, *words):
     words = [*map(str, words)]
     end = words.index("--") if "--" in words else len(words)
-    return [ASTERIAS, *words[:end], "--node", "%s:%d" % node.resp, *words[end:]]
+    at = ["--node", "%s:%d" % node.resp, *getattr(node, "login_options", ())]
+    return [ASTERIAS, *words[:end], *at, *words[end:]]
 
 
 def finished(node, *words, stdin=b"", **keywords):

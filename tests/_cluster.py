@@ -110,6 +110,7 @@ class Node:
         self.consul = self.management = self.sql = self.sql_read = CLOSED
         self.join = None  # the node that introduces it
         self.options = options
+        self.login_options = []  # of the commands that _cli.py runs at the node
         self.program = ASTERIAS
         # The checkers learn more from CLUSTERDOWN than from the lost connection of the default.
         self.gives_errors = True

@@ -8,12 +8,15 @@ from _http import Answer
 class Consul:
     """`machine` is the address from which it connects."""
 
-    def __init__(self, address, machine="127.0.0.1", token=None):
-        self.address, self.machine = address, machine
+    def __init__(self, address, machine="127.0.0.1", token=None, tls=None):
+        self.address, self.machine, self.tls = address, machine, tls
         self.headers = {"X-Consul-Token": token} if token else {}
 
     def send(self, method, path, body=None):
         link = http.client.HTTPConnection(*self.address, 90, (self.machine, 0))
+        if self.tls:
+            link.connect()
+            link.sock = self.tls.wrap_socket(link.sock, server_hostname=self.address[0])
         link.request(method, f"/v1/{path}", body and json.dumps(body), self.headers)
         return link
 

@@ -69,9 +69,11 @@ def fetch_request(topic, offsets, wait=0, least=1, most=1 << 24, each=1 << 20):
 
 
 class Wire:
-    def __init__(self, node):
+    def __init__(self, node, tls=None):
         self.socket = socket.create_connection(node.kafka, PATIENCE)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_hostname=node.host)
         self.input = self.socket.makefile("rb")
         self.sent, self.received = itertools.count(), itertools.count()
 

@@ -9,6 +9,7 @@ from _tap import poll
 def site(cluster: Cluster, *words: object, code: int = 0) -> Any:
     """Runs `asterias site` at the nodes that are up, and returns its JSON."""
     nodes = ",".join("{}:{}".format(*node.http) for node in cluster.running())
+    words += (*cluster.nodes[0].login_options,)
     return json.loads(run("site", *words, "--json", "--node", nodes, code=code, timeout=600).stdout)
 
 

@@ -7,138 +7,47 @@ import concurrent.futures
 import contextlib
 import os
 import re
+import secrets
 import shutil
-import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import _disk
 import pytest
 from _cli import REFUSED, asterias, finished, told
-from _cluster import ROOT, Cluster, Node, free_ports, kill_together
+from _cluster import ROOT, Cluster, Node, free_ports, kill_together, run
 from _locks import next_token, surely
 from _programs import needs_sandbox
-from _sites import Standby, await_copy, site
+from _sites import await_copy, site
 from _tap import poll
-from samples.coordination import Etcd, Locks
+from _tls import certificate
+from samples.applications import (
+    SAMPLES,
+    Applications,
+    back_up,
+    doors_of,
+    expect_all_well,
+    expect_going_on,
+    expect_items,
+    new_cluster,
+    serving,
+    standby_of,
+)
 from samples.devices import Devices
-from samples.files import Files
-from samples.keys import Keys, MergedKeys
-from samples.queues import Amqp, Queues
-from samples.sample import PATIENCE, Sample, patiently
-from samples.services import Catalogue, Names, Routes
-from samples.sql import Postgres
-from samples.topics import Groups, Topics
-from samples.work import Flows, Programs
+from samples.queues import Amqp
+from samples.sample import PATIENCE, patiently
+from samples.secured import Secured
 
-SAMPLES: list[type[Sample]] = [Keys, MergedKeys, Locks, Etcd, Names, Routes, Queues, Amqp, Devices]
-SAMPLES += [Topics, Groups, Files, Flows, Programs, Catalogue]
-DOORS = ("etcd", "dns", "amqp", "mqtt", "kafka", "proxy", "s3", "consul")
 SHORT_SECONDS, LONG_SECONDS = 6, 600  # of leases; the first is also that of AMQP and MQTT
 SOAK = pytest.mark.soak("every_event", shows="all features outlive every event in a cluster")
 
 pytestmark = needs_sandbox
 
 
-class Applications:
-    """All samples at one node. Each step runs in all of them at once."""
-
-    def __init__(self, cluster: Cluster, node: Node) -> None:
-        self.samples = [kind(cluster, node) for kind in SAMPLES + [Postgres] * bool(node.sql)]
-        self.threads = concurrent.futures.ThreadPoolExecutor(len(self.samples))
-
-    def close(self) -> None:
-        self.each(lambda sample: sample.closing.close())
-        self.threads.shutdown()
-
-    @contextlib.contextmanager
-    def meanwhile(self, step: Callable[[Sample], Any]) -> Iterator[list[Any]]:
-        """Yields the futures. At its end it waits for them, and names each failed sample."""
-        futures = [self.threads.submit(step, sample) for sample in self.samples]
-        yield futures
-        errors = {type(s).__name__: f.exception() for s, f in zip(self.samples, futures)}
-        if failed := {name: error for name, error in errors.items() if error}:
-            raise BaseExceptionGroup(f"failed: {', '.join(failed)}", list(failed.values()))
-
-    def each(self, step: Callable[[Sample], Any]) -> list[Any]:
-        with self.meanwhile(step) as futures:
-            pass
-        return [future.result() for future in futures]
-
-    def write(self, item: str) -> None:
-        self.each(lambda sample: patiently(lambda: sample.write(item)))
-
-    def numbers(self) -> dict[str, int]:
-        drawn = self.each(lambda sample: patiently(sample.numbers))
-        return {name: number for some in drawn for name, number in some.items()}
-
-    def hold(self, seconds: int) -> None:
-        """Those that have their work renew it until all have theirs."""
-        holding = set(self.samples)
-        all_hold = threading.Event()
-
-        def hold(sample: Sample) -> None:
-            try:
-                sample.hold(seconds)
-            finally:
-                holding.remove(sample)
-                if not holding:
-                    all_hold.set()
-            while not all_hold.wait(0.5):
-                sample.renew()
-
-        self.each(hold)
-
-    def finish(self) -> None:
-        self.each(lambda sample: (sample.renew(), sample.finish()))
-
-
-def expect_items(sample: Sample, *items: str) -> None:
-    assert patiently(sample.read) == set(items)
-
-
-def expect_all_well(node: Node) -> None:
-    def is_well() -> None:
-        if (done := finished(node, "why")).returncode:
-            raise RuntimeError(done.stdout.decode())
-
-    patiently(is_well)
-
-
-def expect_going_on(apps: Applications, numbers: dict[str, int], *items: str) -> None:
-    """`items` are those that the durable samples have to have."""
-    apps.each(lambda sample: expect_items(sample, *items * sample.is_durable))
-    assert [name for name, number in apps.numbers().items() if number <= numbers[name]] == []
-    apps.write("after")
-    apps.each(lambda sample: expect_items(sample, *items * sample.is_durable, "after"))
-
-
 @pytest.fixture(params=[False, pytest.param(True, marks=SOAK)], ids=["short", "with PostgreSQL"])
 def with_sql(request: pytest.FixtureRequest) -> bool:
     return request.param
-
-
-def new_cluster(nodes: int, with_sql: bool, jobs_lease: int = 15) -> Cluster:
-    options = ["--jobs", "--jobs-nice", "0", "--jobs-memory", "4GiB"]
-    options += ["--jobs-lease", f"{15 if with_sql else jobs_lease}s"]
-    return Cluster(nodes=nodes, options=options, sql=with_sql, **dict.fromkeys(DOORS, True))
-
-
-def doors_of(node: Node) -> list[str]:
-    return [door for door in (*DOORS, "sql") if getattr(node, door)]
-
-
-@contextlib.contextmanager
-def serving(cluster: Cluster) -> Iterator[Applications]:
-    """The samples at the last node of the cluster, each of which has the item "before"."""
-    with cluster, contextlib.closing(Applications(cluster, cluster.nodes[-1])) as apps:
-        apps.each(lambda sample: patiently(sample.prepare))
-        apps.write("before")
-        yield apps
-        expect_all_well(cluster.nodes[-1])
-        cluster.expect_alive()
 
 
 def keyspaces_of(node: Node) -> list[str]:
@@ -217,22 +126,12 @@ def drop_all(node: Node) -> None:
     node.call("FLUSHALL")
 
 
-def back_up(node: Node, store: Path, is_scheduled: bool) -> list[object]:
-    """Returns the arguments of a restore to the present."""
-    if not is_scheduled:
-        asterias(node, "backup", store)
-        return [store]
-    asterias(node, "backup", "schedule", store, "--unencrypted")
-    asterias(node, "backup", "now")
-    asterias(node, "backup", "schedule", "--off")
-    return [store, "--to", "latest"]
-
-
 @pytest.mark.parametrize("target", ["new", "older", "same", "moment"])
 def test_a_restore_aborts_open_work_and_no_number_goes_back(
     target: str, with_sql: bool, tmp_path: Path
 ) -> None:
-    cluster = new_cluster(1, with_sql, jobs_lease=SHORT_SECONDS)
+    kind = Secured if target in ("new", "moment") else Cluster
+    cluster = new_cluster(1, with_sql, jobs_lease=SHORT_SECONDS, kind=kind)
     (node,) = cluster.nodes
     if target == "older":
         cluster.found()
@@ -242,7 +141,7 @@ def test_a_restore_aborts_open_work_and_no_number_goes_back(
         os.rename(node.data, f"{node.data}.older")
     with serving(cluster) as apps:
         apps.hold(LONG_SECONDS)
-        source = back_up(node, tmp_path / "backups", is_scheduled=target == "moment")
+        source = back_up(cluster, tmp_path / "backups", is_scheduled=target == "moment")
         apps.write("meanwhile")
         numbers = apps.numbers()
         if target == "same":
@@ -267,10 +166,8 @@ def expect_taking_over(apps: Applications, numbers: dict[str, int], *items: str)
 
 
 def test_every_facet_goes_on_at_the_other_site_and_back(with_sql: bool) -> None:
-    with serving(first := new_cluster(1, with_sql)) as apps:
-        doors = dict.fromkeys(doors_of(first.nodes[0]), True)
-        options = first.nodes[0].options[2:]  # without the number of shards
-        with Standby(site(first, "invite")["token"], nodes=1, options=options, **doors) as second:
+    with serving(first := new_cluster(1, with_sql, kind=Secured)) as apps:
+        with standby_of(first) as second:
             numbers = apps.numbers()
             await_copy(second)
             site(second, "promote")
@@ -284,6 +181,40 @@ def test_every_facet_goes_on_at_the_other_site_and_back(with_sql: bool) -> None:
             apps.write("after")
             second.expect_alive()
             site(first, "remove", "--force")
+
+
+@pytest.mark.parametrize("nodes, with_sql", [(1, False), pytest.param(3, True, marks=SOAK)])
+def test_every_facet_serves_after_new_secrets_and_a_restart_of_all_nodes(
+    nodes: int, with_sql: bool, tmp_path: Path
+) -> None:
+    cluster = new_cluster(nodes, with_sql, kind=Secured)
+    node, kept = cluster.nodes[-1], cluster.secrets
+    certificate(tmp_path / "next", "next", days=900)
+    kept.trust((tmp_path / "next.crt").read_text())
+    store = (tmp_path / "backups", "--passphrase-file", kept.passphrase)
+    with serving(cluster) as apps, standby_of(cluster) as standby:
+        asterias(node, "backup", "schedule", *store)
+        await_copy(standby)
+
+        authority = ("--ca-cert", tmp_path / "next.crt", "--ca-key", tmp_path / "next.key")
+        asterias(node, "secure", "authority", *authority)
+        apps.write("meanwhile")
+        numbers = apps.numbers()
+        kept.ca.write_text((tmp_path / "next.crt").read_text())
+        kept.master_keys.write_text(f"{secrets.token_hex(32)}\n{kept.master_keys.read_text()}")
+        kept.issue(node)
+        asterias(node, "user", "set", "admin", "--new-password", stdin=b"another password")
+        cluster.restart(*cluster.nodes)
+        standby.restart(*standby.nodes)
+
+        with contextlib.closing(Applications(cluster, node)) as renewed:
+            expect_taking_over(renewed, numbers, "before", "meanwhile")
+            renewed.write("after")
+            renewed.each(lambda sample: expect_items(sample, "before", "meanwhile", "after"))
+        asterias(node, "backup", "now")
+        run("backup", "verify", *store, code=0)
+        poll(lambda: surely(standby.nodes[0], "SCARD", "items") == 3, PATIENCE, "the standby")
+        site(cluster, "remove", "--force")
 
 
 def test_a_part_of_a_facet_is_neither_dropped_nor_restored(with_sql: bool, tmp_path: Path) -> None:

@@ -46,13 +46,18 @@ class Etcd(Sample):
     def __init__(self, cluster: Cluster, node: Node) -> None:
         super().__init__(cluster, node)
         eager = [(f"grpc.{which}_reconnect_backoff_ms", 100) for which in ("initial", "max")]
-        self.etcd = etcd3.client(*node.etcd, timeout=PATIENCE, grpc_options=eager)
+        ca = self.secrets and self.secrets.ca
+        self.etcd = etcd3.client(*node.etcd, ca, timeout=PATIENCE, grpc_options=eager)
         self.closing.enter_context(self.etcd)
 
     @property
     def client(self) -> Any:
         """Unless somebody waits for it, gRPC works on a new connection only every 5 s."""
         grpc.channel_ready_future(self.etcd.channel).result(PATIENCE)
+        if secrets := self.secrets:  # the library itself would never log in again
+            login = etcd3.etcdrpc.AuthenticateRequest(name=secrets.user, password=secrets.password)
+            answer = etcd3.etcdrpc.AuthStub(self.etcd.channel).Authenticate(login, PATIENCE)
+            self.etcd.metadata = (("token", answer.token),)
         return self.etcd
 
     def write(self, item: str) -> None:

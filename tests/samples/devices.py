@@ -1,4 +1,5 @@
 """Retained messages, sessions and wills of MQTT."""
+import ssl
 from collections.abc import Callable
 
 import paho.mqtt.client as paho
@@ -10,16 +11,29 @@ from _tap import poll
 from samples.sample import PATIENCE, Sample, patiently
 
 
+class Client(paho.Client):
+    """paho 1.6 keeps a socket on which TLS has failed."""
+
+    def loop_write(self, max_packets: int = 1) -> int:
+        try:
+            return int(super().loop_write(max_packets))
+        except ssl.SSLError:
+            return int(self._loop_rc_handle(paho.MQTT_ERR_CONN_LOST))
+
+
 class Device:
     """paho without a thread, so it is silent while the cluster pauses."""
 
-    def __init__(self, node: Node, keep_alive: int, will: str = "") -> None:
+    def __init__(self, sample: Sample, keep_alive: int, will: str = "") -> None:
         self.name, self.received = new_name(), list[str]()
-        self.client = paho.Client(self.name)
+        self.client = Client(self.name)
         self.client.on_message = lambda _, __, message: self.received.append(message.topic)
         if will:
             self.client.will_set(will, "dead", qos=1, retain=True)
-        self.client.connect_async(*node.mqtt, keep_alive)
+        if secrets := sample.secrets:
+            self.client.tls_set_context(secrets.tls())
+            self.client.username_pw_set(secrets.user, secrets.password)
+        self.client.connect_async(*sample.node.mqtt, keep_alive)
 
     def connect(self) -> "Device":
         if not self.client.socket():
@@ -56,7 +70,7 @@ class Devices(Sample):
 
     def __init__(self, cluster: Cluster, node: Node) -> None:
         super().__init__(cluster, node)
-        self.device = Device(node, keep_alive=3600)
+        self.device = Device(self, keep_alive=3600)
         self.closing.callback(self.device.client.disconnect)
 
     def write(self, item: str) -> None:
@@ -70,7 +84,7 @@ class Devices(Sample):
 
     # The broker waits for one and a half times the keep-alive.
     def hold(self, seconds: int) -> None:
-        self.held = patiently(Device(self.node, seconds * 2 // 3, will="wills/held").connect)
+        self.held = patiently(Device(self, seconds * 2 // 3, will="wills/held").connect)
         self.closing.callback(self.held.client.disconnect)
 
     def renew(self) -> None:

@@ -21,7 +21,8 @@ class Files(Sample):
 
     def __init__(self, cluster: Cluster, node: Node) -> None:
         super().__init__(cluster, node)
-        self.s3 = _s3.client(node, attempts=1)
+        login = (self.secrets.s3_key, self.secrets.ca) if self.secrets else (_s3.ANY_KEY, None)
+        self.s3 = _s3.client(node, *login, attempts=1)
 
     def prepare(self) -> None:
         _s3.make_bucket(self.s3, "items")
@@ -36,7 +37,8 @@ class Files(Sample):
     def write(self, item: str) -> None:
         path = BUCKET | {"Key": f"items/{item}"}
         self.s3.put_object(**path, **HOLD, Body=DRAFT, Tagging="team=shop")
-        self.s3.put_object(**path, Body=content_of(item))
+        encryption = {"ServerSideEncryption": "AES256"} if self.secrets else {}
+        self.s3.put_object(**path, **encryption, Body=content_of(item))
 
     def read(self) -> set[str]:
         listed = self.s3.list_objects_v2(**BUCKET, Prefix="items/").get("Contents", [])

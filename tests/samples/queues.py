@@ -43,7 +43,11 @@ class Amqp(Sample):
         self.connection: Any = None
 
     def connect(self, heartbeat: int = 0) -> Any:
-        connection = _amqp.connect(self.node.amqp, heartbeat=heartbeat)
+        login: dict[str, Any] = {}
+        if secrets := self.secrets:
+            login = {"user": secrets.user, "password": secrets.password}
+            login["ssl_options"] = pika.SSLOptions(secrets.tls(), self.node.host)
+        connection = _amqp.connect(self.node.amqp, heartbeat=heartbeat, **login)
         self.closing.callback(self.close, connection)
         return connection
 

@@ -9,6 +9,8 @@ import redis
 from _cluster import Cluster, Node
 from _tap import Failure, poll
 
+from samples.secured import Secured
+
 PATIENCE = 120
 ITEMS = ("before", "meanwhile", "after")
 Result = TypeVar("Result")
@@ -42,6 +44,7 @@ class Sample:
 
     def __init__(self, cluster: Cluster, node: Node) -> None:
         self.cluster, self.node = cluster, node
+        self.secrets = cluster.secrets if isinstance(cluster, Secured) else None
         self.closing = contextlib.ExitStack()
 
     def prepare(self) -> None:
@@ -80,7 +83,11 @@ class Sample:
 class RedisSample(Sample):
     def __init__(self, cluster: Cluster, node: Node) -> None:
         super().__init__(cluster, node)
-        client = redis.Redis(*node.resp, decode_responses=True, socket_timeout=PATIENCE)
+        login: dict[str, Any] = {}
+        if secrets := self.secrets:
+            login = {"username": secrets.user, "password": secrets.password}
+            login |= {"ssl": True, "ssl_ca_certs": secrets.ca}
+        client = redis.Redis(*node.resp, decode_responses=True, socket_timeout=PATIENCE, **login)
         self.call: Callable[..., Any] = self.closing.enter_context(client).execute_command
 
     def unless(self, code: str, *words: object) -> Any:

@@ -43,7 +43,10 @@ class Catalogue(Sample):
     keyspaces = ("@names",)
 
     def ask(self, method: str, path: str, body: object = None) -> bytes:
-        answer = Consul(self.node.consul).ask(method, path, body)
+        login: dict[str, Any] = {}
+        if secrets := self.secrets:
+            login = {"token": f"{secrets.user}:{secrets.password}", "tls": secrets.tls()}
+        answer = Consul(self.node.consul, **login).ask(method, path, body)
         assert answer.status != 404, answer.body
         if answer.status != 200:
             raise ConnectionError(answer.body)

@@ -1,7 +1,6 @@
 """PostgreSQL, through the SQL port."""
 from typing import Any
 
-import etcd3
 import psycopg2
 import pytest
 from _cli import asterias, told
@@ -9,18 +8,19 @@ from _cluster import Cluster, Node
 from _sql import at
 from _tap import poll
 
+from samples.coordination import Etcd
 from samples.sample import PATIENCE, Sample, patiently
-
-URLS: dict[str, str] = {}  # by the directory of a cluster, for the samples at its other nodes
 
 
 class Postgres(Sample):
+    url = ""  # of the server that was prepared last, for the samples at other nodes and sites
+
     def __init__(self, cluster: Cluster, node: Node) -> None:
         super().__init__(cluster, node)
         self.link: Any = None
 
     def connect(self) -> Any:
-        link = psycopg2.connect(URLS[self.cluster.directory], **at(self.node.sql))
+        link = psycopg2.connect(self.url, **at(self.node.sql))
         self.closing.callback(link.close)
         return link
 
@@ -46,7 +46,7 @@ class Postgres(Sample):
         return poll(primary, 2 * PATIENCE, "all copies")
 
     def prepare(self) -> None:
-        URLS[self.cluster.directory] = told(self.node, "sql", "create", "shop")["url"]
+        Postgres.url = told(self.node, "sql", "create", "shop")["url"]
         patiently(lambda: self.ask("create table if not exists items (item text)"))
         self.await_all_copies()
 
@@ -58,8 +58,9 @@ class Postgres(Sample):
 
     def leader_key(self) -> Any:
         """Its value, and the revision that has created it."""
-        with etcd3.client(*self.node.etcd, timeout=PATIENCE) as client:
-            keys = patiently(lambda: list(client.get_all()))
+        etcd = Etcd(self.cluster, self.node)
+        with etcd.closing:
+            keys = patiently(lambda: list(etcd.client.get_all()))
         return [(value, key.create_revision) for value, key in keys if key.key.endswith(b"/leader")]
 
     def hold(self, seconds: int) -> None:

@@ -20,9 +20,19 @@ class KafkaSample(Sample):
             "reconnect.backoff.max.ms": 100,
             "logger": logging.getLogger("librdkafka"),
         }
+        if secrets := self.secrets:
+            self.settings |= {
+                "security.protocol": "SASL_SSL",
+                "ssl.ca.location": str(secrets.ca),
+                "sasl.mechanism": "SCRAM-SHA-256",
+                "sasl.username": secrets.user,
+                "sasl.password": secrets.password,
+            }
 
     def create(self, *topics: str) -> None:
-        with _kafka.Wire(self.node) as wire:
+        with _kafka.Wire(self.node, self.secrets and self.secrets.tls()) as wire:
+            if self.secrets:
+                assert wire.log_in(self.secrets.user, self.secrets.password) == 0
             for topic in topics:
                 wire.create(name=topic)
 
