@@ -7,6 +7,7 @@ text that value_of() makes of it. An archive may also hold `backups` of its clus
 import ast
 import base64
 import fcntl
+import functools
 import json
 import os
 import pathlib
@@ -20,7 +21,7 @@ from _resp import Error, pipeline
 from _tap import poll
 
 # The directories of three nodes have each other's addresses. This is the peer port of the first.
-PEER_PORTS = {"three": 27400, "grown": 27591, "facets": 27700}
+PEER_PORTS = {"three": 27400, "grown": 27591, "facets": 27700, "packs": 27710}
 FOLDER = ROOT / "tests/released"
 RELEASES = [(FOLDER / "a61f4af.tar.xz", "three"), (FOLDER / "ddb8215.tar.xz", "grown")]
 
@@ -29,6 +30,7 @@ def archives():
     return sorted(FOLDER.glob("*.tar.xz"))
 
 
+@functools.cache
 def clusters_in(archive):
     with tarfile.open(archive) as tar:
         return sorted(name[: -len(".json")] for name in tar.getnames() if name.endswith(".json"))

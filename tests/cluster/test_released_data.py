@@ -1,20 +1,24 @@
-"""The directories and the backup that ea56268 wrote have the content of every facet."""
+"""The directories and the backups of ea56268 and c1d508a have the content of every facet."""
+import json
 import pathlib
 import random
+import tarfile
 
 import _amqp
 import _s3
 import etcd3
 import pytest
 from _cli import asterias
+from _cluster import run
 from _kafka import read_all, servers
 from _locks import fields, surely
 from _released import FOLDER, Released, unpack_backups
 from _resp import send
 from _tap import poll
+from botocore.exceptions import ClientError
 from paho.mqtt import subscribe
 
-ARCHIVE = FOLDER / "ea56268.tar.xz"
+CLUSTERS = {"ea56268": "facets", "c1d508a": "packs"}
 DOORS = ("etcd", "amqp", "mqtt", "kafka", "s3")
 
 
@@ -41,25 +45,60 @@ def move_to_packs(cluster):
 
 
 @pytest.fixture(params=["directories", "finalized", "backup"])
-def node(request, start_cluster, tmp_path):
+def node(request, release, start_cluster, tmp_path, monkeypatch):
+    archive = FOLDER / f"{release}.tar.xz"
+    if release == "c1d508a":
+        with tarfile.open(archive) as tar:
+            tar.extract(next(m for m in tar if m.name == "master.keys"), tmp_path)
+        monkeypatch.setenv("ASTERIAS_MASTER_KEY_FILE", str(tmp_path / "master.keys"))
     if request.param == "backup":
         (restored,) = start_cluster(nodes=1, **dict.fromkeys(DOORS, True)).nodes
-        asterias(restored, "restore", *unpack_backups(ARCHIVE, tmp_path))
+        run("backup", "verify", *(store := unpack_backups(archive, tmp_path)), code=0)
+        asterias(restored, "restore", *store)
         yield restored
         return
-    cluster = Released(ARCHIVE, "facets")
+    cluster = Released(archive, CLUSTERS[release])
     for one in cluster.nodes:
         one.open_doors(*DOORS)
         one.options = [*one.options, "--command-timeout", "60s"]
     cluster.nodes[0].join = cluster.nodes[1]  # all have new addresses
     with cluster:
-        if request.param == "finalized":
+        if request.param == "finalized" and release == "ea56268":
             move_to_packs(cluster)
+        elif request.param == "finalized":
+            cluster.finalize()
         yield cluster.nodes[1]
         cluster.expect_alive()
 
 
-def test_the_content_of_every_facet_is_there(node):
+def expect_the_additions_of_c1d508a(node):
+    assert json.loads(surely(node, "JSON.GET", "document", "$.items[4999].text")) == ["ä" * 49]
+    assert surely(node, "ZCOUNT", "ranking", 0, 96) == surely(node, "LLEN", "backlog") == 20_000
+    assert "max-length" in asterias(node, "queue", "policy", "list")
+    packed = read_all({"bootstrap.servers": servers(node)}, "packed")
+    assert [record.value() for record in packed] == [noise(200_000 + n) for n in range(100)]
+
+    s3 = _s3.client(node)
+
+    def read(key, **more):
+        return s3.get_object(Bucket="vault", Key=key, **more)["Body"].read()
+
+    def ids(key):
+        listed = s3.list_object_versions(Bucket="vault", Prefix=key)
+        return [version["VersionId"] for version in listed["Versions"]]
+
+    contents = [read("versions", VersionId=one) for one in ids("versions")]
+    assert contents == [noise(9 * _s3.MIB), noise(10)]
+    assert read("sealed") == noise(150_000)
+    assert read("own", SSECustomerAlgorithm="AES256", SSECustomerKey=32 * b"k") == noise(999)
+    with pytest.raises(ClientError, match="AccessDenied"):
+        s3.delete_object(Bucket="vault", Key="locked", VersionId=ids("locked")[0])
+
+
+@pytest.mark.parametrize("release", CLUSTERS)
+def test_the_content_of_every_facet_is_there(node, release):
+    if release == "c1d508a":
+        expect_the_additions_of_c1d508a(node)
     for mode in "ap", "sync", "async":
         assert surely(node, "GET", f"{mode}:count") == b"41"
         assert sorted(surely(node, "SMEMBERS", f"{mode}:set")) == [b"a", b"b"]

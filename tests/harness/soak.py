@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from _cluster import ROOT
 
-EARLIER_RELEASE = "ea56268"
+EARLIER_RELEASE = "c1d508a"
 OPTIONS: dict[str, dict[str, Any]] = {
     "seconds": {"type": float, "help": "how long a load runs, instead of its default"},
     "rate": {"type": int, "default": 20_000, "help": "commands offered each second"},
