@@ -106,8 +106,8 @@ void read_place(Form& form, Route& route) {
 
 void read_cache(Form& form, Route& route) {
     form.duration("cache", route.cache, {}, kDay);
-    route.cache_default = route.cache;
-    form.duration("cache-default", route.cache_default, {}, kDay);
+    if (form.has("cache-default"))
+        form.duration("cache-default", route.cache_default.emplace(), {}, kDay);
     form.duration("cache-stale", route.cache_stale, {}, kDay);
     form.flag("cache-credentials", route.cache_credentials);
     form.text("cache-header", route.cache_header, kWordBytesMax);

@@ -56,9 +56,9 @@ struct Route {
     bool login = false;
     std::vector<Limit> limit{};
     HeaderRules request_headers{}, response_headers{};
-    Duration cache{};          // the longest time for which a response is reused
-    Duration cache_default{};  // for a response that states no lifetime; defaults to `cache`
-    Duration cache_stale{};    // for a response without stale-if-error
+    Duration cache{};                         // the longest time for which a response is reused
+    std::optional<Duration> cache_default{};  // for a response that states no lifetime
+    Duration cache_stale{};                   // for a response without stale-if-error
     bool cache_credentials = false;
     std::string cache_header{};     // in lower case
     std::string before{}, after{};  // Lua source of the hooks

@@ -52,7 +52,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     const bool updates = read_message(text, at, true, news) && describes(news, stored, kBodyBytes);
     const Head renewed = updates ? updated(stored, head_of(news, kWall)) : stored;
     for (const Policy& policy :
-         {Policy{seconds(60), seconds(60)}, Policy{seconds(60), {}, seconds(9), true},
+         {Policy{seconds(60), seconds(60)}, Policy{seconds(60), Duration(), seconds(9), true},
           Policy{seconds(60), {}, {}, true, "cdn-cache-control"}}) {
         check_stored(request, response, policy);
         check_stored(request, renewed.view(), policy);

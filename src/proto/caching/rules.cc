@@ -51,6 +51,7 @@ bool forbids_storing(const http::Message& response, const Directives& said) {
     const bool is_understood = !http::reason_of(response.status).empty();
     return is_about_request(response.status) || said.is_private ||
            (said.must_understand ? !is_understood : said.no_store) ||
+           response.header("x-accel-expires") == "0" ||
            response.header("content-type").value_or("").starts_with("text/event-stream");
 }
 
@@ -72,6 +73,16 @@ bool is_safe(std::string_view method) {
     return method == "GET" || method == "HEAD" || method == "OPTIONS" || method == "TRACE";
 }
 
+bool may_identify_user(std::string_view header) {
+    constexpr std::string_view kWords[] = {
+        "account", "auth",   "cert",    "credential", "email",  "identity", "jwt", "key",
+        "pass",    "secret", "session", "signature",  "tenant", "token",    "user"};
+    const std::string name = http::lower(header);
+    return name != "authorization" && name != "user-agent" && name != "sec-fetch-user" &&
+           std::ranges::any_of(kWords,
+                               [&name](std::string_view word) { return name.contains(word); });
+}
+
 Wish wish_of(const http::Message& request, const Policy& policy, bool is_own_login) {
     Wish wish{.directives = directives_of(request),
               .has_cookie = request.header("cookie").has_value(),
@@ -91,7 +102,8 @@ std::optional<Terms> terms_of(const http::Message& response, const Wish& wish, c
     auto [said, stated] = statement_of(response, policy, date);
     auto vary = vary_of(response);
     if (!vary || forbids_storing(response, said)) return std::nullopt;
-    if (!stated && !said.is_public && !takes_heuristic(response.status)) return std::nullopt;
+    if (!stated && !said.is_public && !(policy.assumed && takes_heuristic(response.status)))
+        return std::nullopt;
 
     Terms terms{.first_age = age_of(response) + arrival.delay,
                 .longest = policy.longest,
@@ -111,7 +123,7 @@ std::optional<Terms> terms_of(const http::Message& response, const Wish& wish, c
     else if (stated)
         terms.lifetime = *stated;
     else if (may_guess && policy.assumed > Duration() && takes_assumed_lifetime(response.status))
-        terms.lifetime = terms.first_age + policy.assumed;
+        terms.lifetime = terms.first_age + *policy.assumed;
     else if (may_guess && modified)
         terms.lifetime = time_between(*modified, date) / kHeuristicShare;
     if (stated || terms.lifetime > Duration()) allow_staleness(terms, said, policy);

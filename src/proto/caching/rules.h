@@ -13,7 +13,9 @@ namespace asterias::caching {
 // What the operator has chosen.
 struct Policy {
     Duration longest{};
-    Duration assumed{};         // the lifetime of a response that states none, or 0 to estimate it
+    // The lifetime of a response that states none, or 0 to estimate it. If this is empty, such a
+    // response is stored only if it is public, because a service may have made it for one user.
+    std::optional<Duration> assumed{};
     Duration stale_if_error{};  // for a response that does not have this directive
     bool takes_credentials = false;
     std::string_view header{};  // in lower case; a response that has it ignores Cache-Control
@@ -34,6 +36,9 @@ struct Wish {
 // `is_own_login` says that Authorization was meant for the cache's owner, whose keys name the user.
 Wish wish_of(const http::Message& request, const Policy& policy, bool is_own_login);
 bool is_safe(std::string_view method);
+// Returns true for a header such as X-Api-Key or Private-Token, by which a service may know its
+// user. Few services list these in Vary. Cookie and Authorization have the rules of Wish instead.
+bool may_identify_user(std::string_view header);
 
 // The terms on which a stored response may be used.
 struct Terms {

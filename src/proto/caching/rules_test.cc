@@ -8,7 +8,7 @@ namespace {
 
 constexpr int64_t kNow = 784'111'777;  // Sun, 06 Nov 1994 08:49:37 GMT
 constexpr Policy kPlain{seconds(3600), seconds(3600)};
-constexpr Policy kOpen{seconds(3600), {}, seconds(100), true, "cdn-cache-control"};
+constexpr Policy kOpen{seconds(3600), Duration(), seconds(100), true, "cdn-cache-control"};
 
 // The lines are separated by "|". The message has views into the literal.
 http::Message message(std::string_view lines, int status = 200) {

@@ -14,7 +14,7 @@ STALE = {"Age": "20", "ETag": '"1"'}
 
 @pytest.fixture
 def backend(site):
-    site.route(cache="1h")
+    site.route(cache="1h", cache_default="1h")
     return site.add()
 
 
@@ -38,7 +38,7 @@ def test_each_variant_is_kept_until_a_write_removes_all(site, backend):
 
 def test_vary_sees_the_headers_that_the_proxy_adds(site, backend):
     answer_with(backend, Vary="X-Site")
-    site.route(cache="1h", request_headers={"set": {"X-Site": "eu"}})
+    site.route(cache="1h", cache_default="1h", request_headers={"set": {"X-Site": "eu"}})
     assert [site.ask(x_site=name).body for name in "ab"] == [b"1", b"1"]
 
 
@@ -145,10 +145,33 @@ def test_a_response_from_before_a_write_is_not_stored(site, backend):
     ],
 )
 def test_route_and_service_allow_sharing(site, backend, is_open, asked, directives, is_shared):
-    site.route(cache="1h", cache_credentials=is_open)
+    site.route(cache="1h", cache_default="1h", cache_credentials=is_open)
     answer_with(backend, Cache_Control=directives, ETag='"1"')
     site.ask(**asked)
     assert site.ask(cache_control="max-stale").body == (b"1" if is_shared else b"2")
+
+
+@pytest.mark.parametrize(
+    "headers",
+    [
+        {},
+        {"ETag": '"1"'},
+        {"Last_Modified": "Sun, 06 Nov 1994 08:49:37 GMT"},
+        {"Cache_Control": "max-age=60", "X_Accel_Expires": "0"},
+    ],
+)
+def test_by_default_only_the_service_allows_reuse(site, backend, headers):
+    site.route(cache="1h")
+    answer_with(backend, **headers)
+    assert [site.ask(x_who=name).body for name in ("ann", "bob")] == [b"1", b"2"]
+    assert "If-None-Match" not in backend.seen[1].headers
+
+
+@pytest.mark.parametrize("header", ["x_api_key", "private_token", "remote_user"])
+def test_a_header_that_names_a_user_keeps_responses_apart(site, backend, header):
+    answer_with(backend, Cache_Control="max-age=60")
+    senders = [{header: "ann"}, {header: "bob"}, {}, {header: "ann"}, {"user_agent": "other"}]
+    assert [site.ask(**one).body for one in senders] == [b"1", b"2", b"3", b"1", b"3"]
 
 
 def test_a_cookie_goes_only_to_the_client_for_which_it_was_set(site, backend):

@@ -162,7 +162,8 @@ def test_each_stream_passes_the_interceptors(site, client):
     backend = site.add()
     backend.act = lambda handler: handler.answer(200, b"kept", Cache_Control="max-age=60")
     hook = 'if request.path == "/no" then return {status = 403} end'
-    site.route(before=hook, cache="1min", limit={"by": "all", "calls": 3, "per": "1h"})
+    limit = {"by": "all", "calls": 3, "per": "1h"}
+    site.route(before=hook, cache="1min", cache_default="1min", limit=limit)
     statuses = [client.ask(path=path).head[":status"] for path in ("/", "/no", "/", "/")]
     assert (statuses, len(backend.seen)) == (["200", "403", "200", "429"], 1)
 

@@ -59,7 +59,7 @@ def test_a_client_cannot_undo_a_hook_or_mislead_the_cache(site):
     headers = backend.seen[0].headers
     assert (headers["X-Tenant"], headers["X_Tenant"]) == ("guest", None)
     assert site.ask(x_a="\x01").status == 400
-    site.route(cache="1h")
+    site.route(cache="1h", cache_default="1h")
     backend.act = lambda to: to.answer(200, to.headers.get("Lang", "-").encode(), Vary="Lang")
     assert [site.ask(lang="de", connection="lang").body, site.ask(lang="de").body] == [b"-", b"de"]
 
@@ -81,7 +81,7 @@ def test_a_wrong_rule_is_refused_by_name(node):
 def test_one_request_goes_to_the_origin_however_many_wait(site):
     backend, go = site.add(), threading.Event()
     backend.act = lambda handler: (go.wait(30), handler.answer(200, b"x" * 300000, ETag='"1"'))
-    site.route(cache="1h")
+    site.route(cache="1h", cache_default="1h")
     with concurrent.futures.ThreadPoolExecutor(20) as pool:
         answers = [pool.submit(site.ask) for _ in range(20)]
         poll(lambda: site.node.metric("asterias_proxy_connections") >= 20, 30, "the clients")
@@ -97,7 +97,7 @@ def test_one_request_goes_to_the_origin_however_many_wait(site):
 def test_a_short_deadline_of_one_client_does_not_turn_the_cache_off(site):
     backend, go = site.add(), threading.Event()
     backend.act = lambda handler: (go.wait(30), handler.answer())
-    site.route(cache="1h")
+    site.route(cache="1h", cache_default="1h")
     assert site.ask(asterias_timeout="50").status == 504
     go.set()
     site.ask()
@@ -120,7 +120,7 @@ def test_a_short_deadline_of_one_client_does_not_turn_the_cache_off(site):
 def test_a_response_for_one_client_is_not_given_to_another(site, asked, answered):
     backend = site.add()
     backend.act = lambda handler: handler.answer(200, b"%d" % len(backend.seen), **answered)
-    site.route(cache="1h")
+    site.route(cache="1h", cache_default="1h")
     assert [site.ask(**asked).body, site.ask().body] == [b"1", b"2"]
 
 
@@ -131,7 +131,7 @@ def test_a_login_needs_the_right_to_call_and_has_no_way_around(cluster, sites):
     for name, keys in (("ann", site.name), ("bob", "other")):
         rules = ("on", f">{name}-password", f"~{keys}", "+service.call")
         assert surely(site.node, "ACL", "SETUSER", name, *rules) == "OK"
-    site.route("-admin", path="/admin", login=True, cache="1h")
+    site.route("-admin", path="/admin", login=True, cache="1h", cache_default="1h")
 
     def status(user, password, target="/admin"):
         return site.ask(target=target, authorization=basic(user, password)).status

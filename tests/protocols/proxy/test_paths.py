@@ -26,7 +26,7 @@ def test_a_path_arrives_as_it_came(site):
 
 def test_spellings_of_a_path_have_their_own_cache_entries_and_share_a_limit(site):
     site.add().act = lambda one: one.answer(200, one.path.encode(), Cache_Control="max-age=60")
-    site.route(cache="60s", limit={"by": "path", "calls": 2, "per": "1h"})
+    site.route(cache="60s", cache_default="60s", limit={"by": "path", "calls": 2, "per": "1h"})
     assert [site.ask(target=one).body for one in ("/a/b", "/a//b")] == [b"/a/b", b"/a//b"]
     assert site.ask(target="/a/%62").status == 429
 

@@ -79,7 +79,10 @@ std::string Reuse::base_key() const {
     key.append(subject_.is_encrypted ? "s" : "-").append(subject_.host).append("\n");
     key.append(subject_.user).append("\n");
     for (const http::Field& field : sent_.fields)
-        append_site(key, field);
+        if (caching::may_identify_user(field.name))
+            key.append(field.name).append(":").append(field.value).append("\r");
+        else
+            append_site(key, field);
     return key.append("\n");
 }
 
