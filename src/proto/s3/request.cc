@@ -143,6 +143,11 @@ constexpr Unsupported kUnsupportedHeaders[] = {
     {"x-amz-if-match-initiated-time"},
     {"x-amz-mfa"},
     {"content-range"},  // a piece would replace the whole object
+    // With these, MinIO keeps the time, the ETag or the delete marker of another server's object.
+    {"x-minio-source-mtime"},
+    {"x-minio-source-etag"},
+    {"x-minio-source-deletemarker", "false"},
+    {"x-minio-source-replication-request", "false"},
 };
 
 // A storage class is only a label. The classes of archives are not among these, because clients do
@@ -169,6 +174,28 @@ Checked<> check_headers(const Request& request) {
             if (name.starts_with(row.start) && !value.empty() && !is_among(value, row.allowed))
                 return unsupported("the header " + name +
                                    (row.allowed.empty() ? "" : " with the value " + value));
+    return {};
+}
+
+// MinIO and Ceph give these requests another meaning than S3 does.
+Checked<> check_extensions(const Request& request, Operation operation) {
+    using enum Operation;
+    const auto is_on = [&request](std::string_view name) {
+        return http::is_named(request.header(name).value_or(""), "true");
+    };
+    if (operation == DeleteObject && is_on("x-minio-force-delete"))
+        return unsupported("MinIO's purge. Use mc rm --versions --force instead");
+    const bool uploads = (operation == PutObject || operation == CreateUpload) &&
+                         !request.header("x-amz-copy-source");
+    if (uploads && is_on("x-amz-meta-snowball-auto-extract"))
+        return unsupported(
+            "batch uploads (x-amz-meta-snowball-auto-extract). Upload each object "
+            "by itself, or leave out this header to store the archive");
+    if (uploads && request.parameter("append") && request.parameter("position"))
+        return unsupported("appends (the parameters append and position). Upload the whole object");
+    if (is_on("x-minio-extract") &&
+        (request.name.key.contains(".zip/") || request.text("prefix").contains(".zip/")))
+        return unsupported("paths inside a ZIP file (x-minio-extract). Download the whole archive");
     return {};
 }
 
@@ -244,9 +271,7 @@ Checked<Operation> operation_of(const Request& request) {
         for (const char* condition : {"if-match", "if-none-match", "if-unmodified-since"})
             if (request.header(condition))
                 return unsupported(std::string("the header ") + condition + " for a whole bucket");
-    if (route->operation == Operation::DeleteObject &&
-        http::is_named(request.header("x-minio-force-delete").value_or(""), "true"))
-        return unsupported("MinIO's purge. Use mc rm --versions --force instead");
+    TRY(check_extensions(request, route->operation));
     const bool copies = request.header("x-amz-copy-source").has_value();
     if (copies && route->operation == Operation::UploadPart) return Operation::UploadPartCopy;
     if (request.header("x-amz-copy-source-range"))

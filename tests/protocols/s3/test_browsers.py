@@ -227,6 +227,13 @@ def test_a_bucket_under_localhost_needs_no_setting(node: Node, root: Key, s3: An
     assert verdicts == [200, 403]
 
 
+def test_a_form_for_several_objects_is_refused(node: Node, s3: Any, bucket: str) -> None:
+    targets = {"x-minio-fanout-list": '{"key": "a"}'}
+    form = s3.generate_presigned_post(bucket, "k", dict(targets), [targets])
+    status, _, body = submit(node, form, b"v")
+    assert status == 501 and b"x-minio-fanout-list" in body
+
+
 def test_a_link_may_have_parameters_of_its_own(open_node: Node) -> None:
     for query in ("v=3", "1700000000", "a=1&a=2", "session=7"):
         assert send(open_node, "GET", f"/open/k?{query}")[2] == b"kept"

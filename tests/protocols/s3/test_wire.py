@@ -149,6 +149,22 @@ def test_a_condition_or_promise_that_is_not_kept_is_refused(node, s3, bucket):
     assert content(s3, bucket, "k") == b"kept"
 
 
+def test_an_extension_that_changes_the_meaning_is_refused_by_name(node, s3, bucket):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"kept")
+    for method, target, header, value in [
+        ("PUT", "/k", "x-amz-meta-snowball-auto-extract", "true"),
+        ("POST", "/k?uploads", "x-amz-meta-snowball-auto-extract", "true"),
+        ("PUT", "/k", "x-minio-source-mtime", "2020-01-01T00:00:00Z"),
+        ("DELETE", "/k", "x-minio-source-deletemarker", "true"),
+        ("GET", "?list-type=2&prefix=a.zip/", "x-minio-extract", "true"),
+        ("GET", "/a.zip/b", "x-minio-extract", "true"),
+    ]:
+        status, _, body = send(node, method, f"/{bucket}{target}", None, {header: value})
+        assert status == 501 and header.encode() in body, target
+    assert send(node, "PUT", f"/{bucket}/k?append&position=4", b"more")[0] == 501
+    assert send(node, "GET", f"/{bucket}/k", None, {"x-minio-extract": "true"})[2] == b"kept"
+
+
 def test_a_client_that_waits_for_100_is_refused_before_it_sends(node, bucket):
     fields = ["Expect: 100-continue", f"Content-Length: {MIB}"]
     with connect(node) as link:

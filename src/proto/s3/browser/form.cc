@@ -81,6 +81,9 @@ Checked<http::Pairs> headers_in(const FormFields& fields) {
 }
 
 Checked<Request> put_of(const Request& post, const FormFields& fields) {
+    if (!fields["x-minio-fanout-list"].empty())
+        return unsupported(
+            "MinIO's fan-out (x-minio-fanout-list). Upload the object once, and copy it");
     const std::string key(fields["key"]);
     Request put{
         .method = "PUT",
