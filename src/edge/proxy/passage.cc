@@ -42,6 +42,16 @@ http::Message message_of(int status, const http::Pairs& headers) {
     return message;
 }
 
+// With these headers, a service leaves it to its proxy to send a file as the body.
+bool delegates_body(const http::Message& response, const route::HeaderRules& rules) {
+    constexpr std::string_view kNames[] = {"x-accel-redirect", "x-sendfile",
+                                           "x-lighttpd-send-file"};
+    return response.status / 100 == 2 && std::ranges::any_of(kNames, [&](std::string_view name) {
+               return !response.header(name).value_or("").empty() &&
+                      std::ranges::count(rules.removed, name) == 0;
+           });
+}
+
 }  // namespace
 
 Passage::Passage(Parts& parts, Outlet& outlet, Client client)
@@ -440,7 +450,21 @@ void Passage::answer_from_cache() {
     outlet_.end_answer();
 }
 
-// Returns false if a hook has ended the request.
+// A trusted balancer may send a delegated body itself. Any other client would get an empty file.
+bool Passage::write_or_refuse(const http::Message& response) {
+    if (balancer_ || !delegates_body(response, route_->response_headers)) {
+        write_response(parts_.buffer, response, route_->response_headers);
+        return true;
+    }
+    refuse(
+        {502, "delegated-body",
+         "UNKNOWN the request has run, but the service has answered with X-Accel-Redirect or "
+         "X-Sendfile, which this proxy does not follow. Let the service send the file itself, or "
+         "list the balancer that follows the header in proxy-trusted-networks"});
+    return false;
+}
+
+// Returns false if the request has ended with another response.
 bool Passage::pass_head(const http::Message& response) {
     const auto is_bare = [](int status) { return status == 101 || !http::has_body(status); };
     int status = response.status;
@@ -457,10 +481,9 @@ bool Passage::pass_head(const http::Message& response) {
             return false;
         }
         status = seen.status;
-        write_response(parts_.buffer, message_of(status, seen.response_headers),
-                       route_->response_headers);
-    } else {
-        write_response(parts_.buffer, response, route_->response_headers);
+        if (!write_or_refuse(message_of(status, seen.response_headers))) return false;
+    } else if (!write_or_refuse(response)) {
+        return false;
     }
     has_answered_ = true;
     if (spans_) spans_->answer(status);

@@ -97,6 +97,7 @@ private:
     void answer_with(const route::Hooked& seen);
     void answer_whole(int status, const Bytes& body);
     void answer_from_cache();
+    bool write_or_refuse(const http::Message& response);
     bool pass_head(const http::Message& response);
 
     void on_head(const http::Message& response, std::string_view text) override;
