@@ -32,6 +32,7 @@
 #include "client/operate.h"
 #include "edge/dashboard/node_dashboard.h"
 #include "edge/http/first_shard.h"
+#include "edge/proxy/ingress/balancers.h"
 #include "engine/rocks/engine.h"
 #include "runtime/epoll/cipher/aes_gcm.h"
 #include "runtime/epoll/runtime.h"
@@ -44,6 +45,12 @@
 
 namespace asterias::app {
 namespace {
+
+// The balancers that the proxy trusts also name the clients of the S3 port and of the HTTP ports.
+config::Settings with_balancers(config::Settings settings) {
+    settings.http.find_client = settings.s3.find_client = edge_proxy::Balancers(settings.proxy);
+    return settings;
+}
 
 // A node has joined, and begins again with the settings of its cluster. No exit code.
 constexpr int kAgain = -1;
@@ -75,7 +82,7 @@ public:
            Log log)
         : given_(given),
           restart_(restart),
-          options_(loaded.settings),
+          options_(with_balancers(loaded.settings)),
           running_(loaded),
           tls_(std::move(tls)),
           runtime_(runtime),

@@ -82,20 +82,24 @@ User Access::nobody() {
 // admit every page that a browser inside has opened.
 Access::Verdict Access::decide(const BucketSettings& settings, const policy::Question& question,
                                const Details& details) const {
-    const Verdict found = judge(settings, question, details, false);
-    return is_doubted ? std::min(found, judge(settings, question, details, true)) : found;
+    Verdict found = judge(settings, question, details, {});
+    if (is_doubted) found = std::min(found, judge(settings, question, details, "0.0.0.0"));
+    for (const std::string& address : claimed_addresses)
+        found = std::min(found, judge(settings, question, details, address));
+    return found;
 }
 
 Access::Verdict Access::judge(const BucketSettings& settings, const policy::Question& question,
-                              const Details& details, bool hides_address) const {
+                              const Details& details, std::string_view other_address) const {
     const Action action = question.action;
     if ((changes_policy(action) || action == Action::GetBucketPolicy) && is_administrator())
         return Verdict::ByRules;
     policy::Policy::Effects effects;
     if (const auto* stored = policy_of(settings)) {
         if (!*stored) return Verdict::Denied;  // a later version has stored it
-        const int64_t budget = std::min(policy::kStepsMax, kStepsOfRequestMax - steps);
-        policy::Inquiry inquiry{sender(), question, budget, hides_address};
+        const int64_t allowance = kStepsOfRequestMax * (1 + std::ssize(claimed_addresses));
+        const int64_t budget = std::min(policy::kStepsMax, allowance - steps);
+        policy::Inquiry inquiry{sender(), question, budget, other_address};
         effects = (*stored)->evaluate(inquiry);
         steps += budget - inquiry.steps_left;
     }

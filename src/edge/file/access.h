@@ -10,6 +10,7 @@
 #pragma once
 
 #include <functional>
+#include <span>
 
 #include "edge/file/settings.h"
 #include "edge/shared/users/account.h"
@@ -47,6 +48,8 @@ public:
     User user;
     // A foreign web page may have sent the request, so its address earns it nothing.
     bool is_doubted = false;
+    // An unlisted proxy may have relayed the request, so it must also pass from these addresses.
+    std::span<const std::string> claimed_addresses{};
     // Adds what only the protocol knows. It runs when a policy is first asked.
     std::function<void(policy::Sender&)> describe{};
     // Returns the sender as policies see it.
@@ -57,7 +60,7 @@ public:
 
 private:
     Verdict judge(const BucketSettings& settings, const policy::Question& question,
-                  const Details& details, bool hides_address) const;
+                  const Details& details, std::string_view other_address) const;
     bool is_administrator() const;
     bool rules_allow(const policy::Question& question) const;
     bool acls_allow(const BucketSettings& settings, const policy::Question& question,

@@ -9,6 +9,10 @@
 #include "edge/shared/door.h"
 #include "edge/shared/guard.h"
 
+namespace asterias::http {
+struct Head;
+}  // namespace asterias::http
+
 namespace asterias::edge_http {
 
 class Api;
@@ -21,6 +25,8 @@ enum class Plain : uint8_t { All, Loopback, None };
 struct Options : edge::DoorOptions {
     edge::Guard* guard = nullptr;  // outlives the door; null if there are never users
     std::function<Plain()> plain = [] { return Plain::All; };
+    // Replaces a trusted balancer by the client that it names. It may be empty.
+    std::function<void(const http::Head&, port::PeerIdentity&)> find_client{};
     // Receives the body of each error that Gateway::run() has not counted.
     std::function<void(std::string_view)> count_refusal = [](std::string_view) {};
     std::function<void(int status)> count_response = [](int) {};

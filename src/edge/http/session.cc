@@ -135,7 +135,10 @@ bool Session::read_head(const Bytes& input, size_t& at) {
     request_.encrypted = encrypted_;
     request_.user = door_.gate.guest();
     enter(Stage::Working);
-    if (const auto refusal = route())
+    // Whether a request needs TLS depends on its connection, and its rights depend on its client.
+    const auto refusal = route();
+    if (door_.options.find_client) door_.options.find_client(request_, request_.peer);
+    if (refusal)
         refusal->code == 405 ? reject_and_close(*refusal) : reject(*refusal);
     else if (door_.gate.needs_user(request_, route_->rule))
         door_.scope.spawn("http.user", authenticate());

@@ -21,6 +21,7 @@ Call::Call(Parts& shared, edge_web::Exchange& of_server, s3::Request asked)
       parts_(shared),
       access_(edge::Access::nobody(), exchange.peer(),
               files.shard().clock().wall().millis() / 1000) {
+    access_.claimed_addresses = exchange.claimed_addresses();
     access_.describe = [this](policy::Sender& sender) { describe(sender); };
 }
 

@@ -49,6 +49,9 @@ void Connection::take_head(const Bytes& available, size_t& at) {
     if (!*head) return;
     has_partial_head_ = false;
     request_.head = std::move(**head);
+    client_ = peer_;
+    if (parts_.options.find_client)
+        request_.claimed = parts_.options.find_client(request_.head, client_);
     parts_.requests.add();
     if (!is_encrypted_ && !parts_.options.takes_plain(is_on_loopback()))
         return refuse({403, "this port needs TLS: use https:// in the address of the endpoint"});
@@ -188,7 +191,7 @@ std::optional<std::string> Connection::doubt_about_page() const {
 bool Connection::admit(const edge::User& user) {
     const bool is_hasty = user.has_rate() && user.account->backlog(now()) > Duration::zero();
     if (is_hasty || !seat_.take(user)) {
-        parts_.logins.record_limit(user, peer_,
+        parts_.logins.record_limit(user, client_,
                                    is_hasty ? "commands-per-second" : "connections-max");
         return false;
     }

@@ -54,6 +54,7 @@ private:
     // The state of one request.
     struct Request {
         http::Head head;
+        std::vector<std::string> claimed;
         http::Pairs added_fields;  // of the response
         std::deque<Bytes> pieces;
         size_t ahead_bytes = 0;  // the bytes received for `pieces`, including framing
@@ -69,7 +70,9 @@ private:
     void on_drained() override { progress_.notify(); }
 
     const http::Head& head() const override { return request_.head; }
-    const port::PeerIdentity& peer() const override { return peer_; }
+    const port::PeerIdentity& peer() const override { return client_; }
+    const std::vector<std::string>& claimed_addresses() const override { return request_.claimed; }
+    bool is_on_loopback() const override { return peer_.is_on_loopback(); }
     bool is_encrypted() const override { return is_encrypted_; }
     bool is_gone() const override { return has_ended_; }
     std::optional<std::string> doubt_about_page() const override;
@@ -95,6 +98,7 @@ private:
     Parts& parts_;
     const std::unique_ptr<port::Connection> socket_;
     const port::PeerIdentity peer_;
+    port::PeerIdentity client_;  // of the current request
     const Instant began_ = now();
     const bool is_encrypted_;
     const std::function<void()> destroy_;

@@ -17,9 +17,13 @@ namespace asterias::edge_web {
 class Exchange {
 public:
     virtual const http::Head& head() const = 0;
+    // The client of this request, which a trusted balancer may have named.
     virtual const port::PeerIdentity& peer() const = 0;
+    // The addresses that any other sender claims for its client.
+    virtual const std::vector<std::string>& claimed_addresses() const = 0;
+    // These two describe the connection itself.
     virtual bool is_encrypted() const = 0;
-    bool is_on_loopback() const { return peer().is_on_loopback(); }
+    virtual bool is_on_loopback() const = 0;
     // The client has gone, or the server has ended the connection.
     virtual bool is_gone() const = 0;
 

@@ -3,6 +3,10 @@
 
 #include "edge/shared/door.h"
 
+namespace asterias::http {
+struct Head;
+}  // namespace asterias::http
+
 namespace asterias::edge_web {
 
 // The node copies these from the settings of its HTTP port.
@@ -15,6 +19,8 @@ struct Options : edge::DoorOptions {
     std::string advertised_host{};  // advertise
     // Whether a client without TLS is served now.
     std::function<bool(bool is_on_loopback)> takes_plain = [](bool) { return true; };
+    // As edge_proxy::Balancers. It may be empty.
+    std::function<std::vector<std::string>(const http::Head&, port::PeerIdentity&)> find_client{};
 };
 
 }  // namespace asterias::edge_web

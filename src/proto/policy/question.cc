@@ -120,8 +120,8 @@ void Sender::add_tags(const Tags& tags) {
 std::optional<std::vector<std::string_view>> Inquiry::values_of(std::string_view key,
                                                                 Source source) {
     std::vector<std::string_view> values;
-    if (hides_address && key == "aws:sourceip") {
-        values.emplace_back("0.0.0.0");
+    if (!other_address.empty() && key == "aws:sourceip") {
+        values.push_back(other_address);
     } else if (source == Source::Version) {
         if (!question.version.empty()) values.push_back(question.version);
     } else if (source == Source::Prefix) {

@@ -56,7 +56,7 @@ struct Inquiry {
     const Sender& sender;
     const Question& question;
     int64_t steps_left = kStepsMax;
-    bool hides_address = false;  // the request counts as coming from outside of every network
+    std::string_view other_address{};  // if not empty, it replaces the address of the sender
 
     // Returns no values for an absent key, and nothing if the values are unknown.
     std::optional<std::vector<std::string_view>> values_of(std::string_view key, Source source);

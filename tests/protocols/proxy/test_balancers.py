@@ -181,6 +181,50 @@ def test_a_forwarded_host_does_not_reach_other_clients_through_the_cache(node, s
     assert ask(site, node.proxy, source=SENDS_HEADERS).body == site.name.encode()
 
 
+@pytest.mark.parametrize("header", ["X-Accel-Redirect", "X-Sendfile"])
+def test_only_a_balancer_gets_a_response_whose_body_it_has_to_send(node, site, header):
+    site.add().act = lambda one: one.answer(200, b"", **{header: "/files/7"})
+    refused = ask(site, node.proxy)
+    assert (refused.status, refused.cause) == (502, "delegated-body")
+    assert header not in refused.headers
+    assert ask(site, node.proxy, source=SENDS_HEADERS).headers[header] == "/files/7"
+    site.route(response_headers={"remove": [header]})
+    assert ask(site, node.proxy).status == 200
+
+
+@pytest.mark.parametrize(
+    ("door", "method", "target", "body"),
+    [
+        ("s3", "GET", "/office/k", None),
+        ("s3", "GET", "/webhdfs/v1/office/k?op=GETFILESTATUS", None),
+        ("http", "POST", "/v1/command", '["FILE.GET", "office/k"]'),
+    ],
+)
+def test_a_bucket_policy_judges_the_client_of_a_balancer(node, door, method, target, body):
+    outside = {"NotIpAddress": {"aws:SourceIp": [SENDS_HEADERS, HOST, "198.51.100.0/24"]}}
+    denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:*", "Condition": outside}
+    denial["Resource"] = ["arn:aws:s3:::office", "arn:aws:s3:::office/*"]
+    with node.resp_client() as client:
+        client.call("FILE.CREATE", "office")
+        client.call("FILE.PUT", "office/k", "v")
+        client.call("FILE.POLICY", "office", "SET", json.dumps({"Statement": [denial]}))
+
+    def statuses(source, *clients, header="X-Forwarded-For"):
+        with contextlib.closing(http.client.HTTPConnection(*getattr(node, door))) as link:
+            link.sock = connect(getattr(node, door), source)
+            for one in clients:
+                link.request(method, target, body, {header: one} if one else {})
+                yield Response(link.getresponse()).status
+
+    inner, outer = "198.51.100.7", "203.0.113.9"
+    clients = inner, f"{inner}, 10.9.0.1", outer, f"{inner}, {outer}", "unknown", None
+    assert list(statuses(SENDS_HEADERS, *clients)) == [200, 200, 403, 403, 403, 200]
+    assert list(statuses("127.0.0.77", inner)) == [403]
+    if target == "/office/k":
+        for header in "X-Forwarded-For", "X-Real-IP":
+            assert list(statuses(HOST, inner, outer, header=header)) == [200, 403]
+
+
 def test_requests_of_http2_meet_the_same_rules(node, site):
     backend = site.add()
     with connect(node.web, SENDS_HEADERS) as connection:

@@ -165,11 +165,16 @@ Checked<> Call::expect_owner(const edge::BucketSettings& of_bucket, std::string_
 Checked<> Call::enforce(Verdict found, const policy::Question& question) {
     if (is_allowing(found)) return {};
     const std::string denial = found == Verdict::Denied ? edge::denial_of(question) : "";
+    const char* hint =
+        access_.claimed_addresses.empty()
+            ? ""
+            : ". A header names another client, so a policy must allow both addresses, "
+              "unless the sender is in proxy-trusted-networks";
     if (!has_user()) {
         const bool is_of_bucket =
             question.bucket == request.name.bucket && question.action != Action::CreateBucket;
         if (is_of_bucket && reveals_missing_bucket()) TRY(expect_bucket());
-        return s3::fault(403, "AccessDenied", denial.empty() ? anonymity_ : denial);
+        return s3::fault(403, "AccessDenied", (denial.empty() ? anonymity_ : denial) + hint);
     }
     const std::string name = std::string(question.bucket) + "/" + std::string(question.key) +
                              (question.is_prefix ? "*" : "");
@@ -178,7 +183,7 @@ Checked<> Call::enforce(Verdict found, const policy::Question& question) {
     if (!denial_)
         denial_ = edge::AclLogEntry{runs ? "key" : "command", "toplevel", runs ? name : command,
                                     user_name(), ""};
-    if (!denial.empty()) return s3::fault(403, "AccessDenied", denial);
+    if (!denial.empty()) return s3::fault(403, "AccessDenied", denial + hint);
     const std::string needed = edge::needs_all_rights(question.action)
                                    ? "s3:" + std::string(row_of(question.action).name) + " for " +
                                          name + ". That needs all rights on " +
