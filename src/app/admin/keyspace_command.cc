@@ -3,6 +3,7 @@
 #include <cstdio>
 
 #include "app/admin/invocation.h"
+#include "app/admin/key_names.h"
 #include "app/admin/keyspace_text.h"
 #include "base/units/units.h"
 #include "core/catalogue/partitions.h"
@@ -166,7 +167,7 @@ Result<node::KeyspaceChange> keyspace_change_of(const Arguments& arguments) {
 AdminReply list_keyspaces(const AdminTarget& target, const Arguments& arguments) {
     co_return json_or_error(co_await target.cluster.keyspaces().list(
         arguments.text("name"), arguments.op() == "describe" || arguments.flag("usage"),
-        target.may_read));
+        may_see_key(target)));
 }
 
 AdminReply plan_keyspace(const AdminTarget& target, const Arguments& arguments) {

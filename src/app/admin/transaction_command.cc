@@ -2,13 +2,14 @@
 #include <cstdio>
 
 #include "app/admin/command.h"
+#include "app/admin/key_names.h"
 #include "service/cluster/keyspaces/transactions.h"
 
 namespace asterias::app {
 namespace {
 
 AdminReply answer_transactions(const AdminTarget& target, const Arguments&) {
-    co_return json_or_error(co_await node::list_transactions(target.access, target.may_read));
+    co_return json_or_error(co_await node::list_transactions(target.access, may_see_key(target)));
 }
 
 void print_transactions(const json::Value& reply, const Arguments&) {

@@ -479,7 +479,14 @@ bool has_rules_for_queues(const users::Rights& rights, bool has_permissions) {
 bool may_receive(const users::Rights& rights, std::string_view channel, std::string_view payload) {
     if (rights.application() != 0) return true;
     // The full name of an application's channel begins with the number of its database.
-    if (channel.starts_with('@')) channel.remove_prefix(channel.find('/') + 1);
+    if (channel.starts_with('@')) {
+        channel.remove_prefix(channel.find('/') + 1);
+        // A pattern that happens to match an application's key gives no right to it.
+        if (channel.starts_with("__keyevent@") || channel.starts_with("__keyspace@"))
+            return std::ranges::any_of(rights.grants(), [](const Grant& grant) {
+                return grant.covers(Space::Key, users::kRead);
+            });
+    }
     if (channel.starts_with("__keyevent@")) return rights.allows(Space::Key, users::kRead, payload);
     if (!channel.starts_with("__keyspace@")) return true;
     return rights.allows(Space::Key, users::kRead, channel.substr(channel.find(':') + 1));
