@@ -40,12 +40,16 @@ bool has_failed(const json::Value& program) {
 
 Outcome<size_t> stop_all(Site& site) {
     const json::Value all = TRY(site.jobs().list(kPrograms, false));
+    std::vector<std::string> own;  // users may have named further jobs with this prefix
     for (const json::Value& program : all.array("programs"))
-        TRY(site.jobs().kill(program.string("name")));
-    for (const json::Value& program : all.array("programs"))
-        TRY(site.jobs().wait_until(program.string("name"), kStopPatience,
-                                   [](const json::Value&) { return false; }));
-    return all.array("programs").size();
+        if (const std::string name = program.string("name");
+            name == kMaster || name == kWorker || name.starts_with(kPrograms + "driver/"))
+            own.push_back(name);
+    for (const std::string& name : own)
+        TRY(site.jobs().kill(name));
+    for (const std::string& name : own)
+        TRY(site.jobs().wait_until(name, kStopPatience, [](const json::Value&) { return false; }));
+    return own.size();
 }
 
 Outcome<void> start_workers(Site& site, const Pass& pass, const Options& options) {

@@ -5,8 +5,9 @@ import decimal
 import json
 
 import pytest
-from _cluster import ROOT
+from _cluster import ROOT, run
 from _locks import surely
+from _programs import needs_sandbox
 from _tap import poll
 from _topics import create, read_all
 from _users import add_user, close, password_of
@@ -300,3 +301,13 @@ def test_a_java_that_cannot_work_is_named(tmp_path, monkeypatch, version, hadoop
 def test_the_messages_give_the_installation_of_the_manual():
     for path in ("docs/guide/spark.md", "src/tool/spark/site.cc"):
         assert INSTALL in (ROOT / path).read_text(), path
+
+
+@needs_sandbox
+@pytest.mark.cluster(nodes=1, options=["--jobs"])
+def test_spark_down_stops_only_the_jobs_of_spark(node):
+    door = "--node-address", "%s:%d" % node.http, "--json"
+    for name in "spark/master", "spark/nightly":
+        assert run("run", *door, "--name", name, "--detach", "--", "sleep", "600").returncode == 0
+    assert json.loads(run("spark", "down", *door).stdout)["stopped"] == 1
+    assert "spark/nightly" in run("ps", *door).stdout
