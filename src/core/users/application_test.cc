@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "core/users/change.h"
+#include "core/users/owners/grants.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
 #include "core/users/test_vocabulary.h"
@@ -50,6 +51,16 @@ TEST_F(Applications, StayRestrictedWithAllRights) {
     const ScriptRights sent = decode_script_rights(encode(ScriptRights{all, 5000, true}));
     EXPECT_EQ(sent.application, 5000);
     EXPECT_TRUE(sent.is_over_quota);
+}
+
+TEST_F(Applications, ARevocationWidensNoRight) {
+    table = with("ann", "+set ~shop.log role=reader~blog.* role=writer~shop/*").value();
+    EXPECT_EQ(revoke_grants(table, "shop", 5000),
+              (std::vector<std::string>{"user ann ~shop.log", "user ann role=writer~shop/*"}));
+    const User& ann = table.users.at("ann");
+    EXPECT_EQ(ann.roles, (std::vector<Binding>{{"reader", {"blog.*"}}}));
+    for (const Selector& selector : selectors_of(table, ann))
+        EXPECT_TRUE(selector.patterns.empty() || selector.commands.front() != "+set");
 }
 
 }  // namespace

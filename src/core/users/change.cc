@@ -8,6 +8,8 @@
 #include "core/users/application.h"
 #include "core/users/given_keys.h"
 #include "core/users/limits.def"
+#include "core/users/owners/grants.h"
+#include "core/users/owners/sql.h"
 #include "core/users/rabbitmq.h"
 #include "core/users/restore.h"
 #include "core/users/roles.h"
@@ -95,6 +97,7 @@ Result<void> edit_user(Table& table, const Edit& edit, const Surroundings& aroun
     if (edit.kind == Kind::ReplaceUser) user = {.serial = user.serial, .tokens = user.tokens};
     user = TRY(with_rules(std::move(user), edit.rules, around.vocabulary));
     TRY(check_removals(table, user, edit, around.vocabulary));
+    TRY(check_sql_user(edit.name, before, user));
     TRY(edit_tokens(user, edit, around.second));
     if (edit.name == kDefault && user.no_password && !around.configured.empty())
         return fail(Errc::Conflict,
@@ -226,6 +229,9 @@ Result<void> apply_edit(Table& table, const Edit& edit, const Change& change,
             admit_etcd_guests(table);
             return {};
         case Kind::RemoveUser:
+            if (std::ranges::count(edit.rules, kWithGrants) > 0 && table.users.contains(edit.name))
+                if (const uint16_t database = table.users.at(edit.name).application.database)
+                    revoke_grants(table, edit.name, database);
             return remove_user(table, edit.name, around.configured);
         case Kind::SetCredential:
             return edit_credential(table, edit, change.is_allowed_by_acl, around);

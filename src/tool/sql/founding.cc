@@ -159,6 +159,8 @@ Outcome<> start_first_copy(Site& site, const Server& server, uint64_t node, cons
     TRY(site.checked(site.files.create_bucket(kBucket)));
     const Login login = TRY(new_login(site, name));
     TRY(set_rules(site, name, {"resetpass", ">" + login.password}));
+    TRY(inherit_outboxes(site, name));
+    TRY(retire_former_user(site, name));
     job::Spec spec = program_of(server, login, node);
     if (!origin.server.empty()) TRY(set_rules(site, name, {"%R~" + files_of(origin.server) + "*"}));
     spec.environment.push_back({"SQL_FOUNDING", json::Object()

@@ -50,6 +50,7 @@ Outcome<> remove_server(Site& site, Server server) {
     TRY(site.await("the outboxes to be deleted", kStartTime, delete_some));
     if (!site.jobs.doors().access().password.empty())
         TRY(site.ask({"acl", "deluser", user_of(name)}));
+    TRY(retire_former_user(site, name));
     server = TRY(site.server(name));
     TRY(forget_copies(site, server));
     std::ranges::partition(server.databases, [&](auto& database) { return database != name; });
@@ -78,6 +79,7 @@ Outcome<Server> found_server(Site& site, Server server, const Origin& origin) {
     server.settings.insert(kUsualSettings.begin(), kUsualSettings.end());
     server.settings["generation"] = std::to_string(now_ms());
     TRY(try_programs(site, name));
+    TRY(expect_free_names(site, name));
     const uint64_t node = TRY(plan_copies(site, server));
     TRY(take_name(site, server));
     auto started = start_first_copy(site, server, node, origin);
@@ -187,6 +189,7 @@ Outcome<> check_creation(Site& site, const Options& options) {
     Server server{options.name, options.settings};
     server.settings.insert(kUsualSettings.begin(), kUsualSettings.end());
     TRY(plan_copies(site, server));
+    TRY(expect_free_names(site, server.name));
     return {};
 }
 
@@ -261,6 +264,7 @@ Outcome<> restart(Site& site, const Options& options) {
     const Copy* primary = before.find(Role::Primary);
     std::ranges::partition(nodes, [&](uint64_t node) { return !primary || node != primary->node; });
     const Login login = TRY(new_login(site, before.name));
+    TRY(inherit_outboxes(site, before.name));
     for (const uint64_t node : nodes) {
         TRY(restart_copy(site, before, login, node));
         if (!is_whole(before) && node != nodes.back()) continue;
@@ -277,6 +281,7 @@ Outcome<> restart(Site& site, const Options& options) {
                        kStartTime, is_back));
     }
     TRY(set_rules(site, before.name, {"resetpass", ">" + login.password}));
+    TRY(retire_former_user(site, before.name));
     site.print(json::Object().add("server", before.name).add("nodes", json::Array::of(nodes)),
                "Restarted " + before.name + " on " + app::count_text(nodes.size(), "node") + ".\n");
     return {};

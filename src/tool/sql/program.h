@@ -2,6 +2,7 @@
 // Threading: one thread.
 #pragma once
 
+#include "tool/sql/names.h"
 #include "tool/sql/site.h"
 
 namespace asterias::sql {
@@ -11,7 +12,6 @@ struct Login {
     std::string document;  // for the keeper
 };
 
-inline std::string user_of(const std::string& server) { return "sql-" + server; }
 // The rules that take all other keys away from that user.
 std::vector<std::string> own_keys_of(const std::string& server);
 // Applies rules of ACL SETUSER, if this command has logged in with a password.

@@ -128,7 +128,7 @@ Outcome<Visitor> admit_visitor(Site& site, const Server& server, const std::stri
 }
 
 Outcome<> allow_outbox(Site& site, const std::string& server, const std::string& target) {
-    return set_rules(site, server, {"%W~" + as_pattern(target)});
+    return extend_users(site, server, "%W~" + as_pattern(target));
 }
 
 Outcome<> reset_password(Site& site, const Options& options) {

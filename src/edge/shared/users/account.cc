@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/users/owners/sql.h"
 #include "core/users/roles.h"
 #include "core/users/rules.h"
 #include "edge/shared/users/meters.h"
@@ -15,8 +16,11 @@ constexpr Duration kBurst = seconds(1);
 
 AccountPtr compile(const std::string& name, users::User user, const users::Table& table,
                    const rights::Acls::Indexes& indexes, const AccountPtr& before) {
+    // A PostgreSQL server cannot work as an application, so it needs none of its rules there.
+    const auto own =
+        user.application.database == 0 ? std::nullopt : users::without_sql_rules(name, user);
     auto acls = rights::Acls::of(indexes, name, user);
-    const users::Selectors selectors = users::selectors_of(table, user);
+    const users::Selectors selectors = users::selectors_of(table, own ? *own : user);
     const uint16_t database = user.application.database;
     users::Rights rights(selectors, rights::vocabulary(), database);
     Bytes script_rights = rights.is_unrestricted()
@@ -155,8 +159,12 @@ void Directory::forget_logins(const Account& account) {
 void Directory::note_logins(const AccountPtr& account) {
     for (const std::string& subject : account->user.subjects)
         subjects_[subject] = account;
+    // A PostgreSQL server has only a password. So a token of its user belongs to another client.
+    const auto own = users::without_sql_rules(account->name, account->user);
+    const AccountPtr holder =
+        own ? compile(account->name, *own, table_, indexes_, account) : account;
     for (const users::Token& token : account->user.tokens) {
-        tokens_[token.id] = account;
+        tokens_[token.id] = holder;
         if (token.expires > 0) expiries_[expiry_key(token.expires, token.id)] = token.expires;
     }
 }
@@ -227,7 +235,7 @@ std::optional<User> Directory::renewed(User user, int64_t second, bool is_author
     if ((is_turned_off || needs_password) && !is_author) return std::nullopt;
     user.is_guest = user.is_guest && !needs_password;
     user.reads_only = false;
-    user.account = now;
+    user.account = user.token.empty() ? now : tokens_.at(user.token);
     return user;
 }
 

@@ -1,0 +1,99 @@
+#include "core/users/owners/grants.h"
+
+#include <algorithm>
+
+#include "base/databases.h"
+#include "core/users/application.h"
+#include "core/users/kafka.h"
+#include "core/users/rules.h"
+
+namespace asterias::users {
+namespace {
+
+class Revocation {
+public:
+    Revocation(const std::string& application, uint16_t database)
+        : topics_(topic_prefix_of(application)),
+          files_(application + "/"),
+          queues_("@" + files_),
+          channels_(channel_prefix(database)) {}
+
+    void apply(std::set<Acl>& acls) {
+        std::erase_if(acls, [this](const Acl& acl) {
+            return !acl.denies && acl.name.starts_with(topics_) && note("acl", describe(acl));
+        });
+    }
+
+    void apply(const std::string& holder, Selectors& selectors) {
+        for (Selector& selector : selectors)
+            std::erase_if(selector.patterns, [&](const Pattern& pattern) {
+                const bool is_grant = pattern.space == Space::Channel
+                                          ? pattern.glob.starts_with(channels_)
+                                          : is_inside(pattern.glob);
+                return is_grant && note(holder, describe(pattern));
+            });
+    }
+
+    void apply(const std::string& holder, User& user) {
+        const auto names_keys = [&user] {
+            return std::ranges::count(user.selectors.front().patterns, Space::Key,
+                                      &Pattern::space) > 0;
+        };
+        const bool named_keys = names_keys();
+        apply(holder, user.selectors);
+        // The commands of a first selector without keys would apply to the names of the roles.
+        if (named_keys && !names_keys() && !user.roles.empty())
+            user.selectors.emplace(user.selectors.begin());
+        for (auto binding = user.roles.begin(); binding != user.roles.end();) {
+            const size_t count = std::erase_if(binding->scopes, [&](const std::string& scope) {
+                return (is_inside(scope) || scope.starts_with(channels_)) &&
+                       note(holder, describe(Binding{binding->role, {scope}}));
+            });
+            // A role without a scope would apply to all names.
+            binding =
+                count > 0 && binding->scopes.empty() ? user.roles.erase(binding) : binding + 1;
+        }
+    }
+
+    std::vector<std::string> revoked;
+
+private:
+    bool is_inside(std::string glob) const {
+        std::erase(glob, '\\');
+        return glob.starts_with(topics_) || glob.starts_with(files_) || glob.starts_with(queues_);
+    }
+    bool note(const std::string& holder, const std::string& rule) {
+        revoked.push_back(holder + " " + rule);
+        return true;
+    }
+
+    const std::string topics_, files_, queues_, channels_;
+};
+
+}  // namespace
+
+std::vector<std::string> revoke_grants(Table& table, const std::string& application,
+                                       uint16_t database) {
+    Revocation revocation(application, database);
+    revocation.apply(table.acls);
+    for (auto& [name, selectors] : table.roles)
+        revocation.apply("role " + name, selectors);
+    const StoredUsers before = table.users;
+    for (const auto& [name, user] : before) {
+        if (name == application) continue;
+        User rights{.roles = user.roles, .selectors = user.selectors};
+        const size_t count = revocation.revoked.size();
+        revocation.apply("user " + name, rights);
+        if (revocation.revoked.size() == count) continue;
+        table.users[name].roles = std::move(rights.roles);
+        table.users[name].selectors = std::move(rights.selectors);
+    }
+    return std::move(revocation.revoked);
+}
+
+std::string describe(const Pattern& pattern) {
+    const Selector alone{.patterns = {pattern}};
+    return describe_names(alone) + describe_channels(alone);
+}
+
+}  // namespace asterias::users
