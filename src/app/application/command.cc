@@ -5,10 +5,11 @@
 
 #include "app/admin/invocation.h"
 #include "app/application/handlers.h"
+#include "app/application/plan.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
 #include "client/console/version.h"
-#include "tool/sql/sql.h"
+#include "tool/sql/application.h"
 
 namespace asterias::app {
 namespace {
@@ -46,7 +47,7 @@ bool wants_sql(const Arguments& arguments) {
 }
 
 // Runs before the secrets change, so that a running application is not cut off for nothing.
-std::expected<void, int> check_sql(Invocation& call, bool is_new) {
+std::expected<void, int> check_sql(Invocation& call, bool is_new, const Caller& caller) {
     if (!wants_sql(call.arguments)) return {};
     const std::string name = call.arguments.text("name");
     if (!is_new) {
@@ -55,7 +56,7 @@ std::expected<void, int> check_sql(Invocation& call, bool is_new) {
             if (row.boolean("sql")) return {};
     }
     const auto checked =
-        sql::run_for_application(sql::check_creation, sql_options_of(call), call.caller, "");
+        sql::run_for_application(sql::check_creation, sql_options_of(call), caller, "");
     if (checked) return {};
     call.caller.tell(
         "nothing was changed. To give an existing database to the application, leave out this "
@@ -98,8 +99,7 @@ void tell_about(const json::Value& reply) {
 }
 
 // By default, the variables name the host by which this command has reached the node.
-int run_with_variables(Invocation& call, bool is_new) {
-    if (const auto checked = check_sql(call, is_new); !checked) return checked.error();
+int run_with_variables(Invocation& call) {
     const std::string given_host = call.arguments.text("host");
     if (given_host.empty()) call.arguments.values["host"] = call.address().host;
     const auto body = call.ask();
@@ -123,8 +123,69 @@ int run_with_variables(Invocation& call, bool is_new) {
     return url ? kDone : url.error();
 }
 
-int run_creation(Invocation& call) { return run_with_variables(call, true); }
-int run_renewal(Invocation& call) { return run_with_variables(call, false); }
+std::vector<std::string> texts_in(const json::Value& reply, std::string_view name) {
+    std::vector<std::string> texts;
+    for (const json::Value& item : reply.array(name))
+        texts.push_back(item.text.str());
+    return texts;
+}
+
+std::string lines_of_grants(const char* heading, const std::vector<std::string>& grants) {
+    std::string text = grants.empty() ? "" : heading;
+    for (const std::string& grant : grants)
+        text += "\n  " + shown(grant);
+    return text;
+}
+
+// This is a GET, because a node of 0.3.0 would ignore dry_run in a change, and make the change.
+std::expected<application::Plan, int> ask_for_plan(Invocation& call) {
+    const Arguments& given = call.arguments;
+    const Arguments query{{{"op", "plan"},
+                           {given.op(), given.text("name")},
+                           {"adopt", given.text("adopt")},
+                           {"host", given.text("host")}}};
+    const json::Value reply = json::parse_or_null(TRY(call.ask(query)));
+    if (!reply.has("obstacles") && (given.flag("dry_run") || given.op() == "delete"))
+        return std::unexpected(call.caller.fail(
+            kRefused,
+            "nothing was changed: this node is too old to check the command first. "
+            "Ask an upgraded node"));
+    return application::Plan{texts_in(reply, "obstacles"), texts_in(reply, "grants")};
+}
+
+int finish_dry_run(const Invocation& call, const application::Plan& plan,
+                   const std::string& effect) {
+    if (call.caller.json)
+        print_json(json::Object()
+                       .add("name", call.arguments.text("name"))
+                       .add("dry_run", true)
+                       .add("grants", json::Array::of(plan.grants)));
+    else
+        std::printf("Nothing was changed. Without --dry-run, %s\n", effect.c_str());
+    return kDone;
+}
+
+int run_creation(Invocation& call) {
+    auto plan = ask_for_plan(call);
+    if (!plan) return plan.error();
+    // With --json, only one of two refusals may print a document.
+    Caller caller = call.caller;
+    caller.json &= plan->obstacles.empty();
+    const auto checked = check_sql(call, true, caller);
+    if (!plan->obstacles.empty())
+        return call.caller.fail(kRefused, application::refusal_of(plan->obstacles));
+    if (!checked) return checked.error();
+    if (!call.arguments.flag("dry_run")) return run_with_variables(call);
+    return finish_dry_run(call, *plan,
+                          "this creates the application " + call.arguments.text("name") +
+                              (wants_sql(call.arguments) ? " with a PostgreSQL database." : ".") +
+                              lines_of_grants(" These rights apply to its data:", plan->grants));
+}
+
+int run_renewal(Invocation& call) {
+    const auto checked = check_sql(call, false, call.caller);
+    return checked ? run_with_variables(call) : checked.error();
+}
 
 std::vector<std::string> cells_of(const json::Value& row) {
     const auto with_size = [&row](const char* count, const char* bytes) {
@@ -182,9 +243,11 @@ int delete_until_done(Invocation& call) {
         if (!body) return body.error();
         const json::Value reply = json::parse_or_null(*body);
         if (reply.boolean("done")) {
+            const std::string revoked =
+                lines_of_grants(" These rights are revoked:", texts_in(reply, "revoked"));
             call.caller.json ? void(std::fputs(body->c_str(), stdout))
-                             : void(std::printf("The application %s is deleted.\n",
-                                                reply.string("name").c_str()));
+                             : void(std::printf("The application %s is deleted.%s\n",
+                                                reply.string("name").c_str(), revoked.c_str()));
             return kDone;
         }
         const std::string obstacle = reply.string("obstacle");
@@ -196,6 +259,24 @@ int delete_until_done(Invocation& call) {
     }
 }
 
+int delete_with_sql(Invocation& call) {
+    if (const auto dropped = sql::drop_for_application(sql_options_of(call), call.caller);
+        !dropped) {
+        call.caller.tell(
+            "the application still has its login and all data outside of PostgreSQL. "
+            "To go on, repeat this command");
+        return dropped.error();
+    }
+    const auto noted = note_sql(call, false);
+    const int code = noted ? delete_until_done(call) : noted.error();
+    if (code != kDone)
+        call.caller.tell(
+            "its PostgreSQL database is already dropped, "
+            "and asterias sql restore can bring it back. "
+            "To delete the rest, repeat this command");
+    return code;
+}
+
 int run_deletion(Invocation& call) {
     const std::string name = call.arguments.text("name");
     const auto listed = call.ask(Arguments{{{"name", name}}});
@@ -204,17 +285,27 @@ int run_deletion(Invocation& call) {
     if (reply.array("applications").size() != 1)
         return call.caller.fail(kUsage, "give the name of one application");
     const json::Value& row = reply.array("applications").front();
-    if (!call.arguments.flag("yes"))
-        return call.caller.fail(
-            kRefused, "this deletes the application " + name + " with " + what_is_deleted(row) +
-                          (row.boolean("sql") ? ", and its PostgreSQL database" : "") +
-                          "; to do so, add --yes");
-    if (row.boolean("sql")) {
-        auto dropped = sql::drop_for_application(sql_options_of(call), call.caller);
-        if (dropped) dropped = note_sql(call, false);
-        if (!dropped) return dropped.error();
+    const bool has_sql = row.boolean("sql");
+    auto plan = ask_for_plan(call);
+    if (!plan) return plan.error();
+    if (has_sql) {
+        const auto more = sql::obstacles_for_application(sql_options_of(call), call.caller);
+        if (!more) return more.error();
+        plan->obstacles.insert(plan->obstacles.end(), more->begin(), more->end());
     }
-    return delete_until_done(call);
+    if (!plan->obstacles.empty())
+        return call.caller.fail(kRefused, application::refusal_of(plan->obstacles));
+    if (call.arguments.flag("keep_grants")) plan->grants.clear();
+    const std::string effect = "this deletes the application " + name + " with " +
+                               what_is_deleted(row) +
+                               (has_sql ? ", and its PostgreSQL database" : "");
+    const std::string grants = lines_of_grants(
+        "\nUnless you add --keep-grants, it also revokes these rights:", plan->grants);
+    if (call.arguments.flag("dry_run")) return finish_dry_run(call, *plan, effect + "." + grants);
+    if (!call.arguments.flag("yes"))
+        return call.caller.fail(kRefused, effect + "; to do so, add --yes" + grants);
+    call.arguments.values["checked"] = "1";
+    return has_sql ? delete_with_sql(call) : delete_until_done(call);
 }
 
 Parameter application_name(bool is_required = true) {
@@ -245,13 +336,34 @@ std::vector<Parameter> with_variable_parameters(std::vector<Parameter> all) {
     return all;
 }
 
+Parameter adopt_parameter() {
+    return {.name = "adopt",
+            .type = Type::Flag,
+            .help =
+                "Take over the virtual host, bucket, topics, keys and grants "
+                "of this name, if they exist"};
+}
+
+Parameter dry_run_flag() {
+    return {.name = "dry_run", .type = Type::Flag, .help = "Only check, and report all obstacles"};
+}
+
+std::vector<Parameter> deletion_parameters() {
+    return {application_name(),
+            dry_run_flag(),
+            {.name = "yes", .type = Type::Flag, .help = "Confirm the deletion", .local = true},
+            {.name = "keep_grants",
+             .type = Type::Flag,
+             .help = "Keep the rights that other users have to its names"},
+            {.name = "checked",
+             .type = Type::Flag,
+             .help = "Continue a deletion without another search for obstacles",
+             .http_only = true}};
+}
+
 }  // namespace
 
 AdminCommand app_command() {
-    const Parameter adopt{
-        .name = "adopt",
-        .type = Type::Flag,
-        .help = "Take over the virtual host, bucket, topics and keys of this name, if they exist"};
     const Parameter after{.name = "after",
                           .help = "Begin after this name, which is `next` of the previous page"};
     const Parameter owns_sql{
@@ -259,50 +371,55 @@ AdminCommand app_command() {
         .type = Type::Switch,
         .help = "Let the PostgreSQL database of the same name belong to the application",
         .off_help = "Keep that database when the application is deleted"};
-    const Parameter yes{
-        .name = "yes", .type = Type::Flag, .help = "Confirm the deletion", .local = true};
-    return {
-        .name = "app",
-        .help = "Give each application its own login, data and quota",
-        .patience = seconds(120),
-        .operations = {
-            {.name = "create",
-             .help = "Create an application, and print its environment variables",
-             .footer = "It gets a user, a Redis database, a virtual host, a bucket and a "
-                       "prefix for topics.\n"
-                       "Example: asterias app create shop --quota 10GiB",
-             .changes = true,
-             .parameters = with_variable_parameters({application_name(), quota_parameter(), adopt}),
-             .handler = application::create,
-             .run = run_creation},
-            {.name = "list",
-             .help = "List the applications with what each one uses",
-             .footer = "Example: asterias app list",
-             .parameters = {application_name(false), after},
-             .handler = application::list,
-             .print = print_applications},
-            {.name = "set",
-             .help = "Change the quota of an application",
-             .footer = "Example: asterias app set shop --quota 50GiB",
-             .changes = true,
-             .parameters = {application_name(), quota_parameter(), owns_sql},
-             .handler = application::change,
-             .print = print_changed},
-            {.name = "password",
-             .help = "Replace all secrets of an application, and print its variables again",
-             .footer = "Example: asterias app password shop",
-             .changes = true,
-             .parameters = with_variable_parameters({application_name()}),
-             .handler = application::renew_secrets,
-             .run = run_renewal},
-            {.name = "delete",
-             .help = "Delete an application with all its data",
-             .footer = "If the command is interrupted, repeat it.\n"
-                       "Example: asterias app delete shop --yes",
-             .changes = true,
-             .parameters = {application_name(), yes},
-             .handler = application::erase,
-             .run = run_deletion}}};
+    return {.name = "app",
+            .help = "Give each application its own login, data and quota",
+            .patience = seconds(120),
+            .operations = {
+                {.name = "create",
+                 .help = "Create an application, and print its environment variables",
+                 .footer = "It gets a user, a Redis database, a virtual host, a bucket and a "
+                           "prefix for topics.\n"
+                           "Example: asterias app create shop --quota 10GiB",
+                 .changes = true,
+                 .parameters = with_variable_parameters(
+                     {application_name(), quota_parameter(), adopt_parameter(), dry_run_flag()}),
+                 .handler = application::create,
+                 .run = run_creation},
+                {.name = "list",
+                 .help = "List the applications with what each one uses",
+                 .footer = "Example: asterias app list",
+                 .parameters = {application_name(false), after},
+                 .handler = application::list,
+                 .print = print_applications},
+                {.name = "plan",
+                 .help = "List the obstacles to the creation or the deletion of an application",
+                 .http_only = true,
+                 .parameters = {{.name = "create", .help = "Name of the application to create"},
+                                {.name = "delete", .help = "Name of the application to delete"},
+                                adopt_parameter()},
+                 .handler = application::plan},
+                {.name = "set",
+                 .help = "Change the quota of an application",
+                 .footer = "Example: asterias app set shop --quota 50GiB",
+                 .changes = true,
+                 .parameters = {application_name(), quota_parameter(), owns_sql},
+                 .handler = application::change,
+                 .print = print_changed},
+                {.name = "password",
+                 .help = "Replace all secrets of an application, and print its variables again",
+                 .footer = "Example: asterias app password shop",
+                 .changes = true,
+                 .parameters = with_variable_parameters({application_name()}),
+                 .handler = application::renew_secrets,
+                 .run = run_renewal},
+                {.name = "delete",
+                 .help = "Delete an application with all its data",
+                 .footer = "If the command is interrupted, repeat it.\n"
+                           "Example: asterias app delete shop --yes",
+                 .changes = true,
+                 .parameters = deletion_parameters(),
+                 .handler = application::erase,
+                 .run = run_deletion}}};
 }
 
 }  // namespace asterias::app

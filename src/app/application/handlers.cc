@@ -4,11 +4,13 @@
 
 #include "app/admin/access_key.h"
 #include "app/admin/administrator.h"
+#include "app/application/plan.h"
 #include "app/application/variables.h"
 #include "app/config/contradictions.h"
 #include "app/config/load.h"
 #include "base/text.h"
 #include "core/users/application.h"
+#include "core/users/owners/grants.h"
 #include "edge/application/holdings.h"
 #include "edge/shared/guard.h"
 #include "edge/shared/users/sight.h"
@@ -103,21 +105,48 @@ AdminReply store_with_secrets(const AdminTarget& target, const Arguments& argume
         .merge(variables_of(name, secrets, settings, host, target.clients_need_tls()));
 }
 
-// An application would own these things, and asterias app delete would delete them.
-port::Task<Result<void>> expect_nothing_there(Errands& errands, Owner owner) {
-    const Holdings found = CO_TRY(co_await edge_application::measure(errands, owner));
-    edge_application::Words question{"VHOST.GETMETA", owner.name};
-    const auto host = co_await errands.run(std::move(question));
-    if (!host && host.error().code != Errc::NotFound) co_return std::unexpected(host.error());
-    std::string things;
-    if (found.keys > 0) things += ", keys in the database " + std::to_string(owner.database);
-    if (host) things += ", the virtual host " + owner.name;
-    if (found.has_bucket) things += ", the bucket " + owner.name;
-    if (found.topics > 0) things += ", the topics " + users::topic_prefix_of(owner.name) + "*";
-    if (things.empty()) co_return Result<void>();
-    co_return fail(Errc::Conflict,
-                   "the cluster already has" + things.substr(1) +
-                       "; choose another name, or add --adopt to give them to the application");
+port::Task<Result<Plan>> check_creation(const AdminTarget& target, const Arguments& arguments) {
+    const std::string name = CO_TRY(arguments.required("name"));
+    CO_TRY(users::check_application_name(name));
+    if (arguments.has("host")) CO_TRY(check_host(arguments.text("host")));
+    CO_TRY(expect_author(target));
+    const edge::DirectoryPtr known = target.guard.directory();
+    const edge::AccountPtr other = known->find(name);
+    if (other && other->user.application.database != 0)
+        co_return fail(Errc::Conflict,
+                       "the application " + name +
+                           " exists. For new variables, run asterias app password " + name);
+    const auto database = users::free_database(known->table(), name);
+    if (!database) co_return fail(Errc::Conflict, database.error().context);
+    Errands errands = CO_TRY(errands_of(target));
+    const Owner owner{name, *database};
+    const bool adopts = arguments.flag("adopt");
+    Plan found = CO_TRY(co_await plan_creation(errands, known->table(), owner, adopts));
+    if (other)
+        found.obstacles.push_back("there is already a user " + name + "; choose another name");
+    co_return found;
+}
+
+port::Task<Result<Plan>> check_deletion(const AdminTarget& target, const Arguments& arguments) {
+    CO_TRY(expect_author(target));
+    const edge::AccountPtr account = CO_TRY(find_application(target, arguments));
+    const edge::DirectoryPtr known = target.guard.directory();
+    Errands errands = CO_TRY(errands_of(target));
+    const Owner owner = owner_of(*account);
+    co_return co_await plan_deletion(errands, known->table(), owner, target.access.wall());
+}
+
+// A client that writes dry_run=true must not cause a change either.
+bool is_dry_run(const Arguments& arguments) {
+    return arguments.has("dry_run") && arguments.text("dry_run") != "0";
+}
+
+json::Object reply_of(const Plan& found, const Arguments& arguments) {
+    return json::Object()
+        .add("name", arguments.text("name"))
+        .add("dry_run", true)
+        .add("obstacles", json::Array::of(found.obstacles))
+        .add("grants", json::Array::of(found.grants));
 }
 
 json::Object figures_of(const Holdings& found, uint64_t quota) {
@@ -179,26 +208,25 @@ AdminReply list(const AdminTarget& target, const Arguments& arguments) {
     co_return json::Object().add("applications", rows).add("next", next);
 }
 
+AdminReply plan(const AdminTarget& target, const Arguments& arguments) {
+    const bool creates = arguments.has("create");
+    if (creates == arguments.has("delete"))
+        co_return fail(Errc::InvalidArgument, "give either create=NAME or delete=NAME");
+    Arguments named = arguments;
+    named.values["name"] = arguments.text(creates ? "create" : "delete");
+    const auto check = creates ? check_creation : check_deletion;
+    const Plan found = CO_TRY(co_await check(target, named));
+    co_return reply_of(found, named);
+}
+
 AdminReply create(const AdminTarget& target, const Arguments& arguments) {
-    const std::string name = CO_TRY(arguments.required("name"));
-    CO_TRY(users::check_application_name(name));
     const uint64_t quota = CO_TRY(arguments.number("quota"));
-    CO_TRY(expect_author(target));
-    const edge::DirectoryPtr known = target.guard.directory();
-    if (const edge::AccountPtr other = known->find(name))
-        co_return fail(Errc::Conflict,
-                       other->user.application.database == 0
-                           ? "there is already a user " + name + "; choose another name"
-                           : "the application " + name +
-                                 " exists. For new variables, run asterias app password " + name);
-    const auto database = users::free_database(known->table(), name);
-    if (!database) co_return fail(Errc::Conflict, database.error().context);
-    if (!arguments.flag("adopt")) {
-        Errands errands = CO_TRY(errands_of(target));
-        Owner owner{name, *database};
-        CO_TRY(co_await expect_nothing_there(errands, std::move(owner)));
-    }
-    users::Edit edit{Kind::AddUser, name, users::rules_for_application(name, *database)};
+    const Plan found = CO_TRY(co_await check_creation(target, arguments));
+    if (is_dry_run(arguments)) co_return reply_of(found, arguments);
+    if (!found.obstacles.empty()) co_return fail(Errc::Conflict, refusal_of(found.obstacles));
+    const std::string name = arguments.text("name");
+    const uint16_t database = CO_TRY(users::free_database(target.guard.directory()->table(), name));
+    users::Edit edit{Kind::AddUser, name, users::rules_for_application(name, database)};
     edit.rules.push_back("bytes-max=" + std::to_string(quota));
     co_return co_await store_with_secrets(target, arguments, std::move(edit));
 }
@@ -230,6 +258,13 @@ AdminReply erase(const AdminTarget& target, const Arguments& arguments) {
     CO_TRY(expect_author(target));
     const edge::AccountPtr account = CO_TRY(find_application(target, arguments));
     const std::string& name = account->name;
+    if (is_dry_run(arguments) || account->user.enabled || !arguments.flag("checked")) {
+        const Plan found = CO_TRY(co_await check_deletion(target, arguments));
+        if (is_dry_run(arguments)) co_return reply_of(found, arguments);
+        if (!found.obstacles.empty())
+            co_return fail(Errc::Conflict, "the application cannot be deleted: " +
+                                               join_text(found.obstacles, "; "));
+    }
     if (account->user.application.has_sql)
         co_return fail(
             Errc::Conflict,
@@ -240,17 +275,23 @@ AdminReply erase(const AdminTarget& target, const Arguments& arguments) {
     if (account->user.enabled) CO_TRY(co_await store(target, std::move(turn_off)));
     Errands errands = CO_TRY(errands_of(target));
     errands.deadline = target.access.now() + kTimeOfRequest;
-    Owner owner = owner_of(*account);
-    const auto erased = co_await edge_application::erase(errands, std::move(owner));
+    const Owner owner = owner_of(*account);
+    const auto erased = co_await edge_application::erase(errands, owner);
     if (!erased && erased.error().code == Errc::Conflict)
         co_return fail(Errc::Conflict,
                        "the application is turned off, but some of its data cannot be deleted: " +
                            erased.error().context + ". When that is fixed, repeat this command");
+    std::vector<std::string> revoked;
+    if (erased && !arguments.flag("keep_grants")) {
+        revoked = grants_of(target.guard.directory()->table(), owner);
+        removal.rules.emplace_back(users::kWithGrants);
+    }
     if (erased) CO_TRY(co_await store(target, std::move(removal)));
     const bool is_held_up = !erased && erased.error().code != Errc::Timeout;
     co_return json::Object()
         .add("name", name)
         .add("done", erased.has_value())
+        .add("revoked", json::Array::of(revoked))
         .add("obstacle", is_held_up ? std::optional(erased.error().context) : std::nullopt);
 }
 

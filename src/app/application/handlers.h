@@ -7,6 +7,8 @@
 namespace asterias::app::application {
 
 AdminReply list(const AdminTarget& target, const Arguments& arguments);
+// Returns the obstacles to the application in the parameter `create` or `delete`.
+AdminReply plan(const AdminTarget& target, const Arguments& arguments);
 AdminReply create(const AdminTarget& target, const Arguments& arguments);
 AdminReply renew_secrets(const AdminTarget& target, const Arguments& arguments);
 AdminReply change(const AdminTarget& target, const Arguments& arguments);

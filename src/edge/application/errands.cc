@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/store/span.h"
+#include "edge/file/files.h"
 #include "edge/shared/gateway.h"
 #include "port/co_try.h"
 #include "port/sync.h"
@@ -61,6 +62,16 @@ port::Task<Result<kv::Reply>> Errands::run(Words words, uint16_t database) {
     open->run(std::move(call), [pledge = Pledge(arrival)](edge::Answer answer) mutable {
         pledge.keep({std::move(answer.reply)});
     });
+    execute::Outcome outcome = co_await *arrival;
+    co_return unless_error(std::move(outcome.reply));
+}
+
+port::Task<Result<kv::Reply>> Errands::ask_files(kv::Command call) {
+    edge::Gateway* open = CO_TRY(gateway());
+    const auto arrival = std::make_shared<Arrival>(shard_);
+    edge::files_of(*open).send(
+        std::move(call), edge::Files::Manner::Plain,
+        [pledge = Pledge(arrival)](const kv::Reply& reply) mutable { pledge.keep({reply}); });
     execute::Outcome outcome = co_await *arrival;
     co_return unless_error(std::move(outcome.reply));
 }

@@ -20,6 +20,8 @@ public:
     Errands(edge::Gateway& gateway, std::string user_name);
 
     port::Task<Result<kv::Reply>> run(Words words, uint16_t database = 0);
+    // Sends a call of facet/file, which no policy of a bucket can deny. The reply may be a refusal.
+    port::Task<Result<kv::Reply>> ask_files(kv::Command call);
 
     struct Size {
         uint64_t keys = 0, bytes = 0;

@@ -1,1 +1,2 @@
-module(COLD DEPS base wire/errors port core/store core/users proto/resp service/execute edge/shared)
+module(COLD DEPS base wire/errors port core/store core/users facet/file proto/http proto/policy
+                 proto/resp service/execute edge/shared edge/file)

@@ -18,7 +18,7 @@ from _cluster import Cluster
 from _http import Http, basic
 from _resp import Error, attempt, encode, pipeline, refusal
 from _tap import poll
-from _users import close, logged_in, operate, order
+from _users import add_user, close, http_as, logged_in, operate, order, password_of
 from kafka.protocol import commit
 
 pytestmark = pytest.mark.together
@@ -267,6 +267,112 @@ def test_delete_removes_all_and_only_its_own(node, shop, root):
     assert shop.row()["bytes"] == before["bytes"]
 
 
+def test_a_deletion_names_all_locked_files_and_changes_nothing(node):
+    vault, bucket = App(node, "vault"), {"Bucket": "vault"}
+    vault.s3.put_bucket_versioning(**bucket, VersioningConfiguration={"Status": "Enabled"})
+    lock = {"ObjectLockEnabled": "Enabled"}
+    vault.s3.put_object_lock_configuration(**bucket, ObjectLockConfiguration=lock)
+    vault.s3.put_object(**bucket, Key="a")
+    assert order(node, "app", "delete", "vault", "--yes", "--dry-run")["dry_run"]
+    web = http_as(node, "root")
+    assert web.ask("POST", "/v1/app?op=delete&name=vault&dry_run=true")["obstacles"] == []
+    vault.s3.put_object(**bucket, Key="held", ObjectLockLegalHoldStatus="ON")
+    retention = {"ObjectLockMode": "GOVERNANCE", "ObjectLockRetainUntilDate": "2099-01-01"}
+    vault.s3.put_object(**bucket, Key="kept", **retention)
+    vault.s3.delete_object(**bucket, Key="kept")
+    hidden = {"Effect": "Deny", "Principal": "*", "Action": "s3:ListBucket"}
+    policy = json.dumps({"Statement": [hidden | {"Resource": "arn:aws:s3:::vault"}]})
+    vault.s3.put_bucket_policy(**bucket, Policy=policy)
+    for option in "--dry-run", "--yes":
+        done = operate(node, "app", "delete", "vault", option)
+        assert done.returncode == REFUSED and "vault/held has a legal hold" in done.stderr
+        assert "vault/kept has a retention until" in done.stderr
+    web.ask("POST", "/v1/app?op=delete&name=vault").refused(409, "legal hold")
+    assert vault.row()["files"] == 2 and vault.s3.get_bucket_policy(**bucket)["Policy"] == policy
+
+
+def test_no_grant_outlives_its_application(node, shop, root, tmp_path):
+    readers = {
+        "by-acl": "",
+        "by-pattern": "+@topic ~sales.log",
+        "by-scope": "role=reader~sales.*",
+        "by-role": "role=analyst",
+    }
+    lines = ["role analyst +@topic ~sales.* ~salesroom.*"]
+    lines += [f"user {name} on >{password_of(name)} {rules}" for name, rules in readers.items()]
+    lines += ["acl by-acl allow all topic prefixed sales. *"]
+    (tmp_path / "acl").write_text("\n".join(lines))
+
+    def admitted():
+        for name in readers:
+            with logged_in(node, name) as client:
+                yield not isinstance(attempt(client, "TOPIC.INFO", "sales.log"), Error)
+
+    App(node, "sales").fill(1)
+    order(node, "user", "import", tmp_path / "acl")
+    assert all(admitted())
+    deleted = order(node, "app", "delete", "sales", "--yes")
+    App(node, "sales").fill(1)
+    assert not any(admitted())
+    assert len(deleted["revoked"]) == len(readers) and "salesroom" not in str(deleted)
+
+
+def test_a_creation_names_all_that_the_application_would_inherit(node, shop, root):
+    App(node, "heir")
+    root.call("ACL", "SETUSER", "auditor", "+@topic", "~heir.log")
+    shared = {"Effect": "Allow", "Principal": {"AWS": "heir"}, "Action": "s3:GetObject"}
+    policy = json.dumps({"Statement": [shared | {"Resource": "arn:aws:s3:::shop/*"}]})
+    shop.s3.put_bucket_policy(Bucket="shop", Policy=policy)
+    order(node, "app", "delete", "heir", "--yes", "--keep-grants")
+    root.call("FILE.CREATE", "heir")
+    done = operate(node, "app", "create", "heir", "--sql", "--json")
+    assert json.loads(done.stdout)["exit_code"] == REFUSED
+    for part in "bucket heir", "user auditor ~heir.log", "policy of the bucket shop", "runs jobs":
+        assert part in done.stderr
+    planned = order(node, "app", "create", "heir", "--adopt", "--dry-run")
+    assert planned["grants"] == ["user auditor ~heir.log"]
+    assert b"heir" not in root.call("ACL", "USERS")
+
+
+def test_a_matching_pattern_shows_no_key_of_an_application(node, shop, blog, root):
+    add_user(node, "ann", "--rules", "+@all -@admin ~blog.* &*")
+
+    def described(**login):
+        return str(order(node, "keyspace", "describe", "default", **login))
+
+    def is_hot():
+        return pipeline(shop.redis, *2000 * [["GET", "blog.hot"]]) and "blog.hot" in described()
+
+    poll(is_hot, PATIENCE, "the hot key")
+    for user, password in ("blog", blog.password), ("ann", password_of("ann")):
+        assert "blog.hot" not in described(user=user, password=password)
+    with logged_in(node, "ann") as listener:
+        listener.call("PSUBSCRIBE", f"@{shop.row()['database']}/*")
+        listener.call("PSUBSCRIBE", "__keyspace@0__:*")
+        shop.redis.call("SET", "blog.hidden", 1)
+        root.call("SET", "blog.shown", 1)
+        assert listener.reply()[2] == b"__keyspace@0__:blog.shown"
+
+
+def test_a_user_that_a_sql_server_has_taken_reads_none_of_its_backups(node, root):
+    """Version 0.3.0 gave these rules to any user with the name sql-SERVER."""
+    app = App(node, "sql-one")
+    add_user(node, "sql-two", "--role", "writer", "--keys", "two/*")
+    key = order(node, "user", "key", "sql-two")
+    root.call("FILE.CREATE", "asterias-sql")
+    for server, s3 in ("one", app.s3), ("two", _s3.client(node, (key["token_id"], key["token"]))):
+        rules = f"~asterias-sql/{server}/*", f"&sql/{server}/*", "+@file"
+        root.call("ACL", "SETUSER", f"sql-{server}", *rules)
+        root.call("FILE.PUT", f"asterias-sql/{server}/1", "rows")
+        backup = {"Bucket": "asterias-sql", "Key": f"{server}/1"}
+        assert _s3.code_of(s3.get_object, **backup) == "AccessDenied"
+    assert refusal(app.redis, "FILE.GET", "asterias-sql/one/1").startswith("NOPERM")
+    assert app.redis.call("SET", "own", 1) == "OK"
+    with logged_in(node, "sql-two") as replica:
+        assert replica.call("FILE.GET", "asterias-sql/two/1") == b"rows"
+    assert "reserved" in refusal(root, "ACL", "SETUSER", "@sql/three", "on")
+
+
 def test_a_database_that_cannot_be_created_changes_no_application(node, blog):
     for verb, name in ("create", "diary"), ("password", "blog"):
         for options in ["--sql"], ["--sql-in", "absent"]:
@@ -296,6 +402,7 @@ def test_mistakes_are_named(node, shop, root):
         ("create Shop", USAGE, "lower-case"),
         ("create shop.eu", USAGE, "hyphens"),
         ("create sql", USAGE, "reserved"),
+        ("create sql-import", REFUSED, "reserved"),
         ("create news --host a:1", USAGE, "without a port"),
         ("create shop", REFUSED, "asterias app password shop"),
         ("create root", REFUSED, "already a user"),
