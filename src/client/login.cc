@@ -6,8 +6,8 @@
 #include <filesystem>
 #include <mutex>
 
-#include "client/console/private_file.h"
 #include "client/console/secret.h"
+#include "client/console/text_file.h"
 
 namespace asterias::app {
 namespace {
@@ -107,7 +107,7 @@ Result<Access> access_of(const AccessOptions& options, const LoginNames& names) 
     Access access{.user = options.user};
     access.tls = TRY(context_of(options, names.flags));
     if (!options.password_file.empty()) {
-        auto password = secret_in(options.password_file);
+        auto password = password_in(options.password_file);
         if (!password)
             return fail(Errc::InvalidArgument,
                         names.flags + "password-file " + password.error().context);
@@ -145,7 +145,7 @@ Result<Profile> profile_of_login(const std::string& nodes) {
     const Access access = TRY(login());
     const AccessOptions options = options_in_force(the_login());
     std::string authority;
-    if (!options.tls_ca.empty()) authority = TRY(read_small_file(options.tls_ca));
+    if (!options.tls_ca.empty()) authority = TRY(read_text_file(options.tls_ca));
     authority.erase(0, authority.find("-----BEGIN "));
     if (!authority.empty() && !authority.ends_with('\n')) authority += '\n';
     if (const std::string& more = the_login().further_authorities; !authority.contains(more))

@@ -6,11 +6,14 @@
 #include <sys/stat.h>
 
 #include "client/console/private_file.h"
+#include "client/console/text_file.h"
 
 namespace asterias::app {
 namespace {
 
 constexpr std::string_view kPemBegin = "-----BEGIN ", kEquals = " = ";
+constexpr const char* kProfileHeading =
+    "# A profile of the command line of Asterias. Keep it private.\n";
 constexpr const char* kNoProfilePath = "the profile needs a file. Name one with --profile FILE";
 
 struct ProfileField {
@@ -47,7 +50,7 @@ std::string profile_path(const std::string& given) {
 }
 
 std::string text_of(const Profile& profile) {
-    std::string text = "# A profile of the command line of Asterias. Keep it private.\n";
+    std::string text = kProfileHeading;
     for (const auto& [name, value] : kProfileFields)
         if (!(profile.*value).empty())
             text += std::string(name) + std::string(kEquals) + profile.*value + "\n";
@@ -80,7 +83,12 @@ Result<Profile> parse_profile(std::string_view text) {
 }
 
 Result<Profile> read_profile(const std::string& path) {
-    auto profile = parse_profile(TRY(read_small_file(path)));
+    const std::string saved = TRY(read_small_file(path));
+    // In a profile that no editor has converted, a carriage return belongs to a password of 0.3.0.
+    const auto text =
+        saved.starts_with(kProfileHeading) ? Result<std::string>(saved) : plain_text(saved);
+    if (!text) return fail(Errc::InvalidArgument, path + " " + text.error().context);
+    auto profile = parse_profile(*text);
     if (!profile) return fail(Errc::InvalidArgument, path + ": " + profile.error().context);
     struct stat facts{};
     if (!profile->password.empty() && ::stat(path.c_str(), &facts) == 0 && (facts.st_mode & 077))

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <fstream>
 #include <ranges>
 
+#include "client/console/text_file.h"
 #include "core/users/change.h"
 #include "core/users/mosquitto.h"
 #include "core/users/pages.h"
@@ -18,21 +18,13 @@ namespace {
 constexpr size_t kImportPartBytes = size_t{1024} * 1024;
 
 Result<std::string> text_of_user_file(const std::string& path) {
-    std::string text, piece(size_t{64} * 1024, '\0');
-    std::ifstream file(path);
-    if (!file) return fail(Errc::InvalidArgument, path + " cannot be read, or is empty");
-    while (file && text.size() <= users::kAclFileBytesMax) {
-        file.read(piece.data(), std::ssize(piece));
-        text.append(piece, 0, static_cast<size_t>(file.gcount()));
-    }
-    if (text.size() <= users::kAclFileBytesMax) return text;
-    return fail(Errc::InvalidArgument, path + " is longer than 256 MiB (users-file-bytes-max)");
+    return read_text_file(path, users::kAclFileBytesMax, "users-file-bytes-max");
 }
 
 Result<users::Translation> users_to_import(const Arguments& arguments) {
     const std::string format = arguments.text("format"), path = arguments.text("file");
     std::string text = TRY(text_of_user_file(path));
-    if (text.empty()) return fail(Errc::InvalidArgument, path + " cannot be read, or is empty");
+    if (text.empty()) return fail(Errc::InvalidArgument, path + " is empty");
     if (format == "redis" && !arguments.has("acl")) return users::Translation{std::move(text), {}};
     if (format != "mosquitto")
         return fail(Errc::InvalidArgument,

@@ -7,9 +7,9 @@
 #include "app/admin/invocation.h"
 #include "app/certificate/handlers.h"
 #include "base/text.h"
-#include "client/console/private_file.h"
 #include "client/console/secret.h"
 #include "client/console/text.h"
+#include "client/console/text_file.h"
 #include "facet/certificate/limits.def"
 
 namespace asterias::app {
@@ -22,8 +22,9 @@ Result<> read_local_inputs(Arguments& arguments) {
     for (const std::string parameter : kPemParameters) {
         if (!arguments.has(parameter)) continue;
         const std::string path = arguments.text(parameter);
-        const std::string content = TRY(read_input(path, certificate::kFileBytesMax));
-        if (!content.contains("-----BEGIN ") || content.size() > certificate::kFileBytesMax)
+        const std::string content =
+            TRY(read_text_file(path, certificate::kFileBytesMax, "certificate-file-bytes-max"));
+        if (!content.contains("-----BEGIN "))
             return fail(Errc::InvalidArgument,
                         without_controls(path) +
                             " must be PEM of at most 256 KiB (certificate-file-bytes-max)");

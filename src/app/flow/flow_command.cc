@@ -6,8 +6,8 @@
 #include "app/config/toml_document.h"
 #include "app/flow/commands.h"
 #include "client/console/json_output.h"
-#include "client/console/private_file.h"
 #include "client/console/text.h"
+#include "client/console/text_file.h"
 #include "client/link.h"
 #include "facet/flow/definition.h"
 #include "facet/flow/requests.h"
@@ -29,7 +29,7 @@ struct FlowFile {
 };
 
 Result<FlowFile> read_flow_file(const std::string& path) {
-    const std::string text = TRY(read_input(path, config::kTomlBytesMax));
+    const std::string text = TRY(read_text_file(path, config::kTomlBytesMax, "toml-bytes-max"));
     const config::TomlDocument file = TRY(config::read_toml(text, path));
     const auto definition = flow::read_definition(Bytes::copy(file.json));
     if (!definition) return fail(Errc::InvalidArgument, file.explain(definition.error()));
@@ -56,7 +56,8 @@ Result<RespClient::Command> flow_words_of(FlowOptions& options) {
         if (const auto given = values.find(option.flag());
             option.type.kind == grammar::Kind::Json && given != values.end() &&
             given->second[0].starts_with('@'))
-            given->second = {TRY(read_input(given->second[0].substr(1), flow::kDataBytesMax))};
+            given->second = {TRY(read_text_file(given->second[0].substr(1), flow::kDataBytesMax,
+                                                "flow-data-bytes-max"))};
     if (values.contains("name")) options.name = values["name"][0];
     if (values.contains("id")) options.id = values["id"][0];
     return words_of(command, values);

@@ -1,16 +1,13 @@
 // asterias lab, whose experiments are in lab/experiments, and asterias sim.
 #include "lab/experiments/lab.h"
 
-#include <cerrno>
 #include <cstdio>
-#include <cstring>
-#include <fstream>
-#include <iostream>
 
 #include "app/config/nearest.h"
 #include "app/lab/limits.def"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
+#include "client/console/text_file.h"
 #include "client/console/version.h"
 #include "client/operate.h"
 #include "proto/cli/command.h"
@@ -77,18 +74,7 @@ Result<std::string> read_commands(const std::string& path) {
     if (path.empty())
         return fail(Errc::InvalidArgument,
                     "calm needs a file of Redis commands, or - for standard input");
-    std::ifstream file;
-    if (path != "-") file.open(path, std::ios::binary);
-    std::istream& in = path == "-" ? std::cin : file;
-    std::string text;
-    for (char block[16 * 1024]; in && text.size() <= kCalmBytesMax;)
-        text.append(block, static_cast<size_t>(in.read(block, sizeof block).gcount()));
-    if (text.size() > kCalmBytesMax)
-        return fail(Errc::Limit,
-                    path + " is larger than calm-bytes-max (64 MiB); remove repeated commands");
-    if (!in.eof())
-        return fail(Errc::InvalidArgument, "cannot read " + path + ": " + std::strerror(errno));
-    return text;
+    return read_text_file(path, kCalmBytesMax, "calm-bytes-max");
 }
 
 std::string unknown_experiment(const std::string& name) {

@@ -10,16 +10,14 @@
 #include "app/admin/invocation.h"
 #include "app/mqtt/rights.h"
 #include "base/text.h"
-#include "client/console/private_file.h"
 #include "client/console/secret.h"
 #include "client/console/text.h"
+#include "client/console/text_file.h"
 #include "edge/shared/users/sight.h"
 #include "service/mqtt/operations.h"
 
 namespace asterias::app {
 namespace {
-
-constexpr size_t kMosquittoFileBytesMost = 16 * 1024 * 1024;
 
 // The parameters that carry the content of files.
 constexpr std::array<std::pair<const char*, std::string mqtt::BridgeFiles::*>, 3> kBridgeFiles{
@@ -83,7 +81,7 @@ Result<std::string> bridge_settings_of(const Arguments& arguments) {
     if (arguments.has("config")) {
         if (arguments.has("address") || !topics.empty())
             return fail(Errc::InvalidArgument, "give either --config, or an address and --topics");
-        const std::string file = TRY(read_input(arguments.text("config"), kMosquittoFileBytesMost));
+        const std::string file = TRY(read_text_file(arguments.text("config")));
         lines = TRY(mqtt::bridge_section(file, arguments.text("name")));
     } else {
         std::string addresses = arguments.text("address");
@@ -117,7 +115,8 @@ Result<> fill_bridge_request(Arguments& arguments) {
     arguments.values["settings"] = settings;
     for (const auto& [parameter, member] : kBridgeFiles)
         if (const std::string& path = bridge.files.*member; !path.empty())
-            arguments.values[parameter] = TRY(read_input(path, mqtt::kBridgeFileBytesMax));
+            arguments.values[parameter] =
+                TRY(read_text_file(path, mqtt::kBridgeFileBytesMax, "mqtt-bridge-file-bytes-max"));
     return {};
 }
 

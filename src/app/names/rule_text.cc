@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "app/config/toml_document.h"
-#include "client/console/private_file.h"
 #include "client/console/text.h"
+#include "client/console/text_file.h"
 #include "proto/http/request.h"
 #include "wire/json/document.h"
 #include "wire/json/writer.h"
@@ -48,7 +48,7 @@ bool set_member(json::Value& table, std::string_view path, json::Value value) {
 Result<json::Value> member_value_of(std::string_view text) {
     std::string plain(text);
     if (text.starts_with('@')) {
-        plain = TRY(read_input(plain.substr(1), route::kRuleBytesMax));
+        plain = TRY(read_text_file(plain.substr(1), route::kRuleBytesMax, "proxy-rule-bytes-max"));
     } else if (const auto read = config::read_toml("v = " + plain + "\n", "--set")) {
         const json::Value table = json::parse_or_null(read->json);
         if (table.items.size() == 2 &&

@@ -5,8 +5,8 @@
 #include "app/config/toml_document.h"
 #include "app/names/rule_text.h"
 #include "client/console/json_output.h"
-#include "client/console/private_file.h"
 #include "client/console/text.h"
+#include "client/console/text_file.h"
 #include "client/reply_map.h"
 #include "edge/shared/limits.def"
 #include "facet/route/requests.h"
@@ -278,7 +278,7 @@ private:
 
 Result<RuleSet> rules_in_file(const std::string& path) {
     if (path.empty()) return {};
-    return read_rules_file(TRY(read_input(path, config::kTomlBytesMax)),
+    return read_rules_file(TRY(read_text_file(path, config::kTomlBytesMax, "toml-bytes-max")),
                            path == "-" ? "standard input" : path);
 }
 
@@ -288,10 +288,11 @@ int run_rules(const RuleOptions& options) {
     const Caller caller{options.command.c_str(), "--node", options.json};
     const auto file = rules_in_file(options.file);
     if (!file) return caller.fail(kUsage, file.error().context);
-    // Empty input may come from a failed command in a pipe, and --prune would delete all rules.
-    if (options.prune && options.file == "-" && file->empty())
+    // Empty input may come from a command that has failed, and --prune would delete all rules.
+    if (options.prune && options.file != "/dev/null" && file->empty())
         return caller.fail(
-            kUsage, "standard input has no rule. To remove all rules, name /dev/null as the file");
+            kUsage,
+            "nothing was changed, because the input has no rule. To remove all rules, name /dev/null as the file");
     auto doors = RedisDoors::make(options.access, caller);
     if (!doors) return doors.error();
     auto client = doors->enter();

@@ -9,7 +9,6 @@
 #include <cstring>
 #include <fstream>
 #include <iterator>
-#include <sstream>
 #include <unistd.h>
 
 #include "app/config/cluster.h"
@@ -18,6 +17,7 @@
 #include "app/server/machine/shard_count.h"
 #include "app/server/protection.h"
 #include "client/console/json_output.h"
+#include "client/console/text_file.h"
 #include "runtime/epoll/tls/tls.h"
 #include "service/cluster/health/findings.h"
 #include "service/node/identity/keyspaces.h"
@@ -26,18 +26,11 @@
 namespace asterias::app {
 namespace {
 
-constexpr size_t kFileBytesMax = 1024 * 1024;  // more is no configuration
-
 // What is wrong with the file itself; empty: nothing.
 std::string read_file(const std::string& path, config::Said& said) {
-    std::ifstream in(path, std::ios::binary);
-    if (!in) return path + ": " + std::strerror(errno);
-    std::string text(kFileBytesMax + 1, 0);
-    in.read(text.data(), static_cast<std::streamsize>(text.size()));
-    if (in.bad() || (in.gcount() == 0 && errno == EISDIR)) return path + " cannot be read";
-    text.resize(static_cast<size_t>(in.gcount()));
-    if (text.size() > kFileBytesMax) return path + " is longer than 1 MiB";
-    said.file = {path, std::move(text)};
+    auto text = read_text_file(path);
+    if (!text) return text.error().context;
+    said.file = {path, std::move(*text)};
     return "";
 }
 
@@ -48,11 +41,10 @@ config::Loaded with_trace_files(config::Loaded loaded) {
     edge::TraceSettings& trace = loaded.settings.gateway.trace;
     const auto read = [&loaded](const std::string& name, const std::string& path) {
         if (path.empty()) return std::string();
-        std::ostringstream text;
-        text << std::ifstream(path, std::ios::binary).rdbuf();
-        if (!text.view().contains(kPemMark))
+        std::string text = read_text_file(path).value_or("");
+        if (!text.contains(kPemMark))
             loaded.problems.push_back(name + ": " + path + " cannot be read, or is no PEM file");
-        return text.str();
+        return text;
     };
     trace.ca = read("trace-ca", trace.ca_file);
     trace.certificate = read("trace-cert", trace.certificate_file);
@@ -194,7 +186,12 @@ config::Loaded configure(const ConfigOptions& options) {
 
 config::Reloaded configure_again(const ConfigOptions& options, const config::Loaded& running) {
     config::Said said;
-    if (std::string trouble = read_all(options, said); !trouble.empty()) {
+    std::string trouble = read_all(options, said);
+    // The command that writes the file may have failed, or may not have ended yet.
+    if (said.file && said.file->text.find_first_not_of(" \t\n") == std::string::npos &&
+        !running.settings.users.empty())
+        trouble = options.file + " is empty. To remove all its users, leave the line [users] in it";
+    if (!trouble.empty()) {
         config::Reloaded none;
         none.loaded.problems.push_back(std::move(trouble));
         return none;

@@ -1,13 +1,13 @@
 #include "app/site/operator.h"
 
 #include <cstdio>
-#include <fstream>
 #include <iostream>
 #include <unistd.h>
 
 #include "base/text.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
+#include "client/console/text_file.h"
 #include "core/site/limits.def"
 #include "core/site/phase.h"
 #include "core/stream/codec.h"
@@ -189,9 +189,7 @@ void print_site(const json::Value& reply, const Arguments&) {
 
 int run_site_places(Invocation& call) {
     if (const std::string path = call.arguments.text("ca_file"); !path.empty()) {
-        std::string pem(kAuthorityBytesMost + 1, '\0');
-        std::ifstream file(path);
-        pem.resize(static_cast<size_t>(file.read(pem.data(), std::ssize(pem)).gcount()));
+        std::string pem = read_text_file(path).value_or("");
         if (pem.size() > kAuthorityBytesMost || !pem.contains("BEGIN CERTIFICATE") ||
             pem.contains("PRIVATE KEY"))
             return call.caller.fail(kUsage,

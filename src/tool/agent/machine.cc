@@ -7,7 +7,7 @@
 #include <thread>
 #include <unistd.h>
 
-#include "client/console/private_file.h"
+#include "client/console/text_file.h"
 #include "facet/names/address.h"
 #include "runtime/agent/shared_keys.h"
 #include "runtime/agent/sockets.h"
@@ -48,7 +48,7 @@ Result<std::string> own_host(std::vector<port::Address> seeds) {
 }  // namespace
 
 Result<std::vector<std::string>> read_keys(const std::string& path) {
-    const auto text = app::read_small_file(path);
+    const auto text = app::read_text_file(path);
     if (!text) return fail(Errc::InvalidArgument, "--key-file: " + text.error().context);
     std::vector<std::string> keys;
     std::istringstream lines(*text);

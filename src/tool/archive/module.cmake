@@ -1,1 +1,1 @@
-module(DEPS base wire core/store core/trust HEAVY OpenSSL::Crypto zstd)
+module(DEPS base wire core/store core/trust client/console HEAVY OpenSSL::Crypto zstd)

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/checksum/crc32c.h"
+#include "client/console/secret.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -103,7 +104,7 @@ Bytes Seal::new_header(const std::string& passphrase) {
     std::string check;
     if (!passphrase.empty()) {
         salt = random_bytes(kSaltBytes);
-        const Keys keys = derive(passphrase, salt);
+        const Keys keys = derive(app::spellings_of(passphrase).front(), salt);
         check.assign(keys.check.begin(), keys.check.end());
     }
     wire::Writer out;
@@ -124,10 +125,11 @@ Result<Seal> Seal::of(const Bytes& header, const std::string& passphrase) {
             Errc::Conflict,
             "a passphrase was given, but these backups are not encrypted. Leave it out, or use a "
             "new directory for encrypted backups");
-    seal.keys_ = derive(passphrase, salt);
-    if (!std::ranges::equal(seal.keys_->check, check.span()))
-        return fail(Errc::Conflict, "the passphrase is wrong");
-    return seal;
+    for (const std::string& spelling : app::spellings_of(passphrase)) {
+        seal.keys_ = derive(spelling, salt);
+        if (std::ranges::equal(seal.keys_->check, check.span())) return seal;
+    }
+    return fail(Errc::Conflict, "the passphrase is wrong");
 }
 
 Result<Seal> Seal::with_secret(const Bytes& header, const Bytes& secret) {

@@ -10,6 +10,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "client/console/text_file.h"
 #include "tool/demo/demo_words.h"
 
 namespace asterias::app {
@@ -142,7 +143,7 @@ Result<std::string> read_file(const std::string& file) {
             return fail(Errc::InvalidArgument, "is larger than 64 MiB; use a part of it");
     }
     if (in.bad()) return fail(Errc::InvalidArgument, "cannot be read completely");
-    return text;
+    return as_utf8(text);
 }
 
 Result<DemoText> read_text(const std::string& file, const std::string& column) {

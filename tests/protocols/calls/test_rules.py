@@ -72,7 +72,7 @@ def test_a_wrong_route_is_refused_by_name(node, words, named):
     assert named in asterias(node, "route", "add", *words, code=USAGE)
 
 
-def test_a_file_is_applied_exported_and_pruned(node):
+def test_a_file_is_applied_exported_and_pruned(node, tmp_path):
     asterias(node, "route", "add", "old", "--service", "a")
     planned = apply(node, FILE, "--prune", "--dry-run").splitlines()
     changes = ["add route shop", "add service shop/web", "add delivery mail", "remove route old"]
@@ -83,6 +83,10 @@ def test_a_file_is_applied_exported_and_pruned(node):
     assert apply(node, FILE, "--prune") == "remove route old\nChanged 1 rule; 3 unchanged.\n"
     assert apply(node, asterias(node, "route", "export")) == "Changed 0 rules; 3 unchanged.\n"
     assert "no rule" in apply(node, "", "--prune", code=USAGE)
+    (file := tmp_path / "routes.toml").write_text("# The generator has failed.\n")
+    assert "no rule" in asterias(node, "route", "apply", file, "--prune", code=USAGE)
+    file.write_text(FILE, encoding="utf-16", newline="\r\n")
+    assert asterias(node, "route", "apply", file, "--prune") == "Changed 0 rules; 3 unchanged.\n"
 
 
 def test_more_rules_than_a_page_holds_are_one_write(node):

@@ -1,7 +1,7 @@
 #include "app/admin/secure/options.h"
 
 #include "base/units/units.h"
-#include "client/console/private_file.h"
+#include "client/console/text_file.h"
 #include "runtime/epoll/password.h"
 
 namespace asterias::app {
@@ -10,7 +10,7 @@ namespace {
 constexpr Duration kTokenLifetimeMax = std::chrono::hours(720);
 
 Result<std::string> read_option_file(const std::string& option, const std::string& path) {
-    auto text = read_small_file(path);
+    auto text = read_text_file(path);
     if (!text) return fail(Errc::InvalidArgument, option + " " + text.error().context);
     return text;
 }

@@ -1,9 +1,9 @@
 #include "app/server/founding/standby_founding.h"
 
-#include <fstream>
-#include <iostream>
-#include <sstream>
+#include <unistd.h>
 
+#include "client/console/secret.h"
+#include "client/console/text_file.h"
 #include "port/co_try.h"
 #include "service/site/driver.h"
 #include "service/site/peer.h"
@@ -16,19 +16,15 @@ std::unique_ptr<site::Link> make_site_link(port::Shard& shard, std::string certi
     if (certificate_file.empty()) return edge_site::make_link(shard);
     return edge_site::make_link(
         shard, [certificate_file = std::move(certificate_file), key_file = std::move(key_file)] {
-            const auto read = [](const std::string& path) {
-                std::ostringstream text;
-                text << std::ifstream(path).rdbuf();
-                return text.str();
-            };
-            return edge_site::ClientCertificate{read(certificate_file), read(key_file)};
+            return edge_site::ClientCertificate{read_text_file(certificate_file).value_or(""),
+                                                read_text_file(key_file).value_or("")};
         });
 }
 
 port::Task<Result<StandbyFounding>> prepare_standby(port::Shard& shard,
                                                     const InitOptions& options) {
     std::string text = options.standby;
-    if (text == "-") std::getline(std::cin, text);
+    if (text == "-") text = read_secret(STDIN_FILENO, "Token").value_or("");
     const site::Token token = CO_TRY(site::read_token(text));
     std::vector<std::string> own = CO_TRY(site::read_addresses(options.site_address));
     const auto link = make_site_link(shard, options.tls_cert, options.tls_key);

@@ -3,7 +3,7 @@
 #include <filesystem>
 #include <sys/stat.h>
 
-#include "client/console/private_file.h"
+#include "client/console/text_file.h"
 #include "runtime/epoll/cipher/aes_gcm.h"
 
 namespace asterias::app {
@@ -37,7 +37,7 @@ Result<port::MasterKeys> read_master_keys(const config::Settings& settings) {
         return refuse(path +
                       " is inside the data directory, so a copy of the data would include its "
                       "key. Move the file to another disk");
-    const auto text = read_small_file(path);
+    const auto text = read_text_file(path);
     if (!text) return refuse(text.error().context);
     auto keys = runtime::parse_master_keys(*text);
     if (keys) return keys;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "app/config/reset_file.h"
+#include "client/console/text_file.h"
 #include "core/users/rules.h"
 #include "runtime/epoll/password.h"
 
@@ -126,7 +127,9 @@ Result<users::Change> with_hashes(users::Change change, const edge::Directory& k
 }
 
 Result<users::Change> read_acl_file(const std::string& path) {
-    auto change = users::parse_acl_file(TRY(read_small_file(path)));
+    const auto text = plain_text(TRY(read_small_file(path)));
+    if (!text) return fail(Errc::InvalidArgument, path + " " + text.error().context);
+    auto change = users::parse_acl_file(*text);
     if (!change) return fail(Errc::InvalidArgument, path + ", " + change.error().context);
     change->removes_others = true;
     return change;

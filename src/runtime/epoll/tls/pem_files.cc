@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <fstream>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <unistd.h>
@@ -37,9 +38,9 @@ Result<> PemLoader::load_authorities(const char* setting, const std::string& fil
 std::unexpected<Error> PemLoader::refuse(const char* setting, const std::string& file,
                                          const char* content) const {
     ERR_clear_error();
-    const std::string why = ::access(file.c_str(), R_OK) == 0
-                                ? " " + lacks + " " + content
-                                : std::string(": ") + std::strerror(errno);
+    std::string why = ::access(file.c_str(), R_OK) == 0 ? " " + lacks + " " + content
+                                                        : std::string(": ") + std::strerror(errno);
+    if (std::ifstream(file).get() >= 0xFE) why += ". If it is UTF-16, save it as UTF-8";
     return fail(Errc::InvalidArgument, settings + setting + " " + file + why);
 }
 
