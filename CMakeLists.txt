@@ -36,11 +36,7 @@ if(ASTERIAS_SANITIZE)
   add_compile_options(-O1 "SHELL:-mllvm -fast-isel" "SHELL:-mllvm -inline-threshold=25")
 endif()
 if(ASTERIAS_SANITIZE MATCHES "address")
-  # UBSan's checks of pointers are slow to compile, and AddressSanitizer sees the use of a bad
-  # pointer. So only the layers that read raw bytes keep these checks (cmake/modules.cmake).
-  set(POINTER_CHECKS alignment,null,object-size,pointer-overflow)
-  add_compile_options(-fsanitize-address-outline-instrumentation
-                      -fno-sanitize=vptr,${POINTER_CHECKS})
+  add_compile_options(-fsanitize-address-outline-instrumentation -fno-sanitize=vptr)
 endif()
 if(ASTERIAS_MUTANTS)
   add_compile_definitions(ASTERIAS_MUTANTS=1)
