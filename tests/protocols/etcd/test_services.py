@@ -74,9 +74,10 @@ def test_a_lock_passes_in_order_between_the_service_and_the_recipe_of_clients(ad
         assert recipe.lines.empty()
         routes.ask("lock/unlock", {"key": held})
         (key,) = recipe.read()
-        routes.ask("lease/revoke", {"ID": int(key.removeprefix("job/"), 16)})
+        ended = routes.ask("lease/revoke", {"ID": int(key.removeprefix("job/"), 16)})
     won = json.load(last.getresponse())
     assert plain(won["key"]) == "job/-1c"
+    assert int(won["header"]["revision"]) == int(ended["header"]["revision"])
     routes.ask("lock/unlock", {"key": won["key"]})
     own = plain(routes.ask("lock/lock", {"name": b64("job")})["key"]).removeprefix("job/")
     assert routes.ask("lease/timetolive", {"ID": int(own, 16)})["grantedTTL"] == "60"
