@@ -33,8 +33,10 @@ void AmqpPublisher::prepare_channel() { call(amqp::method(amqp::Method::ConfirmS
 
 void AmqpPublisher::publish_one() {
     const size_t change = unconfirmed_[++last_tag_] = books_.begin_change();
-    books_.history.changes[change].may_tear = books_.has_groups;
-    publish(change, books_.has_groups && prng_.chance(0.15));
+    // A detour begins in one queue, and its dead letter has to reach all queues.
+    const bool by_detour = books_.has_groups && prng_.chance(0.15);
+    books_.history.changes[change].may_tear = books_.has_groups && !by_detour;
+    publish(change, by_detour);
 }
 
 void AmqpPublisher::work() {
