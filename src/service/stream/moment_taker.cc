@@ -199,6 +199,7 @@ port::Task<MomentTaker::Attempt> MomentTaker::pause_all(uint64_t number) {
     Attempt attempt;
     attempt.paused = co_await gather(step);
     attempt.leaderless = first_missing(step.needed, attempt.paused);
+    attempt.paused_at_ms = access_.wall().millis();
     if (!attempt.leaderless && wal_) {
         // The resumption takes about as long on its way as the pause did.
         const Instant marking = access_.now();
@@ -240,8 +241,10 @@ port::Task<Result<Moment>> MomentTaker::conclude(uint64_t number, Attempt attemp
         co_return fail(Errc::Unavailable,
                        keyspace_called(*known, missing) + " did not confirm its pause");
 
-    Moment moment{readers_of(*known).timeline.id, number, median_clock(attempt.confirmed),
-                  known->generation};
+    // The two medians lie before and after that instant, so they only correct a wrong clock.
+    const int64_t label_ms = std::min(std::max(attempt.paused_at_ms, median_clock(attempt.paused)),
+                                      median_clock(attempt.confirmed));
+    Moment moment{readers_of(*known).timeline.id, number, label_ms, known->generation};
     std::map<GroupId, LogIndex> ends;
     for (const auto& [node, report] : attempt.confirmed)
         for (const Position& position : report.groups)

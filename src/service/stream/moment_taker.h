@@ -43,6 +43,7 @@ private:
     struct Attempt {
         Reports paused{}, confirmed{};
         std::vector<WalPosition> wal{};
+        int64_t paused_at_ms = 0;  // by the clock of this node, while all leaders were paused
         Duration pause{};
         bool was_slow = false;  // the limit of the pause may have been too short
         GroupId leaderless{};
