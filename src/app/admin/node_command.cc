@@ -3,7 +3,7 @@
 #include <chrono>
 #include <cstdio>
 
-#include "app/admin/invocation.h"
+#include "app/admin/dry_run.h"
 #include "app/admin/printer.h"
 #include "base/text.h"
 #include "client/console/text.h"
@@ -45,7 +45,14 @@ AdminReply list_nodes(const AdminTarget& target, const Arguments&) {
     co_return to_json(co_await target.cluster.roster().list());
 }
 
+AdminReply check_node_change(const AdminTarget& target, const Arguments& arguments) {
+    const Arguments order = CO_TRY(checked_arguments(arguments, {"drain", "remove"}));
+    const auto change = CO_TRY(node_change_of(order));
+    co_return json_or_error(co_await target.cluster.roster().check(change));
+}
+
 AdminReply change_node(const AdminTarget& target, const Arguments& arguments) {
+    CO_TRY(expect_no_dry_run(arguments));
     const auto change = CO_TRY(node_change_of(arguments));
     co_return json_or_error(co_await target.cluster.roster().apply(change));
 }
@@ -96,6 +103,7 @@ public:
 
     int run() {
         const Caller& caller = call_.caller;
+        if (call_.arguments.flag("dry_run")) return run_check(call_, {"node", "force"});
         if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
         const auto answer = call_.submit();
         if (!answer)
@@ -202,6 +210,7 @@ AdminCommand node_command() {
          .type = Type::Flag,
          .help = "Proceed even if keyspaces are left with fewer replicas, or have to wait for a "
                  "node"},
+        dry_run_parameter(),
         no_wait_parameter("Do not wait until the node is empty"),
         timeout_parameter(
             "0", "Seconds to wait, or 0 for no limit; the operation continues after that")};
@@ -233,7 +242,8 @@ AdminCommand node_command() {
                         {}),
             node_change("move",
                         "Give a stopped node a new address, at which it then starts with its data",
-                        "3 10.0.0.13", moving)}};
+                        "3 10.0.0.13", moving),
+            check_operation(check_node_change, {"drain", "remove"})}};
 }
 
 }  // namespace asterias::app

@@ -126,15 +126,17 @@ private:
     // Returns the exit code if the recovery must not begin. The node checks --stopped.
     std::optional<int> confirm(const Recovery& plan) {
         const std::set<std::string> empty = listed_words(call_.arguments.text("empty"));
-        if (std::ranges::any_of(plan.without_copy, [&](auto& k) { return !empty.contains(k); }))
-            return caller_.fail(kRefused, "nothing was changed, because " + without_copy(plan));
-        if (call_.arguments.has("stopped")) return std::nullopt;
         const std::string lost = with_commas(plan.lost);
+        const std::string unconfirmed =
+            "Make sure that the nodes that do not answer are stopped, and confirm that with --stopped " +
+            lost;
+        if (std::ranges::any_of(plan.without_copy, [&](auto& k) { return !empty.contains(k); }))
+            return caller_.fail(kRefused,
+                                "nothing was changed, because " + without_copy(plan) +
+                                    (call_.arguments.has("stopped") ? "" : ".\n" + unconfirmed));
+        if (call_.arguments.has("stopped")) return std::nullopt;
         if (caller_.json || ::isatty(STDIN_FILENO) != 1)
-            return caller_.fail(kUsage,
-                                "nothing was changed. Make sure that the nodes that do not answer "
-                                "are stopped, and confirm that with --stopped " +
-                                    lost);
+            return caller_.fail(kUsage, "nothing was changed. " + unconfirmed);
         std::fputs(
             "The nodes that do not answer are removed permanently. If they still run behind a "
             "broken network,\n"

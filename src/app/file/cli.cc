@@ -126,6 +126,8 @@ void declare_file(cli::Command& file) {
     auto& restore = add_restore_operation(file, options);
     for (cli::Command* op : {&list, &remove, &move, &restore})
         op->option("-r,--recursive", options.recursive, "Include all files below the folder");
+    for (cli::Command* op : {&remove, &restore})
+        op->option("--dry-run", options.dry_run, "Change nothing, and count what would change");
     auto& notify =
         add_file_operation(file, "notify", "Put a message into a queue for each new file",
                            "Example: asterias file notify photos/incoming/ --queue thumbnails");

@@ -16,7 +16,7 @@ struct FileOptions {
     std::string type, queue, version_id, at, versioning;
     uint64_t part_bytes = 0;
     bool recursive = false, if_absent = false, replaces = false, uploads = false, off = false;
-    bool versions = false, bypasses = false, quiet = false, json = false;
+    bool versions = false, bypasses = false, dry_run = false, quiet = false, json = false;
 };
 // Returns kCheckFailed if a file or bucket is missing, or if the target already exists.
 int run_file(const FileOptions& options);
@@ -33,6 +33,8 @@ Result<> get_files(FileClient& client, const FileOptions& options);
 Result<> set_versioning(FileClient& client, const FileOptions& options);
 Result<> list_versions(FileClient& client, const FileOptions& options);
 Result<> restore_files(FileClient& client, const FileOptions& options);
+// Errors: Conflict, which names the versions that `file rm` would find locked.
+Result<> expect_no_locks(FileClient& client, const FileOptions& options);
 // Destroys the versions at one path that the options select, and returns their number.
 Result<uint64_t> remove_versions(FileClient& client, const FileOptions& options,
                                  const std::string& path);

@@ -131,27 +131,47 @@ Result<> list_files(FileClient& client, const FileOptions& options) {
     return fail(Errc::NotFound, "no path begins with " + shown(prefix));
 }
 
-Result<uint64_t> abort_uploads(FileClient& client, const std::string& path, bool recursive) {
+Result<uint64_t> abort_uploads(FileClient& client, const FileOptions& options,
+                               const std::string& path) {
+    const bool recursive = options.recursive;
     uint64_t count = 0;
     for (const UploadInfo& upload : TRY(client.uploads(recursive ? as_folder(path) : path))) {
         if (!recursive && upload.path != path) continue;
+        ++count;
+        if (options.dry_run) continue;
         const auto aborted = client.ask({"FILE.ABORT", upload.path, upload.id});
         if (!aborted && aborted.error().code != Errc::NotFound)
             return std::unexpected(aborted.error());
-        ++count;
     }
+    return count;
+}
+
+Result<uint64_t> count_files(FileClient& client, const std::string& path, bool is_folder) {
+    if (!is_folder) {
+        const auto file = client.info(path);
+        if (file || file.error().code == Errc::NotFound) return file.has_value();
+        return std::unexpected(file.error());
+    }
+    uint64_t count = 0;
+    TRY(client.list(path, true, [&count](const FileInfo&) -> Result<> {
+        ++count;
+        return {};
+    }));
     return count;
 }
 
 Result<uint64_t> remove_path(FileClient& client, const FileOptions& options,
                              const std::string& path) {
-    if (options.uploads) return abort_uploads(client, path, options.recursive);
+    if (options.uploads) return abort_uploads(client, options, path);
     if (options.versions || !options.version_id.empty())
         return remove_versions(client, options, path);
     const bool is_folder = as_folder(path) == path || !path.contains('/');
-    uint64_t count = options.recursive ? TRY(client.remove_all(as_folder(path))) : 0;
+    uint64_t count = 0;
+    if (options.recursive)
+        count = TRY(options.dry_run ? count_files(client, as_folder(path), true)
+                                    : client.remove_all(as_folder(path)));
     if (path.find('/') < path.size() - 1 && !(options.recursive && is_folder))
-        count += TRY(client.remove(path));
+        count += options.dry_run ? TRY(count_files(client, path, false)) : TRY(client.remove(path));
     return count;
 }
 
@@ -167,21 +187,26 @@ Result<> remove_files(FileClient& client, const FileOptions& options) {
     const char* const noun = options.uploads ? "unfinished upload"
                              : of_versions   ? "version"
                                              : "file";
+    if (options.versions || (has_id && options.dry_run)) TRY(expect_no_locks(client, options));
     uint64_t total = 0;
     std::string missing;
     for (const std::string& given : options.paths) {
-        const uint64_t count = TRY(remove_path(client, options, stored_path(given)));
+        auto removed = remove_path(client, options, stored_path(given));
+        if (!removed && total > 0 && !options.dry_run)
+            removed.error().context += ". The paths before " + shown(given) + " were deleted";
+        const uint64_t count = TRY(std::move(removed));
         total += count;
         if (count == 0) missing += (missing.empty() ? "" : ", ") + shown(given);
     }
     if (missing.empty()) {
         report_change(options, json::Object().add("deleted", total),
-                      "Deleted " + count_text(total, noun));
+                      (options.dry_run ? "Would delete " : "Deleted ") + count_text(total, noun));
         return {};
     }
-    return fail(Errc::NotFound, std::string("there is no ") + noun + " at " + missing +
-                                    (options.recursive ? "" : "; a folder needs --recursive") +
-                                    (total == 0 ? "" : ". The others were deleted"));
+    return fail(Errc::NotFound,
+                std::string("there is no ") + noun + " at " + missing +
+                    (options.recursive ? "" : "; a folder needs --recursive") +
+                    (total == 0 || options.dry_run ? "" : ". The others were deleted"));
 }
 
 Result<> move_files(FileClient& client, const FileOptions& options) {

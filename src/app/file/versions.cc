@@ -83,19 +83,24 @@ json::Object version_object(const ListedVersion& version) {
     return object;
 }
 
+std::string path_with_locks(const ListedVersion& version) {
+    std::string name = shown(version.file.path);
+    if (!version.retention.empty())
+        name += "  (" + version.retention + " until " +
+                utc_text(version.retain_until_ms, "%FT%TZ") + ")";
+    if (version.has_hold) name += "  (legal hold)";
+    return name;
+}
+
 void print_version(const ListedVersion& version) {
     const FileInfo& file = version.file;
     const std::string time = file.is_folder ? "" : utc_text(file.modified_ms, "%FT%TZ");
     const std::string size = file.is_folder      ? "folder"
                              : version.is_marker ? "deleted"
                                                  : size_text(file.size);
-    std::string name = shown(file.path);
-    if (!version.retention.empty())
-        name += "  (" + version.retention + " until " +
-                utc_text(version.retain_until_ms, "%FT%TZ") + ")";
-    if (version.has_hold) name += "  (legal hold)";
     std::printf("%20s  %10s  %-16s  %-6s  %s\n", time.c_str(), size.c_str(),
-                file.version_id.c_str(), version.is_latest ? "latest" : "", name.c_str());
+                file.version_id.c_str(), version.is_latest ? "latest" : "",
+                path_with_locks(version).c_str());
 }
 
 Result<bool> destroy_version(FileClient& client, const FileOptions& options,
@@ -120,7 +125,8 @@ Result<int64_t> restore_time_in(const std::string& text) {
 // the latest. That is the version at `at_ms`, or without a time the newest that has content.
 class Restorer {
 public:
-    Restorer(FileClient& client, std::optional<int64_t> at_ms) : client_(client), at_ms_(at_ms) {}
+    Restorer(FileClient& client, std::optional<int64_t> at_ms, bool dry_run)
+        : client_(client), at_ms_(at_ms), dry_run_(dry_run) {}
 
     Result<> take(const ListedVersion& version) {
         if (!latest_ || latest_->file.path != version.file.path) {
@@ -139,11 +145,13 @@ public:
     // Deletes the file of the last path if it did not exist at that time.
     Result<> finish_path() {
         if (!latest_ || std::exchange(is_settled_, true) || latest_->is_marker) return {};
-        deleted += TRY(client_.remove(latest_->file.path));
+        deleted += dry_run_ || TRY(client_.remove(latest_->file.path));
         return {};
     }
     Result<> bring_back(const FileInfo& file) {
-        TRY(client_.ask({"FILE.COPY", file.path, file.path, "VERSIONID", file.version_id}));
+        TRY(dry_run_
+                ? client_.ask({"FILE.INFO", file.path, "VERSIONID", file.version_id})
+                : client_.ask({"FILE.COPY", file.path, file.path, "VERSIONID", file.version_id}));
         ++restored;
         return {};
     }
@@ -154,6 +162,7 @@ public:
 private:
     FileClient& client_;
     const std::optional<int64_t> at_ms_;
+    const bool dry_run_;
     std::optional<ListedVersion> latest_;  // of the path whose versions are arriving
     bool is_settled_ = false;
 };
@@ -182,10 +191,39 @@ Result<> list_versions(FileClient& client, const FileOptions& options) {
     return fail(Errc::NotFound, "no path begins with " + shown(prefix));
 }
 
+Result<> expect_no_locks(FileClient& client, const FileOptions& options) {
+    constexpr uint64_t kNamedMost = 20;
+    const int64_t now_ms = std::chrono::system_clock::now().time_since_epoch() / milliseconds(1);
+    uint64_t count = 0;
+    std::string named;
+    const auto note = [&](const ListedVersion& version) -> Result<> {
+        const bool is_retained = !version.retention.empty() && version.retain_until_ms > now_ms &&
+                                 !(options.bypasses && version.retention == "governance");
+        const bool is_chosen = options.versions || version.file.version_id == options.version_id;
+        if (is_chosen && (version.has_hold || is_retained) && ++count <= kNamedMost)
+            named += "\n  " + version.file.version_id + "  " + path_with_locks(version);
+        return {};
+    };
+    for (const std::string& path : options.paths)
+        TRY(visit_chosen(client, options, stored_path(path), note));
+    if (count == 0) return {};
+    return fail(Errc::Conflict, "nothing was deleted, because object lock protects " +
+                                    (count == 1 ? "this version" : count_text(count, "version")) +
+                                    ":" + named +
+                                    "\nDelete other versions by their paths, or with --version-id");
+}
+
 // The latest version of a path goes last, so that readers never see an older one in its place.
 Result<uint64_t> remove_versions(FileClient& client, const FileOptions& options,
                                  const std::string& path) {
     uint64_t count = 0;
+    if (options.dry_run) {
+        TRY(visit_chosen(client, options, path, [&](const ListedVersion& version) -> Result<> {
+            count += options.versions || version.file.version_id == options.version_id;
+            return {};
+        }));
+        return count;
+    }
     const auto destroy = [&](const FileInfo& file) -> Result<> {
         if (!file.path.empty())
             count += TRY(destroy_version(client, options, file.path, file.version_id));
@@ -211,7 +249,7 @@ Result<> restore_files(FileClient& client, const FileOptions& options) {
         return fail(Errc::Conflict,
                     "versioning is not enabled for this bucket, so a restore could destroy the "
                     "current files. Enable it with asterias file bucket set");
-    Restorer restorer(client, at_ms);
+    Restorer restorer(client, at_ms, options.dry_run);
     if (options.version_id.empty()) {
         TRY(visit_chosen(client, options, path,
                          [&restorer](const ListedVersion& one) { return restorer.take(one); }));
@@ -223,11 +261,14 @@ Result<> restore_files(FileClient& client, const FileOptions& options) {
     } else {
         TRY(restorer.bring_back({.path = path, .version_id = options.version_id}));
     }
-    const std::string rest =
-        restorer.deleted == 0 ? "" : ", and deleted " + count_text(restorer.deleted, "later file");
+    const std::string rest = restorer.deleted == 0
+                                 ? ""
+                                 : (options.dry_run ? ", and delete " : ", and deleted ") +
+                                       count_text(restorer.deleted, "later file");
     report_change(
         options, json::Object().add("restored", restorer.restored).add("deleted", restorer.deleted),
-        "Restored " + count_text(restorer.restored, "file") + rest);
+        (options.dry_run ? "Would restore " : "Restored ") + count_text(restorer.restored, "file") +
+            rest);
     return {};
 }
 

@@ -2,9 +2,11 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "app/admin/dry_run.h"
 #include "app/admin/secure/options.h"
 #include "app/admin/secure/steps.h"
 #include "app/config/load.h"
+#include "core/site/phase.h"
 #include "core/trust/trust.h"
 #include "core/users/section.h"
 #include "edge/shared/guard.h"
@@ -47,14 +49,69 @@ Result<catalogue::Catalogue> closed_to_guests(const AdminTarget& target,
     return next;
 }
 
+Result<> expect_unconfigured(const AdminTarget& target, const std::string& name) {
+    if (!target.settings.settings.users.contains(name)) return {};
+    return fail(Errc::Conflict,
+                "[users] has a user " + name + " already. Choose another name with --admin");
+}
+
+// Covers all steps of `asterias secure` or `asterias secure authority`.
+AdminReply check_securing(const AdminTarget& target, const Arguments& arguments) {
+    const std::string op =
+        CO_TRY(checked_arguments(arguments, {"begin", "finish", "authority"})).op();
+    const admin::Security state = co_await target.cluster.trust().survey();
+    const node::CataloguePtr known = target.access.catalogue();
+    const bool is_open = state.stage == "open", replaces = op == "authority";
+    const bool finishes = op == "finish" && state.stage != "closed";
+    admin::Plan plan;
+    for (const admin::NodeSecurity& node : state.nodes)
+        if (node.error && (replaces ? !arguments.flag("force") : is_open || finishes))
+            plan.obstacles.push_back(
+                state.lag_of(node) + ". Start that node, or remove it" +
+                (replaces ? ". With --force, it gets the new CA when it is back" : ""));
+    if (replaces) {
+        if (is_open)
+            plan.obstacles.emplace_back("this cluster is not secured. Run asterias secure first");
+        if (site::is_standby(site::phase_of(*known)) && !arguments.flag("force"))
+            plan.obstacles.emplace_back(
+                "this site is a standby, and would return to the CA of its primary. Run the command at the primary. If the primary is lost, add --force");
+        plan.steps = {
+            "replace the CA, so that clients that trust only the present one cannot connect",
+            "revoke the unused join tokens"};
+        co_return to_json(plan);
+    }
+    if (is_open) {
+        plan.require(trust::with_trust(*known, {.stage = trust::Stage::Mixed}));
+        if (!known->section(catalogue::Section::Site).empty())
+            plan.obstacles.emplace_back(
+                "a pair of sites cannot be secured. First run asterias site remove at the primary");
+        plan.steps.emplace_back("set up a CA, and turn on TLS between the nodes");
+    }
+    if (!users::has_stored_users(*known)) {
+        const std::string name =
+            arguments.has("admin") ? arguments.text("admin") : kFirstAdministrator;
+        plan.require(expect_unconfigured(target, name));
+        plan.require(users::first_administrator(name, std::string(64, '0')));
+        plan.steps.push_back("add the administrator " + name);
+    } else if (finishes) {
+        plan.require(closed_to_guests(target, *known));
+    }
+    uint64_t plain_clients = 0;
+    for (const admin::NodeSecurity& node : state.nodes)
+        plain_clients += node.plain_clients;
+    if (finishes)
+        plan.steps.push_back(
+            "close and refuse all connections without TLS or a login" +
+            (plain_clients ? ". Clients without TLS: " + std::to_string(plain_clients) : ""));
+    co_return to_json(plan);
+}
+
 // Both arguments outlive the task.
 port::Task<Result<void>> add_administrator(const AdminTarget& target, const Arguments& arguments) {
     const auto name = CO_TRY(arguments.required("admin"));
     if (!runtime::parse_password_hash(arguments.body))
         co_return fail(Errc::InvalidArgument, "the body must be a hash of asterias user hash");
-    if (target.settings.settings.users.contains(name))
-        co_return fail(Errc::Conflict,
-                       "[users] has a user " + name + " already. Choose another name with --admin");
+    CO_TRY(expect_unconfigured(target, name));
     CO_TRY(co_await target.access.change_catalogue(
         [&](const auto& now) { return with_administrator(now, name, arguments.body); }));
     co_return Result<void>{};
@@ -63,6 +120,7 @@ port::Task<Result<void>> add_administrator(const AdminTarget& target, const Argu
 AdminReply answer_secure(const AdminTarget& target, const Arguments& arguments) {
     node::TrustKeeper& keeper = target.cluster.trust();
     const std::string op = arguments.op();
+    CO_TRY(expect_no_dry_run(arguments));
     Result<void> done;
     if (op == "begin") done = co_await keeper.begin();
     if (op == "finish")
@@ -101,6 +159,7 @@ void print_join_token(const json::Value& reply, const Arguments& arguments) {
 std::vector<Parameter> authority_parameters() {
     return {{.name = "ca_cert", .help = kCaCertHelp, .local = true},
             {.name = "ca_key", .help = kCaKeyHelp, .local = true},
+            dry_run_parameter(),
             timeout_parameter("60", "Seconds to wait for the nodes at each step")};
 }
 
@@ -134,6 +193,11 @@ Operation closing_operation() {
 }  // namespace
 
 AdminCommand secure_command() {
+    std::vector<Parameter> replacing = authority_parameters();
+    replacing.push_back({.name = "force",
+                         .type = Parameter::Type::Flag,
+                         .help = "Proceed although nodes are down, or this site is a standby",
+                         .local = true});
     return {
         .name = "secure",
         .help = "Secure a running cluster with TLS, join tokens and an administrator",
@@ -154,6 +218,7 @@ AdminCommand secure_command() {
             step("administrator", "Store the first user; the body is the hash of its password",
                  {administrator_parameter()}),
             step("finish", "Close and refuse all connections without TLS or a login"),
+            check_operation(check_securing, {"begin", "finish", "authority"}),
             {.name = "token",
              .help = "Print a token with which machines can join, or replace a lost directory",
              .footer = "Example: asterias secure token --nodes 2 --ttl 10min",
@@ -180,7 +245,7 @@ AdminCommand secure_command() {
                        "revoked.\n"
                        "Example: asterias secure authority --ca-cert ca.crt --ca-key ca.key",
              .changes = true,
-             .parameters = authority_parameters(),
+             .parameters = std::move(replacing),
              .handler = answer_secure,
              .run = run_replace_authority}}};
 }

@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <filesystem>
 #include <thread>
+#include <unistd.h>
 
+#include "app/admin/dry_run.h"
 #include "app/admin/secure/options.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
@@ -22,6 +25,17 @@ std::string date_of(uint64_t seconds_since_1970) {
     return node::utc({static_cast<int64_t>(seconds_since_1970) * 1'000'000});
 }
 
+Result<> expect_writable(const std::string& profile) {
+    std::error_code ignored;
+    auto folder = std::filesystem::absolute(profile, ignored).parent_path();
+    while (folder.has_relative_path() && !std::filesystem::exists(folder, ignored))
+        folder = folder.parent_path();
+    if (std::filesystem::is_directory(folder, ignored) && ::access(folder.c_str(), W_OK) == 0)
+        return {};
+    return fail(Errc::Conflict,
+                "the profile " + profile + " cannot be written. Name another file with --profile");
+}
+
 class Steps {
 public:
     using Done = std::expected<void, int>;  // the error is an exit code, after a printed reason
@@ -29,7 +43,7 @@ public:
     explicit Steps(Invocation& call) : call_(call), address_(call.address()) {}
 
     Done secure() {
-        TRY(prepare());
+        TRY(prepare(call_.arguments.flag("finish") ? "finish" : "begin"));
         TRY(order("begin"));
         TRY(keep_profile(state_.certificates));
         TRY(wait_for_nodes());
@@ -42,7 +56,7 @@ public:
     }
 
     Done replace_authority() {
-        TRY(prepare());
+        TRY(prepare("authority"));
         if (state_.stage == "open")
             return refuse(kRefused, "this cluster is not secured. Run asterias secure first");
         TRY(keep_profile(state_.certificates));
@@ -87,7 +101,7 @@ private:
     }
 
     // Runs all checks that can refuse the command before the cluster is changed.
-    Done prepare() {
+    Done prepare(const std::string& op) {
         auto given =
             authority_in_files(call_.arguments.text("ca_cert"), call_.arguments.text("ca_key"));
         if (!given) return refuse(kUsage, given.error().context);
@@ -98,8 +112,6 @@ private:
         auto profile = profile_of_login(address_.describe());
         if (!profile) return refuse(kUsage, profile.error().context);
         profile_ = std::move(*profile);
-        if (const auto free = expect_no_profile(path_); !free && !uses_profile())
-            return refuse(kRefused, free.error().context);
         for (const admin::NodeSecurity& node : state_.nodes) {
             if (!node.own_certificate) continue;
             if (!profile_.tls)
@@ -110,7 +122,13 @@ private:
                         "of that certificate with --tls-ca FILE");
             foreign_ = profile_.authority;
         }
-        return {};
+        const auto free = uses_profile() ? Result<>() : expect_no_profile(path_);
+        admin::Plan plan = TRY(ask_plan(call_, op, {"admin", "force"}));
+        plan.require(free ? expect_writable(path_) : free);
+        if (op != "authority" && !given_.key.empty() && given_.certificates != state_.certificates)
+            plan.steps.emplace_back("use the CA of --ca-cert");
+        plan.steps.push_back("write the profile " + path_);
+        return pass_plan(call_, plan);
     }
 
     // Saves the nodes' own addresses in the profile, because their certificates name them.
@@ -171,7 +189,10 @@ private:
             const auto answer = look();
             const bool answered = answer && answer->code == 200;
             if (answered) TRY(take(answer));
-            if (answered && state_.lag().empty()) return {};
+            const auto is_done = [this](const admin::NodeSecurity& node) {
+                return state_.lag_of(node).empty() || (node.error && call_.arguments.flag("force"));
+            };
+            if (answered && std::ranges::all_of(state_.nodes, is_done)) return {};
             if (Clock::now() < end) continue;
             TRY(take(answer));
             return refuse(kFailed, "not done within --timeout: " + state_.lag() +

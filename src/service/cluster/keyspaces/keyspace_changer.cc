@@ -287,32 +287,51 @@ port::Task<> KeyspaceChanger::add_bulk_groups() {
 }
 
 // No lock exists before kv::Level::Packs. A keyspace that is being restored can be restored again.
-port::Task<Result<>> KeyspaceChanger::check_locks(KeyspaceChange drop) {
-    const Feature* feature = access_.features().of(drop.name);
-    if (!feature || !feature->find_locked) co_return Result<>();
-    const auto recorded = CO_TRY(co_await access_.read_record());
-    const catalogue::Keyspace* keyspace = recorded.catalogue.find(drop.name);
-    if (!keyspace || keyspace->state != State::Serving ||
-        recorded.catalogue.level < kv::Level::Packs)
-        co_return Result<>();
+port::Task<std::string> KeyspaceChanger::locked_in(Catalogue known, std::string name) {
+    const Feature* feature = access_.features().of(name);
+    const catalogue::Keyspace* keyspace = known.find(name);
+    if (!feature || !feature->find_locked || !keyspace || keyspace->state != State::Serving ||
+        known.level < kv::Level::Packs)
+        co_return std::string();
     const auto locked = co_await feature->find_locked(access_);
-    if (locked ? locked->empty() : errors::is(locked.error().context, errors::Loading))
-        co_return Result<>();
-    const std::string what = locked ? *locked
-                                    : "any versions under object lock, which cannot be listed (" +
-                                          locked.error().context + ")";
+    if (locked) co_return *locked;
+    if (errors::is(locked.error().context, errors::Loading)) co_return std::string();
+    co_return "any versions under object lock, which cannot be listed (" + locked.error().context +
+        ")";
+}
+
+port::Task<Result<admin::Plan>> KeyspaceChanger::check_drop(KeyspaceChange drop) {
+    const auto recorded = CO_TRY(co_await access_.read_record());
+    const Catalogue& now = recorded.catalogue;
+    admin::Plan plan;
+    plan.require(site::expect_primary(now));
+    const auto next = wished(drop, now);
+    if (!next && next.error().code != Errc::Conflict) co_return std::unexpected(next.error());
+    plan.require(next);
+    const std::string_view content = catalogue::content_of_unit(drop.name);
+    plan.steps.push_back("drop the keyspace " + drop.name +
+                         (drop.force
+                              ? " with all " + std::string(content.empty() ? "its keys" : content)
+                              : " if it holds no keys, and otherwise keep it"));
+    const std::string locked = co_await locked_in(now, drop.name);
+    if (locked.empty()) co_return plan;
+    plan.steps.push_back("destroy " + locked);
     if (!drop.breaks_locks)
-        co_return fail(Errc::Conflict, "dropping " + drop.name + " would destroy " + what +
-                                           ". To destroy them despite their retentions and legal "
-                                           "holds, add --break-object-locks");
-    log_.warn("keyspace " + drop.name + ": a drop with --break-object-locks destroys " + what);
-    co_return Result<>();
+        plan.obstacles.push_back("dropping " + drop.name + " would destroy " + locked +
+                                 ". To destroy them despite their retentions and legal "
+                                 "holds, add --break-object-locks");
+    co_return plan;
 }
 
 port::Task<Result<admin::KeyspaceProgress>> KeyspaceChanger::apply(KeyspaceChange change) {
     if (access_.closing()) co_return fail(Errc::Unavailable, "the node is starting or stopping");
-    if (change.what == KeyspaceChange::What::Drop && change.force)
-        CO_TRY(co_await check_locks(change));
+    if (change.what == KeyspaceChange::What::Drop && access_.features().of(change.name)) {
+        const admin::Plan plan = CO_TRY(co_await check_drop(change));
+        CO_TRY(plan.verdict());
+        if (change.breaks_locks)
+            log_.warn("keyspace " + change.name + ": a drop with --break-object-locks will " +
+                      plan.steps.back());
+    }
     const auto next =
         CO_TRY(co_await access_.change_catalogue([&](const Catalogue& now) -> Result<Catalogue> {
             TRY(site::expect_primary(now));

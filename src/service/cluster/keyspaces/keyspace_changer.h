@@ -11,6 +11,7 @@
 #include "service/cluster/keyspaces/usage.h"
 #include "service/cluster/membership/replica_changer.h"
 #include "wire/admin/keyspaces.h"
+#include "wire/admin/plan.h"
 
 namespace asterias::node {
 
@@ -55,6 +56,8 @@ public:
                                                  MayRead may_read = {});
     // Returns what apply() would do for a Set, without doing it. Errors: those of apply().
     port::Task<Result<admin::KeyspacePlan>> plan(KeyspaceChange change);
+    // The same for a Drop. Whether the keyspace is empty is known only once it is closed.
+    port::Task<Result<admin::Plan>> check_drop(KeyspaceChange drop);
     // Creates a facet's built-in keyspace (such as @locks) in the background, unless it exists.
     void create_for(kv::Facet facet);
     // Creates further groups for topics and files whenever the cluster has more cores than groups.
@@ -69,7 +72,8 @@ public:
 private:
     Result<catalogue::Catalogue> wished(const KeyspaceChange& change,
                                         const catalogue::Catalogue& now) const;
-    port::Task<Result<>> check_locks(KeyspaceChange drop);
+    // Describes the content that is locked against deletion, or returns an empty text.
+    port::Task<std::string> locked_in(catalogue::Catalogue known, std::string name);
     port::Task<Result<admin::KeyspaceProgress>> await_end(KeyspaceChange change, KeyspaceId id,
                                                           uint64_t generation);
     // `task` is the entry in creating_.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/text.h"
 #include "service/cluster/balancer/balancer.h"
 #include "service/cluster/membership/node_list.h"
 #include "service/cluster/repair/ledger.h"
@@ -16,6 +17,11 @@ using placement::Move;
 
 constexpr Duration kRetry = seconds(1);
 constexpr Duration kElection = seconds(3), kLookAgain = milliseconds(200);
+constexpr size_t kKeyspacesNamed = 10;
+
+NodeState state_after(const NodeChange& order) {
+    return order.what == NodeChange::What::Drain ? NodeState::Draining : NodeState::Leaving;
+}
 
 bool all_led(const ClusterView& seen) {
     return std::ranges::all_of(seen.view.groups, [](const auto& g) { return bool(g.leader); });
@@ -56,30 +62,55 @@ port::Task<Result<admin::Progress>> Roster::apply(NodeChange order) {
     co_return admin::Progress{.done = !drains};
 }
 
-port::Task<Result<void>> Roster::drain(NodeChange order, const ClusterView& seen) {
+port::Task<Result<admin::Plan>> Roster::check(NodeChange order) {
+    const ClusterView seen = co_await survey_with_leaders(access_, surveyor_);
+    if (order.what == NodeChange::What::Remove && seen.catalogue->has_removed(order.node))
+        co_return admin::Plan();
+    CO_TRY(member_named(*seen.catalogue, order.node));
+    co_return plan_of(order, seen);
+}
+
+admin::Plan Roster::plan_of(const NodeChange& order, const ClusterView& seen) const {
+    const NodeState state = state_after(order);
+    const std::string name = "node " + to_string(order.node);
+    admin::Plan plan;
     if (!options_.repairs())
-        co_return fail(Errc::Conflict,
-                       "no replica would move, because the setting balance is off. First run "
-                       "asterias config set balance repair");
-    const auto state =
-        order.what == NodeChange::What::Drain ? NodeState::Draining : NodeState::Leaving;
+        plan.obstacles.emplace_back(
+            "no replica would move, because the setting balance is off. First run "
+            "asterias config set balance repair");
+    plan.require(with(*seen.catalogue, order.node, state, order.force));
+    if (const auto next = with(*seen.catalogue, order.node, state, true); next && !order.force) {
+        placement::View then = seen.view;
+        std::ranges::find(then.nodes, order.node, &placement::Node::id)->active = false;
+        for (placement::Group& group : then.groups) {
+            group.wanted = wanted_copies(*next, group.id);
+            group.pinned = is_pinned(*next, group.id);
+        }
+        for (const std::string& stuck :
+             {obstacle(then, order.node), ring_obstacle_on(*next, order.node, seen.nodes_up())})
+            if (!stuck.empty())
+                plan.obstacles.push_back(stuck + ". With --force, the order waits for that");
+    }
+    std::vector<std::string> held;
+    for (const placement::Group& group : seen.view.groups)
+        if (group.holds(order.node)) held.push_back(group.name);
+    if (!held.empty())
+        plan.steps.push_back("take the replicas of " + join_first(held, kKeyspacesNamed) + " off " +
+                             name);
+    if (state != NodeState::Leaving) return plan;
+    plan.steps.push_back("remove " + name + " permanently");
+    if (!order.force && obstacle_to_removal)
+        if (std::string why = obstacle_to_removal(order.node); !why.empty())
+            plan.obstacles.push_back(std::move(why));
+    return plan;
+}
+
+port::Task<Result<void>> Roster::drain(NodeChange order, const ClusterView& seen) {
+    CO_TRY(plan_of(order, seen).verdict());
+    const NodeState state = state_after(order);
     const auto change = [&](const Catalogue& now) {
         return with(now, order.node, state, order.force);
     };
-    const auto next = CO_TRY(change(*seen.catalogue));
-    placement::View then = seen.view;
-    std::ranges::find(then.nodes, order.node, &placement::Node::id)->active = false;
-    for (placement::Group& group : then.groups) {
-        group.wanted = wanted_copies(next, group.id);
-        group.pinned = is_pinned(next, group.id);
-    }
-    std::string stuck = obstacle(then, order.node);
-    if (stuck.empty()) stuck = ring_obstacle_on(next, order.node, seen.nodes_up());
-    if (!stuck.empty() && !order.force)
-        co_return fail(Errc::Conflict, stuck + ". With --force, the order waits for that");
-    if (state == NodeState::Leaving && !order.force && obstacle_to_removal)
-        if (std::string why = obstacle_to_removal(order.node); !why.empty())
-            co_return fail(Errc::Conflict, std::move(why));
     const auto stored = co_await store(change);
     if (stored) log_.info("node " + to_string(order.node) + " is " + std::string(word_of(state)));
     co_return stored;

@@ -6,6 +6,7 @@
 #include "service/cluster/balancer/surveyor.h"
 #include "service/node/identity/join.h"
 #include "wire/admin/nodes.h"
+#include "wire/admin/plan.h"
 #include "wire/admin/replicas.h"
 
 namespace asterias::node {
@@ -28,6 +29,8 @@ public:
     // Errors: NotFound, Conflict (refused, with the way out), and those of
     // ClusterAccess::change_catalogue().
     port::Task<Result<admin::Progress>> apply(NodeChange order);
+    // Checks a Drain or Remove, and changes nothing. Errors: NotFound.
+    port::Task<Result<admin::Plan>> check(NodeChange order);
     // Gives a new node its number. Conflict: asking again does not help.
     port::Task<Result<Joined>> admit(JoinRequest request);
     // Takes the copies of a node whose directory is lost out of their groups. Errors: Conflict (a
@@ -40,6 +43,7 @@ public:
     std::function<std::string(NodeId)> obstacle_to_removal;
 
 private:
+    admin::Plan plan_of(const NodeChange& order, const ClusterView& seen) const;
     port::Task<Result<void>> drain(NodeChange order, const ClusterView& seen);
     port::Task<Result<void>> cancel(NodeId node);
     port::Task<Result<void>> move(NodeChange order, const ClusterView& seen);
