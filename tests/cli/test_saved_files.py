@@ -1,5 +1,5 @@
-"""Commands read passwords, keys, users and settings in the forms in which people save them, and an
-empty file removes nothing."""
+"""Commands read passwords, keys, users and settings in the forms in which people save them, and
+empty settings remove no user."""
 import hashlib
 import signal
 from pathlib import Path
@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 from _cli import USAGE, asterias, told
 from _cluster import run
-from _resp import Error
 from _tap import poll
 from _users import hashed
 from kafka.record.util import calc_crc32c
@@ -89,13 +88,10 @@ def test_a_new_store_has_the_passphrase_that_its_owner_would_type(node):
     assert "empty" in asterias(node, "backup", "other", "--passphrase-file", empty, code=USAGE)
 
 
-def test_an_empty_file_removes_no_user(node):
+def test_no_user_is_lost_to_a_converted_acl_file_or_to_empty_settings(node):
     users = node.call("ACL", "USERS")
     node.call("ACL", "SAVE")
     text = Path("users.acl").read_text()
-    saved("users.acl", b"")
-    with pytest.raises(Error, match="is empty"):
-        node.call("ACL", "LOAD")
     saved("users.acl", FORMS["powershell"](text))
     node.call("ACL", "LOAD")
     saved("node.toml", b"")

@@ -228,7 +228,7 @@ def test_a_half_closed_cluster_keeps_its_secrets_and_waits_for_all_nodes(start_c
     operator, third = Operator(cluster.directory), cluster.nodes[2]
     third.kill()
     refused = operator.tries("secure", "--node", text_of(cluster.nodes[0].http))
-    assert refused.returncode == 5 and "node 3 did not send its key" in refused.stderr
+    assert refused.returncode == 5 and "node 3 does not answer" in refused.stderr
     cluster.revive(third)
     operator.does("secure", "--node", text_of(cluster.nodes[0].http))
     assert b"only a member" in call_answer(third, b"authority")
@@ -368,10 +368,11 @@ def test_closing_does_not_take_away_the_last_administrator(start_cluster):
     guest = node.resp_client()
     guest.call("ACL", "SETUSER", "ops", "on", ">secret", "~*", "+@all", "-acl")
     operator.environment["ASTERIAS_PASSWORD"] = "secret"
-    refused = operator.tries("secure", "--finish", "--node", text_of(node.http), "--user", "ops")
+    finish = ("secure", "--finish", "--node", text_of(node.http), "--user", "ops")
+    refused = operator.tries(*finish)
     assert refused.returncode == 5 and "no administrator" in refused.stderr
     guest.call("ACL", "SETUSER", "ops", "+acl")
-    assert operator.asks("secure", "--finish")["stage"] == "closed"
+    assert operator.asks(*finish)["stage"] == "closed"
 
 
 def test_init_prints_the_ports_that_it_was_given(tmp_path):

@@ -65,10 +65,12 @@ AdminReply check_securing(const AdminTarget& target, const Arguments& arguments)
     const bool finishes = op == "finish" && state.stage != "closed";
     admin::Plan plan;
     for (const admin::NodeSecurity& node : state.nodes)
-        if (node.error && (replaces ? !arguments.flag("force") : is_open || finishes))
+        if (node.error && (replaces ? !arguments.flag("force") : is_open))
             plan.obstacles.push_back(
                 state.lag_of(node) + ". Start that node, or remove it" +
                 (replaces ? ". With --force, it gets the new CA when it is back" : ""));
+        else if (node.error)
+            plan.steps.push_back("wait, because " + state.lag_of(node));
     if (replaces) {
         if (is_open)
             plan.obstacles.emplace_back("this cluster is not secured. Run asterias secure first");

@@ -254,11 +254,6 @@ port::Task<Result<size_t>> UserKeeper::carry_out(Order order) {
     if (order.what == Order::What::Load) {
         if (path.empty()) co_return fail(Errc::InvalidArgument, kNoAclFile);
         auto read = CO_TRY(co_await off_loop([&path] { return read_acl_file(path); }));
-        if (read.edits.empty() && !parts_.guard.directory()->table().users.empty())
-            co_return fail(
-                Errc::InvalidArgument,
-                "nothing was changed, because " + path +
-                    " is empty. To remove all other users, leave a line for one user in it");
         order.change = std::move(read);
     }
     co_return co_await change(std::move(order.actor), std::move(order.change));
