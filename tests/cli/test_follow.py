@@ -3,6 +3,7 @@ import contextlib
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 
@@ -11,7 +12,7 @@ import pytest
 from _background import beside
 from _cli import USAGE
 from _cluster import ASTERIAS, HOST, free_ports, run
-from _rdb import LARGE, SAMPLE, fill, relay
+from _rdb import LARGE, SAMPLE, fill, relay, transfer
 from _redis_server import redis_server
 from _resp import Error, Resp, send
 from _tap import poll
@@ -19,6 +20,7 @@ from _tap import poll
 pytestmark = pytest.mark.cluster(nodes=1)
 ONE_NODE_TWO_KEYSPACES = pytest.mark.cluster(nodes=1, keyspaces=["cart"])
 DATABASES = (0, 1, 15)
+MARK = re.compile(rb"asterias-follow(-shard-\d+)?$")
 LIBRARY = "#!lua name={0}\nredis.register_function('{0}', function() return '{0}' end)"
 
 
@@ -47,7 +49,7 @@ def content(address):
         def ask_all(commands, database=database):
             return send(address, [("SELECT", database), *commands])[1:]
 
-        keys = [key for key in ask_all([("KEYS", "*")])[0] if not key.endswith(b"asterias-follow")]
+        keys = [key for key in ask_all([("KEYS", "*")])[0] if not MARK.search(key)]
         kinds = ask_all(("TYPE", key) for key in keys)
         reads = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"]}
         reads |= {"hash": ["HGETALL"], "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "stream": ["XLEN"]}
@@ -459,6 +461,99 @@ def test_a_redis_with_tls_and_users_is_copied_once(cluster, start_redis, pki):
     done = run(*words, env={**os.environ, "ASTERIAS_SOURCE_PASSWORD": "secret"})
     assert (done.returncode, done.stderr) == (0, "")
     assert_equal_content(cluster, redis)
+
+
+def test_the_end_counts_both_sides_and_names_what_is_left_out(cluster, redis, follow):
+    send(redis, [("MSET", "kept", 1, "lost", 1), ("ACL", "SETUSER", "ann")])
+    importer = follow(redis).following()
+    call(cluster.nodes[0].resp, "DEL", "lost")
+    result = importer.stop(4)
+    assert [one["key"] for one in result["problems"]] == ["lost"]
+    assert "left out: the users ann" in result["log"]
+
+
+class RedisCluster:
+    """Two primaries with half of the slots each, and a replica of the first."""
+
+    def __init__(self, start_redis):
+        options = "--cluster-enabled", "yes", "--cluster-node-timeout", 3000, "--cluster-port"
+        buses = free_ports(3)
+        self.nodes = [start_redis(*options, bus) for bus in buses]
+        self.ids = [call(node, "CLUSTER", "MYID") for node in self.nodes]
+        for at, node in enumerate(self.nodes):
+            call(node, "CLUSTER", "SET-CONFIG-EPOCH", at + 1)
+            if at < 2:
+                call(node, "CLUSTER", "ADDSLOTSRANGE", 8192 * at, 8192 * at + 8191)
+            for other, bus in zip(self.nodes[:at], buses):
+                call(node, "CLUSTER", "MEET", *other, bus)
+        for node in self.nodes:
+            poll(lambda at=node: b"state:ok" in call(at, "CLUSTER", "INFO"), 30, "Redis Cluster")
+        call(self.nodes[2], "CLUSTER", "REPLICATE", self.ids[0])
+
+    def write(self, commands):
+        """A node refuses the commands for the slots of the others."""
+        replies = zip(*(send(node, commands) for node in self.nodes))
+        assert all(any(not isinstance(one, Error) for one in three) for three in replies)
+
+
+@ONE_NODE_TWO_KEYSPACES
+def test_a_redis_cluster_is_moved_whole_through_a_failover_and_a_resharding(
+    cluster, start_redis, follow
+):
+    redis, node = RedisCluster(start_redis), cluster.nodes[0].resp
+    first, second, replica = redis.nodes
+    keys = [f"{prefix}{number}" for prefix in ("", "cart:") for number in range(50)]
+    counts = [("INCR", key) for key in keys]
+
+    def once(*options, code=0):
+        return transfer("import", url_of(second), [node], *options, code=code)
+
+    redis.write(counts)
+    call(first, "FUNCTION", "LOAD", LIBRARY.format("lib"))
+    assert once("--compare", code=4)["differences"] == 101
+    assert once()["imported"] == once("--compare")["compared"] == 100
+
+    # One shard's obstacle is found before any key is deleted.
+    assert "--replace" in follow(second).result(5)["error"]
+    redis.write([("SETBIT", "large", 2**27, 1)])
+    assert "cannot be copied" in follow(second, "--replace").result(5)["error"]
+    redis.write([("DEL", "large")])
+    assert once("--compare")["equal"]
+
+    importer = follow(second, "--replace").await_text("following the writes", 2)
+    redis.write(counts)
+    importer.kill()
+    redis.write([*counts, *(("EXPIRE", key, 9000) for key in keys)])
+    importer = follow(second).await_text("resuming at", 2)
+    poll(lambda: b"link_status:up" in call(replica, "INFO"), 30, "the replica")
+    poll(lambda: all(b"slave" in call(n, "CLUSTER", "NODES") for n in redis.nodes), 30, "its role")
+    call(replica, "CLUSTER", "FAILOVER")
+    importer.await_text("following the writes", 3)
+    redis.write(counts)
+    assert importer.stop().items() >= {"copies": 0, "shards": 2, "counted": True}.items()
+    assert call(node, "MGET", *keys) == 100 * [b"4"]
+
+    importer = follow(second).await_text("resuming at", 2)
+    call(second, "FLUSHALL")
+    poll(lambda: call(node, "DBSIZE") == call(replica, "DBSIZE"), 30, "the flush of one shard")
+    key = call(replica, "RANDOMKEY")
+    slot = "CLUSTER", "SETSLOT", call(replica, "CLUSTER", "KEYSLOT", key)
+    call(second, *slot, "IMPORTING", redis.ids[2])
+    call(replica, *slot, "MIGRATING", redis.ids[1])
+    call(replica, "MIGRATE", *second, key, 0, 30_000)
+    for result in importer.result(5), once(code=5):
+        assert "slots of the Redis Cluster are changing" in result["error"]
+    for primary in second, replica:
+        call(primary, *slot, "NODE", redis.ids[1])
+    assert follow(second).await_text("following the writes", 2).stop()["copies"] == 2
+    assert once("--compare")["equal"] and call(node, "GET", key) == b"4"
+
+
+def test_a_file_with_fewer_keys_than_it_announces_is_not_complete(cluster, tmp_path):
+    head, key, end = b"REDIS0009\xfe\0\xfb\x02\0", b"\0\x01k\x01v", b"\xff" + bytes(8)
+    (file := tmp_path / "dump.rdb").write_bytes(head + key + end)
+    (problem,) = transfer("import", file, [cluster.nodes[0].resp], code=4)["problems"]
+    assert "counts 2 keys, but has delivered only 1" in problem["reason"]
 
 
 def test_a_wrong_source_is_named_at_once(cluster, follow):

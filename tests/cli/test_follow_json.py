@@ -52,6 +52,7 @@ class Primary(socketserver.StreamRequestHandler):
             return f"+FULLRESYNC {HISTORY} 0\r\n${len(SNAPSHOT)}\r\n".encode() + SNAPSHOT + STREAM
         if words[0] == b"INFO":
             info = f"master_replid:{HISTORY}\r\nmaster_repl_offset:{len(STREAM)}\r\n"
+            info += "db0:keys=2,expires=0\r\n"
             return f"${len(info)}\r\n{info}\r\n".encode()
         return b"" if words[:2] == [b"REPLCONF", b"ACK"] else b"+OK\r\n"
 

@@ -22,6 +22,7 @@ constexpr int kFurtherReadings = 4;
 constexpr Duration kBetweenReadings = milliseconds(200);
 // Before version 7, Redis reports and replicates most deadlines as durations.
 constexpr int64_t kDeadlineToleranceMs = 1000;
+const Link::Command kListLibraries = {"FUNCTION", "LIST", "WITHCODE"};
 
 // What one side has under a key.
 struct Content {
@@ -65,14 +66,17 @@ std::map<std::string, std::string> libraries_in(const resp::Value& list) {
 
 class Comparison {
 public:
-    Comparison(Source& source, Link& link, const Caller& caller, Ledger& ledger)
-        : source_(source), link_(link), target_(link, caller), ledger_(ledger) {}
+    Comparison(Shards& shards, Link& link, const Caller& caller, Ledger& ledger)
+        : shards_(shards), link_(link), target_(link, caller), ledger_(ledger) {}
 
     Result<Summary> run() {
-        TRY(compare_libraries());
-        TRY(walk_redis());
-        TRY(walk_cluster());
-        TRY(settle());
+        auto ours = libraries_in(TRY(link_.ask(kListLibraries)));
+        const auto theirs = TRY(compare_libraries(ours, true));
+        for (const std::string& name : theirs)
+            ours.erase(name);
+        for (const auto& [name, code] : ours)
+            TRY(list_library(name));
+        TRY(compare_keys());
         std::string sentence = "Compared " + keys_text(compared_) + " of Redis, and found " +
                                count_text(ledger_.problems(), "difference") + ".";
         if (is_full()) sentence += " The comparison stopped there (import-differences-max).";
@@ -82,31 +86,83 @@ public:
                                                 .add("differences", ledger_.problems())};
     }
 
+    Result<std::optional<uint64_t>> count() {
+        const auto libraries = libraries_in(TRY(link_.ask(kListLibraries)));
+        TRY(compare_libraries(libraries, false));
+        std::vector<Source::Count> theirs;
+        for (size_t shard = 0; shard < shards_.size(); ++shard) {
+            const auto count = TRY(shards_.primary(shard).count());
+            if (!count) return std::nullopt;
+            theirs.push_back(*count);
+        }
+        Progress progress("counting", 0);
+        std::vector<uint64_t> ours(shards_.size());
+        uint64_t total = 0;
+        for (uint64_t database = 0; database < link_.cluster().databases; ++database)
+            for (std::optional<std::string> cursor = "0"; cursor;) {
+                const auto names = TRY(target_.scan(database, cursor));
+                for (const KeyName& name : names)
+                    ++ours[shards_.index_of(name.key)];
+                progress.show(0, total += names.size());
+            }
+        for (size_t shard = 0; shard < shards_.size(); ++shard)
+            if (ours[shard] < theirs[shard].lasting || ours[shard] > theirs[shard].keys) {
+                TRY(compare_keys());
+                break;
+            }
+        return total;
+    }
+
 private:
     bool is_full() const { return ledger_.problems() >= kDifferencesMax; }
 
-    Result<> compare_libraries() {
-        const Link::Command list = {"FUNCTION", "LIST", "WITHCODE"};
-        const auto replies = TRY(source_.ask_all({list}));
-        if (errors::is(replies[0], errors::NoPerm)) return source_.refused(replies[0].text.view());
-        auto theirs = libraries_in(replies[0]), ours = libraries_in(TRY(link_.ask(list)));
-        for (const auto& [name, code] : ours)
-            theirs.try_emplace(name);
-        for (const auto& [name, code] : theirs)
-            if (ours[name] != code)
-                TRY(ledger_.add({std::nullopt, "", "the function library " + name + " differs"}));
-        return {};
+    Result<> list_library(const std::string& name) {
+        return ledger_.add({std::nullopt, "", "the function library " + name + " differs"});
     }
 
-    Result<> walk_redis() {
-        const auto databases = databases_in(TRY(source_.demand({"INFO", "keyspace"})).text.view());
-        uint64_t total = 0;
+    // Returns the names of the libraries of all shards.
+    Result<std::set<std::string>> compare_libraries(const std::map<std::string, std::string>& ours,
+                                                    bool needs_right) {
+        std::set<std::string> names, listed;
+        for (size_t shard = 0; shard < shards_.size(); ++shard) {
+            Source& source = shards_.primary(shard);
+            const auto replies = TRY(source.ask_all({kListLibraries}));
+            if (needs_right && errors::is(replies[0], errors::NoPerm))
+                return source.refused(replies[0].text.view());
+            for (const auto& [name, code] : libraries_in(replies[0])) {
+                names.insert(name);
+                if ((!ours.contains(name) || ours.at(name) != code) && listed.insert(name).second)
+                    TRY(list_library(name));
+            }
+        }
+        return names;
+    }
+
+    Result<> compare_keys() {
+        for (size_t shard = 0; shard < shards_.size(); ++shard)
+            TRY(walk_redis(shards_.primary(shard)));
+        TRY(walk_cluster());
+        TRY(settle());
+        return shards_.refresh();
+    }
+
+    std::map<size_t, std::vector<KeyName>> by_shard(std::span<const KeyName> names) const {
+        std::map<size_t, std::vector<KeyName>> divided;
+        for (const KeyName& name : names)
+            divided[shards_.index_of(name.key)].push_back(name);
+        return divided;
+    }
+
+    Result<> walk_redis(Source& source) {
+        auto databases = databases_in(TRY(source.demand({"INFO", "keyspace"})).text.view());
+        databases.try_emplace(0);  // a proxy may list no database
+        uint64_t total = compared_;
         for (const auto& [database, keys] : databases)
             total += keys;
         Progress progress("comparing", total);
         for (const auto& [database, keys] : databases) {
             for (std::string cursor = "0"; !is_full();) {
-                const auto names = TRY(scan_page(source_, database, cursor));
+                const auto names = TRY(scan_page(source, database, cursor));
                 TRY(check(names));
                 compared_ += names.size();
                 progress.show(compared_, compared_);
@@ -133,13 +189,15 @@ private:
     // Requires: the keys are of one database.
     Result<std::vector<KeyName>> missing_in_redis(const std::vector<KeyName>& names) {
         if (names.empty() || !TRY(has_database(names[0].database))) return names;
-        std::vector<Source::Command> commands = {{"SELECT", std::to_string(names[0].database)}};
-        for (const KeyName& name : names)
-            commands.push_back({"EXISTS", name.key});
-        const auto replies = TRY(source_.ask_all(commands));
         std::vector<KeyName> missing;
-        for (size_t i = 0; i < names.size(); ++i)
-            if (replies[i + 1].integer == 0) missing.push_back(names[i]);
+        for (const auto& [shard, own] : by_shard(names)) {
+            std::vector<Source::Command> commands = {{"SELECT", std::to_string(own[0].database)}};
+            for (const KeyName& name : own)
+                commands.push_back({"EXISTS", name.key});
+            const auto replies = TRY(shards_.primary(shard).ask_all(commands));
+            for (size_t i = 0; i < own.size(); ++i)
+                if (replies[i + 1].integer == 0) missing.push_back(own[i]);
+        }
         return missing;
     }
 
@@ -147,7 +205,7 @@ private:
         if (const auto known = has_database_.find(database); known != has_database_.end())
             return known->second;
         const auto replies =
-            TRY(source_.ask_all({Source::Command{"SELECT", std::to_string(database)}}));
+            TRY(shards_.primary(0).ask_all({Source::Command{"SELECT", std::to_string(database)}}));
         return has_database_[database] = !replies[0].is_error();
     }
 
@@ -206,11 +264,17 @@ private:
     Result<Contents> read_redis(std::span<const KeyName> names, int64_t now_ms) {
         Contents contents;
         if (!TRY(has_database(names[0].database))) return contents;
-        const Moment moment = TRY(dump_at_once(source_, names));
+        const auto add = [&](const Moment& moment) { return read_dump(moment, now_ms, contents); };
+        for (const auto& [shard, own] : by_shard(names))
+            TRY(dump_keys(shards_.primary(shard), own, add));
+        return contents;
+    }
+
+    Result<> read_dump(const Moment& moment, int64_t now_ms, Contents& contents) const {
         rdb::FileReader reader = reader_of(moment.file);
         while (true) {
             const auto key = TRY(reader.next());
-            if (!key) return contents;
+            if (!key) return {};
             Digest digest(key->type, now_ms);
             const char* reason = obstacle(*key, link_.cluster());
             if (!TRY(reader.value(adding_to(digest)))) reason = kValueTooLong;
@@ -248,7 +312,7 @@ private:
         };
     }
 
-    Source& source_;
+    Shards& shards_;
     Link& link_;
     Target target_;
     Ledger& ledger_;
@@ -260,13 +324,18 @@ private:
 
 }  // namespace
 
-Result<int> compare(Source& source, Link& link, const Caller& caller) {
+Result<int> compare(Shards& shards, Link& link, const Caller& caller) {
     TRY(check_all_databases_served(link));
     auto scratch = TRY(scratch_file());
     Ledger ledger(std::move(scratch), "");
-    const Summary summary = TRY(Comparison(source, link, caller, ledger).run());
+    const Summary summary = TRY(Comparison(shards, link, caller, ledger).run());
     TRY(print_result(caller, ledger, summary));
     return ledger.problems() == 0 ? kDone : kCheckFailed;
+}
+
+Result<std::optional<uint64_t>> count_both(Shards& shards, Link& link, const Caller& caller,
+                                           Ledger& ledger) {
+    return Comparison(shards, link, caller, ledger).count();
 }
 
 }  // namespace asterias::app::follow

@@ -1,14 +1,15 @@
-// Any text as the URL of a Redis, as a mark, and as commands of the stream, one on each line.
+// Any text as the URL of a Redis, as a mark, as a list of nodes, and as commands of the stream.
 #include <cstdlib>
 #include <ranges>
 
-#include "tool/follow/source.h"
+#include "tool/follow/shards.h"
 #include "tool/follow/steps.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     using namespace asterias::app;
     const std::string text(reinterpret_cast<const char*>(bytes), size);
     (void)follow::RedisUrl::parse("redis://" + text);
+    (void)follow::NodeList::parse(text, {"host", 1}, size % 2 == 0);
     if (const auto mark = follow::Mark::parse(text); mark && mark->text() != text) std::abort();
     const Link::Cluster cluster{
         .databases = 4, .key_bytes_max = 20, .value_bytes_max = 40, .keyspaces = {"k"}};

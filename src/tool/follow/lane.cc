@@ -51,12 +51,8 @@ std::unexpected<Error> stopped_at(const Link::Cluster& cluster, const std::strin
                     std::to_string(cluster.databases - 1) + ", and restart with --replace.");
 }
 
-Lane::Lane(Link& link, const Caller& caller, const std::string& prefix, uint64_t run)
-    : link_(link),
-      caller_(caller),
-      key_(prefix + std::string(kMarkKey)),
-      run_(run),
-      doubts_(key_ + "-doubts") {}
+Lane::Lane(Link& link, const Caller& caller, std::string key, uint64_t run)
+    : link_(link), caller_(caller), key_(std::move(key)), run_(run), doubts_(key_ + "-doubts") {}
 
 bool Lane::owns(const KeyName& name) const {
     return name.database == home() && (name.key == key_ || name.key == doubts_.hash());

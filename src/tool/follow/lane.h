@@ -15,11 +15,13 @@ namespace asterias::app::follow {
 
 // The key of the progress mark, in the last database. Outside `default`, its prefix is "NAME:".
 inline constexpr std::string_view kMarkKey = "asterias-follow";
+// The marks of a shard of a Redis Cluster end with this text and the shard's number.
+inline constexpr std::string_view kShardSuffix = "-shard-";
 
 class Lane {
 public:
-    // `link` and `caller` must outlive the lane. `prefix` is the key prefix of the keyspace.
-    Lane(Link& link, const Caller& caller, const std::string& prefix, uint64_t run);
+    // `link` and `caller` must outlive the lane. `key` is that of the progress mark.
+    Lane(Link& link, const Caller& caller, std::string key, uint64_t run);
 
     // Takes the place of an earlier importer, and returns false if there was none.
     Result<bool> take_over();

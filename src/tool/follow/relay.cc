@@ -2,7 +2,6 @@
 
 #include "client/console/text.h"
 #include "tool/follow/snapshot.h"
-#include "tool/follow/source_dump.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::app::follow {
@@ -123,6 +122,8 @@ Result<> Relay::take(psync::Command command) {
 Result<> Relay::perform_alone(const Plan& plan) {
     Link& link = target_.link();
     if (plan.kind == Plan::Kind::Flush) return target_.flush(plan.database, never_stops);
+    if (plan.name == "RESTORE-ASKING" || plan.name == "TRIMSLOTS" || plan.name == "CLUSTER")
+        return slots_moved(source_.name() + " has run " + plan.name);
     if (plan.kind == Plan::Kind::Refused)
         return stopped_at(link.cluster(), plan.name, "", plan.reason);
     const auto reply = TRY(link.ask(plan.words));
@@ -140,12 +141,20 @@ Result<> Relay::apply() {
 Result<> Relay::settle_doubts() {
     const std::vector<KeyName> names = target_.some_doubts(kSettledAtOnce);
     if (names.empty()) return {};
-    auto dumped = dump_at_once(source_, names);
-    if (!dumped && dumped.error().code == Errc::Conflict)
-        dumped.error().context += "\nThe key " + cut(shown(names[0].key), 200) +
-                                  " must be copied again. Allow MULTI, EXEC, INFO, TIME, SELECT, "
-                                  "DUMP and PEXPIRETIME in Redis, and restart.";
-    const Moment moment = TRY(std::move(dumped));
+    bool is_dumped = false;
+    auto settled = dump_keys(source_, names, [&](const Moment& moment) {
+        is_dumped = true;
+        return settle(moment);
+    });
+    if (!settled && !is_dumped && settled.error().code == Errc::Conflict)
+        settled.error().context += "\nThe key " + cut(shown(names[0].key), 200) +
+                                   " must be copied again. Allow MULTI, EXEC, INFO, TIME, SELECT, "
+                                   "DUMP and PEXPIRETIME in Redis, and restart.";
+    return settled;
+}
+
+Result<> Relay::settle(const Moment& moment) {
+    const std::vector<KeyName>& names = moment.names;
     if (moment.history != read_.history || moment.offset < read_.offset)
         return source_.lost("its replication ID has changed");
     TRY(check_snapshot(moment.file, target_.link(),

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "tool/follow/replication.h"
+#include "tool/follow/source_dump.h"
 #include "tool/follow/target.h"
 #include "tool/transfer/transfer_report.h"
 
@@ -47,6 +48,7 @@ private:
     Result<> reach_present();
     Result<> reach_received();
     Result<> settle_doubts();
+    Result<> settle(const Moment& moment);
     void show_progress();
 
     Source& source_;

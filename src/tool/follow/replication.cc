@@ -10,6 +10,7 @@ namespace {
 
 constexpr Duration kMoment = milliseconds(50);
 constexpr Duration kBetweenSignsOfLife = seconds(1);
+constexpr const char* kValkeyVersion = "9.1.0";  // the newest whose snapshots wire/rdb reads
 
 }  // namespace
 
@@ -81,9 +82,13 @@ Result<> Replication::greet(const Bookmark& from) {
     // Stop if REPLCONF is refused, because a replica needs it to acknowledge writes.
     answer_line_ = TRY(ask({"REPLCONF", "capa", "eof", "capa", "psync2"}));
     const bool resumes = !from.history.empty();
-    if (!answer_line_.starts_with('-'))
+    if (!answer_line_.starts_with('-')) {
+        // Valkey otherwise sends an old format, and gives up at a hash field with a TTL. Redis
+        // answers with an error, which does no harm.
+        TRY(ask({"REPLCONF", "version", kValkeyVersion}));
         answer_line_ = TRY(ask({"PSYNC", resumes ? from.history : "?",
                                 resumes ? std::to_string(from.offset + 1) : "-1"}));
+    }
     answer_ = TRY(psync::parse_answer(answer_line_));
     answer_line_.erase(0, 1);
     if (answer_.kind == NotYet || errors::is(answer_line_, errors::NoAuth))

@@ -5,6 +5,7 @@
 #include "client/console/text.h"
 #include "client/endpoints.h"
 #include "client/login.h"
+#include "client/reply_map.h"
 #include "proto/psync/handshake.h"
 #include "tool/transfer/transfer_link.h"
 #include "wire/errors/kinds.h"
@@ -71,13 +72,34 @@ Result<Source> Source::make(std::string_view url, AccessOptions options, const C
     return Source(std::move(parsed.address), std::move(access));
 }
 
+Source Source::at(port::Address address) const {
+    Source other(std::move(address), access_);
+    other.is_of_cluster_ = is_of_cluster_;
+    return other;
+}
+
+// Redis 5 has no HELLO. A later version may deny INFO to the user, but never HELLO.
+Result<> Source::learn_mode() {
+    const auto info = TRY(ask_all({Command{"INFO", "server"}}));
+    std::string mode(info_field(info[0].text.view(), "redis_mode"));
+    mode += info_field(info[0].text.view(), "server_mode");  // Valkey's name
+    if (mode.empty()) mode = text_in(TRY(ask_all({Command{"HELLO", "2"}})).front(), "mode");
+    is_of_cluster_ = mode == "cluster";
+    if (mode != "sentinel") return {};
+    return fail(Errc::InvalidArgument, name() +
+                                           " is a Sentinel, which has no keys. Name the primary "
+                                           "that SENTINEL MASTERS shows");
+}
+
 std::unexpected<Error> Source::lost(const std::string& why) const {
     return fail(kSourceLost, "Redis at " + (why.starts_with(name()) ? why : name() + ": " + why));
 }
 
 std::unexpected<Error> Source::refused(std::string_view reply) const {
     const auto answer = psync::parse_answer("-" + std::string(reply));
-    if (answer->kind == psync::Answer::Kind::NotYet) return lost(shown(reply));
+    if (answer->kind == psync::Answer::Kind::NotYet ||
+        errors::is(reply, errors::Moved, errors::ClusterDown))
+        return lost(shown(reply));
     std::string text = "Redis at " + name() + " refused: " + shown(reply);
     if (errors::is(reply, errors::NoAuth, errors::WrongPass))
         text +=
@@ -134,6 +156,19 @@ Result<resp::Value> Source::demand(const Command& command) {
 Result<std::optional<uint64_t>> Source::offset() {
     const auto replies = TRY(ask_all({Command{"INFO", "replication"}}));
     return psync::parse_count(info_field(replies[0].text.view(), "master_repl_offset"));
+}
+
+// A node of Asterias only estimates these numbers.
+Result<std::optional<Source::Count>> Source::count() {
+    const auto info = TRY(ask_all({Command{"INFO", "keyspace"}, Command{"INFO", "replication"}}));
+    if (info[0].is_error() || !cluster_in_info(info[1].text.view()).empty()) return std::nullopt;
+    Count count;
+    for (const auto& [database, keys] : databases_in(info[0].text.view()))
+        count.keys += keys;
+    count.lasting = count.keys;
+    for (const auto& [database, keys] : databases_in(info[0].text.view(), ",expires="))
+        count.lasting -= std::min(keys, count.lasting);
+    return count;
 }
 
 Result<std::string> Source::cluster_id() {

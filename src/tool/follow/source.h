@@ -33,6 +33,14 @@ public:
     // Does not connect. Errors: InvalidArgument.
     static Result<Source> make(std::string_view url, AccessOptions options, const Caller& caller);
     std::string name() const { return address_.describe(); }
+    const port::Address& address() const { return address_; }
+    bool has_tls() const { return access_.tls != nullptr; }
+    // Returns another node of the same Redis, with the same login.
+    Source at(port::Address address) const;
+
+    // Finds out whether the server is a node of a Redis Cluster. Fails for a Sentinel.
+    Result<> learn_mode();
+    bool is_of_cluster() const { return is_of_cluster_; }
 
     // For commands that may be sent twice. The replies may be errors.
     Result<std::vector<resp::Value>> ask_all(const std::vector<Command>& commands);
@@ -40,6 +48,13 @@ public:
     Result<resp::Value> demand(const Command& command);
     // The offset of its newest write, or nothing if Redis does not tell it.
     Result<std::optional<uint64_t>> offset();
+    struct Count {
+        uint64_t keys = 0;     // in all databases, with expired keys that are not deleted yet
+        uint64_t lasting = 0;  // the keys without a TTL
+        bool operator==(const Count&) const = default;
+    };
+    // Returns nothing if the server reports no exact numbers to this user.
+    Result<std::optional<Count>> count();
     // As Link::Cluster::id if it is a node of Asterias.
     Result<std::string> cluster_id();
 
@@ -58,6 +73,7 @@ private:
 
     port::Address address_;
     Access access_;
+    bool is_of_cluster_ = false;
     std::optional<RespClient> client_;
 };
 

@@ -4,10 +4,12 @@
 
 #include "client/console/text.h"
 #include "client/endpoints.h"
+#include "core/store/slot.h"
 #include "proto/psync/handshake.h"
 #include "tool/rdb/import.h"
 #include "tool/transfer/transfer_link.h"
 #include "tool/transfer/transfer_report.h"
+#include "wire/errors/kinds.h"
 #include "wire/rdb/output.h"
 
 namespace asterias::app::follow {
@@ -23,9 +25,9 @@ class Dumper {
 public:
     static Result<Dumper> make(Source& source) {
         const auto replies = TRY(source.ask_all({Command{"PEXPIRETIME", "asterias-follow"}}));
-        auto file = TRY(scratch_file());
-        rdb::write_header(file.tail(), rdb::kRedis5);
-        return Dumper(source, std::move(file), !replies[0].is_error());
+        auto file = TRY(empty_file());
+        return Dumper(source, std::move(file),
+                      !replies[0].is_error() || errors::is(replies[0], errors::Moved));
     }
 
     // Appends three commands for the key. Pass their replies to add().
@@ -65,15 +67,29 @@ public:
         return file_.spill();
     }
 
+    void announce(uint64_t keys) {
+        file_.tail().u8(std::to_underlying(rdb::Opcode::DatabaseSizes));
+        rdb::write_length(file_.tail(), keys);
+        rdb::write_length(file_.tail(), 0);
+    }
+
+    // Later keys go into a new file.
     Result<TransferFile> finish() {
         file_.tail().u8(std::to_underlying(rdb::Opcode::End)).u64(0);
         wire::Writer header;
         rdb::write_header(header, version_);
         TRY(file_.overwrite(0, header.view()));
-        return std::move(file_);
+        auto next = TRY(empty_file());
+        return std::exchange(file_, std::move(next));
     }
 
 private:
+    static Result<TransferFile> empty_file() {
+        auto file = TRY(scratch_file());
+        rdb::write_header(file.tail(), rdb::kRedis5);
+        return file;
+    }
+
     Dumper(Source& source, TransferFile file, bool tells_deadlines)
         : source_(source), file_(std::move(file)), tells_deadlines_(tells_deadlines) {}
 
@@ -103,10 +119,12 @@ std::string scan_warning(std::string_view refusal) {
            "), so its keys are copied once, by SCAN. Writes made meanwhile may be missing";
 }
 
-Result<TransferFile> scan_all(Source& source, const StopAsked& stop_asked) {
+Result<TransferFile> scan_all(Source& source, const Caller& caller, const StopAsked& stop_asked) {
     auto dumper = TRY(Dumper::make(source));
     const auto info = TRY(source.demand({"INFO", "keyspace"}));
-    const auto databases = databases_in(info.text.view());
+    const auto counted = TRY(source.count());
+    auto databases = databases_in(info.text.view());
+    databases.try_emplace(0);  // a proxy may list no database
     uint64_t total = 0, done = 0;
     for (const auto& [database, keys] : databases)
         total += keys;
@@ -128,25 +146,48 @@ Result<TransferFile> scan_all(Source& source, const StopAsked& stop_asked) {
     const auto functions = TRY(source.ask_all({Command{"FUNCTION", "DUMP"}}));
     const std::string_view payload = functions[0].text.view();
     if (!functions[0].is_error() && payload.size() > kFooterBytes) TRY(dumper.add_payload(payload));
+    if (errors::is(functions[0], errors::NoPerm))
+        caller.tell("left out: the function libraries, because the user may not run FUNCTION DUMP");
+    if (counted && counted == TRY(source.count())) dumper.announce(counted->lasting);
     return dumper.finish();
 }
 
-Result<Moment> dump_at_once(Source& source, std::span<const KeyName> keys) {
+Result<> dump_keys(Source& source, std::span<const KeyName> keys,
+                   const std::function<Result<>(const Moment&)>& visit) {
     auto dumper = TRY(Dumper::make(source));
-    std::vector<Command> commands = {{"MULTI"}, {"INFO", "replication"}, {"TIME"}};
+    std::map<uint32_t, std::vector<KeyName>> transactions;
     for (const KeyName& name : keys)
-        dumper.ask(name, commands);
-    commands.push_back({"EXEC"});
+        transactions[source.is_of_cluster() ? kv::slot_of(name.key) : 0].push_back(name);
+    std::vector<Command> commands;
+    std::vector<size_t> ends;
+    ends.reserve(transactions.size());
+    for (const auto& [slot, names] : transactions) {
+        commands.insert(commands.end(), {{"MULTI"}, {"INFO", "replication"}, {"TIME"}});
+        for (const KeyName& name : names)
+            dumper.ask(name, commands);
+        ends.push_back(commands.size());
+        commands.push_back({"EXEC"});
+    }
     const auto replies = TRY(source.ask_all(commands));
     for (const resp::Value& reply : replies)
         if (reply.is_error()) return source.refused(reply.text.view());
-    const std::span<const resp::Value> results = replies.back().items;
-    if (results.empty()) return source.refused("its transaction has no replies");
-    TRY(dumper.add(keys, results.subspan(1)));
-    const std::string_view info = results[0].text.view();
-    auto file = TRY(dumper.finish());
-    return Moment{std::move(file), std::string(info_field(info, "master_replid")),
-                  psync::parse_count(info_field(info, "master_repl_offset")).value_or(0)};
+    for (const size_t end : ends)
+        if (replies[end].items.empty()) return source.refused("its transaction has no replies");
+    const auto place_of = [&](size_t i) {
+        const std::string_view info = replies[ends[i]].items[0].text.view();
+        return std::pair(std::string(info_field(info, "master_replid")),
+                         psync::parse_count(info_field(info, "master_repl_offset")).value_or(0));
+    };
+    std::vector<KeyName> together;
+    for (size_t i = 0; const auto& [slot, names] : transactions) {
+        TRY(dumper.add(names, std::span(replies[ends[i]].items).subspan(1)));
+        together.insert(together.end(), names.begin(), names.end());
+        const auto place = place_of(i++);
+        if (i < ends.size() && place_of(i) == place) continue;
+        auto file = TRY(dumper.finish());
+        TRY(visit({std::exchange(together, {}), std::move(file), place.first, place.second}));
+    }
+    return {};
 }
 
 }  // namespace asterias::app::follow

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <random>
 
+#include "base/ascii.h"
 #include "wire/errors/kinds.h"
 #include "wire/rdb/format.h"
 
@@ -15,12 +16,19 @@ Step step_on(const Link::Cluster& cluster, const KeyName& name, Link::Command wo
             .written = {name}};
 }
 
-Target::Target(Link& link, const Caller& caller) : link_(link) {
+Target::Target(Link& link, const Caller& caller, const std::string& suffix) : link_(link) {
     std::random_device random;
     const uint64_t run = uint64_t{random()} << 32 | random();
-    lanes_.emplace_back(link, caller, "", run);
+    const std::string key = std::string(kMarkKey) + suffix;
+    lanes_.emplace_back(link, caller, key, run);
     for (const std::string& name : link.cluster().keyspaces)
-        lanes_.emplace_back(link, caller, name + ":", run);
+        lanes_.emplace_back(link, caller, name + ":" + key, run);
+}
+
+Target::Target(Link& link, const Caller& caller, const Shards& shards, size_t index)
+    : Target(link, caller,
+             shards.is_cluster() ? std::string(kShardSuffix) + std::to_string(index + 1) : "") {
+    if (shards.is_cluster()) shard_ = shards[index];
 }
 
 uint64_t Target::layout() const {
@@ -56,7 +64,25 @@ bool Target::is_ahead() const {
     });
 }
 
+bool Target::is_mark(const KeyName& name) const {
+    if (name.database != link_.cluster().databases - 1) return false;
+    std::string_view key = name.key;
+    if (lane_of(link_.cluster(), key) != 0) key.remove_prefix(key.find(':') + 1);
+    return take_prefix(key, kMarkKey) &&
+           (key.empty() || key == "-doubts" || key.starts_with(kShardSuffix));
+}
+
 Result<std::vector<KeyName>> Target::scan(uint64_t database, std::optional<std::string>& cursor) {
+    auto names = TRY(scan_with_marks(database, cursor));
+    std::erase_if(names, [this](const KeyName& name) {
+        return is_mark(name) || (shard_ && !shard_->has(name.key));
+    });
+    return names;
+}
+
+// Leaves out only the marks of this Target.
+Result<std::vector<KeyName>> Target::scan_with_marks(uint64_t database,
+                                                     std::optional<std::string>& cursor) {
     link_.select(database);
     const auto page = TRY(link_.ask({"SCAN", *cursor, "COUNT", "1000"}));
     std::vector<KeyName> names;
@@ -82,16 +108,39 @@ Result<bool> Target::has_keys() {
     return false;
 }
 
+Result<> Target::check_may_replace(const std::string& followed, const std::string& source) {
+    if (followed == source || !TRY(has_keys())) return {};
+    return fail(Errc::Conflict,
+                (followed.empty() ? "the cluster has keys already"
+                                  : "the cluster holds a copy of the Redis at " + followed) +
+                    ", and --follow makes it equal to the Redis at " + source +
+                    ". Add --replace to delete all keys of the cluster");
+}
+
 // Resets `default` first, because that invalidates the progress marks of all keyspaces.
-Result<> Target::start_anew(const std::string& source, const StopAsked& stop_asked) {
+Result<> Target::start_empty(const std::string& source) {
     for (Lane& lane : lanes_)
         TRY(lane.start_anew({.layout = layout(), .source = source}));
     has_all_marks_ = true;
+    return {};
+}
+
+Result<> Target::start_anew(const std::string& source, const StopAsked& stop_asked) {
+    TRY(start_empty(source));
     return flush(std::nullopt, stop_asked);
+}
+
+Result<> Target::delete_libraries() {
+    const auto libraries = TRY(link_.ask({"FUNCTION", "LIST"}));
+    if (!libraries.items.empty()) TRY(link_.demand({"FUNCTION", "FLUSH"}));
+    return {};
 }
 
 // Writes `default` last, because it stores the resume position for all keyspaces.
 Result<> Target::apply(std::vector<Step> steps, const Bookmark& resume) {
+    for (const Step& step : steps)
+        for (const KeyName& name : step.written)
+            if (shard_) TRY(shard_->check_has(name.key));
     std::map<size_t, std::vector<Step>> by_lane;
     for (Step& step : steps)
         if (step.at == Position() || step.at > lanes_[step.lane].mark().done)
@@ -107,13 +156,14 @@ Result<> Target::apply(std::vector<Step> steps, const Bookmark& resume) {
 Result<> Target::flush(std::optional<uint64_t> database, const StopAsked& stop_asked) {
     const uint64_t databases = link_.cluster().databases;
     // FLUSHALL would also delete the keys of all applications.
-    const bool spares_others = !database && TRY(sees_keys_of_applications(link_));
+    const bool spares_others = shard_ || (!database && TRY(sees_keys_of_applications(link_)));
     if (lanes_.size() == 1 && database != databases - 1 && !spares_others)
         return apply(
             {{.database = database.value_or(0), .words = {database ? "FLUSHDB" : "FLUSHALL"}}},
             resume());
     if (database) return sweep(*database, stop_asked);
-    for (uint64_t each = 0; each < databases; ++each)
+    // The marks of shards go first, which stops an earlier importer that still runs.
+    for (uint64_t each = databases; each-- > 0;)
         TRY(sweep(each, stop_asked));
     return {};
 }
@@ -121,7 +171,7 @@ Result<> Target::flush(std::optional<uint64_t> database, const StopAsked& stop_a
 Result<> Target::sweep(uint64_t database, const StopAsked& stop_asked) {
     for (std::optional<std::string> cursor = "0"; cursor;) {
         if (stop_asked()) return fail(Errc::Cancelled, "stopped");
-        const auto names = TRY(scan(database, cursor));
+        const auto names = TRY(shard_ ? scan(database, cursor) : scan_with_marks(database, cursor));
         std::vector<Step> steps;
         steps.reserve(names.size());
         for (const KeyName& name : names)

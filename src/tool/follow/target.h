@@ -3,14 +3,16 @@
 #pragma once
 
 #include "tool/follow/lane.h"
-#include "tool/follow/source.h"
+#include "tool/follow/shards.h"
 
 namespace asterias::app::follow {
 
 class Target {
 public:
     // Both outlive it.
-    Target(Link& link, const Caller& caller);
+    Target(Link& link, const Caller& caller) : Target(link, caller, "") {}
+    // The replica of one shard, which sees only the keys of that shard.
+    Target(Link& link, const Caller& caller, const Shards& shards, size_t index);
     Link& link() const { return link_; }
 
     // Takes the place of an earlier importer. Returns the Redis that it has followed, or an empty
@@ -20,12 +22,16 @@ public:
     Bookmark resume() const;
     // True if a keyspace has taken steps behind resume().
     bool is_ahead() const;
-    Result<bool> has_keys();
-    // The keys of one page, without those of the lanes. Moves the cursor, to nothing at the end.
+    // Fails if a copy of `source` would delete other keys than those of an earlier copy of it.
+    Result<> check_may_replace(const std::string& followed, const std::string& source);
+    // The keys of one page, without those of any import. Moves the cursor, to nothing at the end.
     Result<std::vector<KeyName>> scan(uint64_t database, std::optional<std::string>& cursor);
 
     // Forgets the position, and deletes all keys.
     Result<> start_anew(const std::string& source, const StopAsked& stop_asked);
+    // Like start_anew(), for a cluster that has no keys.
+    Result<> start_empty(const std::string& source);
+    Result<> delete_libraries();
     // Leaves out the steps that their keyspace has taken before. Then stores `resume`.
     Result<> apply(std::vector<Step> steps, const Bookmark& resume);
     // Deletes the keys of a database, or of all. It may be repeated until a later step is taken.
@@ -40,11 +46,17 @@ public:
     Result<> confirm_marks();
 
 private:
+    Target(Link& link, const Caller& caller, const std::string& suffix);
+    Result<bool> has_keys();
+    bool is_mark(const KeyName& name) const;
+    Result<std::vector<KeyName>> scan_with_marks(uint64_t database,
+                                                 std::optional<std::string>& cursor);
     uint64_t layout() const;
     Result<> sweep(uint64_t database, const StopAsked& stop_asked);
 
     Link& link_;
     std::deque<Lane> lanes_;  // as lane_of() numbers them
+    std::optional<Shard> shard_;
     bool has_all_marks_ = false;
 };
 

@@ -155,6 +155,11 @@ Result<Counts> Import::run(const Counts& earlier) {
     TRY(flush());
     for (const auto& library : reader_.rest().libraries)
         TRY(take_library(library));
+    if (const uint64_t announced = reader_.rest().announced_keys; counts_.read < announced)
+        TRY(ledger_.add({{},
+                         {},
+                         "the source counts " + keys_text(announced) + ", but has delivered only " +
+                             std::to_string(counts_.read)}));
     if (reader_.rest().has_tail)
         TRY(ledger_.add({{},
                          {},
@@ -364,14 +369,19 @@ Result<int> refuse_strictly(const Caller& caller, Ledger& found) {
     return kRefused;
 }
 
-// `open_state` opens the file that stores the checkpoints.
-Result<int> import_opened(const TransferFile& file, Link& link, const TransferOptions& options,
-                          const Caller& caller,
+// `open_state` opens the file that stores the checkpoints. Only a single file can be resumed.
+Result<int> import_opened(std::span<const NamedFile> files, Link& link,
+                          const TransferOptions& options, const Caller& caller,
                           const std::function<Result<TransferFile>()>& open_state) {
-    const auto rest = TRY(check(file, options.file));
-    for (const auto& name : rest.modules)
-        caller.tell("the module " + name +
-                    " has data in the file that belongs to no key; it is left out");
+    rdb::FileReader::Rest rest;
+    for (const auto& [file, name] : files) {
+        rest = TRY(check(file, name));
+        name_module_data(rest, caller);
+        if (rest.is_of_shard && name == options.file)
+            caller.tell(
+                "the file has only one shard of a Redis Cluster. Import the file of each "
+                "primary, or the running cluster with redis://HOST:PORT");
+    }
     auto state = TRY(open_state());
     Ledger ledger(std::move(state), link.cluster().id + " " + std::to_string(rest.checksum) +
                                         (options.replace ? " replace" : ""));
@@ -382,9 +392,15 @@ Result<int> import_opened(const TransferFile& file, Link& link, const TransferOp
     }
     // A Redis replica may use its primary's file as its AOF base, and only the name shows that.
     const bool is_base = rest.is_base || options.file.ends_with(".base.rdb");
-    const auto pass = [&](Import::Mode mode, Ledger& into) {
-        return Import(file, link, into, {mode, options.replace, rest.checksum, is_base})
-            .run(earlier);
+    const auto pass = [&](Import::Mode mode, Ledger& into) -> Result<Counts> {
+        Counts counts = earlier;
+        for (const NamedFile& one : files) {
+            counts =
+                TRY(Import(one.file, link, into, {mode, options.replace, rest.checksum, is_base})
+                        .run(counts));
+            counts.read = 0;
+        }
+        return counts;
     };
     if (options.strict) {
         auto scratch = TRY(scratch_file());
@@ -403,10 +419,11 @@ Result<int> import_opened(const TransferFile& file, Link& link, const TransferOp
 }
 
 Result<int> import_file(const TransferOptions& options, const Caller& caller) {
-    const auto file = TRY(TransferFile::to_read(options.file));
+    auto file = TRY(TransferFile::to_read(options.file));
+    const NamedFile files[] = {{std::move(file), options.file}};
     auto link = Link::open(options, caller);
     if (!link) return link.error();
-    return import_opened(file, *link, options, caller,
+    return import_opened(files, *link, options, caller,
                          [&] { return state_file(options.file, caller); });
 }
 
@@ -449,9 +466,15 @@ Result<TransferFile> scratch_file() {
     return TransferFile::temporary(std::filesystem::temp_directory_path(ignored) / "asterias");
 }
 
-Result<int> import_fetched(const TransferFile& file, Link& link, const TransferOptions& options,
-                           const Caller& caller) {
-    return import_opened(file, link, options, caller, scratch_file);
+void name_module_data(const rdb::FileReader::Rest& rest, const Caller& caller) {
+    for (const auto& name : rest.modules)
+        caller.tell("the module " + name + " has data that belongs to no key; it is left out");
+    if (rest.has_key_metadata) caller.tell("a module has attached data to keys; it is left out");
+}
+
+Result<int> import_fetched(std::span<const NamedFile> files, Link& link,
+                           const TransferOptions& options, const Caller& caller) {
+    return import_opened(files, link, options, caller, scratch_file);
 }
 
 int run_import(const TransferOptions& options) {

@@ -2,6 +2,8 @@
 // Threading: one thread.
 #pragma once
 
+#include <span>
+
 #include "tool/transfer/transfer_file.h"
 #include "tool/transfer/transfer_link.h"
 #include "wire/rdb/file.h"
@@ -18,8 +20,15 @@ const char* obstacle(const rdb::Key& key, const Link::Cluster& cluster);
 const char* obstacle(rdb::Type type, const rdb::Element& element, const Link::Cluster& cluster);
 inline constexpr const char* kValueTooLong = "a value is longer than value-bytes-max";
 
-// As run_import(), for a temporary file. `options.file` names it in errors.
-Result<int> import_fetched(const TransferFile& file, Link& link, const TransferOptions& options,
-                           const Caller& caller);
+// Names the data of modules that the file has beside the values of keys.
+void name_module_data(const rdb::FileReader::Rest& rest, const Caller& caller);
+
+struct NamedFile {
+    TransferFile file;
+    std::string name;  // for errors
+};
+// As run_import(), for temporary files. All of them are checked before the first write.
+Result<int> import_fetched(std::span<const NamedFile> files, Link& link,
+                           const TransferOptions& options, const Caller& caller);
 
 }  // namespace asterias::app

@@ -31,15 +31,14 @@ uint64_t number_at(const resp::Value& reply, size_t item) {
 
 }  // namespace
 
-std::map<uint64_t, uint64_t> databases_in(std::string_view info) {
+std::map<uint64_t, uint64_t> databases_in(std::string_view info, std::string_view field) {
     std::map<uint64_t, uint64_t> keys;
-    constexpr std::string_view kKeys = ":keys=";
     for (const auto part : std::views::split(info, '\n')) {
         const std::string line(part.begin(), part.end());
-        const size_t at = line.find(kKeys);
+        const size_t at = line.find(field);
         if (!line.starts_with("db") || at == line.npos) continue;
         keys[std::strtoull(line.c_str() + 2, nullptr, 10)] =
-            std::strtoull(line.c_str() + at + kKeys.size(), nullptr, 10);
+            std::strtoull(line.c_str() + at + field.size(), nullptr, 10);
     }
     return keys;
 }
@@ -79,6 +78,13 @@ std::expected<Link, int> Link::open(const TransferOptions& options, const Caller
     if (auto known = link.learn(); !known)
         return std::unexpected(print_error(caller, known.error()));
     return link;
+}
+
+Link Link::twin() const {
+    Link other(doors_, std::nullopt, caller_, timeout_.count());
+    other.cluster_ = cluster_;
+    other.opened_ = opened_;
+    return other;
 }
 
 Result<> Link::learn() {

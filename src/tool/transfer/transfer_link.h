@@ -27,6 +27,8 @@ public:
     int64_t now_ms() const;  // by the clock of the cluster
     const RedisDoors& doors() const { return doors_; }
     const port::Address& address() const { return doors_.present(); }
+    // Returns a link for another thread, which connects at its first command.
+    Link twin() const;
     // Returns a link for another thread, which tries each command once and prints nothing.
     Link impatient_twin() const { return {doors_, std::nullopt, caller_, 0}; }
     // Selects the database for the commands that follow.
@@ -63,7 +65,7 @@ private:
 };
 
 // Parses lines of INFO such as "db0:keys=5,expires=0" into a number of keys for each database.
-std::map<uint64_t, uint64_t> databases_in(std::string_view info);
+std::map<uint64_t, uint64_t> databases_in(std::string_view info, std::string_view field = ":keys=");
 // Fails with Conflict if a database beyond the node's setting `databases` has keys.
 Result<> check_all_databases_served(Link& link);
 // Only an application itself can select its database, and it sees no other one.

@@ -13,7 +13,17 @@ namespace {
 constexpr Duration kBetweenBars = milliseconds(100), kBetweenLines = seconds(5);
 constexpr size_t kBarColumns = 30;
 constexpr const char* kEraseLine = "\r\033[K";
+constexpr Duration kTurnOnTerminal = seconds(2);
+
+thread_local std::string thread_label;
+thread_local size_t thread_index = 0, thread_count = 1;
 }  // namespace
+
+void Progress::take_turns(const std::string& label, size_t index, size_t threads) {
+    thread_label = label + ", ";
+    thread_index = index;
+    thread_count = threads;
+}
 
 Progress::Progress(const char* doing, uint64_t total)
     : doing_(doing), total_(total), terminal_(::isatty(STDERR_FILENO)) {
@@ -32,11 +42,11 @@ bool Progress::is_due() {
     const auto now = std::chrono::steady_clock::now();
     if (now < next_) return false;
     next_ = now + (terminal_ ? kBetweenBars : kBetweenLines);
-    return true;
+    return !terminal_ || now.time_since_epoch() / kTurnOnTerminal % thread_count == thread_index;
 }
 
 void Progress::draw(uint64_t done, uint64_t total, const std::string& text) {
-    std::string line = std::string(doing_) + ": ";
+    std::string line = thread_label + doing_ + ": ";
     if (total > 0) {
         const uint64_t percent = std::min(done, total) * 100 / total;
         const size_t filled = percent * kBarColumns / 100;

@@ -21,6 +21,8 @@ public:
     // For another total or text: draw() whenever is_due() says so.
     bool is_due();
     void draw(uint64_t done, uint64_t total, const std::string& text);
+    // Labels the progress of this thread, which is one of `threads`. They share a terminal's line.
+    static void take_turns(const std::string& label, size_t index, size_t threads);
 
 private:
     const char* const doing_;

@@ -90,8 +90,10 @@ void FileReader::read_opcode(Opcode opcode, Key& key) {
         case Opcode::IdleTime:
             return in_.skip_lengths(1);
         case Opcode::DatabaseSizes:
-            return in_.skip_lengths(2);
+            rest_.announced_keys += in_.length();
+            return in_.skip_lengths(1);
         case Opcode::SlotSizes:
+            rest_.is_of_shard = true;
             return in_.skip_lengths(3);
         case Opcode::Extra:
             return skip_extra();
@@ -116,6 +118,7 @@ void FileReader::read_opcode(Opcode opcode, Key& key) {
 void FileReader::read_property() {
     std::string name, value;
     in_.string(name);
+    rest_.is_of_shard |= name == "slot-info";
     if (name != "aof-base" && name != "repl-stream-db") return in_.skip_string();
     in_.string(value);
     if (name == "aof-base")
@@ -130,6 +133,7 @@ void FileReader::skip_extra() {
         return in_.repeat([this] { in_.skip_lengths(2); });
     }
     in_.repeat([this] {
+        rest_.has_key_metadata = true;
         in_.skip(4);
         skip_module_data(in_);
     });

@@ -32,6 +32,9 @@ public:
         bool has_tail = false;               // further data follows the checksum
         bool is_base = false;                // of an append-only directory, by its own account
         uint64_t stream_database = 0;        // that the writes behind a snapshot have selected
+        uint64_t announced_keys = 0;         // by the heads of the databases, which are optional
+        bool is_of_shard = false;            // a node of a Redis Cluster has written the file
+        bool has_key_metadata = false;       // modules have attached data to keys
     };
 
     explicit FileReader(Input in);
