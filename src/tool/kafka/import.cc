@@ -87,7 +87,7 @@ Result<Properties> properties_of(const Job& job, const std::string& url,
 
 Result<int> import_from_kafka(Job& job, const TransferOptions& options, const AccessOptions& access,
                               bool follows) {
-    const Properties properties = TRY(properties_of(job, options.file, access));
+    Properties properties = TRY(properties_of(job, options.file, access));
     auto link = Link::open(options, job.caller);
     if (!link) return link.error();
     Target target(*link);

@@ -3,6 +3,7 @@
 #include "facet/topic_commands/requests.h"
 #include "tool/kafka/compare.h"
 #include "tool/kafka/login.h"
+#include "tool/kafka/scram.h"
 #include "tool/kafka/writer.h"
 
 namespace asterias::app::from_kafka::import_test {
@@ -10,6 +11,19 @@ namespace asterias::app::from_kafka::import_test {
 Result<Properties> login(std::string_view url, std::string_view file,
                          const AccessOptions& options = {}) {
     return login_properties(url, options, TRY(read_properties(file)));
+}
+
+TEST(KafkaLogin, ScramGivesTheExampleOfRfc7677) {
+    const ScramClient client{"SCRAM-SHA-256", "user", "pencil", "rOprNGfwEbeRWgbNEkqO"};
+    const std::string nonces = "r=" + client.nonce + "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
+    const std::string salt = ",s=W22ZaJ0SNY7soEsUEjb6gQ==";
+    const auto answer = client.answer(nonces + salt + ",i=4096").value();
+    EXPECT_EQ(answer.message,
+              "c=biws," + nonces + ",p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=");
+    EXPECT_EQ(answer.acceptance, "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=");
+    EXPECT_FALSE(client.answer(nonces + salt + ",i=1"));
+    EXPECT_FALSE(client.answer("r=another" + salt + ",i=4096"));
+    EXPECT_EQ((ScramClient{"", "a,b=", "", "n"}.first_message()), "n,,n=a=2Cb=3D,r=n");
 }
 
 TEST(KafkaLogin, ReadsTheFileOfKafkasJavaTools) {

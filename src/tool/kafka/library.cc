@@ -37,10 +37,17 @@ void* find_symbol(const char* name) {
     return symbol;
 }
 
-Result<std::unique_ptr<Handle>> Handle::open(const Configuration& configuration) {
+Result<std::unique_ptr<Handle>> Handle::open(Configuration configuration) {
     if (!library()) return std::unexpected(library().error());
     auto handle = std::make_unique<Handle>();
     Owned<rd_kafka_conf_t> conf(RD(conf_new)(), RD(conf_destroy));
+    if (configuration.given.erase(kTunnelProperty) > 0) {
+        handle->tunnel_ = TRY(Tunnel::make(configuration.given));
+        const auto connect = [](int socket, const sockaddr*, int, const char* broker, void* own) {
+            return static_cast<Handle*>(own)->tunnel_->connect(socket, broker);
+        };
+        RD(conf_set_connect_cb)(conf.get(), connect);
+    }
     char error[512] = "";
     const auto wrong = [&error] {
         return fail(Errc::InvalidArgument, std::string("librdkafka refuses a property: ") + error);
@@ -68,6 +75,10 @@ Handle::~Handle() {
     if (client_) RD(destroy)(client_);
 }
 
-void Handle::poll() { RD(poll)(client_, 0); }
+// If a tunnel fails, librdkafka sees only a closed connection.
+void Handle::poll() {
+    RD(poll)(client_, 0);
+    if (auto cause = tunnel_ ? tunnel_->take_trouble() : std::nullopt) trouble = std::move(cause);
+}
 
 }  // namespace asterias::app::from_kafka

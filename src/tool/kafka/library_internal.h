@@ -8,7 +8,7 @@
 #include <span>
 
 #include "tool/kafka/job.h"
-#include "tool/kafka/login.h"
+#include "tool/kafka/tunnel.h"
 
 // The function rd_kafka_NAME. Requires: a Handle has been opened, and librdkafka 2.0 has NAME.
 #define RD(name)                                                                          \
@@ -41,7 +41,7 @@ public:
         Properties given{};
         Properties fixed{};  // the import is correct only with these
     };
-    static Result<std::unique_ptr<Handle>> open(const Configuration& configuration);
+    static Result<std::unique_ptr<Handle>> open(Configuration configuration);
     Handle() = default;
     Handle(const Handle&) = delete;
     ~Handle();
@@ -57,6 +57,7 @@ public:
 
 private:
     rd_kafka_t* client_ = nullptr;
+    std::unique_ptr<Tunnel> tunnel_;
     std::vector<std::string> ignored_;
 };
 

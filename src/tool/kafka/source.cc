@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <fnmatch.h>
+#include <set>
 #include <thread>
 
 #include "base/text.h"
@@ -111,6 +112,9 @@ private:
     Result<std::vector<int64_t>> list_offsets(std::span<const Partition> partitions, int64_t which);
     Result<> add_settings(std::span<const std::string> topics, Survey& found);
     Result<std::vector<std::string>> list_groups();
+    Result<std::map<std::string, std::string>> list_all_groups();
+    Result<Offsets> read_offsets();
+    void note_idle_patterns(const Survey& found);
     Result<> add_offsets(std::span<const std::string> groups, Offsets& offsets);
     Result<> take_offsets(rd_kafka_event_t* event, Offsets& offsets);
 
@@ -118,6 +122,7 @@ private:
     Owned<rd_kafka_queue_t> queue_;
     Job& job_;
     std::string cluster_id_;
+    std::set<std::string> used_patterns_;
 };
 
 template <typename Attempt>
@@ -168,9 +173,7 @@ Owned<rd_kafka_AdminOptions_t> LibrarySource::admin_options(const void* subject)
 // A topic that is deleted meanwhile fails this attempt, and the next attempt does not list it.
 Result<Survey> LibrarySource::survey_once(const WantsSettings& wants_settings) {
     Survey found;
-    const std::vector<std::string> groups = TRY(list_groups());
-    for (std::span rest = groups; !rest.empty();)
-        TRY(add_offsets(take_front(rest, kGroupsAtOnce), found.offsets));
+    found.offsets = TRY(read_offsets());
     const std::vector<Partition> partitions = TRY(list_partitions());
     const std::vector<Range> ends = TRY(ranges_once(partitions));
     std::vector<std::string> described;
@@ -187,7 +190,60 @@ Result<Survey> LibrarySource::survey_once(const WantsSettings& wants_settings) {
         std::erase_if(offsets, [count](const auto& one) { return one.first >= count; });
     }
     std::erase_if(found.offsets, [](const auto& one) { return one.second.empty(); });
+    note_idle_patterns(found);
     return found;
+}
+
+void LibrarySource::note_idle_patterns(const Survey& found) {
+    for (const std::string& pattern : job_.options.topics) {
+        const auto matches = [&](const auto& one) { return matches_any({pattern}, one.first); };
+        if (std::ranges::any_of(found.topics, matches)) used_patterns_.insert(pattern);
+        if (used_patterns_.contains(pattern))
+            job_.problems.erase({"pattern", pattern});
+        else
+            job_.problems[{"pattern", pattern}] =
+                "it chooses no topic. Kafka hides the topics that the user may not describe";
+    }
+}
+
+// librdkafka's list of consumer groups drops all other kinds, even those that commit offsets, such
+// as the streams groups of Kafka 4. So each other group is asked for offsets too, or else is named.
+Result<Offsets> LibrarySource::read_offsets() {
+    static constexpr const char* kOtherKind = "other group";
+    auto others = TRY(list_all_groups());
+    std::vector<std::string> groups = TRY(list_groups());
+    for (const std::string& group : groups)
+        others.erase(group);
+    for (const auto& [group, protocol] : others)
+        groups.push_back(group);
+    Offsets offsets;
+    for (std::span<const std::string> rest = groups; !rest.empty();)
+        TRY(add_offsets(take_front(rest, kGroupsAtOnce), offsets));
+    for (const auto& [subscription, committed] : offsets)
+        others.erase(subscription.group);
+    std::erase_if(job_.problems, [](const auto& one) { return one.first.kind == kOtherKind; });
+    for (const auto& [group, protocol] : others)
+        if (protocol.empty())
+            job_.problems[{kOtherKind, group}] =
+                "it is no consumer group, and has no committed offsets. The position of a share "
+                "group cannot be copied; leave it out with --skip-group";
+        else
+            job_.left_out[{kOtherKind, group}] =
+                "it has the protocol " + protocol + " and no offsets; its members form it again";
+    return offsets;
+}
+
+// Returns the protocol of each chosen group. Kafka reports it only for the classic kind of group.
+Result<std::map<std::string, std::string>> LibrarySource::list_all_groups() {
+    const rd_kafka_group_list* answer = nullptr;
+    const auto code = RD(list_groups)(handle_->get(), nullptr, &answer, kRequestMs);
+    const Owned<const rd_kafka_group_list> list(answer, RD(group_list_destroy));
+    if (code) return kafka_error(code, "the list of groups");
+    std::map<std::string, std::string> protocols;
+    for (const rd_kafka_group_info& one : std::span(list->groups, list->group_cnt))
+        if (chooses("group", one.group))
+            protocols[one.group] = one.protocol_type ? one.protocol_type : "";
+    return protocols;
 }
 
 Result<std::vector<Partition>> LibrarySource::list_partitions() {
@@ -340,10 +396,8 @@ void LibrarySource::note_rights() {
         job_.left_out[{"acl", text_of_acl(acl)}] = "ACLs are not copied";
 }
 
-}  // namespace
-
 // With read_uncommitted, the end of a partition includes the records of open transactions.
-Result<std::unique_ptr<Source>> Source::open(const Properties& properties, Job& job) {
+Result<std::unique_ptr<Source>> open_source(const Properties& properties, Job& job) {
     auto handle = TRY(Handle::open({.tuning = {{"client.id", "asterias-import"}},
                                     .given = properties,
                                     .fixed = {{"isolation.level", "read_uncommitted"},
@@ -354,6 +408,27 @@ Result<std::unique_ptr<Source>> Source::open(const Properties& properties, Job& 
     auto source = std::make_unique<LibrarySource>(std::move(handle), job);
     TRY(source->connect(properties.at("bootstrap.servers")));
     return source;
+}
+
+}  // namespace
+
+// librdkafka has the first try, because it supports more properties and older brokers.
+Result<std::unique_ptr<Source>> Source::open(Properties& properties, Job& job) {
+    constexpr int kVersionWithRightNonce = 0x02060100;
+    auto source = open_source(properties, job);
+    const auto mechanism = properties.find("sasl.mechanism");
+    if (source || source.error().code != Errc::Conflict || mechanism == properties.end() ||
+        !mechanism->second.starts_with("SCRAM-") || RD(version)() >= kVersionWithRightNonce)
+        return source;
+    properties[kTunnelProperty] = "true";
+    auto own = open_source(properties, job);
+    if (own || properties.at("security.protocol") != "sasl_ssl") return own;
+    return fail(
+        Errc::Conflict,
+        source.error().context + "\nKafka 4 refuses SCRAM as librdkafka " + RD(version_str)() +
+            " speaks it, so the import has tried again by itself: " + own.error().context +
+            "\nThat login takes only unencrypted PEM files, and checks host names. If you need "
+            "more, run the import with librdkafka 2.6.1 or later, which Debian 13 has.");
 }
 
 }  // namespace asterias::app::from_kafka

@@ -50,7 +50,8 @@ class Source {
 public:
     using WantsSettings = std::function<bool(const std::string& topic)>;
 
-    static Result<std::unique_ptr<Source>> open(const Properties& properties, Job& job);
+    // Adds to the properties what later clients need for their login.
+    static Result<std::unique_ptr<Source>> open(Properties& properties, Job& job);
     virtual ~Source() = default;
 
     virtual const std::string& cluster_id() const = 0;

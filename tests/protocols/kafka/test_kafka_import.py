@@ -3,6 +3,9 @@ import contextlib
 import json
 import os
 import pathlib
+import re
+import socket
+import struct
 
 import confluent_kafka
 import pytest
@@ -19,11 +22,13 @@ from _cli import (
 )
 from _cluster import run
 from _kafka import PATIENCE, Wire, batch, new_name, read_all, servers
+from _relay import Relay
 from _resp import refusal
 from _tap import poll
 from _tls import certificates
-from _users import configure_users
+from _users import ROOT_PASSWORD, close, configure_users
 from kafka.protocol import commit
+from kafka.protocol.group import JoinGroupRequest
 
 pytestmark = pytest.mark.together
 
@@ -270,6 +275,51 @@ def test_the_import_logs_in_with_tls_and_sasl(node, target, tmp_path):
     line = "import", f"kafkas://ann@{servers(node)}", "--source-tls-ca", authority
     wrong = os.environ | {"ASTERIAS_SOURCE_PASSWORD": "wrong"}
     assert "the login to Kafka failed" in asterias(target, *line, code=REFUSED, env=wrong)
+
+
+class StrictBroker(Relay):
+    """Stands in front of a node, and refuses a repeated nonce of SCRAM, as Kafka 4 does."""
+
+    def serve_client(self, client):
+        ports = [b"127.0.0.1" + struct.pack(">i", port) for _, port in (self.target, self.address)]
+        with socket.create_connection(self.target) as node:
+            requests, replies = client.makefile("rb"), node.makefile("rb")
+            while size := requests.read(4):
+                request = requests.read(int.from_bytes(size))
+                node.sendall(size + re.sub(rb"(?<=c=biws,r=)(.{32})\1", 64 * b"x", request))
+                size = replies.read(4)
+                client.sendall(size + replies.read(int.from_bytes(size)).replace(*ports))
+
+
+@pytest.mark.cluster(nodes=1, kafka=True)
+def test_the_import_logs_in_with_the_nonce_that_kafka_4_demands(cluster, node, target, tmp_path):
+    node.call("TOPIC.CREATE", name := new_name())
+    append(node, name, "a", 500_000 * "b")
+    close(cluster)
+    (config := tmp_path / "properties").write_text("sasl.mechanism=SCRAM-SHA-512")
+    with StrictBroker(node.kafka) as broker:
+        line = "import", "kafka://root@%s:%d" % broker.address, "--source-config", config
+        right = os.environ | {"ASTERIAS_SOURCE_PASSWORD": ROOT_PASSWORD}
+        assert "Copied 2 records" in asterias(target, *line, env=right)
+        wrong = os.environ | {"ASTERIAS_SOURCE_PASSWORD": "wrong"}
+        assert "the login to Kafka failed" in asterias(target, *line, code=REFUSED, env=wrong)
+
+
+def test_groups_of_other_kinds_are_copied_or_named(source, target, topic, words):
+    append(source, topic, "a")
+    source.call("TOPIC.COMMIT", topic, f"{topic}.streams", "0:1")
+    with Wire(source) as first, Wire(source) as second:
+        for wire, kind in (first, "streams"), (second, "connect"):
+            wire.send(JoinGroupRequest[0](f"{topic}.{kind}", 600_000, "", kind, [("p", b"")]))
+        assert first.receive_bytes()[:2] == second.receive_bytes()[:2] == bytes(2)
+    result = told(target, *words)
+    assert committed(target, topic, f"{topic}.streams")[0] == 1
+    assert ("other group", f"{topic}.connect") in names(result["left_out"])
+
+
+def test_a_pattern_that_chooses_no_topic_is_a_problem(target, words):
+    result = told(target, *words, "--topic", "hidden", code=CHECK_FAILED)
+    assert names(result["problems"]) == {("pattern", "hidden")}
 
 
 def test_only_the_import_needs_librdkafka(target, words, tmp_path):

@@ -1,0 +1,43 @@
+// tool/kafka/tunnel.h: connections to brokers that are logged in before librdkafka uses them.
+//
+// Before version 2.6.1, librdkafka repeats its nonce in the last message of SCRAM, which Kafka 4
+// refuses. So the import does TLS and SCRAM itself, and librdkafka speaks the plain protocol into a
+// socket pair, which no other process can reach. Threading: any thread; each connection has one.
+#pragma once
+
+#include <future>
+#include <list>
+#include <mutex>
+
+#include "client/client.h"
+#include "tool/kafka/login.h"
+#include "tool/kafka/scram.h"
+
+namespace asterias::app::from_kafka {
+
+// With this property, a client uses a Tunnel. librdkafka does not receive it.
+inline constexpr const char* kTunnelProperty = "asterias.tunnel";
+
+class Tunnel {
+public:
+    // Takes the properties for TLS and SASL out of `properties`.
+    // Errors: Conflict for one that only librdkafka can fulfil; InvalidArgument for a wrong file.
+    static Result<std::unique_ptr<Tunnel>> make(Properties& properties);
+
+    // Makes the descriptor `socket` a connection to `broker`, and returns 0 or an error number.
+    // Requires: the descriptor is closed before the Tunnel is destroyed.
+    int connect(int socket, std::string_view broker);
+    // Returns the last failure once. It is Conflict for a refused login or TLS handshake.
+    std::optional<Error> take_trouble();
+
+private:
+    Result<> serve(int near, const port::Address& broker) const;
+
+    ScramClient login_;
+    std::shared_ptr<tls::ClientContext> tls_;
+    std::mutex mutex_;
+    std::optional<Error> trouble_;
+    std::list<std::future<void>> connections_;  // the last member, so that their threads end first
+};
+
+}  // namespace asterias::app::from_kafka
