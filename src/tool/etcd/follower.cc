@@ -28,6 +28,10 @@ std::unexpected<Error> too_many_changes() {
     return fail(Errc::NotFound, "the source has sent too many changes at once");
 }
 
+std::unexpected<Error> compacted_changes() {
+    return fail(Errc::NotFound, "the source has compacted changes that were not copied yet");
+}
+
 }  // namespace
 
 bool Follower::is_done() const {
@@ -46,7 +50,21 @@ Result<> Follower::run() {
     }
 }
 
+// A compaction at a revision drops the deletions of that revision. Older versions of etcd still
+// accept a watch that begins there, and leave these events out. They do refuse to read the revision
+// before it.
+Result<> Follower::check_not_compacted() {
+    const auto read = source_.ask<etcd::RangeResponse>(
+        "kv/range",
+        etcd::RangeRequest{
+            .key = Bytes::literal(kAllKeys), .revision = complete_, .count_only = true});
+    if (read) return {};
+    if (read.error().code == Errc::NotFound) return compacted_changes();
+    return is_stop_asked() ? Result<>() : std::unexpected(read.error());
+}
+
 Result<> Follower::watch() {
+    TRY(check_not_compacted());
     line_.clear();
     wants_new_watch_ = false;
     etcd::WatchRequest request{
@@ -83,11 +101,12 @@ Result<> Follower::take_line(std::string_view line) {
     wants_new_watch_ = !parsed->result;
     if (wants_new_watch_) return {};
     const etcd::WatchResponse& response = *parsed->result;
-    if (response.compact_revision > 0)
-        return fail(Errc::NotFound, "the source has compacted changes that were not copied yet");
+    if (response.compact_revision > 0) return compacted_changes();
     if (response.canceled)
         return fail(Errc::Conflict, source_.name() + " has cancelled the watch: " +
                                         shown(response.cancel_reason.view()));
+    // The source reads the events from its history only if the watch lags.
+    if (response.header && response.header->revision > complete_ + 1) TRY(check_not_compacted());
     for (const etcd::Event& event : response.events)
         TRY(writer_.add(event, Writer::Action::Follow, event.kv.mod_revision - 1));
     if (!response.events.empty()) complete_ = response.events.back().kv.mod_revision;

@@ -21,6 +21,7 @@ private:
     using Clock = std::chrono::steady_clock;
 
     Result<> watch();
+    Result<> check_not_compacted();
     Result<> take(std::string_view piece);
     Result<> take_line(std::string_view line);
     Result<> look_around();

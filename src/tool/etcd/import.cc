@@ -73,7 +73,7 @@ public:
 
     Result<> run() {
         TRY(writer_.look_at_source());
-        list_users();
+        list_left_out();
         if (const Result<> looked = writer_.look(); !looked) {
             const Errc code = looked.error().code;
             if (follows_ || code == Errc::Unavailable || code == Errc::Timeout) return looked;
@@ -89,6 +89,10 @@ public:
         bool has_copy = follows_ && writer_.is_of_source() && state.followed > 0 &&
                         state.followed <= writer_.source_revision() &&
                         (state.is_exact || state.holds_leases);
+        if (has_copy && (state.is_exact || replaces_) && !counts_agree().value_or(true)) {
+            std::fputs("import: the numbers of keys differ; the keys are compared again\n", stderr);
+            has_copy = false;
+        }
         for (;; has_copy = false) {
             const Result<> done = go_on(has_copy);
             if (done) break;
@@ -105,7 +109,10 @@ public:
         }
         // If the source has been stopped, its last known revision counts.
         if (follows_) std::ignore = writer_.look_at_source();
-        return state.followed > 0 && (!follows_ || lag() == 0) ? writer_.finish() : Result<>();
+        if (state.followed == 0 || (follows_ && lag() > 0)) return {};
+        TRY(check_copy());
+        // Other clients may have written, and then only the operator can judge a difference.
+        return differs_ && state.is_exact ? Result<>() : writer_.finish();
     }
 
     int report(bool as_json) const {
@@ -121,6 +128,7 @@ public:
                            .add("leases", merged_ ? merger_.leases() : writer_.leases())
                            .add("same_revisions", !merged_ && state.is_exact)
                            .add("caught_up", has_caught_up)
+                           .add("counted", is_counted_)
                            .add("lag", lag())
                            .add("left_out", array_of(left_out_))
                            .add("problems", array_of(problems)));
@@ -149,6 +157,7 @@ private:
     Result<> merge(bool raises) {
         merged_ = writer_.source_revision();
         has_raised_ = raises;
+        is_counted_ = true;  // by the scan
         if (raises) TRY(writer_.send(Action::Raise, merged_));
         return merger_.run(merged_);
     }
@@ -164,6 +173,8 @@ private:
         if (expired()) text += " Left out " + keys_text(expired()) + " whose lease has ended.";
         if (const uint64_t count = writer_.problems().count)
             text += " See " + count_text(count, "problem") + ".";
+        if (has_caught_up && !is_counted_) text += " The keys could not be counted again.";
+        if (differs_) return text + " To make the keys equal, restart with --follow --replace.";
         if (!has_caught_up) text += " It lags by " + revisions_text(lag()) + "; a restart resumes.";
         if (merged_ && !has_raised_) return text + " The keys have new revisions.";
         return text + (!merged_ && writer_.state().is_exact
@@ -171,12 +182,42 @@ private:
                            : " The keys have higher revisions than in the source.");
     }
 
-    // A source that does not show its users to this user has them all the same.
-    void list_users() {
-        const json::Value answer =
-            json::parse_or_null(source_.ask_json("auth/user/list", "{}").value_or(""));
-        for (const json::Value& user : answer.array("users"))
-            left_out_.add("user", user.text.view(), "create it with asterias user");
+    void list_left_out() {
+        for (const std::string kind : {"user", "role"}) {
+            const auto listed = source_.ask_json("auth/" + kind + "/list", "{}");
+            if (!listed) left_out_.add(kind, "*", "the source does not list them for this user");
+            const json::Value answer = json::parse_or_null(listed.value_or(""));
+            for (const json::Value& one : answer.array(kind + "s"))
+                left_out_.add(kind, one.text.view(), "create it with asterias user");
+        }
+        for (const std::string& key : source_.keys_of_version_2())
+            writer_.problems().add(
+                "version 2 key", key,
+                "the cluster serves only version 3 of the API; move its client to that version");
+    }
+
+    Result<bool> counts_agree() {
+        const int64_t theirs = TRY(count_keys(source_, writer_.state().followed));
+        return theirs == TRY(count_keys(target_, 0));
+    }
+
+    // Lists the keys that only one side has, unless the import has left them out on purpose.
+    Result<> check_copy() {
+        const Result<bool> agree = counts_agree();
+        is_counted_ = agree.has_value();  // the operator may have stopped the source
+        if (agree.value_or(true)) return {};
+        Scan theirs(source_, writer_.state().followed), ours(target_, 0);
+        const auto visit = [&](const etcd::KeyValue* their,
+                               const etcd::KeyValue* our) -> Result<bool> {
+            if (their && (our || writer_.problems().has(their->key.view()) ||
+                          (their->lease && TRY(writer_.ttl_of(their->lease)) == 0)))
+                return true;
+            writer_.problems().add("key", (their ? their : our)->key.view(),
+                                   difference(their, our, false));
+            return differs_ = true;
+        };
+        TRY(walk("check", theirs, ours, visit));
+        return {};
     }
 
     Result<> go_on(bool has_copy) {
@@ -231,7 +272,7 @@ private:
     uint64_t expired_ = 0;
     Merger merger_{source_, target_, replaces_};
     int64_t merged_ = 0;  // the revision of the source that merger_ copies, or 0
-    bool has_raised_ = false;
+    bool has_raised_ = false, is_counted_ = false, differs_ = false;
 };
 
 // While an import follows, both sides are read as they were after its last request.

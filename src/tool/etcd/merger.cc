@@ -26,7 +26,7 @@ Result<> Merger::run(int64_t revision) {
     std::vector<etcd::KeyValue> batch;
     for (size_t bytes = 0;; scan.pop()) {
         const etcd::KeyValue* one = TRY(scan.peek());
-        if (!one) return write(batch);
+        if (!one) break;
         if (one->lease && !TRY(carry_lease(one->lease))) {
             ++expired_;
             continue;
@@ -39,6 +39,16 @@ Result<> Merger::run(int64_t revision) {
         batch.push_back(*one);
         bytes += merged_bytes(*one);
     }
+    TRY(write(batch));
+    return carry_other_leases();
+}
+
+// A client may hold a lease that has no key at the moment. The source may refuse the list.
+Result<> Merger::carry_other_leases() {
+    if (const auto listed = source_.ask<etcd::LeaseLeasesResponse>("lease/leases", etcd::Empty()))
+        for (const etcd::LeaseName& one : listed->leases)
+            TRY(carry_lease(one.id));
+    return {};
 }
 
 uint64_t Merger::leases() const {

@@ -24,6 +24,7 @@ public:
 
 private:
     Result<bool> carry_lease(int64_t id);
+    Result<> carry_other_leases();
     etcd::RequestOp operation_for(const etcd::KeyValue& one) const;
     Result<> write(const std::vector<etcd::KeyValue>& batch);
 

@@ -84,6 +84,21 @@ Result<std::string> EtcdPort::ask_json(std::string_view route, const std::string
     }
 }
 
+std::vector<std::string> EtcdPort::keys_of_version_2() const {
+    HttpRequest request{.address = address_,
+                        .method = "GET",
+                        .path = "/v2/keys/",
+                        .headers = {"Host: " + name()},
+                        .tls = access_.tls,
+                        .timeout = kRequestTime};
+    const json::Value answer =
+        json::parse_or_null(http_exchange(request).value_or(HttpAnswer()).body);
+    std::vector<std::string> keys;
+    for (const json::Value& node : answer["node"].array("nodes"))
+        keys.push_back(node.string("key"));
+    return keys;
+}
+
 Result<> EtcdPort::stream(std::string_view route, const std::string& body,
                           std::function<bool(std::string_view)> take) const {
     auto answer = post(route, body, std::move(take));

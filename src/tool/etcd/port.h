@@ -31,6 +31,8 @@ public:
     // last request.
     Result<> stream(std::string_view route, const std::string& body,
                     std::function<bool(std::string_view)> take) const;
+    // Returns the names at the top of the version 2 API, if the server shows them.
+    std::vector<std::string> keys_of_version_2() const;
     std::string name() const { return address_.describe(); }
 
 private:

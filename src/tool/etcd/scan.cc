@@ -32,6 +32,10 @@ Result<> Scan::read_page() {
     page_ = TRY(std::move(page));
     at_ = 0;
     total_ = std::max(total_, static_cast<uint64_t>(page_.count));
+    read_ += page_.kvs.size();
+    if ((!page_.more || page_.kvs.empty()) && request_.revision > 0 && read_ < total_)
+        return fail(Errc::Corrupt, port_.name() + " counts " + keys_text(total_) +
+                                       ", but has delivered only " + std::to_string(read_));
     if (page_.kvs.empty()) return {};
     size_t bytes = 0;
     for (const etcd::KeyValue& one : page_.kvs)
@@ -40,6 +44,20 @@ Result<> Scan::read_page() {
     request_.limit = std::clamp<int64_t>(
         bytes < kPageBytes ? 2 * request_.limit : request_.limit / 2, 1, kPageKeysMost);
     return {};
+}
+
+Result<int64_t> count_keys(EtcdPort& port, int64_t revision) {
+    const auto count = [&](std::string_view first, std::string_view end) {
+        return port.ask<etcd::RangeResponse>("kv/range",
+                                             etcd::RangeRequest{.key = Bytes::copy(first),
+                                                                .range_end = Bytes::copy(end),
+                                                                .revision = revision,
+                                                                .count_only = true});
+    };
+    std::string behind_sql(kKeysOfSql);
+    ++behind_sql.back();
+    const int64_t all = TRY(count(kAllKeys, kAllKeys)).count;
+    return all - TRY(count(kKeysOfSql, behind_sql)).count;
 }
 
 Result<bool> walk(const char* doing, Scan& theirs, Scan& ours, const PairVisitor& visit) {

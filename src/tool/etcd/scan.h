@@ -27,8 +27,11 @@ private:
     etcd::RangeRequest request_;
     etcd::RangeResponse page_{.more = true};
     size_t at_ = 0;
-    uint64_t total_ = 0;
+    uint64_t total_ = 0, read_ = 0;
 };
+
+// Asks for the number of keys, without those of the cluster's PostgreSQL servers.
+Result<int64_t> count_keys(EtcdPort& port, int64_t revision);
 
 // Receives a key as each side has it, or null for a side that lacks it. Returns false to end.
 using PairVisitor =

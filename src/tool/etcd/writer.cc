@@ -22,6 +22,10 @@ void Findings::add(std::string_view kind, std::string_view name, std::string_vie
         {std::string(kind), std::string(name.substr(0, kShownNameBytes)), std::string(reason)});
 }
 
+bool Findings::has(std::string_view name) const {
+    return std::ranges::count(listed, name.substr(0, kShownNameBytes), &Item::name) > 0;
+}
+
 Result<> Writer::look_at_source() {
     const auto answer = TRY(source_.ask<etcd::RangeResponse>(
         "kv/range", etcd::RangeRequest{.key = Bytes::literal(kAllKeys), .count_only = true}));

@@ -17,6 +17,7 @@ struct Findings {
     static constexpr size_t kListedMost = 1000;
 
     void add(std::string_view kind, std::string_view name, std::string_view reason);
+    bool has(std::string_view name) const;
 
     std::vector<Item> listed;
     uint64_t count = 0;
@@ -51,6 +52,7 @@ public:
     uint64_t written() const { return written_; }
     uint64_t leases() const;
     const Findings& problems() const { return problems_; }
+    Findings& problems() { return problems_; }
 
 private:
     Result<> renew(const std::vector<etcd::LeaseGrantRequest>& leases);

@@ -3,6 +3,7 @@ import json
 import os
 import signal
 import subprocess
+import urllib.request
 
 import pytest
 from _background import Child
@@ -25,12 +26,13 @@ def test_an_import_brings_keys_and_leases(cluster, start_cluster):
             theirs.ask("kv/txn", {"success": puts})
         theirs.put("large", "x" * 100_000)
         theirs.put("leased", lease=theirs.ask("lease/grant", {"TTL": 600, "ID": 42})["ID"])
+        theirs.ask("lease/grant", {"TTL": 600})
 
         def imported(*options):
             done = run("import", url, "--node", cluster.endpoints(), "--json", *options, code=0)
             return json.loads(done.stdout)
 
-        counts = {"revision": 6, "imported": 301, "kept": 1, "expired": 0, "leases": 1}
+        counts = {"revision": 6, "imported": 301, "kept": 1, "expired": 0, "leases": 2}
         assert imported().items() >= (counts | {"same_revisions": False}).items()
         assert int(ours.ask("kv/range", {"key": b64("k0")})["kvs"][0]["mod_revision"]) > 6
         assert ours.ask("kv/range", ALL_KEYS | {"revision": mine})["count"] == "1"
@@ -96,6 +98,37 @@ def test_an_import_checks_the_certificate_of_its_source_and_logs_in(cluster, tmp
         assert done.returncode == 0, done.stderr
         assert "left out: user 'root'" in done.stdout
         assert ours.keys() == {"open": "1", "closed": "2"}
+
+
+@pytest.mark.cluster(nodes=1, **WITH_PORT)
+def test_no_deleted_key_stays_and_keys_of_version_2_are_named(cluster):
+    ours = serving(cluster.nodes[0].etcd)
+    with real_etcd(options=["--enable-v2"]) as address:
+        theirs = Routes(address)
+        words = ["import", "etcd://%s:%d" % address, "--node", cluster.endpoints(), "--json"]
+
+        def follow(key, meanwhile=lambda: None, code=0):
+            theirs.put(key)
+            with Child([ASTERIAS, *words, "--follow"], stdout=subprocess.PIPE) as importer:
+                poll(lambda: key in ours.keys(), PATIENCE, "the copy")
+                theirs.put(key + "2")
+                poll(lambda: key + "2" in ours.keys(), PATIENCE, "a later change")
+                meanwhile()
+                importer.send_signal(signal.SIGINT)
+                result = json.loads(importer.communicate(timeout=PATIENCE)[0])
+                assert importer.returncode == code, result
+            return [one["name"] for one in result["problems"]]
+
+        follow("a")
+        # A watch that begins at the revision of a compaction lacks the deletions of that revision.
+        deleted = theirs.ask("kv/deleterange", {"key": b64("a")})["header"]["revision"]
+        theirs.ask("kv/compaction", {"revision": deleted, "physical": True})
+        follow("b")
+        assert ours.keys() == theirs.keys()
+
+        put = urllib.request.Request("http://%s:%d/v2/keys/old" % address, b"value=1", method="PUT")
+        with urllib.request.urlopen(put):
+            assert follow("c", lambda: ours.put("stray"), code=4) == ["/old", "stray"]
 
 
 @pytest.mark.cluster(nodes=1, **WITH_PORT)
