@@ -85,6 +85,7 @@ private:
 
 // Nearly every export has such entries, so they would make every import fail.
 bool is_usual_omission(const definitions::Entry& entry) {
+    if (entry.kind == "part of the file") return true;  // RabbitMQ ignores an unknown part
     return entry.kind == "global parameter" || entry.kind == "login of user" ||
            entry.reason == definitions::kImporterStays ||
            (entry.kind == "user" && entry.name == "guest");

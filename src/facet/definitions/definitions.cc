@@ -20,6 +20,12 @@ constexpr std::string_view kRootDescription = "Default virtual host";  // Rabbit
 // RabbitMQ keeps these global parameters for itself, so they are not worth a line.
 constexpr std::string_view kOwnParameters[] = {"cluster_name", "cluster_tags",
                                                "internal_cluster_id", "imported_definition_hash"};
+// The lists and objects at the top of an export that are read, or that repeat or describe those.
+constexpr std::string_view kKnownMembers[] = {
+    "vhosts",    "parameters",  "operator_policies", "policies",
+    "exchanges", "queues",      "bindings",          "global_parameters",
+    "users",     "permissions", "topic_permissions", "metadata",
+    "limits",    "tags"};
 
 // Returns why a node would refuse the command regardless of its state, or an empty string.
 std::string refusal_of_entry(queue::Call call, const std::vector<std::string>& command) {
@@ -126,6 +132,13 @@ public:
         if (const std::string name = given.string("name");
             !std::ranges::count(kOwnParameters, name))
             leave_out("global parameter", "", name, "it has no meaning here");
+    }
+
+    void add_unknown_members(const json::Value& outline) {
+        for (size_t i = 0; i + 1 < outline.items.size(); i += 2)
+            if (const std::string name = outline.items[i].text.str();
+                !outline.items[i + 1].items.empty() && !std::ranges::count(kKnownMembers, name))
+                leave_out("part of the file", "", name, "the import does not know this part");
     }
 
     void add_exchange(const json::Value& given) {
@@ -257,6 +270,7 @@ Result<std::vector<Entry>> read(const Bytes& text, const Choice& choice) {
     TRY(all.for_each("queues", [&plan](Given one) { plan.add_queue(one); }));
     TRY(all.for_each("bindings", [&plan](Given one) { plan.add_binding(one); }));
     TRY(all.for_each("global_parameters", [&plan](Given one) { plan.add_global_parameter(one); }));
+    plan.add_unknown_members(outline);
     std::vector<Entry> accounts = TRY(read_accounts(all, choice.importer));
     std::ranges::move(accounts, std::back_inserter(plan.entries));
     return std::move(plan.entries);

@@ -24,6 +24,22 @@ constexpr std::string_view kMark = "asterias-import";
 constexpr Duration kRequestTime = seconds(30), kLookEvery = milliseconds(500);
 constexpr Duration kReadAllEvery = seconds(30);
 
+struct OtherData {
+    const char *path, *what;
+    size_t usual = 0;  // the length of the list in a Consul that has nothing else
+};
+constexpr OtherData kOtherData[] = {
+    {"kv/?keys&separator=/", "keys in its key/value store"},
+    {"session/list", "sessions"},
+    {"query", "prepared queries"},
+    {"connect/intentions", "intentions"},
+    {"peerings", "peerings"},
+    {"acl/tokens", "ACL tokens"},
+    {"catalog/datacenters", "other data centres", 1},
+    {"namespaces", "other namespaces", 1},
+    {"partitions", "other partitions", 1},
+};
+
 struct ConsulPort {
     port::Address address;
     std::shared_ptr<tls::ClientContext> tls;
@@ -134,6 +150,7 @@ public:
         : source_(std::move(source)), target_(std::move(target)), compares_(compares) {}
 
     Result<> copy_differences() {
+        index_ = TRY(index_of("catalog/services"));
         const Catalogue wanted = TRY(read_catalogue(source_, mark_));
         const Catalogue present = TRY(read_catalogue(target_, mark_));
         instances_ = wanted.size();
@@ -179,6 +196,31 @@ public:
             const std::string now = step ? "" : step.error().context;
             if (std::exchange(trouble, now) != now)
                 caller.tell(step ? "following again" : now + "; trying again");
+        }
+        return copy_differences();
+    }
+
+    // Counts the instances again by their nodes, and names what Consul has beside its catalogue.
+    Result<> check_source(const Caller& caller) {
+        for (const char* path : {"catalog/services", "catalog/nodes"})
+            if (TRY(source_.ask(path)).header("x-consul-results-filtered-by-acls"))
+                notes_.push_back(std::string("a part of ") + path + ": the token may not read it");
+        uint64_t counted = 0;
+        const json::Value nodes = TRY(source_.read("catalog/nodes", json::Value::Kind::Array));
+        for (const json::Value& node : nodes.items) {
+            const json::Value own = json::parse_or_null(
+                TRY(source_.ask("catalog/node-services/" + percent_encoded(node.string("Node"))))
+                    .body);
+            for (const json::Value& service : own.array("Services"))
+                counted += service.string("Service") != "consul";
+        }
+        if (counted > instances_ && TRY(index_of("catalog/services")) == index_)
+            notes_.push_back(count_text(counted - instances_, "instance") +
+                             " that Consul lists only by node");
+        for (const auto& [path, what, usual] : kOtherData) {
+            const auto list = source_.read(path, json::Value::Kind::Array);
+            if (list && list->items.size() > usual)
+                caller.tell(std::string("left out: Consul also has ") + what);
         }
         return {};
     }
@@ -241,6 +283,7 @@ private:
     const bool compares_;
     const std::string mark_ = source_.address.describe();
     uint64_t instances_ = 0, written_ = 0, removed_ = 0, kept_ = 0;
+    std::string index_;  // of the catalogue, before it was last read
     std::vector<std::string> notes_;
 };
 
@@ -294,6 +337,7 @@ int run_import_from_consul(const TransferOptions& options, const AccessOptions& 
         if (follows) catch_first_stop_signal();
         TRY(import.copy_differences());
         if (follows) TRY(import.follow(caller));
+        TRY(import.check_source(caller));
         return import.report(options.json);
     }();
     return code ? *code : print_error(caller, code.error());

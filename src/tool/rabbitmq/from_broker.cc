@@ -103,6 +103,8 @@ public:
         if (!job_.options.leaves_messages) {
             catch_first_stop_signal();
             TRY(move_messages(follows));
+            // A queue may have been declared since the topology was read.
+            TRY(refresh_topology());
         }
         TRY(look_at_all());
         return report(follows);
@@ -232,6 +234,7 @@ private:
     }
 
     Result<> look_at_all() {
+        if (api_) name_the_rest(job_, *api_);
         for (auto& [queue, lane] : lanes_)
             TRY(mover_.look(queue, lane));
         return {};

@@ -4,8 +4,10 @@
 #include <fnmatch.h>
 #include <set>
 
+#include "client/console/text.h"
 #include "client/http_exchange.h"
 #include "client/reply_map.h"
+#include "facet/definitions/export.h"
 #include "facet/queue/names.h"
 #include "wire/json/json.h"
 
@@ -41,7 +43,8 @@ bool is_chosen_queue(const RabbitOptions& options, const std::string& name) {
            !matches_any(options.skipped_queues, name);
 }
 
-Result<std::string> list_at(const Job& job, const ManagementApi& api, const std::string& path) {
+Result<std::string> list_at(const Job& job, const ManagementApi& api, const std::string& path,
+                            char opening = '[') {
     const std::string login = json::to_base64(api.access.user + ":" + api.access.password);
     auto answer = http_exchange(
         {.address = api.url.address,
@@ -55,7 +58,7 @@ Result<std::string> list_at(const Job& job, const ManagementApi& api, const std:
     if (answer->code == 401 || answer->code == 403)
         return fail(Errc::Conflict, which + " refuses the user '" + api.access.user + "' for " +
                                         path + "; the user needs the tag policymaker");
-    if (answer->code != 200 || !answer->body.starts_with('['))
+    if (answer->code != 200 || !answer->body.starts_with(opening))
         return fail(Errc::Unavailable, which + " has no list at " + api.url.path + path +
                                            " (status " + std::to_string(answer->code) + ")");
     return std::move(answer->body);
@@ -71,7 +74,54 @@ std::string reason_to_leave(const definitions::Entry& entry) {
     return "";
 }
 
+// A list may be too long to be parsed at once.
+Result<> visit_list(const Job& job, const ManagementApi& api, const std::string& path,
+                    const std::function<void(const json::Value&)>& visit) {
+    const std::string list = TRY(list_at(job, api, path));
+    const auto all = TRY(
+        definitions::Export::of(Bytes::copy(json::Object().add("list", json::Raw{list}).text())));
+    return all.for_each("list", visit);
+}
+
+// Queues come and go between two requests, so only a shortfall that stays counts.
+Result<uint64_t> count_hidden_queues(const Job& job, const ManagementApi& api) {
+    constexpr int kCounts = 3;
+    uint64_t hidden = UINT64_MAX;
+    for (int count = 0; count < kCounts && hidden > 0; ++count) {
+        const json::Value overview =
+            json::parse_or_null(TRY(list_at(job, api, "/api/overview", '{')));
+        uint64_t unlisted = overview["object_totals"].number("queues");
+        TRY(visit_list(job, api, "/api/queues?disable_stats=true",
+                       [&unlisted](const json::Value&) { unlisted -= unlisted > 0; }));
+        hidden = std::min(hidden, unlisted);
+    }
+    return hidden;
+}
+
 }  // namespace
+
+void name_the_rest(Job& job, const ManagementApi& api) {
+    std::ignore = visit_list(job, api, "/api/parameters", [&job](const json::Value& one) {
+        const std::string component = one.string("component"), vhost = one.string("vhost");
+        if (component != "operator_policy" && is_chosen_vhost(job.options, vhost))
+            job.left_out[{"parameter", vhost, component + " " + one.string("name")}] =
+                "federation, shovels and limits of vhosts are not supported";
+    });
+    std::ignore =
+        visit_list(job, api, "/api/exchanges?disable_stats=true", [&job](const json::Value& one) {
+            if (one.string("type") == "x-delayed-message" &&
+                is_chosen_vhost(job.options, one.string("vhost")))
+                job.left_out[{"delayed messages of exchange", one.string("vhost"),
+                              one.string("name")}] =
+                    "they move only after they have reached a queue";
+        });
+    if (!job.options.vhosts.empty()) return;
+    if (const uint64_t hidden = count_hidden_queues(job, api).value_or(0))
+        job.problems[{"queues", "", "hidden"}] =
+            "RabbitMQ counts " + count_text(hidden, "queue") +
+            " more than it lists. Give the user permissions in all virtual hosts, or choose some"
+            " with --vhost";
+}
 
 Result<Topology> read_topology(Job& job, const ManagementApi& api) {
     json::Object all;

@@ -27,6 +27,9 @@ struct ManagementApi {
 
 // Both add to Job::left_out. Errors: Unavailable, and Conflict if the API refuses the user.
 Result<Topology> read_topology(Job& job, const ManagementApi& api);
+// Adds to the Job what RabbitMQ has beside the topology, and a problem if RabbitMQ counts more
+// queues than it lists. It passes over the routes that the API refuses.
+void name_the_rest(Job& job, const ManagementApi& api);
 // Errors: those of the link.
 Result<Topology> guess_topology(Job& job, Link& link);
 

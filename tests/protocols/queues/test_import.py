@@ -63,6 +63,11 @@ def test_the_default_queue_type_of_a_vhost_chooses_the_policies_of_later_queues(
     assert [info["attempts"] for info in infos] == [None, 4]
 
 
+def test_an_unknown_part_of_the_file_is_named(take_in):
+    export = {"queues": [], "limits": [], "rabbit_version": "9", "schedules": [{"name": "a"}]}
+    assert [one["name"] for one in take_in(export, code=CHECK_FAILED)["problems"]] == ["schedules"]
+
+
 def test_a_broker_moves_in_and_all_that_stays_behind_is_listed(node, take_in):
     arguments = {"x-queue-type": "quorum", "x-max-length": 5, "note": '}"]\\'}
     definition = {"message-ttl": 60_000, "federation-upstream-set": "all"}

@@ -4,6 +4,7 @@ import json
 import select
 import socket
 import struct
+import subprocess
 import threading
 
 import pika
@@ -89,6 +90,25 @@ class AckSwallower(Relay):
                         self.has_stopped.set()
                     if not self.has_stopped.is_set():
                         (broker if side is client else client).sendall(data)
+
+
+def test_the_end_finds_a_late_queue_and_those_that_are_only_counted(source, target, old):
+    first, late = new_queue(old), new_queue(old)
+    for name in first, late:
+        old.basic_publish("", name, "waits")
+    queues, totals = [{"vhost": "/", "name": first}], {"object_totals": {"queues": 3}}
+    shovel = {"vhost": "/", "component": "shovel", "name": "s"}
+    with Management(queues=queues, overview=totals, parameters=[shovel]) as api:
+        words = "import", "amqp://%s:%d" % source.amqp, "--follow", "--json"
+        line = line_of(target, *words, "--management", "http://%s:%d" % api.address)
+        with Child(line, stdout=subprocess.PIPE) as importer:
+            await_depth(old, first, 0)
+            queues.append({"vhost": "/", "name": late})
+            importer.terminate()
+            result = json.loads(importer.communicate(timeout=60)[0])
+    assert result["imported"] + result["waiting"] == 2
+    assert "counts 1 queue more" in result["problems"][0]["reason"]
+    assert [one["name"] for one in result["left_out"]] == ["shovel s"]
 
 
 def test_the_topology_and_the_messages_arrive_as_they_were(source, target, old, new):
