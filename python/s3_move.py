@@ -45,6 +45,7 @@ MIB = 2**20
 PART_BYTES_MIN, PART_BYTES_MAX, PARTS_MAX = 5 * MIB, 5120 * MIB, 10_000  # Amazon's limits
 KEYS_AT_ONCE = 1000
 HEADERS = "CacheControl ContentDisposition ContentEncoding ContentLanguage ContentType Expires"
+NOT_CARRIED = "WebsiteRedirectLocation", "MissingMeta"  # the latter counts unreadable metadata
 CANNED_ACLS = {
     (): "private",
     ("AllUsers READ",): "public-read",
@@ -53,6 +54,25 @@ CANNED_ACLS = {
 }
 OTHER_ACL = "grants that are not a canned ACL"
 DENY_NOTE = "its policy has a Deny, which binds users in Asterias and in S3, but not in MinIO"
+SLASH_NOTE = (
+    "the old store serves /KEY as KEY, and the new store does not. If your application begins its "
+    "keys with a slash, move this bucket with --leading-slash"
+)
+HIDDEN_NOTE = (
+    "MinIO lists no key NAME/... while it has a version of the object NAME, so such keys can be "
+    "neither copied nor counted; see docs/guide/s3-move.md"
+)
+# A bucket works without these settings. The values are boto3's methods.
+EXTRAS = {
+    "unfinished uploads": "list_multipart_uploads",
+    "object ownership": "get_bucket_ownership_controls",
+    "transfer acceleration": "get_bucket_accelerate_configuration",
+    "requester pays": "get_bucket_request_payment",
+    "inventories": "list_bucket_inventory_configurations",
+    "analytics": "list_bucket_analytics_configurations",
+    "request metrics": "list_bucket_metrics_configurations",
+    "intelligent tiering": "list_bucket_intelligent_tiering_configurations",
+}
 Fields = dict[str, Any]
 
 
@@ -112,6 +132,20 @@ def note_order(http_response: Any, parsed: Fields, **_: Any) -> None:
         parsed["Order"] = [tag + "s" for tag in tags if tag in ("Version", "DeleteMarker")]
 
 
+def unknown_elements(node: ElementTree.Element, shape: Any) -> Iterator[str]:
+    """The names of the elements that boto3 drops, because its model of S3 lacks them."""
+    members = getattr(shape, "members", {}).items()
+    known = {one.serialization.get("name", name): one for name, one in members}
+    for child in node:
+        name = child.tag.rpartition("}")[2]
+        member = shape.member if shape.type_name == "list" else known.get(name)
+        if member is not None:
+            is_flat = member.type_name == "list" and member.serialization.get("flattened")
+            yield from unknown_elements(child, member.member if is_flat else member)
+        elif "".join(child.itertext()).strip() not in ("", "false"):
+            yield name
+
+
 def header_text(value: Any) -> Any:
     """boto3 reads a header as Latin-1, and writes it as UTF-8."""
     with contextlib.suppress(UnicodeError):
@@ -150,6 +184,7 @@ class Store:
             for operation in ("PutObject", "CreateMultipartUpload"):  # MinIO stores UTF-8
                 event = f"before-parameter-build.s3.{operation}"
                 s3.meta.events.unregister(event, validate_ascii_metadata)
+            s3.meta.events.register("provide-client-params.s3", self.add_slash)
             return s3
 
         for name in ("ENDPOINT", "ACCESS_KEY_ID", "SECRET_ACCESS_KEY"):
@@ -158,6 +193,42 @@ class Store:
         self.side, self.region = side, variable("REGION") or "us-east-1"
         self.s3, self.once = connect(5), connect(1)
         self.s3.meta.events.register("after-call.s3.ListObjectVersions", note_order)
+        self.slashed: set[str] = set()  # the buckets whose keys begin with a slash in this store
+        self.dropped: set[str] = set()  # the unknown elements of the last setting that was read
+        for name in "BucketVersioning BucketLifecycleConfiguration BucketCors".split():
+            self.s3.meta.events.register(f"after-call.s3.Get{name}", self.note_dropped)
+
+    def note_dropped(self, http_response: Any, model: Any, **_: Any) -> None:
+        if http_response.status_code == 200 and http_response.content:
+            document = ElementTree.XML(http_response.content)
+            self.dropped = set(unknown_elements(document, model.output_shape))
+
+    def add_slash(self, params: Fields, **_: Any) -> Fields:
+        named = only(params, "Key", "Prefix") if params.get("Bucket") in self.slashed else {}
+        return params | {name: "/" + text for name, text in named.items()}
+
+    def without_slash(self, bucket: str, key: str) -> str:
+        if bucket in self.slashed and not key.startswith("/"):
+            raise Problem(f"the key {key} of the {self.side} store has no leading slash")
+        return key[1:] if bucket in self.slashed else key
+
+    def ignores_slash(self, bucket: str) -> bool:
+        """MinIO drops a leading slash from a key, so its listings do not show who uses one."""
+        with contextlib.suppress(ClientError):
+            for row in self.s3.list_objects_v2(Bucket=bucket, MaxKeys=1).get("Contents", []):
+                return bool(self.s3.head_object(Bucket=bucket, Key="/" + row["Key"]))
+        return False
+
+    def keys(self, bucket: str) -> Iterator[str]:
+        for page in self.s3.get_paginator("list_objects_v2").paginate(Bucket=bucket):
+            yield from (self.without_slash(bucket, row["Key"]) for row in page.get("Contents", []))
+
+    def extras(self, bucket: str) -> Iterator[str]:
+        for name, method in EXTRAS.items():
+            with contextlib.suppress(ClientError):
+                values = unless_absent(getattr(self.s3, method), Bucket=bucket).values()
+                if any(isinstance(v, list | dict) or v in ("Enabled", "Requester") for v in values):
+                    yield name
 
     def versions(self, bucket: str, **more: Any) -> Iterator[Version]:
         """In the order of the keys, and the newest version of a key first."""
@@ -166,7 +237,8 @@ class Store:
             for kind in page["Order"]:
                 row = next(rows[kind])
                 details = row.get("Size"), row.get("ETag", ""), row["LastModified"].isoformat()
-                yield Version(bucket, row["Key"], row["VersionId"], *details)
+                key = self.without_slash(bucket, row["Key"])
+                yield Version(bucket, key, row["VersionId"], *details)
 
     def versions_of(self, bucket: str, key: str, page: int) -> Iterator[Version]:
         found = self.versions(bucket, Prefix=key, MaxKeys=page)
@@ -200,6 +272,7 @@ class Store:
             found["ObjectLockLegalHoldStatus"] = "ON"
         if head.get("ServerSideEncryption"):
             found["ServerSideEncryption"] = "AES256"
+        found |= only(head, *NOT_CARRIED)
         acl = canned_acl(unless_absent(self.s3.get_object_acl, **version.address()))
         return found if acl == "private" else found | {"ACL": acl}
 
@@ -248,6 +321,7 @@ class State:
             PRAGMA journal_mode = WAL;
             CREATE TABLE IF NOT EXISTS pairs (bucket, key, old, new,
                 PRIMARY KEY (bucket, key, old, new)) WITHOUT ROWID;
+            CREATE TABLE IF NOT EXISTS slashed (bucket PRIMARY KEY);
             CREATE TABLE IF NOT EXISTS writes (bucket, key, target, original, size, upload,
                 PRIMARY KEY (bucket, key, target)) WITHOUT ROWID;"""
         )
@@ -255,6 +329,19 @@ class State:
     def run(self, statement: str, *values: Any) -> list[Any]:
         with self.lock:
             return self.file.execute(statement, values).fetchall()
+
+    def slashed(self, added: list[str]) -> set[str]:
+        """The buckets that are moved with --leading-slash, which later runs need not repeat."""
+        known = {row[0] for row in self.run("SELECT bucket FROM slashed")}
+        for bucket in set(added) - known:
+            if self.run("SELECT 1 FROM pairs WHERE bucket = ? LIMIT 1", bucket):
+                raise Problem(
+                    f"{bucket} has copies without a leading slash; delete the bucket in the new "
+                    "store, and move it with another --state"
+                )
+        for bucket in added:
+            self.run("REPLACE INTO slashed VALUES (?)", bucket)
+        return known | set(added)
 
     def originals(self, bucket: str, key: str) -> dict[str, str]:
         """For the name of each copy in the target, the name of its original."""
@@ -325,10 +412,10 @@ def only(reply: Fields, *names: str) -> Fields:
     return {name: reply[name] for name in names if name in reply}
 
 
-def rules_in(reply: Fields, with_action: bool) -> Fields:
+def rules_in(reply: Fields) -> Fields:
     """boto3 drops MinIO's own actions from a lifecycle rule, which may leave none."""
     no_actions = {"ID", "Status", "Filter", "Prefix"}
-    rules = [rule for rule in reply["Rules"] if bool(rule.keys() - no_actions) == with_action]
+    rules = [rule for rule in reply["Rules"] if rule.keys() - no_actions]
     return {"Rules": rules} if rules else {}
 
 
@@ -346,12 +433,9 @@ SETTINGS = {
     "CORS rules": Setting("bucket_cors", dict, "CORSConfiguration", "delete_bucket_cors"),
     "lifecycle rules": Setting(
         "bucket_lifecycle_configuration",
-        lambda reply: rules_in(reply, True),
+        rules_in,
         "LifecycleConfiguration",
         "delete_bucket_lifecycle",
-    ),
-    "lifecycle rules with only DelMarkerExpiration": Setting(
-        "bucket_lifecycle_configuration", lambda reply: bool(rules_in(reply, False))
     ),
     "encryption": Setting(
         "bucket_encryption",
@@ -377,6 +461,7 @@ SETTINGS = {
 
 
 def setting_of(store: Store, bucket: str, name: str) -> Any:
+    store.dropped = set()
     reply = unless_absent(getattr(store.s3, "get_" + SETTINGS[name].method), Bucket=bucket)
     return (SETTINGS[name].value(reply) or None) if reply else None
 
@@ -400,8 +485,11 @@ class Move:
         self.options, self.source, self.target, self.state = options, source, target, state
         self.keys = self.changes = 0
         self.problems: list[str] = []
+        self.subjects: set[str] = set()  # of the problems
+        self.notes: list[str] = []  # these do not change the exit code
 
     def report(self, subject: str, problem: object) -> None:
+        self.subjects.add(subject)
         self.problems.append(f"{subject}: {problem}")
         print(self.problems[-1], file=sys.stderr)
 
@@ -418,6 +506,30 @@ class Move:
             for bucket in self.options.buckets or self.buckets(self.source):
                 with self.reporting(bucket):
                     step.get(self.options.command, self.copy_bucket)(bucket)
+                    self.check_bucket(bucket)
+
+    def check_bucket(self, bucket: str) -> None:
+        notes = []
+        if not self.is_slashed(bucket) and self.source.ignores_slash(bucket):
+            notes += [] if self.target.ignores_slash(bucket) else [SLASH_NOTE]
+        if self.options.command != "follow":
+            notes += [f"left out {name}" for name in self.source.extras(bucket)]
+            headers = self.source.s3.head_bucket(Bucket=bucket)["ResponseMetadata"]["HTTPHeaders"]
+            notes += [HIDDEN_NOTE] if headers.get("server", "").startswith("MinIO") else []
+        for note in notes:
+            self.notes.append(f"{bucket}: {note}")
+            print(self.notes[-1], file=sys.stderr)
+        if self.options.command in ("copy", "compare"):
+            self.list_again(bucket)
+
+    def is_slashed(self, bucket: str) -> bool:
+        return bucket in self.source.slashed | self.target.slashed
+
+    def list_again(self, bucket: str) -> None:
+        """The move rests on the listing of versions, so the listing of objects checks that one."""
+        for key in self.source.keys(bucket):
+            if not self.state.originals(bucket, key) and f"{bucket}/{key}" not in self.subjects:
+                self.report(f"{bucket}/{key}", "the source lists this object, but it has no copy")
 
     def summary(self) -> str:
         return f"{self.keys} keys, {self.changes} changes, {len(self.problems)} problems"
@@ -531,6 +643,8 @@ class Move:
 
     def wanted(self, version: Version) -> Fields:
         fields = self.source.describe(version)
+        for name in only(fields, *NOT_CARRIED):
+            self.report(f"{version.bucket}/{version.key}", f"left out {name} {fields.pop(name)}")
         if self.options.unencrypted:
             fields.pop("ServerSideEncryption", None)
         return fields
@@ -618,6 +732,12 @@ class Move:
         for name, setting in SETTINGS.items():
             with self.reporting(f"{bucket}, {name}"):
                 wanted, found = (setting_of(s, bucket, name) for s in (self.source, self.target))
+                if unknown := sorted(self.source.dropped - self.target.dropped):
+                    self.report(f"{bucket}, {name}", f"left out {', '.join(unknown)}")
+                if wanted and self.is_slashed(bucket) and name in ("policy", "lifecycle rules"):
+                    if not found:
+                        raise Problem("set it by hand, because the keys differ by a leading slash")
+                    continue
                 is_optional = name == "encryption" or not setting.argument
                 if name == "encryption" and self.options.unencrypted or is_optional and not wanted:
                     continue
@@ -680,6 +800,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         "--delete": "delete the versions and settings in the target that the source has deleted",
         "--bypass-locks": "lift legal holds and GOVERNANCE retention, where the source has done so",
         "--unencrypted": "do not ask the target to encrypt what the source has encrypted",
+        "--leading-slash": "in the new store, begin each key of the named buckets with a slash",
         "--quick": "use only listings for the versions that are copied already",
         "--json": "print the result as JSON",
     }.items():
@@ -687,12 +808,15 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     options = parser.parse_intermixed_args(arguments)
     if options.jobs < 1 or options.pause < 0:
         parser.error("--jobs must be at least 1, and --pause at least 0")
+    if options.leading_slash and not options.buckets:
+        parser.error("--leading-slash needs the names of buckets")
     options.quick |= options.command == "follow"
     return options
 
 
 def print_result(move: Move) -> None:
     result = {"keys": move.keys, "changes": move.changes, "problems": move.problems}
+    result["notes"] = move.notes
     print(json.dumps(result) if move.options.json else move.summary(), flush=True)
 
 
@@ -702,6 +826,8 @@ def main(arguments: list[str]) -> int:
     try:
         source, target = (Store(side, options.jobs) for side in sides)
         state = State(options.state, *sides)
+        new = source if options.back else target
+        new.slashed = state.slashed(options.buckets if options.leading_slash else [])
     except (*FAILURES, sqlite3.Error) as error:
         subject = f"{options.state}: " if isinstance(error, sqlite3.Error) else ""
         print(f"s3_move: {subject}{error}", file=sys.stderr)

@@ -37,7 +37,8 @@ def move(node, new_node, new, bucket, tmp_path, monkeypatch, capsys):
 
     def command(*words):
         code = s3_move.main([*words, bucket, "--json", "--state", str(tmp_path / "state")])
-        problems = json.loads(capsys.readouterr().out)["problems"]
+        result = json.loads(capsys.readouterr().out)
+        problems, command.notes = result["problems"], result["notes"]
         assert code == (4 if problems else 0)
         return problems
 
@@ -216,6 +217,28 @@ def test_a_rule_that_boto3_cannot_read_is_listed_and_the_others_move(node, new, 
     assert "DelMarkerExpiration" in problem
     carried = new.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
     assert [rule["ID"] for rule in carried] == ["plain"]
+
+
+def test_what_is_not_copied_is_named(node, s3, bucket, move, monkeypatch):
+    s3.put_object(Bucket=bucket, Key="k", Body=b"1")
+    s3.create_multipart_upload(Bucket=bucket, Key="half")
+    rule = "<Status>Enabled</Status><Filter/><Expiration><Days>3</Days>"
+    rule += "<ExpiredObjectAllVersions>true</ExpiredObjectAllVersions></Expiration>"
+    document = f"<LifecycleConfiguration><Rule>{rule}</Rule></LifecycleConfiguration>"
+    assert send(node, "PUT", f"/{bucket}?lifecycle", document)[0] == 200
+    assert move("settings") == [f"{bucket}, lifecycle rules: left out ExpiredObjectAllVersions"]
+    assert move.notes == [f"{bucket}: left out unfinished uploads"]
+    monkeypatch.setattr(s3_move.Store, "versions", lambda *_: iter(()))
+    assert move("copy") == [f"{bucket}/k: the source lists this object, but it has no copy"]
+
+
+def test_keys_get_the_leading_slash_that_minio_has_dropped(s3, new, bucket, move):
+    s3.put_object(Bucket=bucket, Key="a/7.png", Body=b"7")
+    assert move("copy", "--leading-slash") == move("compare") == []
+    assert content(new, bucket, "/a/7.png") == b"7"
+    new.put_object(Bucket=bucket, Key="/a/8.png", Body=b"8")
+    assert move("copy", "--back") == []
+    assert content(s3, bucket, "a/8.png") == b"8"
 
 
 def test_the_import_points_to_the_move():
