@@ -9,6 +9,9 @@ namespace asterias::acme {
 namespace {
 
 constexpr int64_t kPauseSecondsMost = int64_t{7} * 24 * 3600;
+// With a success, the header only suggests when to poll (RFC 8555, section 7.5.1). Some CAs name a
+// day there, also for an authorization that is pending or has failed.
+constexpr int64_t kPollSecondsMost = 30;
 
 std::unexpected<Error> not_http(const http::Refusal& refusal) {
     return fail(Errc::Corrupt, "the response is not valid HTTP: " + std::string(refusal.why));
@@ -22,7 +25,8 @@ Duration Response::pause(WallTime now) const {
         wanted = static_cast<int64_t>(std::min<uint64_t>(*number, kPauseSecondsMost));
     else if (const auto date = caching::parse_date(retry_after))
         wanted = *date - now.millis() / 1000;
-    return seconds(std::clamp<int64_t>(wanted, 0, kPauseSecondsMost));
+    return seconds(
+        std::clamp<int64_t>(wanted, 0, is_success() ? kPollSecondsMost : kPauseSecondsMost));
 }
 
 size_t ResponseReader::read(std::string_view input) {

@@ -16,7 +16,8 @@ struct Response {
     std::string location, nonce, retry_after, body;
 
     bool is_success() const { return status / 100 == 2; }
-    // Returns the pause that Retry-After asks for, or zero. It is at most a week.
+    // Returns the pause that Retry-After asks for, or zero. It is at most a week after an
+    // error, and 30 s after a success.
     Duration pause(WallTime now) const;
 };
 

@@ -1,6 +1,7 @@
 """The cluster obtains and renews certificates from Pebble, and waits when a CA tells it to."""
 import json
 import ssl
+import time
 
 import pytest
 from _certificates import EAB_ID, EAB_KEY, Balancer, Pebble, await_finding, get, listed
@@ -48,20 +49,35 @@ class RateLimit(QuietHandler):
         self.record(b"")
         problem = {"type": "urn:ietf:params:acme:error:rateLimited", "detail": "too many"}
         body = json.dumps(problem).encode()
-        self.send_response(429)
+        self.send_response(200 if self.path == "/fine" else 429)
         self.send_header("Retry-After", "7200")
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
 
 
-@pytest.mark.cluster(nodes=1, proxy=True)
-def test_the_authority_is_named_and_verified_and_its_pause_is_kept(cluster, tmp_path):
-    (node,) = cluster.nodes
+def pausing_authority(tmp_path):
     certificates(tmp_path)
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "server.crt", tmp_path / "server.key")
-    with WebServer(RateLimit, tls=tls) as authority:
+    return WebServer(RateLimit, tls=tls)
+
+
+@pytest.mark.cluster(nodes=1, proxy=True)
+def test_a_pause_in_a_successful_response_does_not_hold_up_the_next_attempt(cluster, tmp_path):
+    (node,) = cluster.nodes
+    with pausing_authority(tmp_path) as authority:
+        account = ("certificate", "acme", "set", f"https://{HOST}:{authority.server_port}/fine")
+        told(node, *account, "--accept-terms", "--directory-ca", tmp_path / "ca.crt")
+        told(node, "certificate", "order", "shop.example")
+        await_trouble(node, "shop.example", "no ACME directory")
+    assert listed(node, "shop.example")["acme"]["next_attempt_ms"] <= 1000 * (time.time() + 60)
+
+
+@pytest.mark.cluster(nodes=1, proxy=True)
+def test_the_authority_is_named_and_verified_and_its_pause_is_kept(cluster, tmp_path):
+    (node,) = cluster.nodes
+    with pausing_authority(tmp_path) as authority:
         directory = f"https://{HOST}:{authority.server_port}/dir"
         account = ("certificate", "acme", "set", directory)
         told(node, "certificate", "order", "shop.example", code=REFUSED)
