@@ -12,6 +12,7 @@
 #include "client/console/secret.h"
 #include "client/console/text.h"
 #include "service/backup/service.h"
+#include "tool/store/remote.h"
 #include "tool/store/stream_store.h"
 #include "tool/transfer/transfer_report.h"
 
@@ -147,6 +148,10 @@ int run_schedule(Invocation& call) {
         const auto ticket = make_ticket(call.arguments.text("store"), *passphrase, kHeaderTime);
         if (!ticket) return print_error(call.caller, ticket.error());
         call.arguments.values["ticket"] = to_hex(ticket->view());
+        const Ticket store = decode_ticket(*ticket).value();
+        for (const std::string& warning :
+             {warning_of_expiry(store.remote), warning_of_versions(store.target, kHeaderTime)})
+            if (!warning.empty()) call.caller.tell("warning: " + warning);
     }
     const auto body = call.ask();
     if (!body) return body.error();

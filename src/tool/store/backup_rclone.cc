@@ -11,6 +11,7 @@
 
 #include "tool/store/backup_store.h"
 #include "tool/store/rclone.h"
+#include "tool/store/remote.h"
 #include "tool/store/scratch.h"
 
 namespace asterias::app {
@@ -87,17 +88,41 @@ public:
         const std::string partial = name + partial_suffix();
         own_->erase("one");
         TRY(local_->put("one", content));
+        // An upload to B2 is atomic, and a move would leave a hidden file behind.
+        if (deletes_hard())
+            return run({"copyto", "--ignore-existing"}, {scratch_ + "one", remote_ + name});
         TRY(run({"copyto", "--ignore-times"}, {scratch_ + "one", remote_ + partial}));
         return run({"moveto", "--ignore-existing"}, {remote_ + partial, remote_ + name});
     }
 
     Result<> remove(const Names& names) override {
         if (names.empty()) return {};
+        if (deletes_hard()) TRY(remove_for_good(names));
+        // On B2, this hides what is left, such as the earlier version of a repeated upload.
         const std::string only = TRY(only_these(names));
         return run({"delete", only}, {remote_});
     }
 
 private:
+    bool deletes_hard() {
+        if (!deletes_hard_)
+            deletes_hard_ = needs_hard_delete(remote_.substr(0, remote_.find(':')), timeout_);
+        return *deletes_hard_;
+    }
+
+    // One file goes first, because rclone doubles its pause after each refusal.
+    Result<> remove_for_good(const Names& names) {
+        std::string only = TRY(only_these({names.front()}));
+        auto done =
+            run({"delete", "--b2-hard-delete", "--retries=1", "--low-level-retries=3", only},
+                {remote_});
+        if (done ? names.size() > 1 : !may_only_hide(done.error())) {
+            only = TRY(only_these(names));
+            done = run({"delete", "--b2-hard-delete", only}, {remote_});
+        }
+        return done || may_only_hide(done.error()) ? Result<>() : done;
+    }
+
     Result<std::string> only_these(const Names& names) {
         std::string lines;
         for (const std::string& name : names)
@@ -153,6 +178,7 @@ private:
     uint64_t unsent_ = 0;
     bool reached_ = false;  // a call has succeeded, so the name of the remote is right
     std::optional<std::pair<int, int>> version_;
+    std::optional<bool> deletes_hard_;
 };
 
 }  // namespace

@@ -41,9 +41,7 @@ public:
     }
 
     Result<Bytes> get(const std::string& name) override {
-        if (std::error_code error; !fs::exists(root_ / name, error) && !error)
-            return fail(Errc::NotFound, "it is missing");
-        const auto file = TRY(TransferFile::to_read(root_ / name));
+        const auto file = TRY(open(name));
         if (file.size() > kStoredFileBytesMost) return fail(Errc::Corrupt, "it is too large");
         BytesBuilder content(file.size());
         for (auto next = file.source(0, file.size());;) {
@@ -54,7 +52,7 @@ public:
     }
 
     Result<bool> has_content(const std::string& name, const Bytes& content) override {
-        const auto file = TRY(TransferFile::to_read(root_ / name));
+        const auto file = TRY(open(name));
         if (file.size() != content.size()) return false;
         std::string_view left = content.view();
         for (auto next = file.source(0, file.size()); !left.empty();) {
@@ -87,6 +85,12 @@ public:
 
 private:
     enum class Existing : bool { Keep, Replace };
+
+    Result<TransferFile> open(const std::string& name) const {
+        if (std::error_code error; !fs::exists(root_ / name, error) && !error)
+            return fail(Errc::NotFound, "it is missing");
+        return TransferFile::to_read(root_ / name);
+    }
 
     // The scheduled backups have a folder for each hour, at least three levels deep.
     void remove_empty_folders(const Names& names) const {

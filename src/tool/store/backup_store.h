@@ -69,9 +69,14 @@ Result<std::unique_ptr<Store>> open_store(const std::string& target, Duration ti
 // Files are synced only if `durable` is set.
 std::unique_ptr<Store> directory_store(const std::string& path, bool durable);
 Result<std::unique_ptr<Store>> rclone_store(std::string remote, Duration timeout);
+
+struct ServedRemote {
+    std::string path;                               // REMOTE:PATH
+    std::vector<std::string> variables{};           // they configure rclone
+    bool is_s3 = false, needs_hard_delete = false;  // see remote.h
+};
 // Keeps one rclone running, and transfers each file at once. get() may report a file as absent by
-// mistake, and an interrupted publish() may leave a partial file. `variables` configure rclone.
-std::unique_ptr<Store> served_store(std::string remote, std::vector<std::string> variables,
-                                    Duration timeout);
+// mistake, and an interrupted publish() may leave a partial file.
+std::unique_ptr<Store> served_store(ServedRemote remote, Duration timeout);
 
 }  // namespace asterias::app

@@ -41,7 +41,8 @@ std::string messages_in(const std::string& path) {
 pid_t start(const RcloneCall& call) {
     std::vector<std::string> words = {"rclone"};
     words.insert(words.end(), call.words.begin(), call.words.end());
-    words.insert(words.end(), {"--ask-password=false", "--progress=false", "--"});
+    words.insert(words.end(),
+                 {kNoHeadAfterUpload, "--ask-password=false", "--progress=false", "--"});
     words.insert(words.end(), call.paths.begin(), call.paths.end());
     std::vector<char*> argv(words.size() + 1);
     for (size_t i = 0; i < words.size(); ++i)
@@ -90,6 +91,8 @@ std::string with_advice(std::string said) {
         said +=
             ". The key needs the rights to list, read, write and delete. Unless it may create "
             "buckets, set no_check_bucket = true for the remote";
+    if (said.contains("custom CA bundle"))
+        said += ". This rclone cannot use AWS_CA_BUNDLE. Unset it, and set RCLONE_CA_CERT instead";
     return said;
 }
 

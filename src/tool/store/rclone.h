@@ -9,6 +9,10 @@
 
 namespace asterias::app {
 
+// After an upload, rclone 1.60 asks for the new version of the file by its ID. R2 does not implement
+// that, and a versioned bucket requires another right. Our callers check each upload themselves.
+inline constexpr const char* kNoHeadAfterUpload = "--s3-no-head";
+
 struct RcloneCall {
     std::vector<std::string> words;  // the command and its options
     std::vector<std::string> paths;

@@ -31,6 +31,7 @@ constexpr std::array kServerWords = {"rclone",
                                      "--rc-user=asterias",
                                      "--ask-password=false",
                                      "--ignore-checksum",
+                                     kNoHeadAfterUpload,
                                      "--contimeout=10s",
                                      "--timeout=15s",
                                      "--low-level-retries=2"};

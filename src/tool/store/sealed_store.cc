@@ -33,18 +33,20 @@ std::unexpected<Error> SealedStore::about(const std::string& name, Error error) 
     const std::string& target = parts_.target;
     if (!error.context.contains(target))
         error.context = target + (target.ends_with('/') ? "" : "/") + name + ": " + error.context;
+    if (error.code == Errc::Io && !parts_.warning.empty())
+        error.context += ". Note that " + parts_.warning;
     return std::unexpected(std::move(error));
 }
 
 Result<> SealedStore::check_header() {
-    const auto stored = parts_.files->get(kStoreHeader);
+    const auto stored = parts_.files->has_content(kStoreHeader, parts_.header);
     if (!stored && stored.error().code != Errc::NotFound)
         return about(kStoreHeader, stored.error());
     if (!stored)
         return about(kStoreHeader, {Errc::Io,
                                     "it is missing, so the store is not mounted, is "
                                     "failing, was deleted, or is not shared by all nodes"});
-    if (*stored != parts_.header)
+    if (!*stored)
         return about(kStoreHeader, {Errc::Io,
                                     "it was replaced. Put your copy of it back, or run "
                                     "asterias backup schedule with a new store"});

@@ -22,6 +22,7 @@ public:
         std::string target;
         Bytes header;
         archive::Seal seal;
+        std::string warning{};  // a likely cause of failures, which their errors mention
     };
     explicit SealedStore(Parts parts) : parts_(std::move(parts)) {}
 

@@ -4,10 +4,15 @@
 
 #include "tool/store/backup_store.h"
 #include "tool/store/rclone_server.h"
+#include "tool/store/remote.h"
 #include "wire/json/json.h"
 
 namespace asterias::app {
 namespace {
+
+// With this option, rclone sends no HEAD before it reads or deletes an object of S3.
+constexpr const char* kNoLookUp = "no_head_object";
+constexpr int kHardDeletes = 16;  // further versions of a file are hidden
 
 // Reads the reply {"list": [{…}, …]} one entry at a time, so that it may have any length.
 class ListReader {
@@ -37,8 +42,8 @@ private:
 
 class ServedStore final : public Store {
 public:
-    ServedStore(std::string remote, std::vector<std::string> variables, Duration timeout)
-        : remote_(std::move(remote)), variables_(std::move(variables)), timeout_(timeout) {}
+    ServedStore(ServedRemote remote, Duration timeout)
+        : remote_(std::move(remote)), timeout_(timeout) {}
 
     Result<Sizes> list(const std::string& folder) override {
         auto listed = entries(folder, true);
@@ -47,15 +52,17 @@ public:
         return fail(Errc::Io, listed.error().context);
     }
 
-    Result<Bytes> get(const std::string& name) override {
-        const auto server = TRY(running());
-        const std::string local = std::to_string(++transfers_);
-        const auto copied =
-            copy(*server, {remote_, name}, {server->scratch().path(), local}, false);
-        auto content = copied ? directory_store(server->scratch().path(), false)->get(local)
-                              : std::unexpected(copied.error());
-        server->scratch().erase(local);
-        return content;
+    Result<Bytes> get(const std::string& name) override { return download({remote_.path, name}); }
+
+    // Only the usual request tells a missing file from other errors, so it has the last word.
+    Result<bool> has_content(const std::string& name, const Bytes& content) override {
+        if (remote_.is_s3) {
+            const auto stored = download({path_with(kNoLookUp), name});
+            if (stored && *stored == content) return true;
+            if (!stored && stored.error().code == Errc::Timeout)
+                return std::unexpected(stored.error());
+        }
+        return Store::has_content(name, content);
     }
 
     Result<> put(const std::string& name, const Bytes& content) override {
@@ -68,10 +75,18 @@ public:
 
     // One call for several names would take a filter, and would delete all files without it.
     Result<> remove(const Names& names) override {
+        const std::string root = remote_.is_s3 ? path_with(kNoLookUp) : remote_.path;
+        bool is_hard = remote_.needs_hard_delete;
         for (const std::string& name : names) {
-            const auto server = TRY(running());
-            auto removed = server->call(
-                "deletefile", json::Object().add("fs", remote_).add("remote", name), timeout_);
+            Result<> removed;
+            // A repeated upload has left several versions, and each call deletes the newest one.
+            for (int i = 0; is_hard && removed && i < kHardDeletes; ++i)
+                removed = delete_file({path_with("hard_delete"), name});
+            const bool is_refused = !removed && may_only_hide(removed.error());
+            is_hard &= !is_refused;
+            if (removed || is_refused) removed = delete_file({root, name});
+            // Some servers of S3 answer 404 if the file is gone already, which only a look-up shows.
+            if (!removed && remote_.is_s3) removed = delete_file({remote_.path, name});
             if (!removed && removed.error().code != Errc::NotFound) return removed;
         }
         return {};
@@ -88,12 +103,16 @@ private:
         std::string root, name;
     };
 
+    std::string path_with(const std::string& option) const {
+        return std::string(remote_.path).insert(remote_.path.find(':'), "," + option + "=true");
+    }
+
     Result<std::shared_ptr<RcloneServer>> running() {
         const std::lock_guard starting(starting_);
         std::unique_lock lock(mutex_);
         if (!is_cancelled_ && !(server_ && server_->keep(timeout_))) {
             lock.unlock();
-            auto started = TRY(RcloneServer::start(variables_));
+            auto started = TRY(RcloneServer::start(remote_.variables));
             lock.lock();
             server_.swap(started);
             if (is_cancelled_) server_->end();
@@ -106,7 +125,9 @@ private:
     }
 
     Result<> copy(RcloneServer& server, const Place& from, const Place& to, bool keeps) const {
-        const auto settings = json::Object().add(keeps ? "IgnoreExisting" : "NoCheckDest", true);
+        auto settings = json::Object().add(keeps ? "IgnoreExisting" : "NoCheckDest", true);
+        // To name a partial file, a newer rclone would make another request to the store.
+        if (to.root == server.scratch().path()) settings.add("Inplace", true);
         return server.call("copyfile",
                            json::Object()
                                .add("srcFs", from.root)
@@ -117,11 +138,28 @@ private:
                            timeout_);
     }
 
+    Result<Bytes> download(const Place& from) {
+        const auto server = TRY(running());
+        const std::string local = std::to_string(++transfers_);
+        const auto copied = copy(*server, from, {server->scratch().path(), local}, false);
+        auto content = copied ? directory_store(server->scratch().path(), false)->get(local)
+                              : std::unexpected(copied.error());
+        server->scratch().erase(local);
+        return content;
+    }
+
+    Result<> delete_file(const Place& file) {
+        const auto server = TRY(running());
+        return server->call("deletefile",
+                            json::Object().add("fs", file.root).add("remote", file.name), timeout_);
+    }
+
     Result<> upload(const std::string& name, const Bytes& content, bool keeps) {
         const auto server = TRY(running());
         const std::string local = std::to_string(++transfers_);
         auto done = directory_store(server->scratch().path(), false)->put(local, content);
-        if (done) done = copy(*server, {server->scratch().path(), local}, {remote_, name}, keeps);
+        if (done)
+            done = copy(*server, {server->scratch().path(), local}, {remote_.path, name}, keeps);
         server->scratch().erase(local);
         if (!done && done.error().code == Errc::NotFound) done.error().code = Errc::Io;
         return done;
@@ -138,7 +176,7 @@ private:
         ListReader reader;
         TRY(server->call("list",
                          json::Object()
-                             .add("fs", remote_)
+                             .add("fs", remote_.path)
                              .add("remote", folder)
                              .add("opt", options)
                              .add("_config", json::Object().add("UseListR", true)),
@@ -157,8 +195,7 @@ private:
         return fail(Errc::Io, listed.error().context);
     }
 
-    const std::string remote_;
-    const std::vector<std::string> variables_;
+    const ServedRemote remote_;
     const Duration timeout_;
     std::atomic<uint64_t> transfers_ = 0;
     std::mutex starting_, mutex_;  // cancel() does not wait for a start
@@ -168,9 +205,8 @@ private:
 
 }  // namespace
 
-std::unique_ptr<Store> served_store(std::string remote, std::vector<std::string> variables,
-                                    Duration timeout) {
-    return std::make_unique<ServedStore>(std::move(remote), std::move(variables), timeout);
+std::unique_ptr<Store> served_store(ServedRemote remote, Duration timeout) {
+    return std::make_unique<ServedStore>(std::move(remote), timeout);
 }
 
 }  // namespace asterias::app

@@ -4,14 +4,10 @@
 #include <deque>
 #include <filesystem>
 #include <future>
-#include <unistd.h>
 
-#include "base/ascii.h"
-#include "tool/store/rclone.h"
-#include "tool/store/scratch.h"
+#include "tool/store/remote.h"
 #include "tool/store/sealed_store.h"
 #include "tool/store/ticket.h"
-#include "wire/json/json.h"
 
 namespace asterias::app {
 namespace {
@@ -78,50 +74,6 @@ private:
     std::deque<std::future<Result<Bytes>>> ahead_;  // its destructor waits for the reads
 };
 
-std::string variable_word(std::string text) {
-    std::ranges::replace(text, '-', '_');
-    return upper_case(text);
-}
-
-// Returns the variables that begin with `prefix`, as settings of a remote.
-Ticket::Settings settings_in_environment(const std::string& prefix) {
-    Ticket::Settings settings;
-    for (char** next = environ; *next; ++next) {
-        const std::string variable = *next;
-        const size_t equals = variable.find('=');
-        if (equals == std::string::npos || equals <= prefix.size() ||
-            !variable_word(variable.substr(0, equals)).starts_with(prefix))
-            continue;
-        const std::string key = lower_case(variable.substr(prefix.size(), equals - prefix.size()));
-        settings[key] = variable.substr(equals + 1);
-    }
-    return settings;
-}
-
-// As in rclone, the remote's own variables come first, then those of its type, then the file.
-Result<Ticket::Settings> settings_of_remote(const std::string& name, Duration timeout) {
-    const auto scratch = TRY(Scratch::make());
-    TRY(run_rclone(
-        {{"config", "dump"}, {}, scratch->path() + "output", scratch->path() + "errors", timeout}));
-    const Bytes dump = TRY(directory_store(scratch->path(), false)->get("output"));
-    const json::Value remotes = json::parse_or_null(dump.view());
-    Ticket::Settings in_file;
-    const auto& items = remotes[name].items;
-    for (size_t i = 0; i + 1 < items.size(); i += 2)
-        in_file[items[i].text.str()] = items[i + 1].text.str();
-    Ticket::Settings settings =
-        settings_in_environment("RCLONE_CONFIG_" + variable_word(name) + "_");
-    if (in_file.contains("type")) settings.try_emplace("type", in_file["type"]);
-    if (const auto type = settings.find("type"); type != settings.end())
-        settings.merge(settings_in_environment("RCLONE_" + variable_word(type->second) + "_"));
-    settings.merge(in_file);
-    // rclone adds these to a remote of SFTP by itself, and the nodes need no checksums.
-    std::erase_if(settings, [](const auto& one) {
-        return one.second.empty() || one.first.ends_with("sum_command");
-    });
-    return settings;
-}
-
 // The first file creates the folder, which can then be listed to see that it has no backups.
 Result<Bytes> header_of_new_store(Store& store, const std::string& target,
                                   const std::string& passphrase) {
@@ -184,7 +136,7 @@ Result<std::unique_ptr<port::ObjectStore>> open_stream_store(const std::string& 
                                                              const archive::Seal& seal,
                                                              Duration timeout) {
     std::unique_ptr<Store> files =
-        is_remote(target) ? served_store(target.substr(kRclonePrefix.size()), {}, timeout)
+        is_remote(target) ? served_store({.path = target.substr(kRclonePrefix.size())}, timeout)
                           : TRY(open_store(target, timeout));
     return std::make_unique<BlockingStore>(
         SealedStore::Parts{std::move(files), target, header, seal});

@@ -3,6 +3,7 @@
 #include <sched.h>
 
 #include "port/co_try.h"
+#include "tool/store/remote.h"
 #include "tool/store/sealed_store.h"
 
 namespace asterias::app {
@@ -56,7 +57,8 @@ Result<std::shared_ptr<ThreadedStore>> ThreadedStore::open(port::Shard& shard,
     const auto seal = archive::Seal::with_secret(ticket.header, ticket.secret);
     if (!seal) return fail(seal.error().code, "the keys of the store: " + seal.error().context);
     const auto shared = std::make_shared<Shared>(
-        SealedStore::Parts{store_of(ticket, kStoreCallTime), ticket.target, ticket.header, *seal});
+        SealedStore::Parts{store_of(ticket, kStoreCallTime), ticket.target, ticket.header, *seal,
+                           warning_of_expiry(ticket.remote)});
     try {
         std::shared_ptr<ThreadedStore> self(new ThreadedStore(shard, ticket.target, shared));
         shared->owner = self;

@@ -6,6 +6,7 @@
 
 #include "base/ascii.h"
 #include "base/text.h"
+#include "tool/store/remote.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -79,7 +80,11 @@ Result<> check_ticket(const Ticket& ticket) {
 
 std::unique_ptr<Store> store_of(const Ticket& ticket, Duration timeout) {
     if (!is_remote(ticket.target)) return directory_store(ticket.target, true);
-    return served_store(ticket.rclone_path(), ticket.rclone_variables(), timeout);
+    return served_store({.path = ticket.rclone_path(),
+                         .variables = ticket.rclone_variables(),
+                         .is_s3 = is_s3(ticket.remote),
+                         .needs_hard_delete = needs_hard_delete(ticket.remote)},
+                        timeout);
 }
 
 Bytes encode(const Ticket& ticket) {
