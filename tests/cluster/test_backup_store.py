@@ -166,6 +166,27 @@ def test_prune_deletes_nothing_that_is_needed_whichever_listing_fails(store, fau
     store.sweep("prune", fault, lambda request: is_listing(request) and "manifests" in request)
 
 
+def test_prune_names_all_damaged_backups_that_would_stay_and_deletes_nothing(cluster, tmp_path):
+    directory = shutil.copytree("model", tmp_path / "damaged")
+    for chunk in files("kept/chunks"):
+        os.remove(directory / "chunks" / chunk)
+    before, (whole, *damaged) = files(directory), ids(directory)
+    for mode in (["--dry-run"], []):
+        error = done("backup", "prune", directory, "--keep", 2, *mode, code=CHECK_FAILED)["error"]
+        assert re.findall(r"backup (\S+) is damaged", error) == damaged
+    assert files(directory) == before
+    for one in damaged:
+        done("backup", "prune", directory, "--id", one)
+    assert done("backup", "verify", directory)["whole"] == [whole]
+    (directory / f"locks/backup_{int(time.time())}_7_elsewhere").touch()
+    refused(REFUSED, "a backup is running", "backup", "prune", directory, "--dry-run")
+
+
+def test_a_prune_that_fails_midway_says_what_it_has_deleted(store):
+    error = store.attempt("prune", failing(403, "^DELETE.*chunks/"))["error"]
+    assert "The chosen backups are deleted, but not all unused chunks" in error
+
+
 def test_verify_reports_no_damage_whichever_request_for_a_chunk_fails(store):
     store.sweep("verify", 404, lambda request: "chunks/" in request and request.startswith("GET"))
     for status in (403, 404, 500):

@@ -264,53 +264,77 @@ Result<> BackupDirectory::commit(const archive::Manifest& manifest) {
 }
 
 // None, unless every backup that stays is known and can be read: any chunk may belong to it.
-Result<Store::Sizes> BackupDirectory::unused_chunks(const std::vector<std::string>& doomed) {
+Result<Store::Sizes> BackupDirectory::unused_chunks(Pruning& plan) {
     if (ids_.empty()) return Store::Sizes();
     TRY(list_chunks());
-    Store::Sizes chunks = *std::exchange(chunks_, {});
-    const std::set<std::string> going(doomed.begin(), doomed.end());
-    for (const std::string& id : ids_) {
-        if (going.contains(id)) continue;
+    Store::Sizes chunks = *chunks_;
+    for (const std::string& id : plan.kept) {
         const auto kept = manifest(id);
         if (!kept && kept.error().code == Errc::Io) return std::unexpected(kept.error());
-        if (!kept) return Store::Sizes();
-        for (const archive::Chunk& chunk : kept->chunks())
+        if (!kept) {
+            plan.faults.push_back("backup " + id +
+                                  " cannot be read, so all chunks stay: " + kept.error().context);
+            chunks.clear();
+            continue;
+        }
+        const std::vector<archive::Chunk> used = kept->chunks();
+        if (const auto there = check_present(used); !there)
+            plan.faults.push_back("backup " + id + " is damaged: " + there.error().context);
+        for (const archive::Chunk& chunk : used)
             chunks.erase(chunk.file());
     }
     return chunks;
 }
 
-Result<uint64_t> BackupDirectory::prune(const std::vector<std::string>& doomed, bool dry_run) {
-    const Store::Sizes unused = TRY(unused_chunks(doomed));
-    const Store::Sizes listed = TRY(store_->list("manifests"));
+Result<BackupDirectory::Pruning> BackupDirectory::plan_pruning(
+    const std::vector<std::string>& doomed) {
+    if (!lock_) TRY(BackupLock::check_free(*store_, target_, BackupLock::Kind::Prune));
     std::set<std::string> named;
     std::ranges::transform(doomed, std::inserter(named, named.end()), manifest_file);
-    uint64_t bytes = 0;
-    Store::Names manifests, chunks, kept = ids_;
+    Pruning plan;
+    for (const std::string& id : ids_)
+        if (!named.contains(manifest_file(id))) plan.kept.push_back(id);
+    const Store::Sizes unused = TRY(unused_chunks(plan));
+    const Store::Sizes listed = TRY(store_->list("manifests"));
+    if (ids_in(listed) != ids_)
+        return fail(
+            Errc::Io,
+            target_ +
+                " lists other backups than expected, so nothing was deleted. Try again later");
     for (const auto& [name, size] : listed)
         if (named.contains(name) || matches(kManifestNames + ("*" + std::string(kPartial)), name)) {
-            manifests.push_back(name);
-            bytes += size;
+            plan.manifests.push_back(name);
+            plan.bytes += size;
         }
     for (const auto& [name, size] : unused) {
-        chunks.push_back(name);
-        bytes += size;
+        plan.chunks.push_back(name);
+        plan.bytes += size;
     }
-    if (dry_run) return bytes;
-    const std::string doubt = target_ + " lists other backups than expected, so ";
-    if (ids_in(listed) != ids_)
-        return fail(Errc::Io, doubt + "nothing was deleted. Try again later");
-    TRY(store_->remove(manifests));
-    std::erase_if(kept, [&](const std::string& id) { return named.contains(manifest_file(id)); });
-    if (!doomed.empty() && ids_in(TRY(store_->list("manifests"))) != kept)
-        return fail(Errc::Io, doubt + "no chunk was deleted. Try again later");
-    for (std::span left = chunks; !left.empty();) {
-        const auto some = left.first(std::min(left.size(), kDeleteChunks));
+    return plan;
+}
+
+Result<> BackupDirectory::prune(const Pruning& plan) {
+    std::string state = "Nothing was deleted.";
+    auto done = [&]() -> Result<> {
         TRY(lock_->confirm());
-        TRY(store_->remove({some.begin(), some.end()}));
-        left = left.subspan(some.size());
-    }
-    return bytes;
+        state =
+            "Some of the chosen backups may be deleted, but no chunk is. Run the command again.";
+        TRY(store_->remove(plan.manifests));
+        if (plan.kept != ids_ && ids_in(TRY(store_->list("manifests"))) != plan.kept)
+            return fail(Errc::Io, target_ + " lists other backups than expected");
+        state =
+            "The chosen backups are deleted, but not all unused chunks. To delete those, run asterias backup prune " +
+            target_;
+        for (std::span left = plan.chunks; !left.empty();) {
+            const auto some = left.first(std::min(left.size(), kDeleteChunks));
+            TRY(lock_->confirm());
+            TRY(store_->remove({some.begin(), some.end()}));
+            left = left.subspan(some.size());
+        }
+        return {};
+    }();
+    if (!done) done.error().context += "\n" + state;
+    return done;
 }
 
 }  // namespace asterias::app

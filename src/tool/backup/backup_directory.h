@@ -54,16 +54,24 @@ public:
     Result<> commit(const archive::Manifest& manifest);
     uint64_t written_bytes() const { return written_bytes_; }
 
-    // Deletes these backups, and the files that no other one needs. Returns their size.
-    // If there is no backup at all, no chunk is deleted.
-    Result<uint64_t> prune(const std::vector<std::string>& doomed, bool dry_run);
+    struct Pruning {
+        Store::Names manifests, chunks;   // the files to delete
+        std::vector<std::string> kept;    // the IDs of the backups that stay
+        std::vector<std::string> faults;  // a sentence for each of those that is damaged
+        uint64_t bytes = 0;
+    };
+    // Finds the files of these backups, and the files that no other one needs. It names no chunk if
+    // there is no backup at all, or if one that stays cannot be read. Errors: also Conflict (rule 3).
+    Result<Pruning> plan_pruning(const std::vector<std::string>& doomed);
+    // Requires: Use::Prune. The text of an error says what was deleted, and how to go on.
+    Result<> prune(const Pruning& plan);
 
 private:
     BackupDirectory() = default;
     Result<> unseal(const BackupOptions& options, Use use);
     Result<std::optional<Bytes>> read_header();
     Result<Bytes> publish(const std::string& file, const Bytes& content);
-    Result<Store::Sizes> unused_chunks(const std::vector<std::string>& doomed);
+    Result<Store::Sizes> unused_chunks(Pruning& plan);
     Result<> list_chunks();
     std::unexpected<Error> about(const std::string& file, const Error& error) const;
 

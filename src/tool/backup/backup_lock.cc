@@ -60,6 +60,21 @@ struct Holder {
     }
 };
 
+// Errors: Conflict if one of the locks excludes a command of this kind.
+Result<Store::Names> stale_locks(const Store::Sizes& locks, const std::string& target,
+                                 BackupLock::Kind kind) {
+    Store::Names stale;
+    for (const auto& [file, size] : locks) {
+        const auto holder = Holder::of(file);
+        if (!holder || (kind == BackupLock::Kind::Backup && holder->command == "backup")) continue;
+        if (!holder->is_stale())
+            return fail(Errc::Conflict, "a " + holder->command + " is running in " + target +
+                                            ". Try again later. If it was killed, delete " + file);
+        stale.push_back(file);
+    }
+    return stale;
+}
+
 }  // namespace
 
 BackupLock::BackupLock(const BackupOptions& options, const Caller& caller, Kind kind,
@@ -96,6 +111,12 @@ Result<std::unique_ptr<BackupLock>> BackupLock::take(const BackupOptions& option
     return self;
 }
 
+Result<> BackupLock::check_free(Store& store, const std::string& target, Kind kind) {
+    const auto locks = TRY(store.list("locks"));
+    TRY(stale_locks(locks, target, kind));
+    return {};
+}
+
 Result<> BackupLock::confirm() {
     const std::scoped_lock lock(mutex_);
     TRY(list());
@@ -120,17 +141,9 @@ Result<Store::Sizes> BackupLock::list() {
 
 // Stale locks are deleted before this command continues, so that a live holder notices the loss.
 Result<> BackupLock::exclude_others() {
-    Store::Names stale;
-    const auto locks = TRY(list());
-    for (const auto& [file, size] : locks) {
-        const auto holder = Holder::of(file);
-        if (!holder || file == held_ || (kind_ == Kind::Backup && holder->command == "backup"))
-            continue;
-        if (!holder->is_stale())
-            return fail(Errc::Conflict, "a " + holder->command + " is running in " + target_ +
-                                            ". Try again later. If it was killed, delete " + file);
-        stale.push_back(file);
-    }
+    auto locks = TRY(list());
+    locks.erase(held_);
+    const Store::Names stale = TRY(stale_locks(locks, target_, kind_));
     return store_->remove(stale);
 }
 

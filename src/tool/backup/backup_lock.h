@@ -24,6 +24,8 @@ public:
     // Errors: Conflict (rule 1).
     static Result<std::unique_ptr<BackupLock>> take(const BackupOptions& options,
                                                     const Caller& caller, Kind kind);
+    // Fails as take() would, but changes nothing.
+    static Result<> check_free(Store& store, const std::string& target, Kind kind);
     ~BackupLock();
 
     // Fails if the lock is no longer there, because another command may then have begun.

@@ -14,6 +14,7 @@
 #include "tool/backup/backup_directory.h"
 #include "tool/backup/backup_files.h"
 #include "tool/backup/backup_stream.h"
+#include "tool/store/remote.h"
 #include "tool/transfer/transfer_report.h"
 
 namespace asterias::app {
@@ -153,6 +154,7 @@ Result<std::vector<std::string>> too_old(BackupDirectory& directory, const Backu
     std::vector<std::string> old;
     for (auto id = directory.ids().rbegin(); id != directory.ids().rend(); ++id) {
         const auto manifest = directory.manifest(*id);
+        if (!manifest && manifest.error().code == Errc::Corrupt) continue;  // the plan reports it
         if (!manifest)
             return fail(manifest.error().code,
                         manifest.error().context +
@@ -253,25 +255,39 @@ Result<int> prune_backups(const BackupOptions& options, const Caller& caller) {
         doomed = TRY(too_old(*directory, options));
     else
         doomed.push_back(TRY(directory->find(options.id)));
-    const uint64_t bytes = TRY(directory->prune(doomed, options.dry_run));
+    const auto plan = TRY(directory->plan_pruning(doomed));
+    // An old backup may be the last whole one.
+    if (options.id.empty() && !plan.faults.empty())
+        return fail(
+            Errc::Corrupt,
+            fmt::format(
+                "{}\nNothing was deleted. Make a new backup, and delete each backup that is still damaged with --id ID",
+                fmt::join(plan.faults, "\n")));
+    for (const std::string& fault : plan.faults)
+        caller.tell(fault);
+    if (const auto warning = warning_of_versions(options.target, seconds(options.store_timeout_s));
+        !warning.empty())
+        caller.tell("warning: " + warning);
+    if (!options.dry_run) TRY(directory->prune(plan));
     if (directory->ids().empty())
         caller.tell(
             "no backup was found, so no chunk is deleted. The next backup uses these chunks, and a "
             "prune after it deletes the rest");
-    const size_t kept = directory->ids().size() - doomed.size();
+    const size_t kept = plan.kept.size();
     if (caller.json) {
         print_json(json::Object()
                        .add("deleted", json::Array::of(doomed))
                        .add("kept", kept)
-                       .add("freed_bytes", bytes)
+                       .add("freed_bytes", plan.bytes)
                        .add("dry_run", options.dry_run));
         return kDone;
     }
     for (const std::string& id : doomed)
         std::puts(id.c_str());
-    std::puts(fmt::format(
-                  "{} {} and {}, which leaves {}.", options.dry_run ? "Would delete" : "Deleted",
-                  count_text(doomed.size(), "backup"), size_text(bytes), count_text(kept, "backup"))
+    std::puts(fmt::format("{} {} and {}, which leaves {}.",
+                          options.dry_run ? "Would delete" : "Deleted",
+                          count_text(doomed.size(), "backup"), size_text(plan.bytes),
+                          count_text(kept, "backup"))
                   .c_str());
     return kDone;
 }

@@ -26,12 +26,12 @@ void add_upkeep_operations(cli::Command& backup, BackupOptions& options) {
                               "Example: asterias backup verify /mnt/backups");
     as_backup_command(verify, options, verify_backups);
     verify.option("--id", options.id, "Check only this backup, or `latest`").not_empty();
-    auto& prune =
-        backup.add("prune", "Delete old backups, and the files that no backup needs",
-                   "Without options, only what interrupted backups left behind is deleted.\n"
-                   "In a directory without any backup, nothing is deleted.\n"
-                   "Exit code 5 if a backup is running.\n"
-                   "Example: asterias backup prune /mnt/backups --keep 7");
+    auto& prune = backup.add(
+        "prune", "Delete old backups, and the files that no backup needs",
+        "Without options, only what interrupted backups left behind is deleted.\n"
+        "In a directory without any backup, nothing is deleted.\n"
+        "Exit code 4 if a backup that would stay is damaged, and 5 if a backup is running.\n"
+        "Example: asterias backup prune /mnt/backups --keep 7");
     as_backup_command(prune, options, prune_backups);
     prune.option("--id", options.id, "Delete this backup").not_empty();
     prune.option("--keep", options.keep, "Keep this number of the newest backups of each cluster")
