@@ -11,6 +11,7 @@ from _http import Http
 from _tap import poll
 
 OK = (200, "ok\n")
+OWN = "/readyz?scope=node"
 
 
 def probe(node, path, timeout=30):
@@ -41,8 +42,32 @@ def test_without_a_majority_a_node_is_live_but_not_ready(cluster):
     )
     assert probe(node, "/livez?verbose") == (200, "[+]loops ok\nok\n")
     assert probe(node, "/readyz?exclude=keyspaces") == OK
+    assert "[-]majority failed: this node reaches 1 of 3" in probe(node, OWN)[1]
+    assert probe(node, OWN + "&exclude=majority") == OK
+    assert probe(node, "/readyz?scope=nod")[0] == 400
     second.start()
     wait_for_ok(node, "/readyz")
+
+
+def test_a_node_passes_its_own_probe_once_it_has_caught_up_whichever_keyspace_is_down(cluster):
+    def position(node, name):
+        groups = node.status(30)["groups"]
+        return next(group[name] for group in groups if group["keyspace"] == "default")
+
+    *others, late = cluster.nodes
+    cluster.keyspace("create", "ledger", "--mode", "sync")
+    late.kill()
+    cluster.restart(*others)
+    for node in others:
+        wait_for_ok(node, OWN)
+        poll(lambda: probe(node, "/readyz")[0] == 503, 20, "the outage of the keyspace")
+        assert probe(node, OWN) == OK
+    for number in range(40):
+        others[0].call("SET", number, os.urandom(2**20))
+    commit = position(cluster.leader(), "commit")
+    late.start()
+    poll(lambda: probe(late, OWN) == OK, 60, "the probe of the late node", OSError)
+    assert position(late, "applied") >= commit
 
 
 @contextlib.contextmanager

@@ -135,10 +135,14 @@ void add_operator_routes(edge_http::Door& door, node::Node& node, const config::
     target.gateway = [&gateways] { return gateways.first(); };
     target.clients_need_tls = [&gateways] { return gateways.clients_need_tls(); };
     door.add(edge_site::link_route(node.site()));
-    add_pages(door, {.metrics = std::move(metrics),
-                     .status = [target] { return status_text(target); },
-                     .live = [&access] { return checks(node::check_live(access)); },
-                     .ready = [&access] { return checks(node::check_ready(access)); }});
+    const auto catch_up = std::make_shared<node::CatchUp>();
+    add_pages(door,
+              {.metrics = std::move(metrics),
+               .status = [target] { return status_text(target); },
+               .live = [&access] { return checks(node::check_live(access)); },
+               .ready = [&access] { return checks(node::check_ready(access)); },
+               .node_ready = [&access,
+                              catch_up] { return checks(node::check_node(access, *catch_up)); }});
     door.add({"/metrics/why", "GET", Rule::Operator,
               [&node](Request&) { return why_metrics(node.cluster().diagnoser()); }});
     for (const node::Feature& feature : access.features().all)

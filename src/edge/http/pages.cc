@@ -91,8 +91,15 @@ void add_pages(Door& door, Pages pages) {
     const auto live = std::make_shared<Checks>(door.shard(), pages.live);
     const auto ready = std::make_shared<Checks>(door.shard(), pages.ready);
     door.add({"/livez", "GET", Rule::Probe, std::bind_front(checks_page, live)});
+    const auto node_ready = std::make_shared<Checks>(door.shard(), pages.node_ready);
+    const Handler show_ready = [ready, node_ready](Request& request) {
+        const auto scope = request.query.find("scope");
+        if (scope == request.query.end()) return checks_page(ready, request);
+        if (scope->second == "node") return checks_page(node_ready, request);
+        return at_once(problem(400, "scope must be node. Without it, every keyspace is checked"));
+    };
     for (const char* path : {"/readyz", "/health"})
-        door.add({path, "GET", Rule::Probe, std::bind_front(checks_page, ready)});
+        door.add({path, "GET", Rule::Probe, show_ready});
 }
 
 }  // namespace asterias::edge_http

@@ -1,5 +1,7 @@
 #include "service/cluster/health/probes.h"
 
+#include "base/text.h"
+#include "service/cluster/calls.h"
 #include "wire/errors/kinds.h"
 
 namespace asterias::node {
@@ -8,6 +10,9 @@ namespace {
 // Together these timeouts fit into the one second that Kubernetes allows for a probe.
 constexpr Duration kTurnTime = milliseconds(400);
 constexpr Duration kLeaderTime = milliseconds(500);
+// Only a node that has not caught up yet waits for these.
+constexpr Duration kReportsTime = seconds(2), kApplyTime = milliseconds(100);
+constexpr size_t kReplicasNamed = 8;
 // No connection uses this stream, so a probe's request never queues behind a write.
 constexpr execute::StreamId kChecksStream{~uint64_t{0}};
 
@@ -53,6 +58,46 @@ bool serves_ring(ap::Links& links, const ap::View& view) {
     return true;
 }
 
+Check running_check(const ClusterAccess& access) {
+    if (access.closing()) return {"running", "this node is being stopped"};
+    const catalogue::Member* own = access.catalogue()->find(access.self());
+    return {"running", own && own->active() ? "" : "this node is drained, or being drained"};
+}
+
+// Connections decide first, because a leader under load may answer late. But lost nodes stay in the
+// catalogue after their replicas were replaced, so a minority of the nodes may be enough.
+port::Task<Check> majority_check(ClusterAccess& access, size_t reached) {
+    Check check{"majority", ""};
+    const size_t nodes = access.catalogue()->nodes.size();
+    if (2 * reached > nodes) co_return check;
+    const Question asked = co_await ask_leader(access, kSystemGroup);
+    if (asked.answered != Answered::Leader)
+        check.trouble = "this node reaches " + std::to_string(reached) + " of " +
+                        std::to_string(nodes) + " nodes, counting itself";
+    co_return check;
+}
+
+// Released versions answer this call too, so the probe also guards an upgrade.
+port::Task<std::string> find_lag(ClusterAccess& access, CatchUp& catch_up,
+                                 std::vector<catalogue::Member> reached) {
+    const auto answers = co_await access.call_all(reached, kHoldings, {}, kReportsTime);
+    std::vector<recovery::Holdings> reports;
+    for (const Result<Bytes>& answer : answers) {
+        if (!answer) continue;
+        auto report = recovery::decode_holdings(*answer);
+        if (report && report->cluster == access.identity().founding.cluster)
+            reports.push_back(std::move(*report));
+    }
+    if (2 * reports.size() <= reached.size())
+        co_return "too few nodes have reported their replicas";
+    co_await access.pause(kApplyTime);
+    const auto shards = co_await access.status();
+    const auto behind = catch_up.look(
+        {access.identity(), shards, *access.catalogue(), port::Space{}, access.wall()}, reports,
+        access.now());
+    co_return join_first(behind, kReplicasNamed);
+}
+
 }  // namespace
 
 port::Task<std::vector<Check>> check_live(ClusterAccess& access) {
@@ -96,17 +141,29 @@ port::Task<std::vector<Check>> check_ready(ClusterAccess& access) {
     std::vector<Question> groups = co_await access.run_all(std::move(questions));
     groups.insert(groups.end(), rings.begin(), rings.end());
     const auto shards = co_await access.status();
-    const catalogue::Member* own = access.catalogue()->find(access.self());
-    checks.push_back({"running", access.closing() ? "this node is being stopped"
-                                 : own && own->active()
-                                     ? ""
-                                     : "this node is drained, or being drained"});
+    checks.push_back(running_check(access));
     if (access.closing()) co_return checks;  // a stopping node does not query leaders
     checks.push_back(disk_check(shards));
     checks.push_back(copies_check(shards, *access.catalogue()));
     checks.push_back(keyspaces_check(
         {access.identity(), shards, *access.catalogue(), port::Space{}, access.wall()}, groups,
         kLeaderTime));
+    co_return checks;
+}
+
+port::Task<std::vector<Check>> check_node(ClusterAccess& access, CatchUp& catch_up) {
+    std::vector<Check> checks = co_await check_live(access);
+    if (!checks[0].trouble.empty()) co_return checks;
+    checks.push_back(running_check(access));
+    if (access.closing()) co_return checks;
+    const std::vector<catalogue::Member> reached = co_await access.reachable();
+    const Check majority = co_await majority_check(access, reached.size());
+    Check caught_up{"caught-up", ""};
+    if (!majority.trouble.empty())
+        catch_up = {};
+    else if (!catch_up.is_complete())
+        caught_up.trouble = co_await find_lag(access, catch_up, reached);
+    checks.insert(checks.end(), {majority, caught_up});
     co_return checks;
 }
 
