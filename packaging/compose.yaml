@@ -9,6 +9,9 @@ services:
       dockerfile: ../../packaging/Containerfile
     restart: unless-stopped
     stop_grace_period: 30s
+    # `up --wait` and `depends_on` wait for this check. Compose restarts nothing if it fails.
+    healthcheck:
+      test: [CMD, /usr/share/asterias/container, ready]
     environment:
       # The names in the certificate. Other containers use the name of this service.
       ASTERIAS_HTTP_NAMES: asterias,${PUBLIC_HOST:-localhost}
@@ -24,6 +27,7 @@ services:
       - ${PUBLISH_ON:-127.0.0.1}:9000:9000 # S3
     volumes:
       - data:/var/lib/asterias
+      - scratch:/var/tmp # a restore needs room for all data, which /tmp would hold in memory
     read_only: true
     tmpfs: [/tmp]
     cap_drop: [ALL]
@@ -33,3 +37,4 @@ services:
 
 volumes:
   data:
+  scratch:

@@ -42,6 +42,7 @@ def test_files(target: str) -> None:
     assert {port["target"] for port in service["ports"]} == set(map(int, exposed)) - {7400}
     assert {port["host_ip"] for port in service["ports"]} == {"127.0.0.1"}
     assert service["build"].get("target", "node") == target
+    assert "/var/tmp" in [volume["target"] for volume in service["volumes"]]
 
 
 @pytest.mark.soak("compose")
@@ -84,3 +85,5 @@ def test_start(target: str) -> None:
             url = url.replace(network.host(0), network.host(1))
             poll(lambda: query("table orders") == "7", PATIENCE_SECONDS, "the row")
         container.does(*words_of("HEALTHCHECK"))
+        ready = service_of(target)["healthcheck"]["test"][1:]
+        poll(lambda: container.run(*ready).returncode == 0, PATIENCE_SECONDS, "readiness")

@@ -121,6 +121,28 @@ def running(pods: list[Pod]) -> Iterator[None]:
         yield
 
 
+def change_values(kubernetes: Kubernetes, capfd: pytest.CaptureFixture[str]) -> None:
+    """The release in the namespace `sql` gets a proxy, an identity and larger volumes."""
+    api, space = kubernetes.api, "/api/v1/namespaces/sql"
+    upgrade = ("upgrade", "asterias", CHART, "-n", "sql", "--reuse-values", "--set")
+    kubernetes.helm(*upgrade, "proxy.enabled=true,serviceAccount.annotations.role=backups")
+    ports = api.ask("GET", f"{space}/services/asterias-proxy")["spec"]["ports"]
+    assert {one["port"]: one["targetPort"] for one in ports} == {80: 8000, 443: 8000}
+    account = api.ask("GET", f"{space}/serviceaccounts/asterias")
+    assert account["metadata"]["annotations"]["role"] == "backups"
+    template = kubernetes.template("sql")
+    (container,) = template["spec"]["containers"]
+    assert {"name": "ASTERIAS_PROXY_PORT", "value": "8000"} in container["env"]
+    assert "/var/tmp" in [one["mountPath"] for one in container["volumeMounts"]]
+
+    with pytest.raises(AssertionError):
+        kubernetes.helm(*upgrade, "storage.size=50Gi")
+    assert "delete statefulset asterias --cascade=orphan" in capfd.readouterr().err
+    api.ask("DELETE", "/apis/apps/v1/namespaces/sql/statefulsets/asterias")
+    kubernetes.helm(*upgrade, "storage.size=50Gi")
+    assert kubernetes.template("sql") == template, "larger volumes restart no pod"
+
+
 def live_through_changes(kubernetes: Kubernetes, count: int) -> None:
     pods = [Pod(kubernetes, number) for number in range(count)]
     with running(pods):
@@ -139,6 +161,7 @@ def live_through_changes(kubernetes: Kubernetes, count: int) -> None:
     pods.append(Pod(kubernetes, count))
     for number, pod in enumerate(pods):
         pod.machine = (number + 1) % len(pods)
+        tell("chmod", "-R", "g+rwX", str(pod.volume))  # as a driver of volumes does for fsGroup
     with running(pods):
         assert pods[-1].does("asterias", "kv", "get", "cart") == "apples"
         nodes = json.loads(pods[0].does("asterias", "node", "list", "--json"))["nodes"]
@@ -157,6 +180,7 @@ def live_through_changes(kubernetes: Kubernetes, count: int) -> None:
         kubernetes.store({"replace-asterias-0": str(lost)})
         stack.enter_context(pods[0].start(pods[0].words))
         poll(pods[0].is_well, PATIENCE_SECONDS, "all is well with the new volume")
+        poll(pods[0].is_ready, PATIENCE_SECONDS, "the new volume has caught up")
         assert pods[0].does("asterias", "kv", "get", "cart") == "apples"
     kubernetes.helm("uninstall", "asterias")
     assert kubernetes.secret()["profile"] == secret["profile"]
@@ -164,7 +188,9 @@ def live_through_changes(kubernetes: Kubernetes, count: int) -> None:
 
 @pytest.mark.soak("helm", packages="test image")
 @pytest.mark.namespaces
-def test_install(tmp_path: pathlib.Path, replicas: int = 3) -> None:
+def test_install(
+    tmp_path: pathlib.Path, capfd: pytest.CaptureFixture[str], replicas: int = 3
+) -> None:
     Network(replicas + 1)
     unpack_image()
     publish_names([])
@@ -175,6 +201,7 @@ def test_install(tmp_path: pathlib.Path, replicas: int = 3) -> None:
             kubernetes = Kubernetes(api, tmp_path)
             kubernetes.helm("install", "asterias", CHART, SQL, "-n", "sql", "--create-namespace")
             assert kubernetes.admits_pod("sql", "privileged")
+            change_values(kubernetes, capfd)
             kubernetes.helm("install", "asterias", CHART, f"--set=replicas={replicas}")
             assert kubernetes.admits_pod("default", "restricted")
             kubernetes.mount_account()

@@ -9,9 +9,13 @@ image:
   pullSecrets: []
 
 storage:
+  # To grow the volumes of a running cluster, see docs/operate/containers.md.
   size: 20Gi
   # By default, the default class. Use block storage or local disks, and never NFS.
   className: ""
+  # The source of the volume /var/tmp, in which `asterias restore --to` needs room for all data,
+  # such as {ephemeral: {volumeClaimTemplate: ...}}. By default, an emptyDir on the machine's disk.
+  scratch: {}
 
 # A node's cache takes up to a quarter of the memory limit, and its jobs may request half of it.
 resources:
@@ -44,11 +48,31 @@ service:
   # More names for the certificates, such as that of a load balancer.
   names: []
 
+# The reverse proxy, behind a Service of its own with the ports 80 and 443. ACME needs port 80.
+proxy:
+  enabled: false
+  type: LoadBalancer
+  annotations: {}
+  # The ports of the pods to which 80 and 443 lead, such as those of settings.proxy-listeners. By
+  # default, both lead to settings.proxy-port, which is 8000.
+  httpTarget: 0
+  httpsTarget: 0
+
+# For an identity of your cloud, with which the nodes reach the store of their backups.
+serviceAccount:
+  annotations: {}
+
+# Add &exclude=majority if clients of a keyspace in the mode ap must be served without a majority.
+readinessPath: "/readyz?scope=node"
+
 # Whether each node needs its own machine. Otherwise, the loss of one machine can stop the cluster.
 separateMachines: true
 clusterDomain: cluster.local
 
 podAnnotations: {}
+podLabels: {}
+# Further variables of the pods, such as [{name: AWS_REGION, value: eu-west-1}].
+extraEnv: []
 nodeSelector: {}
 tolerations: []
 topologySpreadConstraints: []

@@ -1,3 +1,6 @@
+{{/* With `helm upgrade --reuse-values`, the values that an earlier chart lacked are missing. So the
+templates repeat their defaults. */}}
+
 {{/* Short enough for the suffixes that Kubernetes adds to the name of a StatefulSet. */}}
 {{- define "asterias.name" -}}
 {{- $name := .Release.Name -}}
@@ -45,6 +48,10 @@ labels:
 {{- $names := concat (list $name $long (printf "%s.svc" $long) $full) .Values.service.names -}}
 {{- $_ = set $settings "http-names" (join "," $names) -}}
 
+{{- if and (.Values.proxy).enabled (not (get $settings "proxy-port")) -}}
+  {{- $_ = set $settings "proxy-port" 8000 -}}
+{{- end -}}
+
 {{- if .Values.postgresql.enabled -}}
   {{- $why := "Set postgresql.podNetwork to the network of the pods, such as 10.244.0.0/16" -}}
   {{- $own := dict "jobs" true "sql-port" 5432 "sql-read-port" 5442 -}}
@@ -61,4 +68,21 @@ labels:
 {{ trimSuffix "-port" $setting }}: {{ int $port }}
 {{- end }}
 {{- end }}
+{{- end -}}
+
+{{/* Kubernetes would refuse another size midway through an upgrade, and without the way out. */}}
+{{- define "asterias.checkSize" -}}
+{{- $name := include "asterias.name" . -}}
+{{- $size := toString .Values.storage.size -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $before := dig "metadata" "annotations" "asterias/storage-size" $size $running -}}
+{{- if ne $before $size -}}
+  {{- $kubectl := printf "kubectl -n %s" .Release.Namespace -}}
+  {{- $labels := printf "app.kubernetes.io/name=asterias,app.kubernetes.io/instance=%s" .Release.Name -}}
+  {{- $patch := printf `{"spec":{"resources":{"requests":{"storage":%q}}}}` $size -}}
+  {{- fail (join "\n  " (list
+    (printf "storage.size was %s. Volumes cannot shrink. To grow them while the pods run, use these commands, and then upgrade again:" $before)
+    (printf "%s get pvc -l %s -o name | grep /data- | xargs %s patch -p '%s'" $kubectl $labels $kubectl $patch)
+    (printf "%s delete statefulset %s --cascade=orphan" $kubectl $name))) -}}
+{{- end -}}
 {{- end -}}

@@ -17,6 +17,7 @@ kind: ServiceAccount
 metadata:
   name: {{ $name }}
   {{- include "asterias.metadata" . | nindent 2 }}
+  annotations: {{ toJson ((.Values.serviceAccount).annotations | default dict) }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -32,3 +32,20 @@ spec:
   ports:
     - {name: peer, port: {{ $ports.peer }}}
     - {name: http, port: {{ $ports.http }}}
+{{- if (.Values.proxy).enabled }}
+---
+# For the public. It has none of the ports of the data.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "asterias.name" . }}-proxy
+  {{- include "asterias.metadata" . | nindent 2 }}
+  annotations: {{ toJson (.Values.proxy.annotations | default dict) }}
+spec:
+  type: {{ .Values.proxy.type | default "LoadBalancer" }}
+  selector:
+    {{- include "asterias.selector" . | nindent 4 }}
+  ports:
+    - {name: http, port: 80, targetPort: {{ .Values.proxy.httpTarget | default $ports.proxy }}}
+    - {name: https, port: 443, targetPort: {{ .Values.proxy.httpsTarget | default $ports.proxy }}}
+{{- end }}

@@ -1,17 +1,24 @@
 {{- $name := include "asterias.name" . -}}
 {{- $hasJobs := .Values.postgresql.enabled -}}
+{{- $addsScratch := true -}}
+{{- range .Values.extraVolumeMounts -}}
+  {{- if eq (clean .mountPath) "/var/tmp" }}{{ $addsScratch = false }}{{ end -}}
+{{- end -}}
 {{- $tag := printf "%s%s" .Chart.AppVersion (ternary "-postgresql" "" $hasJobs) -}}
+{{- include "asterias.checkSize" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   {{- include "asterias.metadata" . | nindent 2 }}
+  annotations:
+    asterias/storage-size: {{ quote .Values.storage.size }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
   # No node is ready before a majority runs. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
-  # The time in which a restarted node catches up before the next one stops.
+  # The probe waits for the replicas of Raft. This time is for PostgreSQL and the mode ap.
   minReadySeconds: 30
   selector:
     matchLabels:
@@ -20,6 +27,9 @@ spec:
     metadata:
       labels:
         {{- include "asterias.selector" . | nindent 8 }}
+        {{- range $label, $value := .Values.podLabels }}
+        {{ quote $label }}: {{ quote $value }}
+        {{- end }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       serviceAccountName: {{ $name }}
@@ -63,6 +73,9 @@ spec:
               {{- /* Helm would print a large number as 1e+06. */}}
               value: {{ ternary (int64 $value) $value (kindIs "float64" $value) | quote }}
             {{- end }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
           ports:
             {{- range $protocol, $port := include "asterias.ports" . | fromYaml }}
             - {name: {{ $protocol }}, containerPort: {{ $port }}}
@@ -78,7 +91,9 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet:
+              path: {{ .Values.readinessPath | default "/readyz?scope=node" | quote }}
+              port: http
             periodSeconds: 5
             timeoutSeconds: 5
           resources: {{ toJson .Values.resources }}
@@ -97,11 +112,17 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/asterias}
             - {name: tmp, mountPath: /tmp}
+            {{- if $addsScratch }}
+            - {name: var-tmp, mountPath: /var/tmp}
+            {{- end }}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
+        {{- if $addsScratch }}
+        - {{ toJson (merge (dict "name" "var-tmp") (.Values.storage.scratch | default (dict "emptyDir" dict))) }}
+        {{- end }}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}
         {{- end }}
