@@ -80,6 +80,62 @@ TEST(Checks, ANodeThatIsCutOffIsNotReadyAlsoWithoutACopyAndTheOthersAre) {
     }
 }
 
+std::string node_not_ready(Cluster& c, size_t i, CatchUp& catch_up) {
+    const auto heard = c.launch(i, check_node(c.processes[i]->node->cluster().access(), catch_up));
+    EXPECT_TRUE(c.arrives(heard, seconds(3)));
+    return failing(heard->value_or(std::vector<Check>{}));
+}
+
+TEST(Checks, ANodeThatWasCutOffFailsItsOwnProbeAndHasToCatchUpAgain) {
+    Running c(5);
+    for (const size_t alone : {0u, 4u}) {
+        CatchUp own, other;
+        EXPECT_EQ(node_not_ready(c, alone, own), "");
+        EXPECT_TRUE(own.is_complete());
+        c.world.partition({c.machines[alone]->index});
+        c.world.run_for(seconds(12));
+        EXPECT_TRUE(says(node_not_ready(c, alone, own), "majority: this node reaches 1 of 5"));
+        EXPECT_FALSE(own.is_complete());
+        EXPECT_EQ(node_not_ready(c, 2, other), "");
+        c.world.heal_all();
+        c.world.run_for(seconds(12));
+        EXPECT_EQ(node_not_ready(c, alone, own), "");
+    }
+}
+
+TEST(Checks, AReplicaHasCaughtUpForGoodOnceItHasARecentCommitOfItsLeader) {
+    Identity identity;
+    identity.node = NodeId(1);
+    identity.founding.members.push_back({NodeId(1), 1, {"n", 7}, {}});
+    const auto catalogue = catalogue_at_birth(identity.founding);
+    std::vector<ShardStatus> shards(1);
+    recovery::Copy other{.group = GroupId(2), .leads = true};
+    other.membership.voters.push_back({ReplicaId(1), NodeId(1)});
+    CatchUp catch_up;
+    const auto look = [&](int second, uint64_t commit) {
+        other.commit = LogIndex(commit);
+        const auto behind = catch_up.look({identity, shards, catalogue, {}, {}},
+                                          {{.copies = {other}}}, Instant() + seconds(second));
+        return behind.empty() ? "" : behind[0];
+    };
+    EXPECT_EQ(look(0, 100), "the replica of default is not built yet");
+    replica::Status& own = shards[0].groups.emplace_back();
+    own.group = GroupId(2);
+    own.self = ReplicaId(1);
+    own.raft.applied = LogIndex(100);
+    own.raft.last = LogIndex(200);
+    EXPECT_EQ(look(60, 200), "the replica of default is at entry 100 of 200");
+    other.leads = false;
+    EXPECT_EQ(look(65, 200), "") << "without a leader, the log counts";
+    EXPECT_FALSE(catch_up.is_complete());
+    other.leads = true;
+    EXPECT_NE(look(70, 300), "");
+    own.raft.applied = LogIndex(300);
+    EXPECT_EQ(look(75, 400), "");
+    EXPECT_EQ(look(200, 9000), "");
+    EXPECT_TRUE(catch_up.is_complete());
+}
+
 TEST(Checks, AFullDiskAStoppedCopyAndALoopThatHangsAreTold) {
     std::vector<ShardStatus> shards(2);
     Founding founding;
