@@ -323,7 +323,8 @@ Result<> BackupDirectory::prune(const Pruning& plan) {
         if (plan.kept != ids_ && ids_in(TRY(store_->list("manifests"))) != plan.kept)
             return fail(Errc::Io, target_ + " lists other backups than expected");
         state =
-            "The chosen backups are deleted, but not all unused chunks. To delete those, run asterias backup prune " +
+            "The chosen backups are deleted, but not all unused chunks. To delete those, run "
+            "asterias backup prune " +
             target_;
         for (std::span left = plan.chunks; !left.empty();) {
             const auto some = left.first(std::min(left.size(), kDeleteChunks));

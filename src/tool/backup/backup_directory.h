@@ -61,7 +61,7 @@ public:
         uint64_t bytes = 0;
     };
     // Finds the files of these backups, and the files that no other one needs. It names no chunk if
-    // there is no backup at all, or if one that stays cannot be read. Errors: also Conflict (rule 3).
+    // there is no backup at all, or if one that stays cannot be read. Errors: Conflict (rule 3).
     Result<Pruning> plan_pruning(const std::vector<std::string>& doomed);
     // Requires: Use::Prune. The text of an error says what was deleted, and how to go on.
     Result<> prune(const Pruning& plan);

@@ -258,11 +258,10 @@ Result<int> prune_backups(const BackupOptions& options, const Caller& caller) {
     const auto plan = TRY(directory->plan_pruning(doomed));
     // An old backup may be the last whole one.
     if (options.id.empty() && !plan.faults.empty())
-        return fail(
-            Errc::Corrupt,
-            fmt::format(
-                "{}\nNothing was deleted. Make a new backup, and delete each backup that is still damaged with --id ID",
-                fmt::join(plan.faults, "\n")));
+        return fail(Errc::Corrupt,
+                    fmt::format("{}\nNothing was deleted. Make a new backup, and delete "
+                                "each backup that is still damaged with --id ID",
+                                fmt::join(plan.faults, "\n")));
     for (const std::string& fault : plan.faults)
         caller.tell(fault);
     if (const auto warning = warning_of_versions(options.target, seconds(options.store_timeout_s));

@@ -9,7 +9,7 @@
 
 namespace asterias::app {
 
-// After an upload, rclone 1.60 asks for the new version of the file by its ID. R2 does not implement
+// After an upload, rclone 1.60 asks for the new version of the file by its ID. R2 does not support
 // that, and a versioned bucket requires another right. Our callers check each upload themselves.
 inline constexpr const char* kNoHeadAfterUpload = "--s3-no-head";
 

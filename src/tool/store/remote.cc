@@ -112,7 +112,7 @@ std::string warning_of_versions(const std::string& target, Duration timeout) {
                   {target.substr(kRclonePrefix.size())}, std::min(timeout, kVersioningTime));
     if (!state || !state->view().contains("Enabled")) return "";
     return "the bucket keeps the versions of deleted files, so pruning frees space only if a "
-           "lifecycle rule expires them (docs/operate/backup-stores.md, Buckets that keep versions)";
+           "lifecycle rule expires them (docs/operate/backup-stores.md)";
 }
 
 }  // namespace asterias::app

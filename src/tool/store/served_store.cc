@@ -85,7 +85,7 @@ public:
             const bool is_refused = !removed && may_only_hide(removed.error());
             is_hard &= !is_refused;
             if (removed || is_refused) removed = delete_file({root, name});
-            // Some servers of S3 answer 404 if the file is gone already, which only a look-up shows.
+            // Some servers of S3 answer 404 if the file is gone, which only a look-up shows.
             if (!removed && remote_.is_s3) removed = delete_file({remote_.path, name});
             if (!removed && removed.error().code != Errc::NotFound) return removed;
         }

@@ -16,7 +16,7 @@ namespace asterias::node {
 
 class CatchUp {
 public:
-    // Returns a sentence for each replica that is behind. `reports` come from the nodes that answer,
+    // Returns a sentence for each replica that is behind. `reports` are from the nodes that answer,
     // including this one, and are older than the scene.
     std::vector<std::string> look(const Scene& scene,
                                   const std::vector<recovery::Holdings>& reports, Instant now);
