@@ -33,6 +33,7 @@ struct MqttDoorTest : edge::DoorBench {
     kv::Reply play(const kv::Command& command) {
         const auto call = static_cast<mqtt::Call>(command.number);
         if (is_cut_off) return kv::Reply::error(execute::kClusterDown);
+        if (call == mqtt::Call::Fetch && !inbox.empty()) return next_page(command);
         if (call != mqtt::Call::Orders && call != mqtt::Call::FrugalOrders)
             return kv::Reply::bulk(members::encode(mqtt::Pages{{mqtt::Page()}}));
         mqtt::Outcome outcome{.session = 1};
@@ -46,6 +47,27 @@ struct MqttDoorTest : edge::DoorBench {
         return kv::Reply::bulk(members::encode(mqtt::Report{{outcome}}));
     }
 
+    // A page has one message.
+    kv::Reply next_page(const kv::Command& command) const {
+        mqtt::Pages all;
+        const auto fetch = members::decode<mqtt::Fetch>(command.values[0]).value();
+        for (const mqtt::Want& want : fetch.wants) {
+            const auto next = inbox.lower_bound(want.from);
+            all.pages.push_back({.has_more = next != inbox.end(), .end = want.from});
+            if (next == inbox.end() || want.count == 0) continue;
+            all.pages.back().end = next->first + 1;
+            all.pages.back().deliveries.push_back({next->first,
+                                                   mqtt::Delivery::State::Repeated,
+                                                   {.qos = next->second},
+                                                   {Bytes::literal("t")}});
+        }
+        return kv::Reply::bulk(members::encode(all));
+    }
+    // A message of next_page(), as a client of version 4 receives it.
+    static std::string delivered(int qos, int id) {
+        return packet(Type::Publish, 8 | qos << 1, text("t") + big_endian(id, 2));
+    }
+
     // Opens the door and connects a client. Version 4 means MQTT 3.1.1.
     void begin(int version = 5, int keep_alive_seconds = 0) {
         no_properties.assign(version == 5, '\0');
@@ -54,7 +76,8 @@ struct MqttDoorTest : edge::DoorBench {
         const std::string terms =
             big_endian(version, 1) + "\x02" + big_endian(keep_alive_seconds, 2);
         say(*client, packet(Type::Connect, 0, text("MQTT") + terms + no_properties + text("c")));
-        EXPECT_EQ(std::exchange(client->received, {}).at(3), 0) << "the code of the CONNACK";
+        EXPECT_EQ(client->received.at(3), 0) << "the code of the CONNACK";
+        client->received.erase(0, 2 + client->received[1]);
     }
 
     // Publishes with QoS 1. The store answers the first attempts with `first_errors`.
@@ -69,6 +92,7 @@ struct MqttDoorTest : edge::DoorBench {
     sim::Collector* client = nullptr;
     std::string no_properties;
     bool is_cut_off = false;
+    std::map<uint64_t, uint8_t> inbox;  // the QoS of each entry
     std::vector<std::string_view> errors;
     std::vector<std::string> attempts;  // the commands that carried the last message
 };
@@ -138,6 +162,28 @@ TEST_F(MqttDoorTest, AnUnfinishedConnectTimesOutAlthoughBytesArrive) {
     say(slow, "\x0c", seconds(2));
     EXPECT_TRUE(slow.ended);
     EXPECT_TRUE(log.all.contains("mqtt-connect-timeout")) << log.all;
+}
+
+TEST_F(MqttDoorTest, AnUnacknowledgedMessageStopsNoLaterOnesAndKeepsItsPacketId) {
+    inbox = {{4, 1}, {9000, 2}, {4 + 65'535, 1}, {5 + 65'535, 1}};
+    begin(4);
+    world.run_for(2 * kPacketIdTime);
+    EXPECT_EQ(client->received,
+              delivered(1, 5) + delivered(2, 9001) + delivered(1, 4) + delivered(1, 6));
+    EXPECT_FALSE(client->ended);
+}
+
+TEST_F(MqttDoorTest, AMessageOfQos2WaitsForItsOwnPacketIdButNotInSilence) {
+    inbox = {{4, 1}, {4 + 65'535, 2}, {4 + 2 * 65'535, 2}};
+    begin(4);
+    world.run_for(kPacketIdTime / 2);
+    EXPECT_EQ(std::exchange(client->received, {}), delivered(1, 5));
+    say(*client, packet(Type::PubAck, 0, big_endian(5, 2)), kPacketIdTime - seconds(1));
+    EXPECT_EQ(client->received, delivered(2, 5));
+    EXPECT_FALSE(client->ended);
+    world.run_for(seconds(2));
+    EXPECT_TRUE(client->ended);
+    EXPECT_TRUE(log.all.contains("mqtt-packet-id-timeout")) << log.all;
 }
 
 }  // namespace

@@ -14,6 +14,9 @@ constexpr Fault kTakenOver{Reason::TakenOver,
                            "another connection has this client id, or its session was deleted"};
 constexpr Fault kHubFull{Reason::QuotaExceeded,
                          "this node has too many subscriptions (pubsub-names-bytes-max)"};
+constexpr Fault kIdInUse{
+    Reason::QuotaExceeded,
+    "the client has not acknowledged a message whose packet id is needed again (mqtt-packet-id-timeout); connect again, and acknowledge every message"};
 constexpr size_t kAnswersMost = 64;
 constexpr size_t kDetoursMost = 64, kDetourBytesMost = 4096;
 
@@ -99,6 +102,8 @@ void Session::on_outcome(const mqtt::Step& step, const mqtt::Outcome& outcome) {
         on_published(step, {outcome.reason, outcome.why});
     } else if (step.verb == Verb::Subscribe || step.verb == Verb::Unsubscribe) {
         on_filter(step, outcome);
+    } else if (step.verb == Verb::Settle) {
+        outbox_.on_settled(step.number, step.count);
     } else if (step.verb == Verb::Replay) {
         is_replaying_ = false;
         if (outcome.is_replaying) replays_.insert(step.name);
@@ -106,7 +111,7 @@ void Session::on_outcome(const mqtt::Step& step, const mqtt::Outcome& outcome) {
         on_released(static_cast<uint16_t>(step.number));
     } else if (step.verb == Verb::Receive && connection_.is_open()) {
         if (!MUTANT(mqtt_pubrel_before_commit))
-            send({step.number, mqtt::Delivery::State::Received});
+            send({step.number, mqtt::Delivery::State::Received}, outbox_.id_of(step.number));
     }
     go_on();
 }
@@ -390,9 +395,9 @@ Checked<> Session::take_ack(Type type, const mqtt::Ack& ack) {
         add({.verb = Verb::Release, .number = ack.id});
     } else if (const auto entry = outbox_.take(type, ack.id)) {
         const bool goes_on = type == Type::PubRec && !is_failure(ack.reason);
-        if (goes_on) outbox_.await(*entry, Type::PubRel);
+        if (goes_on) outbox_.await(ack.id, *entry, Type::PubRel);
         if (goes_on && MUTANT(mqtt_pubrel_before_commit))
-            send({*entry, mqtt::Delivery::State::Received});
+            send({*entry, mqtt::Delivery::State::Received}, ack.id);
         add({.verb = goes_on ? Verb::Receive : Verb::Settle, .number = *entry, .count = 1});
         on_room();
     }
@@ -439,12 +444,15 @@ void Session::on_page(const mqtt::Page& page) {
         const mqtt::Delivery& delivery = page.deliveries[i];
         const mqtt::Origin& origin = page.stamps.origins[i];
         outbox_.next = delivery.number;
+        const auto id = packet_id_for(delivery);
+        if (!id) return connection_.count_unread();
         write_waiting(waiting_.take_before(origin, are_retained_due()));
         parts_.relay.advance(origin);
         const bool is_outdated = !origin.session && delivery.manner.retain &&
                                  delivery.state == mqtt::Delivery::State::New &&
                                  waiting_.is_outdated(delivery.message.topic.view());
-        is_outdated ? send({delivery.number, mqtt::Delivery::State::Void}) : send(delivery);
+        is_outdated ? send({delivery.number, mqtt::Delivery::State::Void}, *id)
+                    : send(delivery, *id);
     }
     outbox_.next = page.end;
     waiting_.note_sent_through(page.stamps.through);
@@ -452,19 +460,35 @@ void Session::on_page(const mqtt::Page& page) {
     on_room();
 }
 
-void Session::send(const mqtt::Delivery& delivery) {
+// Returns nothing if the delivery has to wait. A session without an expiry is never resumed, so its
+// new messages need no stable id.
+std::optional<uint16_t> Session::packet_id_for(const mqtt::Delivery& delivery) {
+    using enum mqtt::Delivery::State;
+    const bool is_once = delivery.manner.qos == 2 || delivery.state == Received;
+    const auto id = outbox_.choose_id(!is_once || (expiry_s_ == 0 && delivery.state == New));
+    if (id) return id;
+    outbox_.has_more = true;
+    parts_.gateway.shard.timers().after(
+        kPacketIdTime, [weak = anchor_.weak(), entry = delivery.number] {
+            Session* self = weak.get();
+            if (self && self->outbox_.next == entry && self->outbox_.is_stalled())
+                self->connection_.fail(kIdInUse);
+        });
+    return std::nullopt;
+}
+
+void Session::send(const mqtt::Delivery& delivery, uint16_t id) {
     using enum mqtt::Delivery::State;
     const auto& [entry, state, manner, message] = delivery;
-    const uint16_t id = Outbox::packet_id(entry);
     if (state == Received) {
-        outbox_.await(entry, Type::PubComp);
+        outbox_.await(id, entry, Type::PubComp);
         return connection_.replies().ack(Type::PubRel, id);
     }
     const bool is_due = state != Void && connection_.allows(Use::Subscribe, message.topic.view());
     if (!is_due) count_dropped();
     const bool is_sent = is_due && write(message, manner, id, state == Repeated);
     if (is_sent && manner.qos > 0)
-        outbox_.await(entry, manner.qos == 1 ? Type::PubAck : Type::PubRec);
+        outbox_.await(id, entry, manner.qos == 1 ? Type::PubAck : Type::PubRec);
     else
         add({.verb = Verb::Settle, .number = entry, .count = 1});
 }

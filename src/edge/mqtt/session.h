@@ -77,7 +77,8 @@ private:
     bool is_sending() const;
     uint64_t room() const;
     bool are_retained_due() const;
-    void send(const mqtt::Delivery& delivery);
+    std::optional<uint16_t> packet_id_for(const mqtt::Delivery& delivery);
+    void send(const mqtt::Delivery& delivery, uint16_t id);
     void write_waiting(std::vector<WaitingRoom::Live> all);
     bool write(const mqtt::Message& message, const mqtt::Manner& manner, uint16_t id = 0,
                bool is_duplicate = false);

@@ -1,5 +1,6 @@
 #include "facet/mqtt/messages.h"
 
+#include "base/big_endian.h"
 #include "core/store/lease.h"
 #include "facet/mqtt/subscriptions.h"
 #include "proto/mqtt/topic.h"
@@ -9,6 +10,7 @@ namespace {
 
 constexpr size_t kCopiedBytesMost = 1024;  // of all copies of a message together
 constexpr size_t kReplayStep = 128;
+constexpr uint64_t kShortGap = 32;  // so many single reads cost less than a search
 
 // By session and group.
 using Targets = std::map<std::pair<uint64_t, std::string>, Manner>;
@@ -122,6 +124,20 @@ void replay_early(Store& store, std::span<const Member> members, std::string_vie
     store.put_as(key, *kept);
 }
 
+// Returns the first entry from `from` on, or the end of the inbox. Acknowledgements out of order
+// leave gaps, which have any length behind a message that the client never acknowledges.
+uint64_t next_entry(Store& store, uint64_t session, uint64_t from) {
+    const Inbox& inbox = *store.inbox(session);
+    if (inbox.entries == 0) return inbox.next;
+    for (const uint64_t end = from + kShortGap; from < end; ++from) {
+        if (from == inbox.next || store.get(key_of(Table::Entry, session, from))) return from;
+        store.spend(1);
+    }
+    const std::string prefix = key_of(Table::Entry, session);
+    const auto found = store.with_prefix(prefix, 1, key_of(Table::Entry, session, from));
+    return found.empty() ? inbox.next : from_big_endian(found[0].key.view());
+}
+
 }  // namespace
 
 Checked<bool> publish(Store& store, const Message& message, uint64_t sender, Source source) {
@@ -204,13 +220,17 @@ bool replay(Store& store, uint64_t session, std::string_view filter) {
 Page read_inbox(Store& store, const Want& want) {
     const Inbox& inbox = *store.inbox(want.session);
     Page page{.end = std::max(want.from, inbox.first)};
-    for (const uint64_t end = std::min(inbox.next, page.end + want.count);
-         page.end < end && store.has_budget(); ++page.end)
-        if (auto entry = store.find<Entry>(key_of(Table::Entry, want.session, page.end))) {
-            page.stamps.origins.push_back({entry->sender, entry->stamp});
-            page.deliveries.push_back(
-                delivery_of(store, page.end, std::move(*entry), page.end < inbox.repeated_below));
+    while (page.end < inbox.next && page.deliveries.size() < want.count && store.has_budget()) {
+        auto entry = store.find<Entry>(key_of(Table::Entry, want.session, page.end));
+        if (!entry) {
+            page.end = next_entry(store, want.session, page.end + 1);
+            continue;
         }
+        page.stamps.origins.push_back({entry->sender, entry->stamp});
+        page.deliveries.push_back(
+            delivery_of(store, page.end, std::move(*entry), page.end < inbox.repeated_below));
+        ++page.end;
+    }
     page.has_more = page.end < inbox.next;
     if (!page.has_more)
         page.stamps.through = store.head.stamp;
@@ -241,10 +261,8 @@ void settle(Store& store, uint64_t session, uint64_t from, uint64_t count) {
         --store.head.waiting;
         if (!inbox.has_ended || !hand_on(store, *entry)) count_uses(store, entry->content, -1);
     }
-    // Acknowledgements out of order have left gaps.
-    while (inbox.next - inbox.first > inbox.entries &&
-           !store.get(key_of(Table::Entry, session, inbox.first)))
-        ++inbox.first;
+    if (inbox.next - inbox.first > inbox.entries)
+        inbox.first = next_entry(store, session, inbox.first);
 }
 
 }  // namespace asterias::mqtt

@@ -313,5 +313,19 @@ TEST(Mqtt, AnExpiredMessageIsVoidUnlessTheClientMayHoldItsPacketId) {
     EXPECT_EQ(bench.fetch(session).deliveries.at(1).state, Delivery::State::Void);
 }
 
+TEST(MqttStore, OneFetchPassesALongGapBehindAnUnacknowledgedMessage) {
+    Bench bench;
+    const uint64_t session = bench.connect("c");
+    bench.run({.verb = Verb::Subscribe, .session = session, .name = "t", .options = {1}});
+    for (int i = 0; i < 100; ++i)
+        bench.run({.verb = Verb::Publish, .session = session, .message = message_of("t", "x")});
+    bench.run({Verb::Settle, 0, session, 1, 98});
+    const Page page = bench.fetch(session);
+    ASSERT_EQ(page.deliveries.size(), 2u);
+    EXPECT_EQ(page.deliveries[1].number, 99u);
+    bench.run({Verb::Settle, 0, session, 0, 1});
+    EXPECT_EQ(bench.run({.verb = Verb::Connect, .name = "c"}).first, 99u);
+}
+
 }  // namespace
 }  // namespace asterias::mqtt

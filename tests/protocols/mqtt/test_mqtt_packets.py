@@ -181,3 +181,17 @@ def test_one_message_reaches_more_subscribers_than_one_bell_names(node):
         reader.subscribe("everybody")
     readers[0].publish("everybody", 5000 * "x")
     assert all(reader.payloads(1) == [5000 * "x"] for reader in readers)
+
+
+def test_a_subscriber_that_skips_one_acknowledgement_receives_all_later_messages(node):
+    name, writer = new_name(), Client(node.mqtt)
+    reader = Client(node.mqtt, name, version=4, clean=False)
+    reader.subscribe(name)
+    writer.publish(name, "skipped")
+    skipped = reader.receive(acknowledge=False)
+    writer.send(b"".join(writer.encoded(name, str(n), number=n) for n in range(1, 9000)))
+    assert [int(payload) for payload in reader.payloads(8999)] == list(range(1, 9000))
+    assert reader.drain() == []
+    reader.leave()
+    again = Client(node.mqtt, name, version=4, clean=False).drain()
+    assert [(one.id, one.payload) for one in again] == [(skipped.id, skipped.payload)]
