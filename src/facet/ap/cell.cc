@@ -4,6 +4,7 @@
 #include <bit>
 #include <charconv>
 #include <cmath>
+#include <tuple>
 
 #include "base/ascii.h"
 #include "base/hash.h"
@@ -103,6 +104,14 @@ double score_of(const Versions& versions) {
     return score(*latest_of(versions));
 }
 
+// Requires: there is a version. A deadline may have the label of the write that it follows.
+const quorum::Version& winning_deadline(const Versions& deadline) {
+    const auto rank = [](const auto& one) {
+        return std::tuple(one.second.written, *one.second.value != kNoDeadline, one.first);
+    };
+    return std::ranges::max_element(deadline.siblings, {}, rank)->second;
+}
+
 uint32_t check_of(const Bytes& key, std::string_view clock) {
     return static_cast<uint32_t>(stable_hash(key.view()) ^ stable_hash(clock));
 }
@@ -118,6 +127,10 @@ std::map<crdt::Dot, quorum::Version>::const_iterator latest_of(const Versions& v
 void Cell::merge(const Cell& other) {
     versions.merge(other.versions, quorum::Conflicts::KeepSiblings);
     deadline.merge(other.deadline, quorum::Conflicts::KeepSiblings);
+    for (auto& [dot, version] : deadline.siblings)
+        if (const auto same = other.deadline.siblings.find(dot);
+            same != other.deadline.siblings.end())
+            version.written = std::max(version.written, same->second.written);
     added.merge(other.added);
     removed.merge(other.removed);
 }
@@ -159,9 +172,13 @@ std::string Cell::value(Kind kind) const {
                 .ptr};
 }
 
+bool Cell::has_deadline() const {
+    return !deadline.siblings.empty() && *winning_deadline(deadline).value != kNoDeadline;
+}
+
 int64_t Cell::deadline_ms() const {
     if (deadline.siblings.empty()) return 0;
-    const quorum::Version& latest = latest_of(deadline)->second;
+    const quorum::Version& latest = winning_deadline(deadline);
     int64_t at_ms = 0;
     if (latest.written < versions.latest() || !kv::parse_integer(*latest.value, at_ms)) return 0;
     return std::max(at_ms, kFirstDeadlineMs);

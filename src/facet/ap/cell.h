@@ -4,6 +4,8 @@
 //    concurrent versions the one with the latest label is shown.
 // 2. Increments add up on top of that version. A write or a removal takes back those it has seen.
 // 3. merge() is commutative, associative and idempotent, and equal cells have equal bytes.
+// 4. A deadline loses against a later PERSIST, and against a later creation of the key after a
+//    deletion that its writer had not seen. Both leave a version without a time in `deadline`.
 // Threading: values.
 #pragma once
 
@@ -14,6 +16,10 @@
 namespace asterias::ap {
 
 inline constexpr int64_t kFirstDeadlineMs = 2;  // earlier ones count as this
+
+// The version of a deadline that stands for none. A deletion writes it with the label 0, which loses
+// against every deadline. The next creation of the key raises the label, and keeps the dot.
+inline constexpr std::string_view kNoDeadline = "-";
 
 // The last byte of a version of a score. Concurrent scores that all have Highest merge by maximum.
 enum class ScoreRule : char { Latest = '=', Highest = '>', Lowest = '<' };
@@ -30,9 +36,9 @@ struct Cell {
     void remove_value(HybridTime until = HybridTime(UINT64_MAX));
 
     bool has_value() const { return !versions.siblings.empty() || added != removed; }
-    bool is_tombstone() const {
-        return !has_value() && deadline.siblings.empty() && *this != Cell();
-    }
+    // Also true for a deadline that does not hold for the string.
+    bool has_deadline() const;
+    bool is_tombstone() const { return !has_value() && !has_deadline() && *this != Cell(); }
     // Requires: has_value().
     std::string value(Kind kind) const;
     // 0 for none. A deadline does not hold for a string that was set later.

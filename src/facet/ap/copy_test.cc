@@ -159,7 +159,7 @@ TEST_F(OneCopy, Rule4ATombstoneKeepsAnOldStateOutUntilItIsDropped) {
     copy.merge(old);
     EXPECT_EQ(copy.say("EXISTS k") + copy.say("EXISTS s"), "00");
     const auto tombstones = copy.list(Verb::Tombstones);
-    EXPECT_EQ(tombstones.size(), 3u);
+    EXPECT_EQ(tombstones.size(), 4u) << "both heads, and the members";
     copy.drop(tombstones);
     EXPECT_EQ(copy.store.state.size(), 2u) << "the head and the root of the collection";
 }
@@ -192,6 +192,86 @@ TEST(Copy, Rule5ACopyThatHasMissedARenewalDeletesNothing) {
     meet(away, renewing);
     for (TestCopy* copy : {&renewing, &away})
         EXPECT_EQ(copy->say("GET k") + copy->say("HGET h f"), "vv");
+}
+
+// Each story is an EXPIRE on one side of a cut, and later commands on the other side. Both sides
+// must end as one ordinary keyspace does, even if they meet after that deadline.
+TEST(Copy, AnEarlierDeadlineOfTheOtherSideLosesAsInAnOrdinaryKeyspace) {
+    const std::vector<std::vector<std::string>> endings{{"PERSIST k0"},
+                                                        {"PEXPIRE k0 9000"},
+                                                        {"DEL k0", "HSET k0 e1 v"},
+                                                        {"DEL k0", "INCRBY k0 7"},
+                                                        {"PEXPIRE k0 -1", "SADD k0 e1"},
+                                                        {"PEXPIRE k0 1", "ZADD k0 1 e1"},
+                                                        {"SET k0 v"},
+                                                        {"SET k0 v", "DEL k0", "SADD k0 e1"},
+                                                        {"HDEL k0 e0", "HSET k0 e1 v"},
+                                                        {"HSET k0 e1 v"},
+                                                        {"DEL k0", "INCR k0", "PEXPIRE k0 9000"},
+                                                        {"DEL k0"}};
+    for (const char* first : {"SET k0 v PX 5000", "HSET k0 e0 old", "INCR k0"})
+        for (const auto& ending : endings)
+            for (const int64_t cut_ms : {0, 200}) {
+                TestCopy one(1), other(2);
+                kv::Store ordinary;
+                const auto run = [&](TestCopy& copy, const std::string& line) {
+                    ordinary.now_ms = one.store.now_ms = other.store.now_ms += 2;
+                    ordinary.run(translated(line)->command);
+                    copy.run(line);
+                };
+                run(one, first);
+                meet(one, other);
+                run(one, "PEXPIRE k0 100");
+                for (const std::string& line : ending)
+                    run(other, line);
+                ordinary.now_ms = one.store.now_ms = other.store.now_ms += cut_ms;
+                meet(one, other);
+                for (TestCopy* copy : {&one, &other}) {
+                    copy->drop(copy->list(Verb::Tombstones));
+                    EXPECT_EQ(shown_by(*copy),
+                              all_shown([&](const auto& read) { return ordinary.run(read); }))
+                        << first << ", " << testing::PrintToString(ending);
+                }
+            }
+}
+
+TEST(Copy, AKeyThatIsCreatedAfterAFlushHasNoEarlierDeadline) {
+    TestCopy away(1), one(2), other(3);
+    away.say("SADD s old");
+    for (TestCopy* copy : {&one, &other}) {
+        copy->take_all_of(away);
+        copy->ask({.verb = Verb::Flush});
+    }
+    EXPECT_EQ(one.root(), other.root());
+    away.say("PEXPIRE s 100");
+    ++one.store.now_ms;
+    one.say("SADD s new");
+    meet(one, away);
+    EXPECT_EQ(away.say("SMEMBERS s") + away.say("TTL s"), "[new]-1");
+}
+
+TEST(Copy, ACopyThatIsOnlyBehindRemovesNoDeadline) {
+    TestCopy one(1), behind(2);
+    for (const char* line : {"SADD again a", "DEL again", "SADD part a", "SET k old"})
+        one.say(line);
+    behind.take_all_of(one);
+    for (const char* line :
+         {"SADD again b", "EXPIRE again 9", "SADD part b", "EXPIRE part 9", "SET k v EX 9"})
+        one.say(line);
+    ++behind.store.now_ms;
+    behind.has_read = false;
+    for (const char* line : {"SADD again c", "SREM part a", "SADD part c", "DEL k"})
+        behind.say(line);
+    meet(one, behind);
+    for (const std::string key : {"again", "part", "k"})
+        EXPECT_EQ(one.say("PTTL " + key), "9000") << key;
+}
+
+TEST_F(OneCopy, BeforeTheUpgradeIsFinalizedADeletionLeavesNoMark) {
+    copy.store.level = kv::Level::Packs;
+    for (const char* line : {"SADD s a", "PERSIST s", "DEL s"})
+        copy.say(line);
+    EXPECT_EQ(copy.pages()[0].size(), 1u);
 }
 
 TEST(Copy, Rule17AWriteBehindADeadlineThatItsCopyDidNotKnowStays) {

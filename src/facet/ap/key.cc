@@ -189,6 +189,11 @@ bool Key::expire() {
     return !next;
 }
 
+void Key::mark_no_deadline(Open& head, crdt::Actor actor, HybridTime label) const {
+    if (copy_.context().level >= kv::Level::Histories)
+        head.cell.deadline.write(actor, {}, {std::string(kNoDeadline), label, {}});
+}
+
 std::vector<Item> Key::changes() const {
     std::vector<Item> items;
     if (record_.digest == digest_before_) return items;

@@ -71,7 +71,7 @@ public:
     // Returns the number of elements of this kind with a value. Requires: a collection kind.
     uint64_t count(Kind kind) const { return record_.living[static_cast<size_t>(kind) - 2]; }
     // Also returns true for a deadline that has passed, or that does not apply to the string.
-    bool has_deadline() const { return !head_.deadline.siblings.empty(); }
+    bool has_deadline() const { return head_.has_deadline(); }
     bool is_expired() const { return deadline_ms_ && deadline_ms_ <= copy_.context().now_ms; }
     // Returns true if a replica that did not know the deadline wrote the key after it. The ordinary
     // key then includes the expired values, and is used only for listing and counting.
@@ -93,6 +93,8 @@ public:
                                          HybridTime until = kEver);
     // Removes the values written before an expired deadline. Returns false if the budget ran out.
     bool expire();
+    // Adds kNoDeadline to an open head, if all nodes know that version.
+    void mark_no_deadline(Open& head, crdt::Actor actor, HybridTime label) const;
     // Returns the head followed by the changed cells, or nothing if the key is unchanged.
     std::vector<Item> changes() const;
 

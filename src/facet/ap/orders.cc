@@ -223,6 +223,9 @@ Report sweep(Copy& copy, const Order& order) {
     return report;
 }
 
+// Each copy runs a flush itself, and this actor keeps equal copies equal. Drawn epochs are odd.
+constexpr uint64_t kFlushEpoch = 2;
+
 Report flush(Copy& copy, const Order& order) {
     std::optional<Bytes> within;
     size_t seen = 0;
@@ -231,7 +234,13 @@ Report flush(Copy& copy, const Order& order) {
         copy.spend(++seen % 8 == 0, value.size());
         if (order.number != kCopyDatabase && order.number != database_of(id)) return true;
         Key key(copy, id);
+        if (key.kind() == Kind::None && !key.has_deadline()) return true;
         within = key.remove_all(order.from, false);
+        if (!within) {
+            Key::Open head = key.open(id);
+            key.mark_no_deadline(head, {{}, kFlushEpoch}, {});
+            key.save(head);
+        }
         key.finish();
         return !within;
     };

@@ -69,18 +69,22 @@ public:
         if (key_.is_expired() && !key_.is_revived() && removes(command) &&
             command.op != kv::Op::Del)
             return Reply::number(0);
-        if (!key_.expire()) return stop(Stop::More);
+        if (key_.is_expired() && !expire()) return stop(Stop::More);
         const bool was_empty = key_.kind() == Kind::None;
         if (was_empty && key_.has_deadline() && from_.empty()) {
             // Either concurrent removals have left only the deadline, or it arrived before the
             // elements. A minority cannot tell which, and assumes the more common second case.
             if (!is_minority_ || kind_written_by(command) == Kind::String)
-                set_deadline(0);
+                mark_deleted();
             else if (removes(command))
                 return Reply::number(0);
         }
         Result reply = command.op == kv::Op::Call ? on_elements(command) : on_key(command);
-        if (!was_empty && key_.kind() == Kind::None) set_deadline(0);
+        // Without a read, the last element of this copy may not be the last one of the key.
+        const bool is_certain =
+            command.op != kv::Op::Call || rules_.has_read || key_.has_deadline();
+        if (!was_empty && key_.kind() == Kind::None && is_certain) mark_deleted();
+        if (was_empty && key_.kind() != Kind::None && command.op != kv::Op::Set) mark_created();
         if (reply) from_ = {};
         return reply;
     }
@@ -132,17 +136,50 @@ private:
         open.cell.versions.write(actor(open), context, {std::move(value), label(open.cell), {}});
     }
 
+    HybridTime deadline_label(const Cell& head) const {
+        return std::max({copy_.context().commit_time, head.written(), key_.record().written});
+    }
+
     void put_deadline(Key::Open& head, int64_t at_ms) {
         head.cell.deadline.siblings.clear();
-        const HybridTime written = std::max(copy_.context().commit_time,
-                                            std::max(head.cell.written(), key_.record().written));
-        if (at_ms) head.cell.deadline.write(actor(head), {}, {std::to_string(at_ms), written, {}});
+        if (at_ms)
+            head.cell.deadline.write(actor(head), {},
+                                     {std::to_string(at_ms), deadline_label(head.cell), {}});
     }
 
     void set_deadline(int64_t at_ms) {
         Key::Open head = key_.open(key_.id());
         put_deadline(head, at_ms);
+        if (!at_ms) key_.mark_no_deadline(head, actor(head), deadline_label(head.cell));
         key_.save(head, rules_.is_tracked);
+    }
+
+    // The mark is no unsynchronised write of its own, because a head travels with its elements.
+    void mark_deleted(HybridTime label = {}) {
+        Key::Open head = key_.open(key_.id());
+        const bool had_deadline = head.cell.has_deadline();
+        head.cell.deadline.siblings.clear();
+        key_.mark_no_deadline(head, actor(head), label);
+        key_.save(head, rules_.is_tracked && had_deadline);
+    }
+
+    // This copy may have missed an earlier creation. A deadline that was set after that one has
+    // replaced the dot of the mark, so the new label has no effect on it.
+    void mark_created() {
+        if (key_.record().head.state.empty()) return;
+        Key::Open head = key_.open(key_.id());
+        for (auto& [dot, version] : head.cell.deadline.siblings)
+            if (*version.value == kNoDeadline && !version.written)
+                version.written = copy_.context().commit_time;
+        key_.save(head);
+    }
+
+    // The deadline that has passed still wins over earlier ones that have yet to arrive.
+    bool expire() {
+        const HybridTime label = key_.open(key_.id()).cell.deadline.latest();
+        if (!key_.expire()) return false;
+        mark_deleted(label);
+        return true;
     }
 
     std::optional<Reply> type_error(Kind kind) const {
@@ -176,17 +213,18 @@ private:
             }
             default: {
                 CHECK(command.op == kv::Op::Persist, "all other writes are refused");
+                if (key_.kind() == Kind::None) return Reply::number(0);
                 const bool had = key_.open(key_.id()).cell.deadline_ms() != 0;
                 set_deadline(0);
-                return Reply::number(had && key_.kind() != Kind::None);
+                return Reply::number(had);
             }
         }
     }
 
     Result remove_key() {
-        const bool existed = key_.kind() != Kind::None || !from_.empty();
+        if (key_.kind() == Kind::None && from_.empty()) return Reply::number(0);
         if (auto next = key_.remove_all(from_, rules_.is_tracked)) return stop(Stop::More, *next);
-        return Reply::number(existed);
+        return Reply::number(1);
     }
 
     static void forget(Cell& cell, const crdt::VectorClock& context) {
