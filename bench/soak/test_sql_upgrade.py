@@ -4,12 +4,13 @@ import json
 
 import pytest
 from _cluster import ASTERIAS, Cluster, run
+from _secure import SecureCluster
 from _sql import PATIENCE, Ledger, Site
 
 
-def create_with(program: str, site: Site) -> str:
+def create_with(program: str, site: Site, profile: str = "none") -> str:
     """The command line brings the keeper of PostgreSQL, so it has to be the earlier one, too."""
-    at = ("--node-address", "%s:%d" % site.nodes[0].http, "--profile", "none", "--json")
+    at = ("--node-address", "%s:%d" % site.nodes[0].http, "--profile", profile, "--json")
     for words in ("create", "shop"), ("outbox", "shop", "--queue", "paid"):
         done = run("sql", *words, *at, program=program, timeout=2 * PATIENCE)
         assert done.returncode == 0, done.stderr
@@ -42,3 +43,23 @@ def test_upgrade(earlier_program: str) -> None:
             ledger.check(client)
     pause = ledger.pause_since(1)
     print(f"figure: {len(ledger.acknowledged)} commits of PostgreSQL, longest pause {pause:.1f} s")
+
+
+@pytest.mark.soak("upgrade")
+def test_new_authority(earlier_program: str) -> None:
+    """A server that the last release has created follows a new CA, without `sql restart`."""
+    cluster = SecureCluster()
+    with Site(cluster) as site:
+        url = create_with(earlier_program, site, cluster.operator.profile)
+        with Ledger(url, [node.sql for node in site.nodes]) as ledger:
+            cluster.operator.does("secure", "authority")
+            cluster.login = cluster.operator.login()
+            site.run("sql", "backup", "shop")
+            for node in site.nodes:
+                assert node.terminate(PATIENCE) == 0
+                node.start()
+                cluster.wait_ready(PATIENCE)
+                site.whole()
+                ledger.goes_on()
+        with cluster.login.connect(site.nodes[0]) as client:
+            ledger.check(client)

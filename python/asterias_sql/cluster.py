@@ -8,6 +8,7 @@ from typing import Any
 
 from .connection import AsteriasError, Connection, fields, is_error, trusting
 from .home import Home, Refusal
+from .trust import authority
 
 ATTRIBUTE_BYTES = 191
 Settings = dict[str, str]
@@ -61,11 +62,15 @@ class Etcd:
         self.has_sql_port = "asterias_sql_port:0" not in info.split()
         if not self.port:
             raise Refusal(f"node {home.node} has no etcd port; start it with --etcd-port 2379")
-        self.link = http.client.HTTPConnection(home.host, self.port, timeout=3)
-        if home.login["tls"]:
-            tls = trusting(home.login["authority"])
-            tls.check_hostname = False
-            self.link = http.client.HTTPSConnection(home.host, self.port, timeout=3, context=tls)
+        self.link = self._new_link()
+
+    def _new_link(self) -> http.client.HTTPConnection:
+        host, login = self.home.host, self.home.login
+        if not login["tls"]:
+            return http.client.HTTPConnection(host, self.port, timeout=3)
+        tls = trusting(authority(login["authority"]))
+        tls.check_hostname = False
+        return http.client.HTTPSConnection(host, self.port, timeout=3, context=tls)
 
     def own_address(self) -> str:
         """With the name that the certificate of the node has."""
@@ -92,6 +97,7 @@ class Etcd:
             return self._post(route, body)
         except (OSError, ValueError, http.client.HTTPException) as error:
             self.link.close()
+            self.link = self._new_link()
             raise AsteriasError(f"the etcd port has not answered: {error}") from None
 
     def _post(self, route: str, body: dict[str, str]) -> Any:

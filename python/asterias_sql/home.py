@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 
 from .connection import Access, Connection
+from .trust import NodeConnection
 
 PROGRAMS = Path("/usr/lib/postgresql")
 SOCKETS = "/tmp"  # of the sandbox
@@ -68,7 +69,7 @@ class Home:
     def connect(self, patience: float = 5) -> Connection:
         """To the node of this copy, whose certificate may lack the numeric address."""
         node = os.environ["JOB_REDIS"]
-        return Connection(Access(node, patience=patience, checks_name=False, **self.login))
+        return NodeConnection(Access(node, patience=patience, checks_name=False, **self.login))
 
     def address(self, port: int) -> str:
         return f"[{self.host}]:{port}" if ":" in self.host else f"{self.host}:{port}"

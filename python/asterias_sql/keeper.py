@@ -33,6 +33,14 @@ def hold_port(home: Home, port: int) -> socket.socket:
     return holder
 
 
+def make_private(home: Home) -> None:
+    """The fsGroup of Kubernetes opens all files to a group. PostgreSQL then refuses its directory
+    and its key. An upgrade also needs the directory of the last generation."""
+    for path in home.folder.parent.glob("[0-9]*/*"):
+        if (mode := path.stat().st_mode) & 0o077:
+            path.chmod(mode & 0o700)
+
+
 def may_found(home: Home, etcd: Etcd) -> bool:
     """False after a restore of the cluster, which brings back no directory."""
     if "SQL_FOUNDING" not in os.environ or home.data.exists():
@@ -149,6 +157,7 @@ def main() -> int:
     os.umask(0o077)
     home = Home()
     home.folder.mkdir(exist_ok=True)
+    make_private(home)
     with hold_port(home, home.port), hold_port(home, home.api_port):
         etcd, settings = Etcd(home), load_settings(home)
         settle(home, etcd)

@@ -2,10 +2,9 @@
 import http.client
 import json
 import ssl
-from pathlib import Path
 from typing import Any
 
-from . import archive
+from . import archive, trust
 from .cluster import Settings, encoded
 from .home import SOCKETS, Home, Refusal
 
@@ -81,9 +80,8 @@ def etcd_settings(home: Home, address: str) -> dict[str, Any]:
     etcd: dict[str, Any] = {"hosts": [address], "protocol": "https" if login["tls"] else "http"}
     if login["password"]:
         etcd |= {"username": login["user"], "password": login["password"]}
-    if login["authority"]:
-        etcd["cacert"] = "/tmp/authority.pem"
-        Path(etcd["cacert"]).write_text(login["authority"])
+    if login["tls"] and (path := trust.authority_file(login["authority"])):
+        etcd["cacert"] = path
     return etcd
 
 

@@ -1,7 +1,7 @@
 module(DEPS base wire/limits wire/errors wire/json wire/admin port core/catalogue core/trust
             core/users proto/http runtime/epoll engine/rocks service/node/identity
             service/node/shard service/cluster service/node edge/shared edge/all edge/job
-            edge/sql service/stream
+            edge/sql tool/sql service/stream
             runtime/sandbox edge/proxy edge/kafka edge/http edge/web edge/dashboard client/console
             tool/store client app/config app/admin app/admin/all wire facet/rights facet/route
             edge/s3 core/site service/site edge/site

@@ -34,7 +34,7 @@ std::vector<admin::Finding> judge(const Server& server, int64_t now_ms) {
     if (!primary)
         say(FindingCode::SqlNoPrimary, "has no primary, so new connections wait",
             "A failover takes half a minute, and needs the last primary or a synchronous standby. "
-            "If the cluster has been given users or a new certificate authority, run asterias sql "
+            "If the cluster has been given its first users, run asterias sql "
             "restart. If the primary and these standbys are lost for good, keep this server, and "
             "run asterias sql restore " +
                 name + " --as NEW_NAME. " + look);

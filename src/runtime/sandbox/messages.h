@@ -44,10 +44,12 @@ struct Policy {
     std::vector<std::string> hidden{};   // and never these
     // A folder with all files of a mark, such as "a/b" for the files a and b, is hidden, too.
     std::vector<std::string> marks{};
+    // If this folder exists, programs with a lasting directory see it as /run/asterias.
+    std::string published{};
 
     auto fields(this auto& self) {
         return std::tie(self.user, self.nice, self.directories, self.allowed, self.hidden,
-                        self.marks);
+                        self.marks, self.published);
     }
 };
 

@@ -254,10 +254,13 @@ Result<Walls> prepare_walls(const Plan& plan) {
     const auto account = TRY(account_of(plan.policy.user));
     const std::vector<fs::path> hidden = private_paths(plan.policy);
     std::vector<Mount> mounts;
-    mounts.reserve(plan.paths.size() + 1);
+    mounts.reserve(plan.paths.size() + 2);
     for (const std::string& path : plan.paths)
         mounts.push_back(TRY(readable(plan.policy, hidden, path)));
     if (!plan.directory.empty()) mounts.push_back(TRY(lasting(plan, account, walls)));
+    if (const fs::path real = real_path(plan.policy.published);
+        !real.empty() && !plan.directory.empty())
+        mounts.push_back({real, "/run/asterias"});
     // Nested user namespaces are disabled, or a job could mount a tmpfs beyond its memory limit.
     add(walls, {"--unshare-user", "--disable-userns", "--unshare-pid", "--unshare-ipc",
                 "--unshare-cgroup-try", "--die-with-parent", "--new-session", "--cap-drop", "ALL"});

@@ -1,8 +1,11 @@
 #include "app/server/keys/key_files.h"
 
+#include <cstdio>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "client/console/private_file.h"
+#include "runtime/epoll/system.h"
 
 namespace asterias::app {
 
@@ -43,6 +46,15 @@ Result<runtime::Credentials> KeyFiles::keep_authority(const runtime::Credentials
 
 void KeyFiles::forget_authority(const std::string& authority) const {
     ::unlink(authority_path(authority).c_str());
+}
+
+Result<> KeyFiles::publish_authority(const std::string& certificates) const {
+    const std::string path = public_folder() + "/authority.pem", draft = path + ".new";
+    TRY(write_private_file(draft, certificates));
+    if (::chmod(public_folder().c_str(), 0755) != 0 || ::chmod(draft.c_str(), 0644) != 0 ||
+        std::rename(draft.c_str(), path.c_str()) != 0)
+        return runtime::errno_fail(errno, "write " + path);
+    return {};
 }
 
 }  // namespace asterias::app

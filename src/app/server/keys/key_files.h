@@ -25,6 +25,11 @@ public:
     Result<runtime::Credentials> keep_authority(const runtime::Credentials& given) const;
     void forget_authority(const std::string& authority) const;
 
+    // The folder that jobs may read.
+    std::string public_folder() const { return folder_ + "public"; }
+    // Replaces authority.pem in that folder.
+    Result<> publish_authority(const std::string& certificates) const;
+
 private:
     std::string authority_path(const std::string& authority) const;
 

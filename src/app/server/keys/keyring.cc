@@ -112,8 +112,20 @@ Result<void> NodeKeyring::renew_with(const config::Settings& settings) {
     return {};
 }
 
+// Jobs trust the earlier CA only for as long as it signs.
+Result<> NodeKeyring::publish_authority() {
+    std::string trusted = policy_->authority;
+    if (signer_.certificates != trusted) trusted += signer_.certificates;
+    if (!parts_.running.settings.jobs.is_on || trusted == published_) return {};
+    TRY(files_.publish_authority(trusted));
+    published_ = std::move(trusted);
+    return {};
+}
+
 // After a failure, the next attempt is made when the next renewal would be due.
 void NodeKeyring::renew() {
+    if (const auto published = publish_authority(); !published)
+        parts_.log.error("jobs do not have the present CA yet: " + published.error().context);
     issued_ = shard().clock().wall();
     lifetime_ = parts_.running.settings.certificate_lifetime;
     if (const auto renewed = renew_with(parts_.running.settings); !renewed)
@@ -121,6 +133,7 @@ void NodeKeyring::renew() {
 }
 
 void NodeKeyring::watch() {
+    std::ignore = publish_authority();  // renew() has logged the failure
     const microseconds age(shard().clock().wall().micros - issued_.micros);
     if (age >= lifetime_ / 2 || age < -kRenewalCheck ||
         lifetime_ != parts_.running.settings.certificate_lifetime)

@@ -53,6 +53,7 @@ private:
     port::Shard& shard() const { return parts_.runtime.shard(ShardId(0)); }
     void use_node_key(std::string key);
     void take_signer();
+    Result<> publish_authority();
     void renew();
     void watch();
 
@@ -66,6 +67,7 @@ private:
     runtime::CertificateFacts authority_;  // of the policy
     runtime::Credentials signer_;
     std::string signer_fingerprint_;
+    std::string published_;  // the certificates that jobs trust
     WallTime issued_;
     Duration lifetime_{};  // of what was issued
 };
