@@ -2,12 +2,17 @@
 import contextlib
 import itertools
 import json
+import os
 import pathlib
+import shutil
+import signal
+import subprocess
+import tempfile
 import threading
 import time
 
 import psycopg2
-from _cluster import run
+from _cluster import HOST, free_ports, run
 from _tap import poll
 
 PATIENCE = 240
@@ -28,6 +33,34 @@ def ask(url, text, **more):
         cursor = link.cursor()
         cursor.execute(text)
         return [row[0] for row in cursor.fetchall()] if cursor.description else None
+
+
+@contextlib.contextmanager
+def plain_server(choose, *settings):
+    """A PostgreSQL outside any cluster, of the installed version that `min` or `max` chooses.
+    Yields the connection string of its superuser."""
+    tools = choose(pathlib.Path("/usr/lib/postgresql").glob("*/bin"))
+    (port,), user = free_ports(1), "nobody" if os.geteuid() == 0 else None  # it refuses root
+    with tempfile.TemporaryDirectory(prefix="asterias-test-") as folder:
+        shutil.chown(folder, user or os.geteuid())
+        pathlib.Path(folder, "password").write_text("secret")
+        for command in (
+            f"{tools}/initdb -N -U postgres --locale=C.UTF-8 -A scram-sha-256 --pwfile=password d",
+            "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test "
+            "-keyout d/server.key -out d/server.crt",
+        ):
+            subprocess.run(command.split(), user=user, cwd=folder, check=True)
+        with open(f"{folder}/d/postgresql.conf", "a") as file:
+            print("wal_level = logical", "fsync = off", "ssl = on", *settings, sep="\n", file=file)
+        command = f"{tools}/postgres -D d -k {folder} -h {HOST} -p {port}"
+        place = f"host={HOST} port={port} user=postgres password=secret"
+        with subprocess.Popen(command.split(), user=user, cwd=folder) as server:
+            try:
+                probe = [tools / "pg_isready", "-qd", place]
+                poll(lambda: server.poll() or subprocess.call(probe) == 0, PATIENCE, "a start")
+                yield place
+            finally:
+                server.send_signal(signal.SIGQUIT)
 
 
 def at(address):

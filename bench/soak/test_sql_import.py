@@ -1,10 +1,5 @@
 """`asterias sql import` follows a PostgreSQL outside the cluster, on which clients write."""
 import contextlib
-import os
-import pathlib
-import shutil
-import subprocess
-import tempfile
 import threading
 import time
 from collections.abc import Iterator
@@ -12,8 +7,8 @@ from collections.abc import Iterator
 import psycopg2
 import pytest
 from _cli import REFUSED
-from _cluster import HOST, Cluster, free_ports
-from _sql import PATIENCE, Site, ask
+from _cluster import HOST, Cluster
+from _sql import PATIENCE, Site, ask, plain_server
 from _tap import poll
 
 PASSWORD = "it's 100% secret"
@@ -52,26 +47,13 @@ STEP = """
 @contextlib.contextmanager
 def outside() -> Iterator[tuple[str, str]]:
     """The connection strings of its superuser and of the owner of its database."""
-    tools = min(pathlib.Path("/usr/lib/postgresql").glob("*/bin"))
-    folder, (port,) = tempfile.mkdtemp(prefix="asterias-test-"), free_ports(1)
-    user = "nobody" if os.geteuid() == 0 else None  # PostgreSQL does not run as root
-    shutil.chown(folder, user or os.geteuid())
-    options = ["-U", "postgres", "--locale=C.UTF-8", "--auth-local=trust", "--no-sync"]
-    options.append("--auth-host=scram-sha-256")
-    subprocess.run([tools / "initdb", *options, folder], user=user, cwd=folder, check=True)
-    words = f"-D {folder} -k {folder} -p {port} -h {HOST} -c wal_level=logical".split()
-    with subprocess.Popen([tools / "postgres", *words], user=user, cwd=folder) as server:
-        try:
-            admin = f"host={folder} port={port} user=postgres"
-            poll(lambda: subprocess.run(["pg_isready", "-d", admin]).returncode == 0, 60, "a start")
-            ask(admin, f"create role owner login replication password $${PASSWORD}$$")
-            ask(admin, "create database old owner owner")
-            ask(f"{admin} dbname=old", SCHEMA)
-            yield f"{admin} dbname=old", f"postgresql://owner@{HOST}:{port}/old"
-        finally:
-            server.send_signal(2)
-            server.wait()
-            shutil.rmtree(folder)
+    with plain_server(min) as admin:
+        ask(admin, f"create role owner login replication password $${PASSWORD}$$")
+        locale = "template template0 locale_provider icu icu_locale 'en-US'"
+        ask(admin, f"create database old owner owner {locale}")
+        ask(f"{admin} dbname=old", SCHEMA)
+        port = psycopg2.extensions.parse_dsn(admin)["port"]
+        yield f"{admin} dbname=old", f"postgresql://owner@{HOST}:{port}/old"
 
 
 @contextlib.contextmanager
@@ -103,12 +85,13 @@ def test_import(monkeypatch: pytest.MonkeyPatch, nodes: int = 3) -> None:
         assert "password authentication" in site.run(*command, source, code=REFUSED).stderr
         monkeypatch.setenv("PGPASSWORD", PASSWORD)
         assert "no import has begun" in site.run(*command, "--finish", code=REFUSED).stderr
+        assert "Would leave out" in site.run(*command, source, "--dry-run").stdout
         with writing(admin):
             begun = site.json(*command, source)
             assert begun["at_finish"] == ['"Odd %s"."Log {x}"', "public.cache"]
-            assert {"the foreign server files", "the policy own of public.orders"} < set(
-                begun["left_out"]
-            )
+            assert {"the foreign server files", "the password of owner"} < set(begun["left_out"])
+            assert begun["roles"] == ["clerk", "owner", "shop_postgres"]
+            assert "--cancel" in site.run("sql", "drop", "shop", "--yes", code=REFUSED).stderr
             if nodes > 1:
                 site.run("sql", "switchover", "shop")
             assert "follows the source with 4 tables" in site.run(*command).stdout
@@ -132,6 +115,7 @@ def test_import(monkeypatch: pytest.MonkeyPatch, nodes: int = 3) -> None:
             "insert into orders (customer, cents) values (1, 1) returning id",
             "select convert_from(lo_get(4711), 'UTF8')",
             "table newer",
+            "select 'a' < 'B'",
             "select count(*) from copied",
         ):
             assert ask(url, query) == ask(admin, query), query
@@ -142,6 +126,11 @@ def test_import(monkeypatch: pytest.MonkeyPatch, nodes: int = 3) -> None:
         assert ask(url, "select rolname from pg_roles where rolname ~ 'import'") == []
         assert "not empty" in site.run(*command, source, code=REFUSED).stderr
 
+        as_owner = site.json("sql", "password", "shop", "--role", "owner")["url"]
+        assert ask(as_owner, "select current_user || n from newer") == ["owner7"]
+        site.run("sql", "password", "shop", "--role", "postgres", code=REFUSED)
+        site.run("sql", "create", "clerk", "--in", "shop", code=REFUSED)
+
         site.run("sql", "create", "again", "--in", "shop")
         site.run("sql", "import", "again", source)
         # A restored server must not take the changes that the running one needs.
@@ -149,6 +138,8 @@ def test_import(monkeypatch: pytest.MonkeyPatch, nodes: int = 3) -> None:
         assert ask(clone, "select subenabled from pg_subscription") == [False]
         assert site.json("sql", "import", "again", "--cancel")["state"] == "cancelled"
         assert ask(admin, left) == []
+        site.run("sql", "drop", "again", "--yes")
+        assert ask(url, "select rolname from pg_roles where rolname ~ 'again'") == []
         for program in site.json("ps")["programs"]:
             assert "secret" not in site.run("logs", program["name"]).stderr
         poll(lambda: site.run("why", code=None).returncode == 0, PATIENCE, "a healthy cluster")

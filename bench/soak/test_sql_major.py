@@ -32,11 +32,27 @@ def test_major_version(nodes: int = 3, scale: int = 10) -> None:
         assert "postgresql-99" in site.run(*upgrade, "--major", 99, code=REFUSED).stderr
         with Ledger(url, [node.sql for node in site.nodes]) as ledger:
             ask(url, "create table hindrance (function regproc)")
-            assert "hindrance" in site.run(*upgrade, code=REFUSED).stderr
-            ask(url, "drop table hindrance")
+            admin = site.json("sql", "shell", "shop", "--superuser")["url"]
+            ask(url, "create unlogged table fleeting as select 7")
+            ask(admin, "select pg_create_physical_replication_slot('listener')")
+            ask(admin, "alter system set random_page_cost = 1.5")
+            causes = ["hindrance", "fleeting", "listener"]
+            if old == 15:
+                site.run("sql", "set", "shop", "--parameter", "vacuum_defer_cleanup_age=10")
+                ask(url, "alter role shop set force_parallel_mode = off")
+                causes += ["vacuum_defer_cleanup_age=", "alter role shop reset force_parallel_mode"]
+            refusal = site.run(*upgrade, code=REFUSED).stderr
+            assert [cause for cause in causes if cause not in refusal] == []
+            if old == 15:
+                site.run("sql", "set", "shop", "--parameter", "vacuum_defer_cleanup_age=")
+            ask(url, "drop table hindrance; alter role shop reset all")
+            assert "Would convert" in site.run(*upgrade, "--force", "--dry-run").stdout
+            ask(
+                admin,
+                "alter table fleeting set logged; select pg_drop_replication_slot('listener')",
+            )
 
             # The check does not find that pg_upgrade cannot load this function.
-            admin = site.json("sql", "shell", "shop", "--superuser")["url"]
             ask(admin, "create function gone(int) returns int language internal as 'int4abs'")
             ask(admin, "update pg_proc set prosrc = 'missing' where proname = 'gone'")
             assert "runs again with its old version" in site.run(*upgrade, code=FAILED).stderr
@@ -56,6 +72,7 @@ def test_major_version(nodes: int = 3, scale: int = 10) -> None:
             ledger.goes_on()
         site.whole()
         assert ask(url, VERSION) + ask(url, "show work_mem") == [NEW, "17MB"]
+        assert ask(url, "table fleeting") + ask(url, "show random_page_cost") == [7, "1.5"]
         assert ask(url, "select count(*) from pgbench_accounts") == [100_000 * scale]
         with site.nodes[0].resp_client(PATIENCE) as client:
             ledger.check(client)

@@ -25,10 +25,11 @@ TABLES = """
     create table if not exists asterias.outboxes (
         database text references asterias.databases on delete cascade,
         name text, kind text not null, target text not null, primary key (database, name))"""
-# The source has moved on, or still serves the server that was saved.
-END_IMPORTS = """
+# The source has moved on, or still serves the server that was saved. Without the name of its slot,
+# a subscription can neither read nor drop that slot.
+END_SUBSCRIPTIONS = """
     update pg_subscription set subenabled = false, subslotname = null
-    where subname = %s"""
+    where subname = %s or %s"""
 HALF_DROPPED = """
     select name, (pg_last_xact_replay_timestamp() - interval '1 microsecond')::text
     from asterias.databases join pg_database on datname = name where datconnlimit = -2"""
@@ -106,6 +107,8 @@ def rename_all(postgres: Postgres, old: str, new: str) -> None:
     """No client of the old server can log in to the new one, wherever its connection is led."""
     for name in postgres.databases():
         renamed = new if name == old else f"{new}_{name}"[:NAME_BYTES]
+        if postgres.is_imported(renamed):
+            postgres.run("alter role {a} rename to {b}", a=renamed, b=f"{renamed}_imported")
         postgres.run("update asterias.databases set name = %s where name = %s", renamed, name)
         with contextlib.suppress(psycopg2.errors.InvalidCatalogName):
             postgres.run("alter database {a} rename to {b}", a=name, b=renamed)
@@ -120,7 +123,7 @@ def furnish(home: Home, postgres: Postgres, source: str, keeps_outboxes: bool = 
     postgres.add_role("asterias_replication", "replication", home.secrets["replication"])
     postgres.run(f"grant execute on function {REWIND_FUNCTIONS} to asterias_replication")
     postgres.run(TABLES)
-    postgres.run(END_IMPORTS, importing.SUBSCRIPTION)
+    postgres.run(END_SUBSCRIPTIONS, importing.SUBSCRIPTION, not keeps_outboxes)
     if keeps_outboxes:
         outbox.carry_over(home, postgres)
     else:

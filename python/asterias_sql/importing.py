@@ -1,40 +1,37 @@
 """The job of `asterias sql import`. It sets up logical replication from another server, and ends
 it. Between two commands, all state is in PostgreSQL, and so survives a failover.
 
-The subscription belongs to a role with the rights of the database's owner, because it runs that
-owner's triggers and expressions. Progress goes to standard error, and the result to standard
+The subscription belongs to a role with the rights of the tables' owners, because it runs those
+owners' triggers and expressions. Progress goes to standard error, and the result to standard
 output, as JSON."""
 import contextlib
 import hashlib
 import json
 import os
 import re
-import secrets
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import psycopg2
 from psycopg2 import extensions
 
+from . import schema, settings, survey
 from . import source as sources
+from .destination import OWN, STATE, SUBSCRIPTION, Destination
 from .home import Refusal, tool_of
 from .postgres import Postgres, Session, options_of
+from .rights import Rights
 from .source import Place, Source, column, tables_of
 from .state import State
+from .survey import Result, listed
 
-SUBSCRIPTION = "asterias_import"
 FINISHED = "finished"  # the comment on a subscription that only remains to be dropped
-LOOK_SECONDS, TELL_SECONDS, NAMES_SHOWN = 0.2, 5, 20
-OWN = f"""
-    pg_subscription s where subname = '{SUBSCRIPTION}'
-        and subdbid = (select oid from pg_database where datname = current_database())"""
-STATE = f"""
-    select subconninfo, subslotname, subpublications[1], obj_description(s.oid, 'pg_subscription')
-    from {OWN}"""
+FOLDER = Path("/tmp")  # of the sandbox
+LOOK_SECONDS, TELL_SECONDS = 0.2, 5
 COPIED = f"""
     select format('%I.%I', nspname, relname), srsubstate = 'r' from pg_subscription_rel
         join pg_class c on c.oid = srrelid join pg_namespace n on n.oid = relnamespace
@@ -47,21 +44,12 @@ STALLED = f"""
     where subname = '{SUBSCRIPTION}' and subenabled and not exists (
         select from pg_stat_subscription
         where subid = s.oid and relid is null and pid is not null)"""
-# Entries in the contents of a dump that only a superuser could load.
+# Entries in the contents of a dump that only a superuser could load, or that name roles.
 PRIVILEGED = re.compile(
     r"(COMMENT \S+ )?(EXTENSION|EVENT TRIGGER|FOREIGN DATA WRAPPER|SERVER|USER MAPPING"
-    r"|FOREIGN TABLE) |COMMENT - SCHEMA public "
-)
-POLICY_CATALOGUE = "3256"
-# The statements about the subscription have the password of the source.
-UNRECORDED = (
-    *("log_min_error_statement = panic", "log_statement = none", "log_min_duration_sample = -1"),
-    *("log_min_duration_statement = -1", "log_transaction_sample_rate = 0"),
-    "pg_stat_statements.track_utility = off",
+    r"|FOREIGN TABLE|POLICY) |COMMENT - SCHEMA public |COMMENT .* POLICY .* ON "
 )
 WITHOUT_RIGHTS = ("--no-owner", "--no-privileges", "--no-security-labels", "--no-tablespaces")
-
-Result = dict[str, Any]
 
 
 def watch(state: State) -> None:
@@ -76,43 +64,56 @@ def tell(text: str) -> None:
     print(text, file=sys.stderr)
 
 
-def listed(names: list[str]) -> str:
-    more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
-    return ", ".join(names[:NAMES_SHOWN]) + more
+class Obstacles(Refusal):
+    """Its arguments are all the reasons for which nothing was changed."""
 
 
-class Import:
-    def __init__(self, wish: dict[str, Any]) -> None:
-        self.wish, self.database = wish, wish["database"]
-        self.role = f"asterias_import_{self.database}"
-        self.place: Place = {"host": wish["host"], "port": str(wish["port"])}
-        self.place |= {"dbname": self.database, "sslmode": "require", "channel_binding": "require"}
-        self.place["options"] = options_of(*sources.SETTINGS)
-        self.target = Session(**self.place, user=wish["role"], password=wish["password"])
-        self.target.run("; ".join(f"set {setting}" for setting in UNRECORDED))
-        self.version = self.target.link.server_version // 10000
-        self.command = f"asterias sql import {self.database}"
+def refuse(obstacles: list[str]) -> None:
+    if obstacles:
+        raise Obstacles(*obstacles)
 
+
+class Import(Destination):
     def run(self) -> Result:
-        verb, text = self.wish["verb"], self.wish["source"]
+        verb, text, is_dry_run = self.wish["verb"], self.wish["source"], self.wish["is_dry_run"]
         given = sources.place_of(text, self.wish["source_password"]) if text else None
-        if not self.target.run_plain(STATE):
+        state = self.target.run_plain(STATE)
+        if is_dry_run and (verb == "cancel" or state and state[0][3] == FINISHED):
+            return {"state": "planned", "steps": ["stop following the source, and drop its slot"]}
+        if not state:
             if verb == "cancel":
                 return self.cancel(given, self.new_name())
             if verb == "finish" or not given:
                 raise Refusal(f"no import has begun; run {self.command} postgresql://USER@HOST/DB")
-            self.begin(Source(given, self.new_name()))
+            source = self.source_at(given, self.new_name())
+            refuse(list(survey.obstacles_to_start(self, source)))
+            if is_dry_run:
+                return survey.planned(
+                    self, source, "copy the schema and the rows, and follow the source"
+                )
+            self.begin(source)
         ((saved, slot, name, comment),) = self.target.run_plain(STATE)
         place = self.renewed(extensions.parse_dsn(saved), given)
         if comment == FINISHED or verb == "cancel":
             ended = self.cancel(place if slot else None, name)
-            return self.finished(ended, []) if comment == FINISHED else ended
+            return self.finished({"text": ""}) if comment == FINISHED else ended
         if not slot or not self.target.run_plain(f"select from {OWN} and subenabled"):
             raise Refusal(
                 "this import was cancelled, or its server was restored, so it cannot go on. Run "
                 f"{self.command} --cancel, drop and create the database, and begin again"
             )
-        source = Source(place, name)
+        source = self.source_at(place, name)
+        source.lag_bytes()
+        checks = survey.obstacles_to_finish if verb == "finish" else survey.obstacles_to_follow
+        refuse([*survey.obstacles(self, source), *checks(self, source)])
+        if is_dry_run:
+            finish = "lock the source's tables, copy the rest, and stop following"
+            return survey.planned(
+                self, source, finish if verb == "finish" else "go on following the source"
+            )
+        if state:
+            self.copy_rights(source)
+            self.unfollow_unfit(source)
         self.await_copy(source)
         return self.finish(source) if verb == "finish" else self.report(source)
 
@@ -136,21 +137,9 @@ class Import:
             given.setdefault("password", saved["password"])
         Source(given, "").link.close()
         text = extensions.make_dsn(**given)
-        self.target.run(f"alter subscription {SUBSCRIPTION} connection %s", text)
+        if not self.wish["is_dry_run"]:
+            self.target.run(f"alter subscription {SUBSCRIPTION} connection %s", text)
         return given
-
-    @contextlib.contextmanager
-    def deputy(self) -> Iterator[Place]:
-        """A login with the owner's rights. Like the subscription, it skips triggers and foreign
-        keys, because the source has run them."""
-        password, role = secrets.token_hex(16), self.role
-        self.target.add_role(role, "bypassrls", password)
-        self.target.run("grant {o} to {r}", o=self.database, r=role)
-        self.target.run("alter role {r} set session_replication_role = replica", r=role)
-        try:
-            yield self.place | {"user": role, "password": password}
-        finally:
-            self.target.add_role(role, "", None)
 
     def tool(self, name: str, place: Place, *words: str, **streams: Any) -> subprocess.Popen[bytes]:
         """The password stays out of the command line, which other users of the node can read."""
@@ -158,85 +147,98 @@ class Import:
         dsn = extensions.make_dsn(**public | {"application_name": "asterias"})
         command = [tool_of(str(self.version), name), f"--dbname={dsn}", "--no-password", *words]
         environment = os.environ | {"PGPASSWORD": place.get("password", "")}
-        with open(f"/tmp/{name}.log", "wb") as log:
+        with open(FOLDER / f"{name}.log", "wb") as log:
             return subprocess.Popen(command, env=environment, stderr=log, **streams)
 
     def expect(self, process: subprocess.Popen[bytes], name: str, advice: str = "") -> None:
         if process.wait() != 0:
-            said = Path(f"/tmp/{name}.log").read_text(errors="replace")[-1500:].strip()
+            said = (FOLDER / f"{name}.log").read_text(errors="replace")[-1500:].strip()
             raise Refusal(f"{said}\n{advice}".strip())
 
-    def with_rows(self, tables: list[str]) -> list[str]:
-        """The superuser must not ask, because the planner runs functions of the owner's indexes."""
-        if not tables:
-            return []
-        had_role = self.target.has_role(self.role)
-        try:
-            with self.deputy() as deputy, Session(**deputy) as owner:
-                return [n for n in tables if owner.run_plain(f"select from only {n} limit 1")]
-        finally:
-            if not had_role:
-                self.drop_deputy()
-
-    def drop_deputy(self) -> None:
-        if self.target.has_role(self.role):
-            names = {"r": self.role, "o": self.database}
-            text = "reassign owned by {r} to {o}; drop owned by {r}; drop role {r}"
-            self.target.run(text, **names)
-
     def begin(self, source: Source) -> None:
-        if self.version < 15:
-            raise Refusal("an import needs a server with PostgreSQL 15 or later")
-        source.check(self.version)
-        wanted, present = tables_of(source), tables_of(self.target)
-        shared = [name for name in wanted if name in present]
-        if filled := self.with_rows(shared):
-            raise Refusal(f"these tables are not empty here: {listed(filled)}. Use a new database")
-        if self.target.run("select from pg_largeobject_metadata limit 1"):
-            raise Refusal("the database has large objects, which an import would replace")
-        # The role is left by a command that was interrupted after it had loaded the schema.
-        keeps_schema = self.wish["keeps_schema"] or (shared and self.target.has_role(self.role))
-        if shared and not keeps_schema:
-            raise Refusal(f"these tables exist: {listed(shared)}. To use them, add --keep-schema")
+        keeps_schema = survey.keeps_schema(self, source)
         source.clean()
+        if (locale := survey.future_locale(self, source)) != settings.locale_of(self.target):
+            settings.recreate(self.place, locale)
+            self.target = self.connect()
+            sources.exclude(self.target, self.memo.schemas)
+            source.name = self.new_name()
         try:
             source.publish()
+            before, versions = schema.read(source), source.run_plain(sources.VERSIONS)
+            roles = self.roles(source)
             with self.deputy() as deputy:
                 if not keeps_schema:
                     self.copy_schema(source, deputy)
-            self.check_schema(source)
+                roles.copy()
+                if not self.wish["keeps_schema"]:
+                    with Session(**deputy) as owner:
+                        Rights(roles).create_policies(owner)
+            self.note_start(before, schema.read(source), versions, keeps_schema)
+            self.copy_rights(source)
+            refuse(list(survey.obstacles_to_follow(self, source)))
             tell("waiting for the source to end the transactions that are open")
             source.make_slot()
+            self.subscribe(source)
         except (Refusal, psycopg2.Error):
-            source.clean()
+            # A subscription whose commit has an unknown outcome still needs its slot.
+            if not self.target.link.closed:
+                source.clean()
             raise
-        self.subscribe(source)
 
-    def unknown_policies(self, source: Source) -> dict[str, str]:
-        """Those that name a role which this server lacks, by their OIDs."""
-        roles = set(column(self.target, "select rolname::text from pg_roles"))
-        policies = source.run_plain(sources.POLICIES)
-        return {str(oid): title for oid, title, names in policies if set(names) - roles}
+    def note_start(
+        self, before: schema.Schema, after: schema.Schema, versions: list[Any], is_kept: bool
+    ) -> None:
+        """`before` and `after` are the source's schema around its dump."""
+        self.memo.seen = [*map(schema.digest, after), *map(schema.digest, versions)]
+        self.memo.accepted = {
+            schema.digest(*one): is_kept or None in one
+            for one in schema.differences(after, schema.read(self.target))
+            if before.get(one.name) == one.there
+        }
+
+    def copy_rights(self, source: Source) -> None:
+        """Roles, owners, privileges and settings. Each command brings them up to date."""
+        roles = self.roles(source)
+        roles.copy()
+        self.empower_deputy()
+        rights = Rights(roles)
+        rights.copy()
+        # An owner may have given up its own privileges.
+        deputy, tables = rights.quoted(self.role), tables_of(self.target).keys() & tables_of(source)
+        rights.run_all(f"grant all on {table} to {deputy}" for table in tables)
+        rights.run_all(
+            f"alter table only {table} enable trigger {trigger}"
+            for table, trigger, _ in self.target.run_plain(sources.EAGER_TRIGGERS)
+            if (table, trigger) in {row[:2] for row in source.run_plain(sources.EAGER_TRIGGERS)}
+        )
+        wanted = settings.Settings(source, roles, self.place, self.memo.values)
+        wanted.copy()
+        self.memo.values = wanted.wanted
+        self.save_memo()
+
+    def dump(self, source: Source, *words: str, **streams: Any) -> subprocess.Popen[bytes]:
+        quoted = (extensions.quote_ident(name, source.link) for name in self.memo.schemas)
+        excluded = (f"--exclude-schema={name}" for name in quoted)
+        return self.tool("pg_dump", source.place, *words, *excluded, **streams)
 
     def copy_schema(self, source: Source, deputy: Place) -> None:
         tell("copying the schema")
         schemas = "select nspname::text from pg_namespace"
-        for extension, schema in source.run_plain(sources.EXTENSIONS):
-            if schema not in column(self.target, schemas):
-                self.target.run("create schema {s} authorization {o}", s=schema, o=self.database)
-            self.target.run("create extension if not exists {e} schema {s}", e=extension, s=schema)
-        dump, contents = "/tmp/schema.dump", Path("/tmp/schema.list")
+        for extension, home in self.extensions(source).items():
+            if home not in column(self.target, schemas):
+                self.target.run("create schema {s} authorization {o}", s=home, o=self.database)
+            self.target.run("create extension if not exists {e} schema {s}", e=extension, s=home)
+        dump, contents = str(FOLDER / "schema.dump"), FOLDER / "schema.list"
         words = ("--schema-only", "--no-publications", "--no-subscriptions", "-Fc", "-f", dump)
-        self.expect(self.tool("pg_dump", source.place, *words), "pg_dump")
+        self.expect(self.dump(source, *words), "pg_dump")
         command = [tool_of(str(self.version), "pg_restore"), "--list", dump]
         lines = subprocess.run(command, capture_output=True, check=True).stdout
         present = tuple(f"SCHEMA - {name} " for name in column(self.target, schemas))
-        policies = self.unknown_policies(source)
 
         def is_loaded(line: str) -> bool:
-            _, catalogue, oid, entry = line.split(" ", 3)
-            is_unknown = catalogue == POLICY_CATALOGUE and oid in policies
-            return not (is_unknown or PRIVILEGED.match(entry) or entry.startswith(present))
+            entry = line.split(" ", 3)[3]
+            return not (PRIVILEGED.match(entry) or entry.startswith(present))
 
         entries = (one for one in lines.decode(errors="replace").split("\n") if one[:1].isdigit())
         contents.write_text("\n".join(filter(is_loaded, entries)) + "\n")
@@ -245,17 +247,15 @@ class Import:
         loader = self.tool("pg_restore", deputy, *options, *WITHOUT_RIGHTS, dump)
         self.expect(loader, "pg_restore", advice)
 
-    def check_schema(self, source: Source) -> None:
-        present, missing = tables_of(self.target), []
-        for table, columns in tables_of(source).items():
-            if table not in present:
-                missing.append(table)
-            missing += [f"{table}.{one}" for one in columns if one not in present.get(table, [one])]
-        if missing:
-            raise Refusal(
-                f"the source has tables or columns that are missing here: {listed(missing)}. "
-                f"Create them in asterias sql shell {self.database}, and repeat the command"
-            )
+    def unfollow_unfit(self, source: Source) -> None:
+        """A table that has lost its key, or has gained a column without equality, would stop the
+        subscription. It is copied at the finish instead."""
+        subscribed = {name for name, _ in self.target.run_plain(COPIED)}
+        if unfit := (subscribed & tables_of(source).keys()) - source.followable():
+            for table in unfit & source.published():
+                source.run_plain(f"alter publication {source.name} drop table only {table}")
+            refresh = "refresh publication with (copy_data = false)"
+            self.target.run(f"alter subscription {SUBSCRIPTION} {refresh}")
 
     def subscribe(self, source: Source) -> None:
         """The source must not forget a change before the standbys have it."""
@@ -305,47 +305,48 @@ class Import:
         return source.published() & {name for name, _ in self.target.run_plain(COPIED)}
 
     def report(self, source: Source) -> Result:
-        self.check_schema(source)
         self.catch_up(source)
         tables, lag = tables_of(source), source.lag_bytes()
-        late = sorted(tables.keys() - self.followed(source))
-        left_out = self.left_out(source)
+        late, account = sorted(tables.keys() - self.followed(source)), survey.account(self, source)
         lines = [f"{self.database} follows the source with {len(tables) - len(late)} tables."]
         lines.append(f"It lags by {lag} bytes of WAL.")
         if late:
             lines.append(f"These tables are copied only at the finish: {listed(late)}.")
-        lines.append(f"Left out: {listed(left_out)}.")
         lines.append(f"To switch, stop the clients of the source, and run {self.command} --finish")
-        figures = {"tables": len(tables), "lag_bytes": lag, "at_finish": late, "left_out": left_out}
-        return {"state": "following", **figures, "text": "\n".join(lines)}
-
-    def left_out(self, source: Source) -> list[str]:
-        policies = self.unknown_policies(source).values()
-        return ["roles and their privileges", *column(source, sources.LEFT_OUT), *policies]
+        figures = {"tables": len(tables), "lag_bytes": lag, "at_finish": late}
+        return (
+            account | figures | {"state": "following", "text": account["text"] + "\n".join(lines)}
+        )
 
     def finish(self, source: Source) -> Result:
-        if (clients := source.value(sources.OTHER_CLIENTS)) and not self.wish["is_forced"]:
-            raise Refusal(
-                f"the source has other connections ({clients}), whose later writes would be lost. "
-                "Stop those clients, or add --force if they only read"
-            )
-        self.check_schema(source)
         self.catch_up(source)
         with source.without_writers(), self.deputy() as deputy, Session(**deputy) as owner:
             self.catch_up(source)
-            tables, followed = tables_of(source), self.followed(source)
+            refuse(list(survey.schema_obstacles(self, source)))
+            tables, followed, seen = tables_of(source), self.followed(source), set(self.memo.seen)
+            changed = {
+                row[0]: tables[row[0]]
+                for row in source.run_plain(sources.VERSIONS)
+                if row[0] in followed and schema.digest(row) not in seen
+            }
+            followed -= set(self.unequal(source, owner, changed))
             late = sorted(tables.keys() - followed)
             self.copy_rest(source, owner, deputy, late, followed)
-            self.refresh_views(source, owner)
+            Rights(self.roles(source)).copy_for_large_objects()
+            self.refresh_views(source, deputy)
             if self.wish["compares"]:
                 self.compare(source, owner, tables)
-            owner.run("set role {o}", o=self.database)
             if late:
                 owner.run_plain(f"analyze {', '.join(late)}")
-        left_out = self.left_out(source)
+        account = survey.account(self, source)
+        with self.deputy() as deputy, Session(**deputy) as owner:
+            for table, trigger, mode in source.run_plain(sources.EAGER_TRIGGERS):
+                with contextlib.suppress(psycopg2.errors.UndefinedObject):  # with --keep-schema
+                    when = "always" if mode == "A" else "replica"
+                    owner.run_plain(f"alter table only {table} enable {when} trigger {trigger}")
         self.target.run(f"comment on subscription {SUBSCRIPTION} is %s", FINISHED)
-        ended = self.cancel(source.place, source.name) | {"tables": len(tables), "at_finish": late}
-        return self.finished(ended, left_out)
+        self.cancel(source.place, source.name)
+        return self.finished(account | {"tables": len(tables), "at_finish": late})
 
     def copy_rest(
         self, source: Source, owner: Session, deputy: Place, late: list[str], followed: set[str]
@@ -358,7 +359,7 @@ class Import:
             owner.run("select lo_unlink(%s)", oid)
         others = [*followed, *column(source, sources.EXTENSION_DATA)]
         words = ["--data-only", *WITHOUT_RIGHTS, *(f"--exclude-table-data={n}" for n in others)]
-        dumper = self.tool("pg_dump", source.place, *words, stdout=subprocess.PIPE)
+        dumper = self.dump(source, *words, stdout=subprocess.PIPE)
         streams = {"stdin": dumper.stdout, "stdout": subprocess.DEVNULL}
         loader = self.tool("psql", deputy, "--no-psqlrc", "--set=ON_ERROR_STOP=1", **streams)
         assert dumper.stdout
@@ -366,34 +367,38 @@ class Import:
         self.expect(loader, "psql")
         self.expect(dumper, "pg_dump")
 
-    def refresh_views(self, source: Source, owner: Session) -> None:
-        """A view that reads another one has its turn again."""
+    def refresh_views(self, source: Source, deputy: Place) -> None:
+        """With the settings of the database. A view that reads another one has its turn again."""
         views = column(source, sources.FILLED_VIEWS)
-        while views:
-            waiting = []
-            for view in views:
-                try:
-                    owner.run_plain(f"set search_path = public; refresh materialized view {view}")
-                except psycopg2.errors.ObjectNotInPrerequisiteState:
-                    waiting.append(view)
-            if waiting == views:
-                raise Refusal(f"these materialized views cannot be refreshed: {listed(views)}")
-            views = waiting
-        owner.run("reset search_path")
+        with Session(**deputy | {"options": options_of("statement_timeout=0")}) as owner:
+            while views:
+                waiting = []
+                for view in views:
+                    try:
+                        owner.run_plain(f"refresh materialized view {view}")
+                    except psycopg2.errors.ObjectNotInPrerequisiteState:
+                        waiting.append(view)
+                if waiting == views:
+                    raise Refusal(f"these materialized views cannot be refreshed: {listed(views)}")
+                views = waiting
 
-    def compare(self, source: Source, owner: Session, tables: dict[str, list[str]]) -> None:
-        tell(f"comparing {len(tables)} tables")
-        unequal = [
+    def unequal(self, source: Source, owner: Session, tables: dict[str, list[str]]) -> list[str]:
+        return [
             table
             for table, columns in tables.items()
             if sources.digest_of(source, table, columns) != sources.digest_of(owner, table, columns)
         ]
-        if unequal:
+
+    def compare(self, source: Source, owner: Session, tables: dict[str, list[str]]) -> None:
+        tell(f"comparing {len(tables)} tables")
+        more = dict.fromkeys(column(source, sources.SEQUENCES), ["last_value", "is_called"])
+        more["pg_largeobject_metadata"] = ["oid"]
+        if unequal := self.unequal(source, owner, tables | more):
             raise Refusal(f"the import goes on, because these tables differ: {listed(unequal)}")
 
-    def finished(self, ended: Result, left_out: list[str]) -> Result:
+    def finished(self, account: Result) -> Result:
         text = f"{self.database} has all commits of the source, and no longer follows it."
-        return ended | {"state": "finished", "left_out": left_out, "text": text}
+        return account | {"state": "finished", "text": account["text"] + text}
 
     def cancel(self, place: Place | None, name: str) -> Result:
         """The source is cleaned first, because only the subscription knows where that is."""
@@ -421,6 +426,8 @@ class Import:
 def main() -> int:
     try:
         result = Import(json.loads(os.environ.pop("SQL_IMPORT"))).run()
+    except Obstacles as found:
+        result = {"state": "refused", "obstacles": found.args}
     except (Refusal, psycopg2.Error) as error:
         is_passing = isinstance(error, (psycopg2.InterfaceError, psycopg2.OperationalError))
         advice = ". Repeat the command to go on" if is_passing else ""

@@ -4,14 +4,15 @@ Readers of the channel see no password, only its SCRAM verifier."""
 import contextlib
 import json
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import psycopg2
 
-from . import backups, closing, outbox, parameters, placing, upgrading
+from . import backups, closing, importing, outbox, parameters, placing, upgrading
 from .cluster import deregister_database, register_database
 from .connection import read_reply
+from .home import Refusal
 from .postgres import Postgres
 from .state import State
 
@@ -20,6 +21,14 @@ VISIT = "12 hours"
 OLD_VISITORS = """
     select rolname from pg_roles where rolname like 'asterias_visitor_%' and rolvaliduntil < now()
         and oid not in (select usesysid from pg_stat_activity where usesysid is not null)"""
+SUBSCRIPTIONS = """
+    select datname, subname, subslotname is not null
+    from pg_subscription join pg_database d on d.oid = subdbid"""
+# PostgreSQL drops no database that has one of these.
+IN_USE = """
+    select 'the prepared transaction ' || gid from pg_prepared_xacts where database = %s
+    union all select 'the consumer of the replication slot ' || slot_name from pg_replication_slots
+    where database = %s and active"""
 
 Order = dict[str, Any]
 
@@ -40,7 +49,10 @@ class Orders:
             "backup": lambda *_: stored.take(),
             "close": lambda postgres, _: closing.close(state, postgres, relays),
             "outboxes": lambda postgres, _: outbox.survey(self.home, postgres),
+            "check": lambda postgres, order: {"obstacles": self.obstacles(postgres, order)},
             "check_upgrade": self.check_upgrade,
+            "subscriptions": self.list_subscriptions,
+            "role_password": self.set_role_password,
         }
 
     def listen(self) -> None:
@@ -97,6 +109,8 @@ class Orders:
         name = order["database"]
         with self.state.naming, self.home.connect(30) as link:
             is_new = name != self.home.name and name not in postgres.databases()
+            if is_new and postgres.is_imported(name):
+                raise Refusal(f"an imported database has the role {name}; choose another name")
             if is_new:
                 register_database(self.home, link, name, {})
             try:
@@ -114,7 +128,9 @@ class Orders:
         outboxes = postgres.run("select * from asterias.outboxes where database = %s", name)
         postgres.run("delete from asterias.databases where name = %s", name)
         self.relays.adjust()
-        for role in filter(postgres.has_role, (f"asterias_relay_{name}", name)):
+        roles = [f"asterias_relay_{name}", f"asterias_import_{name}"]
+        roles += [*postgres.imported_roles(name).values(), name]
+        for role in filter(postgres.has_role, roles):
             postgres.add_role(role, "", None)
             with contextlib.suppress(psycopg2.errors.DependentObjectsStillExist):
                 postgres.run("drop role {r}", r=role)
@@ -148,8 +164,40 @@ class Orders:
         postgres.run("commit")
         self.relays.adjust()
 
+    def set_role_password(self, postgres: Postgres, order: Order) -> None:
+        name, roles = order["role"], postgres.imported_roles(order["database"]).values()
+        if name not in roles:
+            known = ", ".join(sorted(roles)) or "none"
+            raise Refusal(f"{name} is no imported role of {order['database']}, which has {known}")
+        postgres.add_role(name, "", order["verifier"])
+
+    def list_subscriptions(self, postgres: Postgres, _: Order) -> dict[str, Any]:
+        text = "the subscription {1} of {0} is turned off (docs/operate/sql-restore.md)"
+        return {"notes": [text.format(*row) for row in postgres.run(SUBSCRIPTIONS)]}
+
+    def obstacles(self, postgres: Postgres, order: Order) -> list[str]:
+        if order["of"] == "set":
+            return parameters.obstacles(self.home, postgres, order)
+        if order["of"] == "drop":
+            return list(self.obstacles_to_drop(postgres, order["database"]))
+        return upgrading.obstacles(self.home, postgres, str(order["version"]), order["is_forced"])
+
+    def obstacles_to_drop(self, postgres: Postgres, name: str) -> Iterator[str]:
+        is_server = name == self.home.name
+        for database, subscription, has_slot in postgres.run(SUBSCRIPTIONS):
+            way_out = "Drop the subscription"
+            if subscription == importing.SUBSCRIPTION:
+                way_out = f"Run asterias sql import {database} --cancel"
+            if has_slot if is_server else database == name:
+                harm = ", whose source would keep its WAL for ever" if has_slot else ""
+                yield f"{database} has the subscription {subscription}{harm}. {way_out} first"
+        for (user,) in [] if is_server else postgres.run(IN_USE, name, name):
+            yield f"{user} uses {name}. End it first"
+
     def check_upgrade(self, postgres: Postgres, order: Order) -> None:
-        upgrading.check(self.home, postgres, str(order["version"]))
+        """For the command line of 0.3.0."""
+        if found := upgrading.obstacles(self.home, postgres, str(order["version"]), False):
+            raise Refusal("\n".join(found))
 
     def switch_over(self, _: Postgres, order: Order) -> None:
         if order["from"] == self.home.node:

@@ -1,11 +1,14 @@
 """The parameters of PostgreSQL and Patroni that `asterias sql set` changes on all copies."""
 import json
 import os
+import threading
 from typing import Any
+
+import psycopg2
 
 from . import patroni_api
 from .cluster import Settings
-from .home import Home, Refusal
+from .home import Home, Refusal, write_durably
 from .postgres import Postgres
 from .state import State
 
@@ -23,6 +26,7 @@ LEAST = {
     "max_worker_processes": 2,
     "max_locks_per_transaction": 32,
 }
+CHECKING = threading.Lock()
 
 
 def wishes_in(order: dict[str, Any]) -> dict[str, str]:
@@ -48,13 +52,31 @@ def check(home: Home, postgres: Postgres, name: str, value: str) -> None:
     postgres.run("alter system reset {n}", n=name)
 
 
+def obstacles(home: Home, postgres: Postgres, order: dict[str, Any]) -> list[str]:
+    """PostgreSQL judges a value by `alter system`, whose file is put back afterwards."""
+    found, path = [], home.data / "postgresql.auto.conf"
+    with CHECKING:
+        before = path.read_text()
+        try:
+            for name, value in wishes_in(order).items():
+                try:
+                    check(home, postgres, name, value)
+                except (Refusal, psycopg2.Error) as error:
+                    found.append(" ".join(str(error).split()))
+        finally:
+            write_durably(path, before)
+    return found
+
+
 def change(state: State, postgres: Postgres | None, order: dict[str, Any]) -> None:
     """An empty value brings the default back, which needs no PostgreSQL to check it."""
     defaults = patroni_api.first_shared_settings(state.settings)["postgresql"]["parameters"]
+    if postgres and (found := obstacles(state.home, postgres, order)):
+        raise Refusal("\n".join(found))
     changes = {}
     for name, value in wishes_in(order).items():
-        if postgres:
-            check(state.home, postgres, name, value)
+        if postgres and "." not in name:
+            postgres.run("alter system reset {n}", n=name)
         changes[name] = value or defaults.get(name)
     patroni_api.ask(state.home, "PATCH", "/config", {"postgresql": {"parameters": changes}})
 

@@ -14,12 +14,17 @@ OWN_SETTINGS = (
     "statement_timeout=0",
     "lock_timeout=60s",
     "row_security=off",
-    "idle_session_timeout=0",
+    "idle_in_transaction_session_timeout=0",
     "client_min_messages=warning",
     "default_transaction_read_only=off",
     r"default_transaction_isolation=read\ committed",
 )
 CHANGING_ROLES = threading.Lock()  # PostgreSQL refuses two changes of one role at once
+# The comment on a role that an import has copied names the OID of the database's own role, which
+# outlasts a new name and an upgrade, and then the role's name at the source.
+IMPORTED = "^imported for ([0-9]+) from (.*)$"
+ROLE_ORIGINS = f"""
+    pg_roles r, regexp_matches(shobj_description(r.oid, 'pg_authid'), '{IMPORTED}') origin"""
 
 
 def options_of(*settings: str) -> str:
@@ -33,6 +38,10 @@ class Session:
         own = {"application_name": "asterias", "client_encoding": "UTF8"}
         self.link = psycopg2.connect(**({"connect_timeout": 5} | place | own))
         self.link.autocommit = True
+        if self.link.server_version >= 110000:
+            self.run("set jit = off")  # it takes longer than the queries on the catalogue
+        if self.link.server_version >= 140000:
+            self.run("set idle_session_timeout = 0")
         if self.link.server_version >= 170000:
             self.run("set transaction_timeout = 0")
 
@@ -44,7 +53,8 @@ class Session:
 
     def run(self, text: str, *values: object, **names: str) -> list[Any]:
         """`%s` stands for a value, and `{name}` for an identifier."""
-        quoted = {key: sql.Identifier(name) for key, name in names.items()}
+        percent = "%%" if values else "%"
+        quoted = {key: sql.Identifier(name.replace("%", percent)) for key, name in names.items()}
         with self.link.cursor() as cursor:
             cursor.execute(sql.SQL(text).format(**quoted), values or None)
             return cursor.fetchall() if cursor.description is not None else []
@@ -81,6 +91,15 @@ class Session:
 
     def has_role(self, name: str) -> bool:
         return bool(self.run("select from pg_roles where rolname = %s", name))
+
+    def is_imported(self, role: str) -> bool:
+        return bool(self.run(f"select from {ROLE_ORIGINS} where rolname = %s", role))
+
+    def imported_roles(self, database: str) -> dict[str, str]:
+        """Their names, by those at the source."""
+        own = "(select oid::text from pg_roles where rolname = %s)"
+        query = f"select origin[2], rolname from {ROLE_ORIGINS} where origin[1] = {own}"
+        return dict(self.run(query, database))
 
     def add_role(self, name: str, options: str, password: str | None) -> None:
         """A statement may reach the log, so it holds only the verifier of a password."""

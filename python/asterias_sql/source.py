@@ -17,45 +17,61 @@ SETTINGS = (
     *("idle_in_transaction_session_timeout=0", "default_transaction_read_only=off"),
     r"default_transaction_isolation=read\ committed",
     *("timezone=UTC", "datestyle=ISO", "intervalstyle=postgres", "extra_float_digits=3"),
-    "bytea_output=hex",
+    *("bytea_output=hex", "lc_monetary=C", "array_nulls=on", "xmloption=content"),
+    *("standard_conforming_strings=on", "quote_all_identifiers=off"),
 )
-RELATIONS = """
-    from pg_class c join pg_namespace n on n.oid = relnamespace
-    where nspname !~ '^pg_' and nspname <> 'information_schema'"""
+IS_COPIED = """nspname !~ '^pg_' and nspname <> 'information_schema'
+    and nspname <> all (current_setting('asterias.excluded')::name[])"""
+RELATIONS = f"from pg_class c join pg_namespace n on n.oid = relnamespace where {IS_COPIED}"
 NAME = "format('%I.%I', nspname, relname)"
 OF_EXTENSION = """exists (
     select from pg_depend
     where classid = 'pg_class'::regclass and objid = c.oid and deptype = 'e')"""
-# A published table without a replica identity would refuse updates, and so break the source.
+OWN_TABLES = f"{RELATIONS} and relkind = 'r' and not {OF_EXTENSION}"
+ATTRIBUTES = "from pg_attribute a where attrelid = c.oid and attnum > 0 and not attisdropped"
 TABLES = f"""
-    select {NAME},
-        array(select quote_ident(attname) from pg_attribute
-              where attrelid = c.oid and attnum > 0 and not attisdropped order by attname),
-        relpersistence = 'p' and (relreplident = 'f' or exists (
-            select from pg_index where indrelid = c.oid and indisvalid and indimmediate and
-                case relreplident when 'd' then indisprimary when 'i' then indisreplident end))
-    {RELATIONS} and relkind = 'r' and not {OF_EXTENSION} order by 1"""
+    select {NAME}, array(select quote_ident(attname) {ATTRIBUTES} order by attname)
+    {OWN_TABLES} order by 1"""
+# A published table would refuse updates if it had no replica identity, or one with a generated
+# column. The second column says whether a key finds the rows.
+IDENTIFIED = f"""
+    select name, key is not null from (
+        select c.oid, {NAME} as name, relreplident = 'f' as is_full, (
+            select indkey::int2[] from pg_index
+            where indrelid = c.oid and indisvalid and indimmediate and relreplident <> 'n'
+                and case relreplident when 'i' then indisreplident else indisprimary end) as key
+        {OWN_TABLES} and relpersistence = 'p') c
+    where (is_full or key is not null) and not exists (
+        select {ATTRIBUTES} and to_jsonb(a) ->> 'attgenerated' <> ''
+            and (is_full or attnum = any (key)))"""
+# This changes with each statement that can change rows without replicating them, and with each
+# change of a column, after which the new server may have rounded values.
+VERSIONS = f"""
+    select {NAME}, relfilenode, array(
+        select a.xmin || ' ' || (select t.xmin || ' ' || array(
+            select m.xmin::text from pg_attribute m where m.attrelid = typrelid order by m.attnum
+        )::text from pg_type t where t.oid = atttypid) {ATTRIBUTES} order by attnum)
+    {OWN_TABLES}"""
+SEQUENCES = f"select {NAME} {RELATIONS} and relkind = 'S' and not {OF_EXTENSION}"
+# Only an owner can publish a table, and a policy would hide rows.
+FORBIDDEN = f"""
+    select nspname, string_agg(quote_ident(relname), ', ' order by relname)
+    {RELATIONS} and relkind in ('r', 'p', 'S') and not {OF_EXTENSION} and not (
+        has_schema_privilege(n.oid, 'usage') and has_table_privilege(c.oid, 'select')
+        and (relkind = 'S' or pg_has_role(relowner, 'usage')) and not row_security_active(c.oid))
+    group by 1 order by 1"""
+UNVALIDATED = f"""
+    select conrelid::regclass::text, conname, pg_get_expr(conbin, conrelid) from pg_constraint
+    where contype = 'c' and not convalidated and conrelid in (select c.oid {OWN_TABLES})"""
+# These would fire again for the rows that are copied.
+EAGER_TRIGGERS = f"""
+    select tgrelid::regclass::text, quote_ident(tgname), tgenabled from pg_trigger
+    where tgrelid in (select c.oid {OWN_TABLES}) and tgenabled in ('A', 'R')"""
 EXTENSION_DATA = f"select {NAME} {RELATIONS} and relkind in ('r', 'S') and {OF_EXTENSION}"
 FILLED_VIEWS = f"select {NAME} {RELATIONS} and relkind = 'm' and relispopulated order by c.oid"
 EXTENSIONS = """
-    select extname, nspname from pg_extension e join pg_namespace n on n.oid = extnamespace
-    order by e.oid"""
-POLICIES = """
-    select oid, format('the policy %I of %s', polname, polrelid::regclass),
-        array(select rolname::text from pg_roles where oid = any (polroles)) from pg_policy"""
-LEFT_OUT = f"""
-    select 'the foreign table ' || {NAME} {RELATIONS} and relkind = 'f'
-    union all select format('the foreign server %I', srvname) from pg_foreign_server
-    union all select format('the event trigger %I', evtname) from pg_event_trigger
-    union all select format('the publication %I', pubname) from pg_publication
-        where pubname !~ '^asterias_'
-    union all select format('rows that were added to %s, a table of %I', t::regclass, extname)
-        from pg_extension, unnest(extconfig) t
-    union all select 'the setting ' || split_part(s, '=', 1) || ' of the database or of a role'
-        from pg_db_role_setting, unnest(setconfig) s
-        where setdatabase = (select oid from pg_database where datname = current_database())
-    union all select 'the collation ' || datcollate || ', so text sorts as in C.UTF-8'
-        from pg_database where datname = current_database() and datcollate !~ '^(C|POSIX)($|[.])'"""
+    select extname, nspname, extversion
+    from pg_extension e join pg_namespace n on n.oid = extnamespace order by e.oid"""
 OTHER_CLIENTS = """
     select count(*) from pg_stat_activity a
     where datname = current_database() and usename is not null and application_name <> 'asterias'
@@ -87,9 +103,14 @@ def column(session: Session, query: str) -> list[str]:
     return [value for (value,) in session.run_plain(query)]
 
 
+def exclude(session: Session, schemas: list[str]) -> None:
+    """The queries of an import then skip these schemas."""
+    session.run("select set_config('asterias.excluded', %s::text[]::text, false)", schemas)
+
+
 def tables_of(session: Session) -> dict[str, list[str]]:
     """The quoted names of the tables, with those of their columns."""
-    return {name: columns for name, columns, _ in session.run_plain(TABLES)}
+    return dict(session.run_plain(TABLES))
 
 
 def digest_of(session: Session, table: str, columns: list[str]) -> tuple[int, int]:
@@ -110,27 +131,46 @@ class Source(Session):
             raise Refusal(f"the node cannot connect to the source: {error}") from None
         self.place, self.name = place, name
 
-    def check(self, target_version: int) -> None:
-        version = self.link.server_version // 10000
-        if not 10 <= version <= target_version:
-            raise Refusal(
-                f"the source runs PostgreSQL {version}, and this server can import from 10 to "
-                f"{target_version}. A later source needs a server that was created with --major"
-            )
+    def obstacles_to_start(self) -> Iterator[str]:
         if self.value("select pg_is_in_recovery()"):
-            raise Refusal("the source is a standby; name its primary")
+            yield "the source is a standby; name its primary"
         if self.value("show wal_level") != "logical":
-            raise Refusal(
+            yield (
                 "the source needs wal_level = logical. There, run: alter system set wal_level = "
                 "logical. Then restart the source"
             )
         try:
             psycopg2.connect(**self.place, replication="database").close()
         except psycopg2.OperationalError as error:
-            raise Refusal(f"the user of the source needs the right to replicate: {error}") from None
+            yield f"the user of the source needs the right to replicate: {str(error).strip()}"
+        if not self.value("select has_database_privilege(current_database(), 'create')"):
+            yield "the user of the source needs the privilege create on the database, to publish it"
+        free = "select current_setting('max_replication_slots')::int - count(*)"
+        if self.value(f"{free} from pg_replication_slots where slot_name <> %s", self.name) < 2:
+            yield "the source needs two free replication slots; raise its max_replication_slots"
+
+    def broken_checks(self) -> Iterator[str]:
+        """A constraint that is `not valid` spares the old rows, but would refuse their copies."""
+        for table, name, condition in self.run_plain(UNVALIDATED):
+            with contextlib.suppress(psycopg2.errors.InsufficientPrivilege):  # see FORBIDDEN
+                if self.run_plain(f"select from only {table} where not ({condition}) limit 1"):
+                    yield (
+                        f"rows of {table} break its constraint {name}, so they cannot be copied. "
+                        "Correct the rows, or load the schema without it and add --keep-schema"
+                    )
+
+    def followable(self) -> set[str]:
+        """Without a key, a subscriber compares all columns. Types such as json have no equality."""
+        found = set()
+        for name, has_key in self.run_plain(IDENTIFIED):
+            with contextlib.suppress(psycopg2.ProgrammingError, psycopg2.NotSupportedError):
+                if not has_key:
+                    self.run_plain(f"select distinct * from only {name} limit 0")
+                found.add(name)
+        return found
 
     def publish(self) -> None:
-        followed = [f"only {name}" for name, _, has_key in self.run_plain(TABLES) if has_key]
+        followed = [f"only {name}" for name in sorted(self.followable())]
         tables = f"for table {', '.join(followed)}" if followed else ""
         self.run_plain(f"create publication {self.name} {tables}")
 
@@ -145,14 +185,17 @@ class Source(Session):
         """The WAL that the target has not confirmed, up to this position or the present one."""
         lag = self.value(
             "select coalesce(%s::pg_lsn, pg_current_wal_lsn()) - confirmed_flush_lsn "
-            "from pg_replication_slots where slot_name = %s",
+            "from pg_replication_slots s where slot_name = %s "
+            "and to_jsonb(s) ->> 'wal_status' is distinct from 'lost' "
+            "and to_jsonb(s) ->> 'invalidation_reason' is null",
             until,
             self.name,
         )
         if lag is None:
             raise Refusal(
-                "the source has lost its replication slot, as after a failover. Run the command "
-                "with --cancel, drop and create the database, and begin again"
+                "the source has lost or invalidated its replication slot, as after a failover or "
+                "at max_slot_wal_keep_size. Run the command with --cancel, drop and create the "
+                "database, and begin again"
             )
         return max(int(lag), 0)
 
@@ -168,7 +211,7 @@ class Source(Session):
         still_writes = "a client still writes to the source, so the import goes on. Stop the client"
         with Session(**self.place) as guard:
             guard.run("begin; set local lock_timeout = '10s'")
-            if tables := ", ".join(f"only {name}" for name in tables_of(guard)):
+            if tables := ", ".join(f"only {name}" for name in tables_of(self)):
                 try:
                     guard.run_plain(f"lock table {tables} in share mode")
                 except (psycopg2.errors.LockNotAvailable, psycopg2.errors.DeadlockDetected):

@@ -8,9 +8,11 @@ import shutil
 import subprocess
 import sys
 import threading
+from collections.abc import Iterator
 from pathlib import Path
 
-from .home import SOCKETS, Home, Refusal, say, sync_folder, tool_of, write_durably
+from .cluster import Etcd
+from .home import SOCKETS, Home, Refusal, installed, say, sync_folder, tool_of, write_durably
 from .postgres import Postgres
 
 NOT_UPGRADED = 79  # an exit code, after which `asterias sql upgrade` starts the old version again
@@ -20,9 +22,25 @@ NEEDED = ("shared_preload_libraries", "max_locks_per_transaction")
 # The WAL that pg_upgrade causes waits for the archive, in case the old version goes on.
 OLD_OPTIONS = "-c synchronous_standby_names= -c archive_command= -c max_wal_senders=0"
 CHECKING = threading.Lock()
+ALTERED = "postgresql.auto.conf"  # the file of `alter system`
+# Each has a name, a value, and the statement that resets it.
+PARAMETERS = f"""
+    select name, setting, 'alter system reset ' || name from pg_file_settings
+    where sourcefile like '%/{ALTERED}'
+    union all select name, substr(pair, length(name) + 2),
+        concat('alter role ', coalesce(nullif(setrole, 0)::regrole::text, 'all'),
+               ' in database ' || quote_ident(datname), ' reset ', name)
+    from pg_db_role_setting left join pg_database d on d.oid = setdatabase,
+        unnest(setconfig) pair, split_part(pair, '=', 1) name
+    where name not in ('role', 'session_authorization')"""
+# Patroni starts the new server as a standby, which resets these.
+UNLOGGED = """
+    select string_agg(oid::regclass::text, ', ' order by oid) from pg_class
+    where relpersistence = 'u' and relkind in ('r', 'S') and pg_relation_size(oid) > 0"""
 
 
 def initialise(version: str, data: Path, local_login: str) -> None:
+    shutil.rmtree(data, ignore_errors=True)
     options = ["--username=postgres", "--locale=C.UTF-8", "--data-checksums"]
     options += ["--auth-host=reject", f"--auth-local={local_login}"]
     command = [tool_of(version, "initdb"), *options, str(data)]
@@ -30,10 +48,8 @@ def initialise(version: str, data: Path, local_login: str) -> None:
 
 
 def run_pg_upgrade(old: Path, secrets: dict[str, str], new: Path, version: str, *more: str) -> None:
-    """Meanwhile both servers listen only inside the sandbox."""
-    shutil.rmtree(new, ignore_errors=True)
-    initialise(version, new, "trust")
-    with open(new / "postgresql.auto.conf", "a", encoding="utf-8") as settings:
+    """Meanwhile both servers listen only inside the sandbox. Requires: `new` is initialised."""
+    with open(new / ALTERED, "a", encoding="utf-8") as settings:
         for name in NEEDED:
             command = [tool_of(secrets["version"], "postgres"), "-C", name, "-D", str(old)]
             value = subprocess.run(command, capture_output=True, text=True, check=True).stdout
@@ -48,22 +64,67 @@ def run_pg_upgrade(old: Path, secrets: dict[str, str], new: Path, version: str, 
         reports = sorted(new.glob("pg_upgrade_output.d/*/*.txt"))
         lines += [done.stderr, *(report.read_text()[:SHOWN_BYTES] for report in reports)]
         raise Refusal("pg_upgrade has failed: " + "\n".join(lines[2:])[-2 * SHOWN_BYTES :].strip())
-    (new / "postgresql.auto.conf").write_text("")
+    write_durably(new / ALTERED, (old / ALTERED).read_text())
 
 
-def check(home: Home, postgres: Postgres, version: str) -> None:
-    """Finds most reasons for a failure while the server runs."""
-    if postgres.run("select from pg_subscription"):
-        raise Refusal(
-            "the server has a subscription, which an upgrade would interrupt. Finish or cancel "
-            "its import, or drop the subscription"
+def refused_parameters(home: Home, postgres: Postgres, new: Path, version: str) -> Iterator[str]:
+    """The new version judges each parameter by itself."""
+    server, shared = home.name, json.loads(Etcd(home).read()["config"])
+    parameters = [
+        (name, str(value), f"asterias sql set {server} --parameter {name}=")
+        for name, value in shared["postgresql"]["parameters"].items()
+    ]
+    for name, value, reset in postgres.run_plain(PARAMETERS):
+        parameters.append((name, value, f"in asterias sql shell {server} --superuser: {reset}"))
+    for name, value, reset in parameters:
+        command = [tool_of(version, "postgres"), "-C", "port", "-D", str(new), f"--{name}={value}"]
+        done = subprocess.run(command, capture_output=True, text=True, errors="replace")
+        reason = " ".join(done.stderr.rpartition("FATAL:")[2].split()) if done.returncode else ""
+        for library in value.split(",") if name.endswith("_preload_libraries") else []:
+            stem = Path(library.strip(' "')).stem
+            if stem and not any(Path(tool_of(version, "../lib")).glob(f"**/{stem}.so")):
+                reason = f"the library {stem} is not installed"
+        if reason:
+            yield f"PostgreSQL {version} refuses {name} ({reason}). Run {reset}"
+
+
+def losses(home: Home, postgres: Postgres) -> Iterator[str]:
+    for (slot,) in postgres.run("select slot_name from pg_replication_slots where not temporary"):
+        yield (
+            f"the replication slot {slot} would be lost. Let its consumer read all changes and "
+            "drop the slot, or add --force"
         )
+    for (name,) in postgres.run("select datname from pg_database where datallowconn"):
+        with Postgres(home, name) as database:
+            if tables := database.value(UNLOGGED):
+                yield (
+                    f"these unlogged tables and sequences of {name} would be emptied: {tables}. "
+                    "Keep them with alter table NAME set logged, or add --force"
+                )
+
+
+def obstacles(home: Home, postgres: Postgres, version: str, is_forced: bool) -> list[str]:
+    """Finds most reasons for a failure while the server runs."""
     trial = home.folder / "trial"
+    found = [
+        f"an upgrade would interrupt the subscription {name}. Finish or cancel its import, or "
+        "drop the subscription"
+        for (name,) in postgres.run("select subname from pg_subscription")
+    ]
+    if not is_forced:
+        found += losses(home, postgres)
+    if version not in installed():  # the command names each node that lacks it
+        return found
     with CHECKING:
         try:
+            initialise(version, trial, "trust")
+            found += refused_parameters(home, postgres, trial, version)
             run_pg_upgrade(home.data, home.secrets, trial, version, "--check", f"-p{home.port}")
+        except Refusal as refusal:
+            found.append(str(refusal))
         finally:
             shutil.rmtree(trial, ignore_errors=True)
+    return found
 
 
 def reopen(old: Path) -> None:
@@ -83,6 +144,7 @@ def convert(home: Home, former: str, version: str) -> Path:
         say(f"upgrading to PostgreSQL {version}")
         try:
             reopen(old)
+            initialise(version, draft, "trust")
             run_pg_upgrade(old, json.loads(identity.read_text())[1], draft, version)
             draft.rename(done)
         except (Refusal, OSError, subprocess.CalledProcessError) as error:

@@ -59,6 +59,11 @@ void add_driver_option(cli::Command& op, sql::Options& options) {
         .shows_default();
 }
 
+void add_dry_run(cli::Command& op, sql::Options& options) {
+    op.option("--dry-run", options.is_dry_run,
+              "Change nothing, and report the steps or all obstacles");
+}
+
 void add_move_operations(cli::Command& top, sql::Options& options) {
     auto& upgrade = add_sql_operation(
         top, "upgrade", sql::upgrade, "Change the major version of a server, with a pause",
@@ -68,6 +73,9 @@ void add_move_operations(cli::Command& top, sql::Options& options) {
         .option("--major", options.version,
                 "Major version; by default, the newest that the nodes have")
         .type("VERSION");
+    upgrade.option("--force", options.is_forced,
+                   "Proceed although unlogged tables are emptied and replication slots are lost");
+    add_dry_run(upgrade, options);
 
     auto& move = add_sql_operation(
         top, "import", sql::import_database,
@@ -79,17 +87,27 @@ void add_move_operations(cli::Command& top, sql::Options& options) {
         "Example: asterias sql import shop --finish");
     move.option("source", options.source, "Connection string of the source; needed only to begin");
     move.option("--keep-schema", options.keeps_schema,
-                "Use the empty tables that the database has, and do not copy the schema");
+                "Use the schema that the database has, even if it differs from the source's");
+    move.option("--role", options.role,
+                "Role of the source whose rights the role of this database gets")
+        .type("NAME");
+    move.option("--exclude-schema", options.excluded_schemas,
+                "Leave out this schema of the source (repeatable)")
+        .type("NAME");
+    move.option("--exclude-extension", options.excluded_extensions,
+                "Leave out this extension of the source (repeatable)")
+        .type("NAME");
     move.option("--finish", options.finishes,
                 "Copy the last changes and the sequences, and stop following");
     move.option("--compare", options.compares,
-                "Before finishing, compare all rows with those of the source")
+                "Before finishing, compare all rows and the whole schema with the source")
         .needs("--finish");
     move.option("--force", options.is_forced,
                 "Finish although other clients are connected to the source")
         .needs("--finish");
     move.option("--cancel", options.cancels, "Stop following, and keep what has been copied")
         .excludes("--finish");
+    add_dry_run(move, options);
 }
 
 void add_life_operations(cli::Command& top, sql::Options& options) {
@@ -136,10 +154,9 @@ void add_life_operations(cli::Command& top, sql::Options& options) {
                "Set a PostgreSQL parameter, or reset it if no value is given (repeatable)")
         .type("NAME=VALUE");
 
-    add_sql_operation(
+    auto& restart = add_sql_operation(
         top, "restart", sql::restart, "Restart the replicas of a server, one after the other",
-        "Run this after an upgrade, and after the cluster has received its first users or a new\n"
-        "certificate authority.\n"
+        "Run this after an upgrade, and after the cluster has received its first users.\n"
         "Example: asterias sql restart shop");
 
     auto& drop = add_sql_operation(top, "drop", sql::drop,
@@ -147,8 +164,10 @@ void add_life_operations(cli::Command& top, sql::Options& options) {
                                    "Example: asterias sql drop shop --yes");
     drop.option("-y,--yes", options.is_confirmed, "Confirm the deletion");
     drop.option("--force", options.is_forced,
-                "Proceed even if the backups may lack the last commits");
+                "Proceed even if the backups may lack the last commits, or an import runs");
     drop.option("--with-backups", options.with_backups, "Delete the backups of the server, too");
+    for (cli::Command* op : {&create, &restore, &set, &restart, &drop})
+        add_dry_run(*op, options);
 }
 
 }  // namespace
@@ -175,6 +194,8 @@ void declare_sql(cli::Command& top) {
         add_sql_operation(top, "password", sql::reset_password,
                           "Replace the password of a database, and print its connection string",
                           "Example: asterias sql password shop");
+    password.option("--role", options.role, "Replace the password of this imported role instead")
+        .type("NAME");
     add_driver_option(password, options);
     add_sql_operation(top, "switchover", sql::switch_over, "Make a synchronous standby the primary",
                       "Example: asterias sql switchover shop");

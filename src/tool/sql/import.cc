@@ -1,22 +1,16 @@
 // asterias sql import. A job does the work (python/asterias_sql/importing.py), because the nodes
 // have the right pg_dump, and a job's secrets hide the password of the source from all readers.
-#include <algorithm>
 #include <cstdlib>
 
 #include "client/console/text.h"
 #include "client/console/version.h"
+#include "tool/sql/checks.h"
 #include "tool/sql/founding.h"
 #include "tool/sql/package.h"
+#include "tool/sql/words.h"
 
 namespace asterias::sql {
 namespace {
-
-// Names and errors come from another server, and must not control the terminal.
-std::string printable(std::string text) {
-    std::ranges::replace_if(
-        text, [](unsigned char c) { return c != '\n' && (c < ' ' || c == 0x7f); }, ' ');
-    return text;
-}
 
 job::Spec importer_of(const Options& options, const std::string& server, const Copy& primary,
                       const Visitor& visitor) {
@@ -33,6 +27,10 @@ job::Spec importer_of(const Options& options, const std::string& server, const C
                            .add("keeps_schema", options.keeps_schema)
                            .add("compares", options.compares)
                            .add("is_forced", options.is_forced)
+                           .add("is_dry_run", options.is_dry_run)
+                           .add("source_role", options.role)
+                           .add("schemas", json::Array::of(options.excluded_schemas))
+                           .add("extensions", json::Array::of(options.excluded_extensions))
                            .add("program", prefix_of(server) + std::to_string(primary.node))
                            .add("host", primary.address.text())
                            .add("port", primary.port)
@@ -87,8 +85,11 @@ Outcome<> import_database(Site& site, const Options& options) {
     if (!primary || server.is_closed())
         return site.fail(app::kRefused, server.name + " takes no clients now; run asterias why");
     const Visitor visitor = TRY(admit_visitor(site, server, name, true));
-    const json::Value result = TRY(run_importer(
-        site, "sql-import/" + name, importer_of(options, server.name, *primary, visitor)));
+    // A dry run must not end the job of a command that is at work.
+    const std::string program = "sql-import/" + name + (options.is_dry_run ? "/check" : "");
+    const json::Value result =
+        TRY(run_importer(site, program, importer_of(options, server.name, *primary, visitor)));
+    if (!TRY(may_act(site, options, admin::from_json<admin::Plan>(result)))) return {};
     const auto texts = [&](const char* member) {
         return json::Array::of(result.array(member),
                                [](const json::Value& one) { return one.text.view(); });
@@ -99,6 +100,7 @@ Outcome<> import_database(Site& site, const Options& options) {
                    .add("tables", result.number("tables"))
                    .add("lag_bytes", result.number("lag_bytes"))
                    .add("at_finish", texts("at_finish"))
+                   .add("roles", texts("roles"))
                    .add("left_out", texts("left_out")),
                printable(result.string("text")) + "\n");
     return {};

@@ -1,17 +1,18 @@
 // asterias sql create, restore, set, restart and drop.
 #include <algorithm>
-#include <set>
 
 #include "client/console/text.h"
 #include "client/console/version.h"
 #include "client/reply_map.h"
 #include "runtime/epoll/tls/certificates.h"
+#include "tool/sql/checks.h"
 #include "tool/sql/founding.h"
 #include "tool/sql/words.h"
 
 namespace asterias::sql {
 namespace {
 
+constexpr Duration kCheckTime = seconds(15);
 const Settings kUsualSettings = {{"memory_bytes", std::to_string(1024 * job::kMebibyte)},
                                  {"disk_bytes", std::to_string(job::kDiskBytesUsual)},
                                  {"lag_seconds", "5"},
@@ -145,37 +146,25 @@ Outcome<> restart_copy(Site& site, const Server& server, const Login& login, uin
     return site.jobs.start(program, program_of(server, login, node));
 }
 
-// Checks capacity first, since a stopped replica might not fit again with its new memory size.
-Outcome<std::vector<uint64_t>> nodes_to_restart(Site& site, const Server& server) {
-    const json::Value all = TRY(site.jobs.list(prefix_of(server.name), true));
-    std::map<uint64_t, uint64_t> room;
-    std::set<uint64_t> members;  // a job on a removed node cannot start again
-    for (const json::Value& node : all.array("nodes")) {
-        members.insert(node.number("node"));
-        if (node.string("state") == "up")
-            room[node.number("node")] = node.number("memory_bytes") - node.number("used_bytes");
+// A server must remain droppable while its primary does not answer.
+Outcome<> check_drop(Site& site, const Server& server, const Options& options, admin::Plan& plan) {
+    const bool is_server = server.name == options.name;
+    if (is_server) TRY(expect_rights(site, server.name));
+    if (!is_server && !server.find(Role::Primary) && options.is_dry_run)
+        plan.obstacles.push_back(server.name + " has no primary; run asterias why");
+    if (server.is_dropped()) return {};
+    if (server.find(Role::Primary) && !(is_server && options.is_forced)) {
+        const auto words = json::Object().add("of", "drop").add("database", options.name);
+        if (const auto asked = check_at_primary(site, server.name, words, kCheckTime, plan); !asked)
+            site.caller.tell(asked.error().context);
     }
-    std::vector<uint64_t> nodes;
-    for (const json::Value& program : all.array("programs")) {
-        const uint64_t node =
-            std::atoll(program.string("name").c_str() + prefix_of(server.name).size());
-        if (!program.boolean("restart") || !members.contains(node)) continue;
-        const uint64_t held =
-            program.string("state") == "running" ? program.number("memory_bytes") : 0;
-        if (!room.contains(node) && held != 0)
-            return site.fail(
-                app::kRefused,
-                "node " + std::to_string(node) +
-                    " is drained, so its replica would not start again; wait until the "
-                    "replica has moved");
-        if (room.contains(node) && room[node] + held < server.setting("memory_bytes"))
-            return site.fail(app::kRefused,
-                             "node " + std::to_string(node) +
-                                 " has no room for that "
-                                 "much memory; lower it with asterias sql set --memory");
-        nodes.push_back(node);
-    }
-    return nodes;
+    if (!is_server || options.with_backups) return {};
+    if (const auto kept = site.try_archive(server); !kept && !options.is_forced)
+        plan.obstacles.push_back(
+            "the backups may lack the last commits: " + kept.error().context +
+            ". Fix that first, because only the replicas have those commits. With "
+            "--force, the commits are lost permanently");
+    return {};
 }
 
 }  // namespace
@@ -194,6 +183,8 @@ Outcome<> check_creation(Site& site, const Options& options) {
 }
 
 Outcome<> create(Site& site, const Options& options) {
+    if (options.is_dry_run) TRY(check_creation(site, options));
+    if (!TRY(may_act(site, options, {{"create the database " + options.name}}))) return {};
     TRY(expect_unused(site, options.name));
     const Server server =
         TRY(options.server.empty()
@@ -217,11 +208,20 @@ Outcome<> restore(Site& site, const Options& options) {
                 " exists; restore it beside itself with --as NAME. If its replicas are lost for "
                 "good, use --in-place");
     TRY(expect_unused(site, server.name));
-    if (const auto kept = source ? site.try_archive(*source) : ""; !kept)
-        site.caller.tell("the backups may lack the last commits: " + kept.error().context);
     for (const char* name : {"memory_bytes", "disk_bytes"})
         if (source) server.settings.emplace(name, std::to_string(source->setting(name)));
+    server.settings.insert(kUsualSettings.begin(), kUsualSettings.end());
+    if (options.is_dry_run) TRY(plan_copies(site, server));
+    if (!TRY(may_act(site, options,
+                     {{"create the server " + server.name + " from " + origin.base}})))
+        return {};
+    if (const auto kept = source ? site.try_archive(*source) : ""; !kept)
+        site.caller.tell("the backups may lack the last commits: " + kept.error().context);
     server = TRY(found_server(site, server, origin));
+    if (const auto off =
+            site.try_order(server.name, json::Object().add("verb", "subscriptions"), kCheckTime))
+        for (const json::Value& note : off->array("notes"))
+            site.caller.tell(printable(note.text.str()));
     if (server.name != options.name)
         return issue_password(site, server, server.name, options.driver);
     if (options.at || !has_restore_point(site, origin))
@@ -240,10 +240,12 @@ Outcome<> change(Site& site, const Options& options) {
         return site.fail(app::kUsage, "name what to change; see asterias sql set --help");
     for (const std::string& pair : options.arguments)
         if (!pair.contains('=')) return site.fail(app::kUsage, "--parameter takes NAME=VALUE");
-    if (!options.arguments.empty())
-        TRY(site.order(server.name, json::Object()
-                                        .add("verb", "parameters")
-                                        .add("parameters", json::Array::of(options.arguments))));
+    admin::Plan plan{{"change the settings of " + server.name}};
+    auto words = json::Object().add("parameters", json::Array::of(options.arguments));
+    if (options.is_dry_run && !options.arguments.empty())
+        plan.require(check_at_primary(site, server.name, words.add("of", "set"), kCheckTime, plan));
+    if (!TRY(may_act(site, options, plan))) return {};
+    if (!options.arguments.empty()) TRY(site.order(server.name, words.add("verb", "parameters")));
     for (const auto& [name, value] : options.settings)
         server.settings[name] = value;
     if (options.settings.contains("copies")) server.settings.erase(kCopiesBefore);
@@ -257,12 +259,17 @@ Outcome<> change(Site& site, const Options& options) {
 // A healthy server restarts one replica at a time. A degraded one may need all replicas to recover.
 Outcome<> restart(Site& site, const Options& options) {
     const Server before = TRY(site.server(options.name));
+    admin::Plan plan;
     if (before.is_upgrading() && !before.find(Role::Primary))
-        return site.fail(app::kRefused,
-                         "an upgrade is unfinished; run asterias sql upgrade " + before.name);
-    std::vector<uint64_t> nodes = TRY(nodes_to_restart(site, before));
+        plan.obstacles.push_back("an upgrade is unfinished; run asterias sql upgrade " +
+                                 before.name);
+    TRY(expect_rights(site, before.name));
+    std::vector<uint64_t> nodes = TRY(check_restart(site, before, plan));
     const Copy* primary = before.find(Role::Primary);
     std::ranges::partition(nodes, [&](uint64_t node) { return !primary || node != primary->node; });
+    for (const uint64_t node : nodes)
+        plan.steps.push_back("restart the replica on node " + std::to_string(node));
+    if (!TRY(may_act(site, options, plan))) return {};
     const Login login = TRY(new_login(site, before.name));
     TRY(inherit_outboxes(site, before.name));
     for (const uint64_t node : nodes) {
@@ -317,18 +324,19 @@ Outcome<> drop(Site& site, const Options& options) {
                              : is_server  ? "the server " + name + " with " +
                                                app::count_text(server.databases.size(), "database")
                                          : "the database " + name;
-    if (!options.is_confirmed)
+    if (!options.is_confirmed && !options.is_dry_run)
         return site.fail(app::kRefused, "this deletes " + what + "; to do so, add --yes");
+    admin::Plan plan{{"delete " + what}};
+    if (options.with_backups && !only_backups) plan.steps.emplace_back("delete its backups");
+    if (!only_backups) TRY(check_drop(site, server, options, plan));
+    if (!TRY(may_act(site, options, plan))) return {};
     if (!is_server)
         TRY(site.order(server.name, json::Object().add("verb", "drop").add("database", name)));
-    if (is_server && !options.with_backups && !server.is_dropped())
-        if (const auto kept = site.try_archive(server); !kept && !options.is_forced)
-            return site.fail(
-                app::kRefused,
-                "the backups may lack the last commits: " + kept.error().context +
-                    ". Fix that first, because only the replicas have those commits. With "
-                    "--force, the commits are lost permanently");
-    if (is_server && !only_backups) TRY(remove_server(site, server));
+    if (is_server && !only_backups)
+        if (const auto removed = remove_server(site, server); !removed) {
+            site.caller.tell(name + " is partly dropped. Repeat the command to finish");
+            return removed;
+        }
     if (options.with_backups) TRY(site.checked(site.files.remove_all(files_of(name))));
     site.print(json::Object().add("dropped", name),
                "Dropped " + what + (options.with_backups ? ".\n" : ". Its backups stay.\n"));

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "client/console/version.h"
+#include "tool/sql/checks.h"
 #include "tool/sql/founding.h"
 
 namespace asterias::sql {
@@ -184,21 +185,26 @@ Outcome<> restore_in_place(Site& site, const Options& options) {
     const bool has_primary = server.find(Role::Primary) != nullptr;
     candidate.is_begun =
         server.has_origin() && !server.is_upgrading() && (has_primary || !options.is_confirmed);
-    if (!candidate.is_begun && has_primary)
-        return site.fail(
-            app::kRefused,
-            name +
-                " has a primary, so it is not replaced; restore it beside itself with --as NAME");
-    if (!candidate.is_begun && !options.is_confirmed)
-        return site.fail(app::kRefused,
-                         "this deletes the replicas of " + name +
-                             ", with any commits that its backups lack; to do so, add --yes");
-    if (const std::string lack = lack_of_nodes(TRY(site.nodes())); !lack.empty())
-        return site.fail(app::kRefused, lack);
-    if (TRY(restorable_generation(site, server)) == 0)
-        return site.fail(app::kCheckFailed, name + " has no base backup");
     for (const auto& [setting, value] : options.settings)
         server.settings[setting] = value;
+    admin::Plan plan{{candidate.is_begun
+                          ? "go on with the restore of " + name
+                          : "replace the replicas of " + name + " from its backups"}};
+    if (!candidate.is_begun && has_primary)
+        plan.obstacles.push_back(
+            name +
+            " has a primary, so it is not replaced; restore it beside itself with --as NAME");
+    else if (!candidate.is_begun && !options.is_confirmed && !options.is_dry_run)
+        plan.obstacles.push_back("this deletes the replicas of " + name +
+                                 ", with any commits that its backups lack; to do so, add --yes");
+    TRY(check_nodes(site, server, plan));
+    if (TRY(restorable_generation(site, server)) == 0) {
+        if (plan.obstacles.empty())
+            return site.fail(app::kCheckFailed, name + " has no base backup");
+        plan.obstacles.push_back(name + " has no base backup");
+    }
+    if (plan.obstacles.empty()) TRY(expect_rights(site, name));
+    if (!TRY(may_act(site, options, plan))) return {};
     TRY(revive_all(site, {candidate}));
     site.caller.tell(
         "unless its backups had all its commits, keys, queues and topics are newer than "

@@ -86,8 +86,8 @@ Outcome<Visitor> admit_visitor(Site& site, const Server& server, const std::stri
 // Lets the user of the server write to the queue or topic of an outbox.
 Outcome<> allow_outbox(Site& site, const std::string& server, const std::string& target);
 // Gives the role of the database a new password, and prints the connection strings. It makes both
-// if they are missing.
+// if they are missing. `role` names an imported role that gets the password instead.
 Outcome<> issue_password(Site& site, const Server& server, const std::string& database,
-                         const std::string& driver);
+                         const std::string& driver, const std::string& role = "");
 
 }  // namespace asterias::sql

@@ -26,12 +26,14 @@ struct Options {
     std::string table = "outbox";        // for outbox
     std::vector<std::string> arguments;  // the arguments of psql, or the parameters of set
     bool is_confirmed = false, with_backups = false, as_superuser = false, turns_off = false;
-    bool is_forced = false;
+    bool is_forced = false, is_dry_run = false;
+    std::string role;              // for import and password
     bool is_in_place = false;      // for restore
     std::string driver = "libpq";  // whose connection string is printed
     uint64_t version = 0;          // the major version of PostgreSQL, or 0 for the newest
-    std::string source;            // for import, as are the next four
+    std::string source;            // for import, as are the rest
     bool finishes = false, cancels = false, keeps_schema = false, compares = false;
+    std::vector<std::string> excluded_schemas, excluded_extensions;
 };
 
 class Site;

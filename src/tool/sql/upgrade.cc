@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "client/console/version.h"
+#include "tool/sql/checks.h"
 #include "tool/sql/founding.h"
 
 namespace asterias::sql {
@@ -11,38 +12,41 @@ namespace {
 // The exit code of a keeper that has given up, and has left the old directory as it was.
 constexpr uint64_t kNotUpgraded = 79;
 
-// Returns the wanted version, or else the newest one on the primary's node.
-Outcome<uint64_t> choose_version(Site& site, const Server& server, uint64_t wanted) {
-    const Copy& primary = *server.find(Role::Primary);
-    const auto lacking = [&](uint64_t version) {
-        return std::ranges::find_if(server.copies, [&](const Copy& copy) {
-            return std::ranges::count(copy.installed, version) == 0;
-        });
-    };
-    if (wanted != 0 && wanted < primary.version)
-        return site.fail(app::kRefused, server.name + " has version " +
-                                            std::to_string(primary.version) +
-                                            ", and PostgreSQL cannot go back to an earlier one");
-    if (wanted == 0)
-        wanted = std::max(primary.version,
-                          primary.installed.empty() ? 0 : std::ranges::max(primary.installed));
-    if (const auto copy = lacking(wanted); copy != server.copies.end())
-        return site.fail(app::kRefused,
-                         "node " + std::to_string(copy->node) +
-                             " lacks a package; on it, run: apt install postgresql-" +
-                             std::to_string(wanted));
-    return wanted;
+void check_health(const Server& server, admin::Plan& plan) {
+    if (server.is_dropped() || server.is_closed() || server.has_origin() || !is_whole(server))
+        plan.obstacles.push_back(server.name + " is not healthy now; run asterias why");
+    if (!std::ranges::all_of(server.copies, &Copy::has_current_keeper))
+        plan.obstacles.push_back(
+            "first run asterias sql restart " + server.name +
+            ", because an earlier version of Asterias has started its replicas");
 }
 
-Outcome<> expect_ready(Site& site, const Server& server) {
-    if (server.is_dropped() || server.is_closed() || server.has_origin() || !is_whole(server))
-        return site.fail(app::kRefused, server.name + " is not healthy now; run asterias why");
-    if (!std::ranges::all_of(server.copies, &Copy::has_current_keeper))
-        return site.fail(app::kRefused,
-                         "first run asterias sql restart " + server.name +
-                             ", because an earlier version of Asterias has started its replicas");
-    TRY(try_programs(site, server.name));
-    return {};
+// Returns the wanted version, or else the newest one on the primary's node.
+Outcome<uint64_t> check_upgrade(Site& site, const Server& server, const Options& options,
+                                admin::Plan& plan) {
+    TRY(expect_rights(site, server.name));
+    check_health(server, plan);
+    const Copy* primary = server.find(Role::Primary);
+    if (!primary || primary->installed.empty()) return options.version;
+    const uint64_t version =
+        options.version != 0 ? options.version : std::ranges::max(primary->installed);
+    if (version < primary->version)
+        plan.obstacles.push_back(server.name + " has version " + std::to_string(primary->version) +
+                                 ", and PostgreSQL cannot go back to an earlier one");
+    if (version <= primary->version) return version;
+    for (const Copy& copy : server.copies)
+        if (std::ranges::count(copy.installed, version) == 0)
+            plan.obstacles.push_back("node " + std::to_string(copy.node) +
+                                     " lacks a package; on it, run: apt install postgresql-" +
+                                     std::to_string(version));
+    TRY(check_restart(site, server, plan));
+    site.caller.tell("checking whether " + server.name + " can be upgraded");
+    const auto words = json::Object()
+                           .add("of", "upgrade")
+                           .add("version", version)
+                           .add("is_forced", options.is_forced);
+    plan.require(check_at_primary(site, server.name, words, kRestoreTime, plan));
+    return version;
 }
 
 Outcome<> give_up_upgrade(Site& site, Server server) {
@@ -109,14 +113,22 @@ Outcome<> convert(Site& site, const Server& server) {
             site, server, node,
             {.former = server.setting("origin"), .version = server.setting("upgrade_to")}));
     bool has_failed = false;
-    TRY(site.await("pg_upgrade and the new primary", kRestoreTime, [&]() -> Outcome<bool> {
-        const json::Value shown = TRY(site.jobs.show(program));
-        for (const json::Value& copy : shown.array("copies"))
-            has_failed = copy.number("exit_code") == kNotUpgraded;
-        if (has_failed || TRY(site.server(name)).find(Role::Primary)) return true;
-        TRY(expect_running(site, name));
-        return false;
-    }));
+    const auto waited =
+        site.await("pg_upgrade and the new primary", kRestoreTime, [&]() -> Outcome<bool> {
+            const json::Value shown = TRY(site.jobs.show(program));
+            for (const json::Value& copy : shown.array("copies"))
+                has_failed = copy.number("exit_code") == kNotUpgraded;
+            if (has_failed || TRY(site.server(name)).find(Role::Primary)) return true;
+            TRY(expect_running(site, name));
+            return false;
+        });
+    if (!waited) {
+        site.caller.tell(
+            "the upgrade is unfinished. Repeat the command to go on. The backups have all "
+            "commits of the old version, to which asterias sql restore " +
+            name + " --in-place --yes returns");
+        return waited;
+    }
     return has_failed ? roll_back(site, server, program) : Outcome<>();
 }
 
@@ -129,28 +141,31 @@ Outcome<> upgrade(Site& site, const Options& options) {
         site.print(json::Object().add("server", name).add("version", version),
                    name + how + std::to_string(version) + more);
     };
+    admin::Plan plan;
+    uint64_t version = server.setting("upgrade_to");
     if (!server.is_upgrading()) {
-        TRY(expect_ready(site, server));
-        const uint64_t version = TRY(choose_version(site, server, options.version));
-        if (version == server.find(Role::Primary)->version) {
+        version = TRY(check_upgrade(site, server, options, plan));
+        if (plan.obstacles.empty() && version == server.find(Role::Primary)->version) {
             print(version, " already runs PostgreSQL ",
                   options.version ? ".\n" : ", and its nodes have no later version.\n");
             return {};
         }
-        site.caller.tell("checking whether " + name + " can be upgraded");
-        TRY(site.order(name, json::Object().add("verb", "check_upgrade").add("version", version),
-                       kRestoreTime));
         server = TRY(site.server(name));
-        TRY(expect_ready(site, server));
+        if (plan.obstacles.empty()) check_health(server, plan);
+        plan.steps.push_back("close " + name + " for its clients");
+    } else if (options.version != 0 && options.version != version) {
+        plan.obstacles.push_back("the upgrade to version " + std::to_string(version) +
+                                 " is unfinished; repeat the command without --major");
+    }
+    plan.steps.push_back("convert " + name + " to PostgreSQL " + std::to_string(version) +
+                         ", and rebuild its standbys");
+    if (!TRY(may_act(site, options, plan))) return {};
+    if (!server.is_upgrading()) {
         server.settings["upgrade_to"] = std::to_string(version);
         server.settings["closed"] = std::to_string(kClosing);
         TRY(site.checked(site.try_store(name, server.settings)));
         site.caller.tell("clients wait from now on. If this command is interrupted, repeat it");
     }
-    const uint64_t version = server.setting("upgrade_to");
-    if (options.version != 0 && options.version != version)
-        return site.fail(app::kRefused, "the upgrade to version " + std::to_string(version) +
-                                            " is unfinished; repeat the command without --major");
     if (!server.settings.contains("upgrade_node")) TRY(close_for_upgrade(site, server));
     if (!server.has_origin()) {
         TRY(stop_standbys(site, server));

@@ -4,6 +4,7 @@
 
 #include "client/console/text.h"
 #include "client/console/version.h"
+#include "proto/http/percent.h"
 #include "runtime/epoll/system.h"
 #include "runtime/epoll/tls/certificates.h"
 #include "tool/sql/program.h"
@@ -75,11 +76,12 @@ std::string as_pattern(const std::string& name) {
 }  // namespace
 
 Outcome<> issue_password(Site& site, const Server& server, const std::string& database,
-                         const std::string& driver) {
+                         const std::string& driver, const std::string& role) {
     const std::vector<Node> nodes = TRY(nodes_with_port(site));
     const Password password = new_password();
     TRY(site.order(server.name, json::Object()
-                                    .add("verb", "database")
+                                    .add("verb", role.empty() ? "database" : "role_password")
+                                    .add("role", role)
                                     .add("database", database)
                                     .add("verifier", password.verifier())));
     Entrance writes = entrance_of(nodes, &Node::sql_port),
@@ -88,11 +90,12 @@ Outcome<> issue_password(Site& site, const Server& server, const std::string& da
     writes.is_of_oldest = reads.is_of_oldest =
         !all.all().empty() && all.all()[0].name == server.name;
     if (site.application && !writes.ports.empty()) keep_one_host(site, all, database, writes);
-    const Account account{database, database, password.text};
+    const std::string& user = role.empty() ? database : role;
+    const Account account{database, http::percent_encoded(user), password.text};
     auto document = json::Object()
                         .add("server", server.name)
                         .add("database", database)
-                        .add("user", database)
+                        .add("user", user)
                         .add("password", password.text);
     std::string text;
     for (const auto& [kind, name] : kDrivers) {
@@ -132,7 +135,8 @@ Outcome<> allow_outbox(Site& site, const std::string& server, const std::string&
 }
 
 Outcome<> reset_password(Site& site, const Options& options) {
-    return issue_password(site, TRY(site.server_of(options.name)), options.name, options.driver);
+    return issue_password(site, TRY(site.server_of(options.name)), options.name, options.driver,
+                          options.role);
 }
 
 Outcome<> shell(Site& site, const Options& options) {

@@ -1,5 +1,6 @@
 #include "tool/sql/words.h"
 
+#include <algorithm>
 #include <array>
 #include <ctime>
 #include <openssl/evp.h>
@@ -84,6 +85,12 @@ std::string text_of(WallTime time) {
     if (const int64_t micros = time.micros % kMicrosOfSecond)
         text += "." + std::to_string(kMicrosOfSecond + micros).substr(1);
     return text + "+00";
+}
+
+std::string printable(std::string text) {
+    std::ranges::replace_if(
+        text, [](unsigned char c) { return c != '\n' && (c < ' ' || c == 0x7f); }, ' ');
+    return text;
 }
 
 std::string Password::verifier() const {

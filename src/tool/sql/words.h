@@ -21,6 +21,9 @@ std::optional<std::string> zone_warning(const std::string& text);
 // Returns a text such as "2026-03-01 09:12:40+00", with fractional seconds if there are any.
 std::string text_of(WallTime time);
 
+// Names and errors from PostgreSQL must not control the terminal. Line ends are kept.
+std::string printable(std::string text);
+
 struct Password {
     std::string text, salt;
 

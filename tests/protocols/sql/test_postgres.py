@@ -91,7 +91,18 @@ def test_a_closed_cluster_keeps_applications_apart_and_restores_a_moment():
         curl = subprocess.run(["curl", "-sk", api], capture_output=True, check=False)
         assert curl.returncode in (35, 52, 55, 56) and not curl.stdout
 
+        wrong = "--parameter", "work_mem=much", "--parameter", "fsync=off", "--dry-run"
+        assert "for 2 reasons" in site.run("sql", "set", "shop", *wrong, code=REFUSED).stderr
+        for verb, *more in ["restart"], ["drop"], ["restore", "--as", "older"]:
+            assert site.json("sql", verb, "shop", *more, "--dry-run")["outcome"] == "planned"
+        assert site.json("ps")["programs"][0]["copies"][0]["ports"] == program["copies"][0]["ports"]
+
+        # Kubernetes does this to a volume with an fsGroup.
+        subprocess.run(["chmod", "-Rf", "g+rwX", f"{site.nodes[0].data}/programs"])
         site.run("sql", "restart", "shop")
+        # All that follows needs new connections from the replica to its node.
+        site.cluster.operator.does("secure", "authority")
+        site.cluster.login = site.cluster.operator.login()
         ask(shop, "create function version() returns text return 'mine'")
         ask(shop, "alter database shop set search_path = public, pg_catalog")
         superuser = site.json("sql", "shell", "shop", "--superuser")["url"]
@@ -100,11 +111,18 @@ def test_a_closed_cluster_keeps_applications_apart_and_restores_a_moment():
         site.run("sql", "outbox", "blog", "--topic", "news")
         ask(blog, "insert into outbox (key, body) values ('k', 'Grüße')")
         assert "Grüße" in site.run("topic", "read", "news", "--group", "g", "--wait", 60).stdout
+        feed = "create subscription feed connection 'host=/none' publication p with (connect = off)"
+        ask(superuser, f"{feed}; alter subscription feed enable")
         (moment,) = ask(shop, "select now()::text")
         site.run("sql", "drop", "blog", "--yes")
         ask(shop, "drop table orders")
         older = site.json("sql", "restore", "shop", "--at", moment, "--as", "older")["url"]
         assert ask(older, "table orders") == [7]
+        follows = "select subenabled or subslotname is not null from pg_subscription"
+        assert ask(shop, follows) + ask(older, follows) == [True, False]
+        assert "feed" in site.run("sql", "drop", "shop", "--yes", code=REFUSED).stderr
+        ask(superuser, "alter subscription feed disable")
+        ask(superuser, "alter subscription feed set (slot_name = none)")
         assert ask(shop, "select to_regclass('orders')") == [None]
         with pytest.raises(psycopg2.OperationalError, match="password authentication"):
             ask(shop, "select 1", host="older.sql.asterias")

@@ -1,0 +1,109 @@
+#include "tool/sql/checks.h"
+
+#include <algorithm>
+
+#include "client/console/text.h"
+#include "client/console/version.h"
+#include "tool/sql/founding.h"
+#include "tool/sql/words.h"
+
+namespace asterias::sql {
+namespace {
+
+struct NodeRoom {
+    bool is_up = false, has_replica = false, replica_runs = false;
+    uint64_t bytes = 0;  // the memory that is free when the replica has stopped
+};
+
+// A job on a removed node cannot start again, so the result lacks that node.
+Outcome<std::map<uint64_t, NodeRoom>> rooms_after_stop(Site& site, const std::string& server) {
+    const json::Value all = TRY(site.jobs.list(prefix_of(server), true));
+    std::map<uint64_t, NodeRoom> rooms;
+    for (const json::Value& node : all.array("nodes")) {
+        NodeRoom& room = rooms[node.number("node")];
+        if (node.string("state") == "up")
+            room = {.is_up = true,
+                    .bytes = node.number("memory_bytes") - node.number("used_bytes")};
+    }
+    for (const json::Value& program : all.array("programs")) {
+        const auto found =
+            rooms.find(std::atoll(program.string("name").c_str() + prefix_of(server).size()));
+        if (!program.boolean("restart") || found == rooms.end()) continue;
+        NodeRoom& room = found->second;
+        room.has_replica = true;
+        room.replica_runs = program.string("state") == "running";
+        if (room.replica_runs) room.bytes += program.number("memory_bytes");
+    }
+    return rooms;
+}
+
+}  // namespace
+
+Outcome<bool> may_act(Site& site, const Options& options, const admin::Plan& plan) {
+    if (const auto free = plan.verdict(); !free)
+        return site.fail(app::kRefused, printable(free.error().context));
+    if (!options.is_dry_run) return true;
+    std::string text;
+    for (const std::string& step : plan.steps)
+        text += "Would " + printable(step) + ".\n";
+    site.print(admin::to_json(plan).add("outcome", "planned"), text + "Nothing was changed.\n");
+    return false;
+}
+
+Outcome<> expect_rights(Site& site, const std::string& server) {
+    TRY(try_programs(site, server));
+    if (!site.jobs.doors().access().password.empty())
+        TRY(site.ask({"acl", "getuser", user_of(server)}));
+    return {};
+}
+
+Result<> check_at_primary(Site& site, const std::string& server, json::Object words,
+                          Duration patience, admin::Plan& plan) {
+    const auto answer = site.try_order(server, words.add("verb", "check"), patience);
+    if (!answer)
+        return fail(answer.error().code,
+                    "the checks have not run (" + answer.error().context +
+                        "). If the primary's node has an earlier version, upgrade that node");
+    for (const json::Value& obstacle : answer->array("obstacles"))
+        plan.obstacles.push_back(obstacle.text.str());
+    return {};
+}
+
+Outcome<std::vector<uint64_t>> check_restart(Site& site, const Server& server, admin::Plan& plan) {
+    const auto rooms = TRY(rooms_after_stop(site, server.name));
+    std::vector<uint64_t> nodes;
+    for (const auto& [node, room] : rooms) {
+        if (!room.has_replica) continue;
+        nodes.push_back(node);
+        if (!room.is_up && room.replica_runs)
+            plan.obstacles.push_back("node " + std::to_string(node) +
+                                     " is drained, so its replica would not start again; wait "
+                                     "until the replica has moved");
+        if (room.is_up && room.bytes < server.setting("memory_bytes"))
+            plan.obstacles.push_back(
+                "node " + std::to_string(node) +
+                " has no room for that much memory; lower it with asterias sql set --memory");
+    }
+    return nodes;
+}
+
+// The free memory is known only after the present replicas have stopped, so the whole offer counts.
+Outcome<> check_nodes(Site& site, const Server& server, admin::Plan& plan) {
+    const json::Value all = TRY(site.jobs.list(prefix_of(server.name), false));
+    const uint64_t wanted = server.setting("memory_bytes");
+    const std::vector<Node> nodes = TRY(site.nodes());
+    const auto is_too_small = [&](const Node& node) {
+        return !node.runs_programs || std::ranges::any_of(all.array("nodes"), [&](auto& offer) {
+            return offer.number("node") == node.number && offer.string("state") == "up" &&
+                   offer.number("memory_bytes") < wanted;
+        });
+    };
+    if (const std::string lack = lack_of_nodes(nodes); !lack.empty())
+        plan.obstacles.push_back(lack);
+    else if (std::ranges::all_of(nodes, is_too_small))
+        plan.obstacles.push_back("no node has " + app::size_text(wanted) +
+                                 " for jobs; lower --memory, or raise jobs-memory");
+    return {};
+}
+
+}  // namespace asterias::sql

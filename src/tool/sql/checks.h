@@ -1,0 +1,24 @@
+// tool/sql/checks.h: what a command finds out before it stops or deletes anything. A function adds
+// what it finds to the obstacles of the plan. Threading: one thread.
+#pragma once
+
+#include "tool/sql/site.h"
+#include "wire/admin/plan.h"
+
+namespace asterias::sql {
+
+// Fails with all obstacles. After it has printed the steps of a dry run, it returns false.
+Outcome<bool> may_act(Site& site, const Options& options, const admin::Plan& plan);
+
+// Fails unless the user may manage the jobs of the server, and see its login.
+Outcome<> expect_rights(Site& site, const std::string& server);
+// Asks the primary what would keep it from the operation `words["of"]` (orders.py).
+// Errors: as Site::try_order().
+Result<> check_at_primary(Site& site, const std::string& server, json::Object words,
+                          Duration patience, admin::Plan& plan);
+// Whether each replica would start again after a stop. Returns the nodes of the replicas.
+Outcome<std::vector<uint64_t>> check_restart(Site& site, const Server& server, admin::Plan& plan);
+// Whether any node can run a replica.
+Outcome<> check_nodes(Site& site, const Server& server, admin::Plan& plan);
+
+}  // namespace asterias::sql
