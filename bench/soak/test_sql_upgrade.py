@@ -5,7 +5,8 @@ import json
 import pytest
 from _cluster import ASTERIAS, Cluster, run
 from _secure import SecureCluster
-from _sql import PATIENCE, Ledger, Site
+from _sql import PATIENCE, Ledger, Site, at
+from psycopg2.extensions import make_dsn
 
 
 def create_with(program: str, site: Site, profile: str = "none") -> str:
@@ -51,6 +52,7 @@ def test_new_authority(earlier_program: str) -> None:
     cluster = SecureCluster()
     with Site(cluster) as site:
         url = create_with(earlier_program, site, cluster.operator.profile)
+        url = make_dsn(url, hostaddr="", **at(site.nodes[0].sql))
         with Ledger(url, [node.sql for node in site.nodes]) as ledger:
             cluster.operator.does("secure", "authority")
             cluster.login = cluster.operator.login()

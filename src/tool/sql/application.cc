@@ -2,7 +2,7 @@
 #include "tool/sql/application.h"
 
 #include "client/console/version.h"
-#include "tool/sql/site.h"
+#include "tool/sql/checks.h"
 
 namespace asterias::sql {
 namespace {
@@ -41,18 +41,13 @@ Outcome<std::vector<std::string>> obstacles_for_application(const Options& optio
     Site site(TRY(app::JobClient::make(options.access, caller)), caller);
     const Servers servers = TRY(site.servers());
     const Server* server = servers.of_database(options.name);
-    std::vector<std::string> found;
-    if (!server) return found;
-    if (const auto why = other_databases(*server, options.name)) found.push_back(*why);
-    if (server->name != options.name && !server->find(Role::Primary))
-        found.push_back("the PostgreSQL server " + server->name +
-                        " has no primary. Run asterias why");
-    if (server->name == options.name && !server->is_dropped())
-        if (const auto kept = site.try_archive(*server); !kept)
-            found.push_back(
-                "the backups of PostgreSQL may lack the last commits: " + kept.error().context +
-                ". Fix that, or give them up with asterias sql drop " + options.name + " --force");
-    return found;
+    admin::Plan plan;
+    if (!server) return plan.obstacles;
+    if (const auto why = other_databases(*server, options.name)) plan.obstacles.push_back(*why);
+    Options trial = options;
+    trial.is_dry_run = true;
+    TRY(check_drop(site, *server, trial, plan));
+    return plan.obstacles;
 }
 
 Outcome<> drop_for_application(const Options& options, const app::Caller& caller) {

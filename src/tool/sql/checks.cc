@@ -106,4 +106,25 @@ Outcome<> check_nodes(Site& site, const Server& server, admin::Plan& plan) {
     return {};
 }
 
+// A server must remain droppable while its primary does not answer.
+Outcome<> check_drop(Site& site, const Server& server, const Options& options, admin::Plan& plan) {
+    const bool is_server = server.name == options.name;
+    if (is_server) TRY(expect_rights(site, server.name));
+    if (!is_server && !server.find(Role::Primary) && options.is_dry_run)
+        plan.obstacles.push_back(server.name + " has no primary; run asterias why");
+    if (server.is_dropped()) return {};
+    if (server.find(Role::Primary) && !(is_server && options.is_forced)) {
+        const auto words = json::Object().add("of", "drop").add("database", options.name);
+        if (const auto asked = check_at_primary(site, server.name, words, kCheckTime, plan); !asked)
+            site.caller.tell(asked.error().context);
+    }
+    if (!is_server || options.with_backups) return {};
+    if (const auto kept = site.try_archive(server); !kept && !options.is_forced)
+        plan.obstacles.push_back("the backups may lack the last commits: " + kept.error().context +
+                                 ". Fix that first, because only the replicas have those commits. "
+                                 "With asterias sql drop " +
+                                 server.name + " --force, the commits are lost permanently");
+    return {};
+}
+
 }  // namespace asterias::sql

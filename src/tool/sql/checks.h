@@ -7,6 +7,8 @@
 
 namespace asterias::sql {
 
+inline constexpr Duration kCheckTime = seconds(15);
+
 // Fails with all obstacles. After it has printed the steps of a dry run, it returns false.
 Outcome<bool> may_act(Site& site, const Options& options, const admin::Plan& plan);
 
@@ -20,5 +22,7 @@ Result<> check_at_primary(Site& site, const std::string& server, json::Object wo
 Outcome<std::vector<uint64_t>> check_restart(Site& site, const Server& server, admin::Plan& plan);
 // Whether any node can run a replica.
 Outcome<> check_nodes(Site& site, const Server& server, admin::Plan& plan);
+// Whether `options.name` can be dropped without harm. It archives the server's last commits.
+Outcome<> check_drop(Site& site, const Server& server, const Options& options, admin::Plan& plan);
 
 }  // namespace asterias::sql

@@ -12,7 +12,6 @@
 namespace asterias::sql {
 namespace {
 
-constexpr Duration kCheckTime = seconds(15);
 const Settings kUsualSettings = {{"memory_bytes", std::to_string(1024 * job::kMebibyte)},
                                  {"disk_bytes", std::to_string(job::kDiskBytesUsual)},
                                  {"lag_seconds", "5"},
@@ -146,27 +145,6 @@ Outcome<> restart_copy(Site& site, const Server& server, const Login& login, uin
     return site.jobs.start(program, program_of(server, login, node));
 }
 
-// A server must remain droppable while its primary does not answer.
-Outcome<> check_drop(Site& site, const Server& server, const Options& options, admin::Plan& plan) {
-    const bool is_server = server.name == options.name;
-    if (is_server) TRY(expect_rights(site, server.name));
-    if (!is_server && !server.find(Role::Primary) && options.is_dry_run)
-        plan.obstacles.push_back(server.name + " has no primary; run asterias why");
-    if (server.is_dropped()) return {};
-    if (server.find(Role::Primary) && !(is_server && options.is_forced)) {
-        const auto words = json::Object().add("of", "drop").add("database", options.name);
-        if (const auto asked = check_at_primary(site, server.name, words, kCheckTime, plan); !asked)
-            site.caller.tell(asked.error().context);
-    }
-    if (!is_server || options.with_backups) return {};
-    if (const auto kept = site.try_archive(server); !kept && !options.is_forced)
-        plan.obstacles.push_back(
-            "the backups may lack the last commits: " + kept.error().context +
-            ". Fix that first, because only the replicas have those commits. With "
-            "--force, the commits are lost permanently");
-    return {};
-}
-
 }  // namespace
 
 Outcome<> check_creation(Site& site, const Options& options) {
@@ -211,7 +189,10 @@ Outcome<> restore(Site& site, const Options& options) {
     for (const char* name : {"memory_bytes", "disk_bytes"})
         if (source) server.settings.emplace(name, std::to_string(source->setting(name)));
     server.settings.insert(kUsualSettings.begin(), kUsualSettings.end());
-    if (options.is_dry_run) TRY(plan_copies(site, server));
+    if (options.is_dry_run) {
+        TRY(expect_free_names(site, server.name));
+        TRY(plan_copies(site, server));
+    }
     if (!TRY(may_act(site, options,
                      {{"create the server " + server.name + " from " + origin.base}})))
         return {};
