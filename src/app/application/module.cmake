@@ -1,3 +1,3 @@
 module(COLD
-       DEPS base wire/json port core/users runtime/epoll service/cluster client client/console
-            facet/file edge/shared edge/application tool/sql app/config app/admin)
+       DEPS base wire/json wire/admin port core/users runtime/epoll service/cluster client
+            client/console facet/file edge/shared edge/application tool/sql app/config app/admin)

@@ -6,6 +6,7 @@
 #include "edge/application/buckets.h"
 #include "facet/file/limits.def"
 #include "port/co_try.h"
+#include "wire/admin/plan.h"
 
 namespace asterias::app::application {
 namespace {
@@ -80,8 +81,7 @@ Words grants_of(users::Table table, const Owner& owner) {
 }
 
 std::string refusal_of(const Words& obstacles) {
-    const std::string_view gap = obstacles.size() == 1 ? " " : "\n  - ";
-    return std::string("nothing was changed:").append(gap).append(join_text(obstacles, gap));
+    return admin::Plan{.obstacles = obstacles}.verdict().error().context;
 }
 
 }  // namespace asterias::app::application
