@@ -1,16 +1,17 @@
 // The options of asterias run, ps, logs, kill and cron.
 #include "client/options.h"
 #include "tool/job/commands.h"
-#include "tool/sql/sql.h"
+#include "tool/sql/names.h"
 
 namespace asterias::app {
 namespace {
 
-// Checks before erasing a PostgreSQL job, because its directory is a replica of the databases.
+// The jobs of a PostgreSQL server are its replicas, and their directories have its databases.
 int run_guarded(const JobOptions& options) {
-    if (options.erases && !options.is_forced && options.name.starts_with("sql/"))
+    const bool starts = !options.spec.command.empty();
+    if ((starts || (options.erases && !options.is_forced)) && options.name.starts_with("sql/"))
         if (const int code =
-                sql::run(sql::check_erasure,
+                sql::run(starts ? sql::check_job_name : sql::check_erasure,
                          {.access = options.access, .json = options.json, .name = options.name}))
             return code;
     return run_job_command(options);

@@ -64,6 +64,17 @@ Outcome<> expect_free_names(Site& site, const std::string& server) {
                                         join_first(taken, kShownNames) + "; choose another name");
 }
 
+// A user who may run jobs need not have the right to list the servers.
+Outcome<> check_job_name(Site& site, const Options& options) {
+    const Servers servers = site.try_servers().value_or(Servers());
+    for (const Server& server : servers.all())
+        if (const std::string prefix = prefix_of(server.name); options.name.starts_with(prefix))
+            return site.fail(app::kRefused,
+                             "the names under " + prefix +
+                                 " belong to a PostgreSQL server; choose another name");
+    return {};
+}
+
 Outcome<> extend_users(Site& site, const std::string& server, const std::string& rule) {
     for (const std::string& name : {user_of(server), users::former_sql_user_of(server)}) {
         const resp::Value user = TRY(find_user(site, server, name));

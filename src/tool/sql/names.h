@@ -10,6 +10,8 @@ namespace asterias::sql {
 std::string user_of(const std::string& server);
 // Refuses a new server that would read, stop or delete what is not its own.
 Outcome<> expect_free_names(Site& site, const std::string& server);
+// Refuses the new job `name` if a server would take it for a replica, and erase it with them.
+Operation check_job_name;
 
 // Applies a rule of ACL SETUSER to each user with which a replica may be logged in.
 Outcome<> extend_users(Site& site, const std::string& server, const std::string& rule);

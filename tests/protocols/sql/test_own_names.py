@@ -27,6 +27,10 @@ def test_a_server_is_not_created_over_chosen_names(site, root):
     site.run("run", "--name", "sql/shop/nightly", "--detach", "--", "sleep", "600")
     said = site.run("sql", "create", "shop", code=REFUSED).stderr
     assert all(f"sql/shop/{name}" in said for name in ("outbox/mail", "schema", "nightly"))
+    entry = "sql/blog/databases", "sql-db-blog", "127.0.0.1", 0, "ATTRIBUTE", "generation", 1
+    root.call("SERVICE.REGISTER", *entry)
+    late = site.run("run", "--name", "sql/blog/nightly", "--", "true", code=REFUSED)
+    assert "belong to a PostgreSQL server" in late.stderr
 
 
 @pytest.mark.soak("sql_user")
