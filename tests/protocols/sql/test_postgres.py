@@ -137,7 +137,7 @@ def test_a_closed_cluster_keeps_applications_apart_and_restores_a_moment():
         assert int(site.json("etcd", "status")["keys"]) == 0
         with site.cluster.login.connect(site.nodes[0]) as client:
             assert client.call("QUEUE.LIST") == []
-            assert b"sql-shop" not in client.call("ACL", "USERS")
+            assert b"@sql/shop" not in client.call("ACL", "USERS")
             client.call("FILE.DROP", "asterias-sql")
 
 
