@@ -7,7 +7,10 @@
 #include "app/server/layout.h"
 #include "app/server/limits.def"
 #include "app/server/process.h"
+#include "base/text.h"
+#include "client/console/text.h"
 #include "client/console/version.h"
+#include "core/catalogue/pause.h"
 #include "edge/proxy/node/board.h"
 #include "edge/s3/door.h"
 #include "edge/s3/links.h"
@@ -90,6 +93,16 @@ edge::KeyGroups key_groups_of(const catalogue::Catalogue& known) {
     return all;
 }
 
+admin::Finding finding_of_pause(const catalogue::Pause& pause,
+                                const std::vector<std::string>& workers) {
+    return {admin::FindingCode::RestorePaused,
+            "this cluster is a paused restore of " + utc_text(pause.clock_ms) +
+                ". Nothing expires, and these rest: " + join_text(workers, ", ") +
+                ", health checks, the proxy and scheduled backups",
+            "If it is to replace the cluster that was saved, stop that cluster, and run asterias "
+            "restore --release. With --dry-run, the command lists what will start and expire."};
+}
+
 }  // namespace
 
 Gateways::Gateways(Parts parts)
@@ -112,6 +125,9 @@ Gateways::Gateways(Parts parts)
     parts_.node.site().on_change([this] {
         takes_writes_ = parts_.node.site().takes_writes();
         if (opened_[0].doors) opened_[0].doors->allow_workers(takes_writes_);
+    });
+    parts_.node.on_pause([this](bool is_paused) {
+        if (opened_[0].doors) opened_[0].doors->set_paused(is_paused);
     });
     parts_.node.stream().set_wal_source(wal_);
     std::optional<port::Address> broker;
@@ -157,10 +173,14 @@ edge::Doors& Gateways::open(ShardId shard) {
     doors = std::make_unique<edge::Doors>(*gateway, host(shard));
     if (shard != ShardId(0)) return *doors;
     doors->allow_workers(takes_writes_);
+    doors->set_paused(is_paused(*parts_.node.member(shard).known_catalogue()));
     parts_.node.cluster().diagnoser().set_databases(options.databases);
     parts_.node.cluster().diagnoser().add_source([this]() -> std::vector<admin::Finding> {
         if (!opened_[0].doors) return {};
-        return admin::about_applications(opened_[0].doors->findings());
+        auto found = admin::about_applications(opened_[0].doors->findings());
+        if (const auto pause = pause_of(*parts_.node.cluster().access().catalogue()))
+            found.push_back(finding_of_pause(*pause, opened_[0].doors->held_back()));
+        return found;
     });
     parts_.node.cluster().diagnoser().add_source([this] {
         return node::findings_of_limits(highest_uses(), refusals(), settings_in_force());

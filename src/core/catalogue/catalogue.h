@@ -183,8 +183,9 @@ enum class Section : uint8_t {
     Stream = 7,    // the schedule of backups
     Site = 8,      // the role of this cluster, and its other site
     Timeline = 9,  // the timeline and the readers of the stream (core/stream/readers.h)
+    Pause = 10,    // of a restored cluster (pause.h); needs kv::Level::Histories
 };
-inline constexpr Section kLastSection = Section::Timeline;
+inline constexpr Section kLastSection = Section::Pause;
 
 struct Catalogue {
     uint64_t generation = 1;

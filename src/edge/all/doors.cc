@@ -12,9 +12,9 @@ namespace asterias {
     namespace edge { std::unique_ptr<Feature> make(Gateway&); }
 #define DOOR(order, name, Type, kind) \
     namespace edge_##name { std::unique_ptr<edge::Door> make_door(edge::Gateway&, Type); }
-#define WORKER(order, space, make) \
+#define WORKER(order, space, make, held_back) \
     namespace space { std::unique_ptr<edge::Worker> make(edge::Gateway&); }
-#define WORKER_WITH_OPTIONS(order, space, make, member) \
+#define WORKER_WITH_OPTIONS(order, space, make, member, held_back) \
     namespace space { std::unique_ptr<edge::Worker> make(edge::Gateway&, Options); }
 #define HTTP_ROUTES(space, add) \
     namespace space { void add(edge_http::Api&); }
@@ -27,6 +27,7 @@ namespace asterias::edge {
 namespace {
 
 constexpr Duration kWorkersLook = milliseconds(5);
+constexpr std::string_view kRunsInPause;
 
 enum class Port : uint8_t { Always, Optional, Extra };
 
@@ -39,6 +40,7 @@ struct DoorRow {
 
 struct WorkerRow {
     int order;
+    std::string_view held_back;
     std::function<std::unique_ptr<Worker>()> make;
 };
 
@@ -67,9 +69,10 @@ std::vector<DoorRow> door_rows(Gateway& gateway, const DoorHost& host) {
 
 std::vector<WorkerRow> worker_rows(Gateway& gateway, const DoorSettings& settings) {
     std::vector<WorkerRow> rows{
-#define WORKER(order, space, make) {order, [&] { return space::make(gateway); }},
-#define WORKER_WITH_OPTIONS(order, space, make, member) \
-    {order, [&] { return space::make(gateway, settings.member); }},
+#define WORKER(order, space, make, held_back) \
+    {order, held_back, [&] { return space::make(gateway); }},
+#define WORKER_WITH_OPTIONS(order, space, make, member, held_back) \
+    {order, held_back, [&] { return space::make(gateway, settings.member); }},
 #include "edge/all/rows.def"
     };
     std::ranges::sort(rows, {}, &WorkerRow::order);
@@ -95,8 +98,11 @@ Doors::Doors(Gateway& gateway, DoorHost host)
                           row.port == Port::Always || address.port != 0});
     }
     if (gateway.shard.id() == ShardId(0))
-        for (const WorkerRow& row : worker_rows(gateway, host_.settings))
-            workers_.push_back(row.make());
+        for (const WorkerRow& row : worker_rows(gateway, host_.settings)) {
+            auto worker = row.make();
+            const bool writes = worker->writes();
+            posts_.push_back({row.make, row.held_back, std::move(worker), writes});
+        }
     gateway.on_tuned = [this] {
         for (const Entry& entry : doors_)
             entry.door->tune();
@@ -141,47 +147,58 @@ std::expected<void, Doors::Failure> Doors::listen() {
         if (auto listening = entry.door->listen(); !listening)
             return std::unexpected(Failure{entry.name, listening.error()});
     is_listening_ = true;
-    are_workers_running_ = are_workers_allowed_;
-    for (auto& worker : workers_)
-        are_workers_allowed_ || !worker->writes() ? worker->start() : worker.reset();
+    for (Post& post : posts_)
+        may_run(post) ? post.worker->start() : post.worker.reset();
     return {};
 }
 
 void Doors::allow_workers(bool are_allowed) {
     are_workers_allowed_ = are_allowed;
-    if (is_listening_ && !workers_.empty() && !std::exchange(is_following_site_, true))
-        scope_.spawn("doors.follow_site", follow_site());
+    review_workers();
 }
 
-port::Task<> Doors::follow_site() {
-    while (is_listening_ && are_workers_running_ != are_workers_allowed_) {
-        are_workers_running_ = are_workers_allowed_;
-        if (are_workers_running_) {
-            start_workers();
-            continue;
-        }
-        for (size_t i = workers_.size(); i-- > 0;) {
-            if (!workers_[i]->writes()) continue;
-            co_await workers_[i]->close();
-            workers_[i].reset();
-        }
-    }
-    is_following_site_ = false;
+void Doors::set_paused(bool is_paused) {
+    if (std::exchange(is_paused_, is_paused) != is_paused) review_workers();
 }
 
-void Doors::start_workers() {
-    const std::vector<WorkerRow> rows = worker_rows(gateway_, host_.settings);
-    for (size_t i = 0; i < rows.size(); ++i) {
-        if (workers_[i]) continue;
-        workers_[i] = rows[i].make();
-        workers_[i]->start();
+void Doors::review_workers() {
+    if (is_listening_ && !posts_.empty() && !std::exchange(is_adjusting_, true))
+        scope_.spawn("doors.adjust_workers", adjust_workers());
+}
+
+bool Doors::may_run(const Post& post) const {
+    return (are_workers_allowed_ || !post.writes) &&
+           (!is_paused_ || post.held_back == kRunsInPause);
+}
+
+// What may run can change while a worker closes.
+port::Task<> Doors::adjust_workers() {
+    const auto must_close = [this](const Post& post) { return post.worker && !may_run(post); };
+    while (is_listening_) {
+        const auto last = std::find_if(posts_.rbegin(), posts_.rend(), must_close);
+        if (last == posts_.rend()) break;
+        co_await last->worker->close();
+        last->worker.reset();
     }
+    for (Post& post : posts_) {
+        if (!is_listening_ || post.worker || !may_run(post)) continue;
+        post.worker = post.make();
+        post.worker->start();
+    }
+    is_adjusting_ = false;
+}
+
+std::vector<std::string> Doors::held_back() const {
+    std::vector<std::string> all;
+    for (const Post& post : posts_)
+        if (post.held_back != kRunsInPause) all.emplace_back(post.held_back);
+    return all;
 }
 
 std::vector<admin::Finding> Doors::findings() const {
     std::vector<admin::Finding> all;
-    for (const auto& worker : workers_)
-        if (worker) std::ranges::move(worker->findings(), std::back_inserter(all));
+    for (const Post& post : posts_)
+        if (post.worker) std::ranges::move(post.worker->findings(), std::back_inserter(all));
     return all;
 }
 
@@ -212,11 +229,11 @@ void Doors::close(port::Callback done) { scope_.spawn("doors.close", close_all(s
 port::Task<> Doors::close_all(port::Callback done) {
     gateway_.drain();
     is_listening_ = false;
-    while (is_following_site_)  // NOLINT(bugprone-infinite-loop): follow_site() ends it
+    while (is_adjusting_)  // NOLINT(bugprone-infinite-loop): adjust_workers() ends it
         co_await port::sleep(gateway_.shard, kWorkersLook);
-    while (!workers_.empty()) {
-        if (workers_.back()) co_await workers_.back()->close();
-        workers_.pop_back();
+    while (!posts_.empty()) {
+        if (posts_.back().worker) co_await posts_.back().worker->close();
+        posts_.pop_back();
     }
     while (!doors_.empty()) {
         co_await doors_.back().door->close();

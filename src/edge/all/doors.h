@@ -50,6 +50,10 @@ public:
     std::expected<void, Failure> listen();
     // Says whether the site takes writes, at any time. Workers and programs rest while it does not.
     void allow_workers(bool are_allowed);
+    // Says whether the cluster is paused, at any time.
+    void set_paused(bool is_paused);
+    // Names the work of the workers that rest during a pause.
+    std::vector<std::string> held_back() const;
     // Returns the problems that the workers report. Only the first shard has workers.
     std::vector<admin::Finding> findings() const;
     // Returns the current use of the limits of the gateway and the doors.
@@ -68,18 +72,25 @@ private:
         std::unique_ptr<Door> door;
         bool has_port;
     };
+    struct Post {
+        std::function<std::unique_ptr<Worker>()> make;
+        std::string_view held_back;
+        std::unique_ptr<Worker> worker;  // null while it rests
+        bool writes;
+    };
     DoorOptions options_of(std::string_view name, const port::Address& address);
     size_t spare_for(std::string_view name) const;
     port::AcceptHandler shedding(std::string_view name, port::AcceptHandler accept);
-    void start_workers();
-    port::Task<> follow_site();
+    void review_workers();
+    bool may_run(const Post& post) const;
+    port::Task<> adjust_workers();
     port::Task<> close_all(port::Callback done);
 
     Gateway& gateway_;
     const DoorHost host_;
-    std::vector<std::unique_ptr<Worker>> workers_;  // by row; null while one rests
-    bool are_workers_allowed_ = true, are_workers_running_ = false;
-    bool is_listening_ = false, is_following_site_ = false;
+    std::vector<Post> posts_;
+    bool are_workers_allowed_ = true, is_paused_ = false;
+    bool is_listening_ = false, is_adjusting_ = false;
     std::vector<Entry> doors_;
     port::Scope scope_;
 };

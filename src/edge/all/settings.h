@@ -9,7 +9,7 @@ namespace asterias::edge {
 struct DoorSettings {
 #define DOOR(order, name, Type, kind) Type name;
 #define HOSTED_DOOR(order, name, Type) Type name;
-#define WORKER_WITH_OPTIONS(order, space, make, member) space::Options member;
+#define WORKER_WITH_OPTIONS(order, space, make, member, held_back) space::Options member;
 #include "edge/all/rows.def"
 };
 

@@ -66,6 +66,10 @@ std::expected<TargetPtr, Refusal> Targets::find(const std::string& name, Instant
 // A name without instances leaves no state behind, since there can be any number of them.
 std::expected<TargetPtr, Refusal> Targets::read(const names::Copy& copy, const std::string& name) {
     if (copy.state == names::Copy::State::Missing) return std::unexpected(no_copy());
+    if (copy.is_paused)
+        return std::unexpected(
+            not_sent(503, "no-instance",
+                     "this cluster is a paused restore, so it calls no service. See asterias why"));
     names::Path path;
     if (!path.append(name) || !copy.directory.resolve(path))
         return std::unexpected(Refusal{503, "no-instance", std::string(names::kLinkLoop)});

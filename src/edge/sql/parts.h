@@ -5,6 +5,7 @@
 #include "edge/sql/options.h"
 #include "facet/sql/servers.h"
 #include "port/scope.h"
+#include "service/names/view.h"
 
 namespace asterias::edge_sql {
 
@@ -22,6 +23,11 @@ struct Parts {
         gateway.registry.gauge("asterias_sql_connections", "Connections to the SQL ports.");
     Counter& refused = gateway.registry.counter(
         "asterias_sql_refused_total", "Connections to the SQL ports that have reached no replica.");
+
+    bool is_paused() const {
+        names::View* view = gateway.about.names;
+        return view && view->read([](const names::Copy& copy) { return copy.is_paused; });
+    }
 };
 
 }  // namespace asterias::edge_sql

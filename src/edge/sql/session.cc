@@ -93,6 +93,9 @@ const sql::Server* Session::find_server() const {
 void Session::seek() {
     server_.reset();
     const sql::Server* server = find_server();
+    // The restored names lead to the servers of the cluster that was saved.
+    if (parts_.is_paused())
+        return refuse({"57P03", "this cluster is a paused restore; see asterias why"});
     if (opening_.kind == Kind::Cancel) {
         if (uncancelled_.empty()) return end();
         copy_ = uncancelled_.back();

@@ -21,7 +21,7 @@ void Upkeep::run() {
     }
     for (const std::string& name : gone)
         show({name}, 0);
-    if (!shown_.empty()) compact();
+    if (!shown_.empty() && !parts_.is_paused()) compact();
 }
 
 void Upkeep::show(const sql::Server& server, uint64_t backup_age_seconds) {

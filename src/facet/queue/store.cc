@@ -37,8 +37,11 @@ Store::Store(kv::Run& run) : FacetStore(run), budget(kBudget) {
     if (!went_back) head_before_ = encode(head);
 }
 
+// In a paused cluster, only the label of the entry has the true time.
 void Store::skip_numbers() {
-    const auto wall_ms = static_cast<uint64_t>(run().context.now_ms);
+    const kv::Context& context = run().context;
+    const auto wall_ms =
+        std::max<uint64_t>(context.now_ms, (context.commit_time.value >> 12) / 1000);
     head.last_number = std::max(head.last_number, wall_ms * 1000 + head.group * kNumbersOfGroup);
 }
 

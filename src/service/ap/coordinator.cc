@@ -1,5 +1,6 @@
 #include "service/ap/coordinator.h"
 
+#include "core/catalogue/pause.h"
 #include "core/site/phase.h"
 #include "core/store/evaluation.h"
 #include "facet/ap/rules.h"
@@ -93,6 +94,7 @@ void Coordinator::set_catalogue(const catalogue::Catalogue& catalogue) {
                  !site::takes_writes(site::phase_of(catalogue))});
     }
     views_ = std::move(views);
+    paused_ms_ = pause_of(catalogue).transform([](const auto& pause) { return pause.clock_ms; });
     has_new_views_ = true;
 }
 
@@ -215,7 +217,7 @@ port::Task<> Coordinator::serve_all_keys(ViewPtr view, execute::Request request,
     for (Duration left = std::min(kTryingTime, request.remaining / 2);
          left > Duration() && std::ranges::any_of(view->placement->ring().copies, is_awaited);)
         left -= co_await links_.pause_for_awaited();
-    const int64_t now_ms = shard_.clock().wall().millis();
+    const int64_t now_ms = paused_ms_.value_or(shard_.clock().wall().millis());
     auto work = command.op == kv::Op::Backup
                     ? read_for_backup(links_, view->placement, command.values[0], now_ms, deadline)
                 : command.op == kv::Op::Restore

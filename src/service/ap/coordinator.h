@@ -55,6 +55,7 @@ private:
     Quorums quorums_{shard_, scope_, links_, exchange_, figures_};
     std::map<KeyspaceId, ViewPtr> views_;
     bool has_new_views_ = false;
+    std::optional<int64_t> paused_ms_;  // the clock of a paused cluster
     Instant next_look_;
     Chains chains_;  // by connection and key
     std::map<GroupId, Upkeep> upkeeps_;

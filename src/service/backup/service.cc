@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <variant>
 
+#include "core/catalogue/pause.h"
 #include "core/site/phase.h"
 #include "core/stream/codec.h"
 #include "core/stream/readers.h"
@@ -21,6 +22,7 @@ constexpr int64_t kMomentsMissedMs = 10'000;
 
 // A standby keeps its schedule for the time when it is the primary.
 std::optional<Schedule> running_schedule(const Catalogue& catalogue) {
+    if (is_paused(catalogue)) return std::nullopt;
     return site::is_standby(site::phase_of(catalogue)) ? std::nullopt : schedule_of(catalogue);
 }
 
@@ -203,6 +205,7 @@ std::optional<Status> Service::status_of(Report report) const {
         report.progress = {};
     const bool rests = !running_schedule(*known);
     if (rests) report.delay = "this site is a standby, so the schedule rests";
+    if (is_paused(*known)) report.delay = std::string(catalogue::kPaused);
     return Status{std::move(*schedule), std::move(report), access_.wall().millis(), rests};
 }
 
@@ -241,6 +244,7 @@ port::Task<std::optional<std::string>> Service::sentence() {
 
 Result<> Service::check_store(bool is_encrypted) const {
     const node::CataloguePtr known = access_.catalogue();
+    if (is_paused(*known)) return fail(Errc::Conflict, std::string(catalogue::kPaused));
     const Schedule any;
     TRY(with_schedule(*known, &any, 0));
     return check_encryption(*known, is_encrypted);
@@ -295,6 +299,7 @@ port::Task<Result<uint64_t>> Service::request_backup() {
     const node::ClusterAccess::Change change = [&](const Catalogue& now) -> Result<Catalogue> {
         std::optional<Schedule> schedule = schedule_of(now);
         if (!schedule) return no_schedule();
+        if (is_paused(now)) return fail(Errc::Conflict, std::string(catalogue::kPaused));
         if (!running_schedule(now))
             return fail(Errc::Conflict, "this site is a standby. Ask the primary for a backup");
         request = schedule->request = now.generation;

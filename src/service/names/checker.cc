@@ -164,6 +164,7 @@ bool Checker::may_start(bool is_failing) const {
 }
 
 void Checker::tick() {
+    if (copy_.own().is_paused) return;
     if (enrolled_) enrol_some();
     for (const bool is_failing : {false, true}) {
         Queue& queue = queues_[is_failing];

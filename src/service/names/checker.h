@@ -21,6 +21,8 @@ public:
     // It is not known who leads. The schedule is kept for the same term.
     void pause();
     void resign();
+    // Copy::is_paused has changed. No check starts while it is set.
+    void follow_pause() { wake_at(now()); }
     void take(const Directory::Change& change);
     void close();
 

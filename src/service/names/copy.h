@@ -23,6 +23,8 @@ struct Copy {
     uint64_t epoch = 0;  // differs for each start of each node
     Networks check_networks{};
     Owners address_owners{};
+    // In a paused restore, the instances are those of another cluster, and must not be contacted.
+    bool is_paused = false;
 };
 
 class SharedCopy {

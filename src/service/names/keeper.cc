@@ -55,6 +55,12 @@ void Keeper::allow(Networks check_networks, Owners address_owners) {
     });
 }
 
+void Keeper::set_paused(bool is_paused) {
+    if (copy_.own().is_paused == is_paused) return;
+    copy_.write([is_paused](Copy& copy) { copy.is_paused = is_paused; });
+    checker_.follow_pause();
+}
+
 void Keeper::close() {
     follower_.close();
     checker_.close();
@@ -89,7 +95,7 @@ std::vector<admin::Finding> Keeper::findings() const {
                     node + " cannot save its local copy of the service names: " + file_.trouble(),
                     "Make room on its disk, or replace the disk. After a restart "
                     "without a majority, the node would serve old names."));
-    if (!checker_.leads()) return found;
+    if (!checker_.leads() || copy_.own().is_paused) return found;
     if (const Duration delay = checker_.delay(); delay >= kLongDelay)
         found.push_back(
             finding(FindingCode::HealthChecksLate,

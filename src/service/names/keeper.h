@@ -19,6 +19,7 @@ public:
     void allow(Networks check_networks, Owners address_owners);
     std::vector<admin::Finding> findings() const;
     // The keeper's tasks end within a second of this call.
+    void set_paused(bool is_paused);
     void close();
 
 private:

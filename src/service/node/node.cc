@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "facet/sql/findings.h"
 #include "service/backup/service.h"
+#include "service/cluster/recovery/pause.h"
 #include "service/cluster/repair/renewal.h"
 #include "service/cluster/services.h"
 #include "service/names/keeper.h"
@@ -55,6 +56,7 @@ Node::Node(std::vector<port::Shard*> shards, Options options, EngineFactory engi
     options_.follow_election_timeout();
     cluster_->repairs().tune(options_.repair);
     cluster_->diagnoser().add_source([this] { return backups_->findings(); });
+    add_pause_call(calls_, access_);
     calls_.add(kCursor, std::bind_front(&Node::answer_cursor, this));
 }
 
@@ -299,6 +301,8 @@ void Node::on_catalogue() {
         return on_disowned({}, was_removed(identity().node));
     site_->on_catalogue();
     const CataloguePtr known = access_.catalogue();
+    if (take_pause_) take_pause_(is_paused(*known));
+    names_->set_paused(is_paused(*known));
     if (take_settings_) take_settings_(known->settings);
     const catalogue::Keyspace* own = known->find(kv::row_of(kv::Facet::Names).keyspace);
     names_->follow(own ? own->group() : GroupId(),

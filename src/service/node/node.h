@@ -72,6 +72,8 @@ public:
     void on_settings(std::function<void(const catalogue::ClusterSettings&)> take) {
         take_settings_ = std::move(take);
     }
+    // Call on shard 0. `take` runs there for each catalogue, with whether the cluster is paused.
+    void on_pause(std::function<void(bool)> take) { take_pause_ = std::move(take); }
     // Call the next three functions on shard 0, after a successful start().
     void tune(BalanceOptions balance);
     void set_networks(const Options& now);
@@ -145,6 +147,7 @@ private:
     size_t steps_left_ = 0;
     Result<void> steps_result_;
     std::function<void(const catalogue::ClusterSettings&)> take_settings_;
+    std::function<void(bool)> take_pause_;
     std::function<void(uint64_t, CursorFound)> cursors_;
     bool started_ = false;
 };

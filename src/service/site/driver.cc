@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "core/backup/schedule.h"
+#include "core/catalogue/pause.h"
 #include "core/catalogue/rings.h"
 #include "core/trust/trust.h"
 #include "core/users/section.h"
@@ -368,6 +369,8 @@ port::Task<Result<std::string>> Driver::invite(Places places) {
     node::ClusterAccess& access = impl_->access;
     if (trust::trust_of(*access.catalogue()).stage == trust::Stage::Mixed)
         co_return fail(Errc::Conflict, "first run asterias secure --finish");
+    if (is_paused(*access.catalogue()))
+        co_return fail(Errc::Conflict, std::string(catalogue::kPaused));
     const std::string invitation = draw_secret(access.shard().entropy());
     const Edit edit = [&](State own) {
         own.addresses = places.own;

@@ -173,6 +173,8 @@ ROUTES = {
     ("GET", "/v1/identity"): USERS,
     ("GET", "/v1/client"): USERS,
     ("POST", "/v1/identity"): ADMIN,
+    ("GET", "/v1/pause"): USERS,
+    ("POST", "/v1/pause"): ADMIN,
     ("GET", "/v1/app"): USERS,
     ("POST", "/v1/app"): ADMIN,
     ("GET", "/v1/audit"): ADMIN,

@@ -1,5 +1,7 @@
 #include "service/replica/cleanup/removals.h"
 
+#include "service/replica/driver/expiry_clock.h"
+
 namespace asterias::replica {
 
 void Removals::reset() {
@@ -13,14 +15,14 @@ void Removals::reset() {
 bool Removals::is_due() {
     if (!group_.keyspace || !group_.core->ready_to_lead() || applier_.boundary().is_at_rest())
         return false;
-    return expiry_scanner_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()) ||
-           results_.is_due() || (quota_.evicts() && !evictor_.front());
+    return expiry_scanner_.is_due(expiry_clock_ms(group_), group_.now()) || results_.is_due() ||
+           (quota_.evicts() && !evictor_.front());
 }
 
 void Removals::search() {
     if (!group_.keyspace || !group_.core->ready_to_lead()) return;
     if (applier_.boundary().is_at_rest()) return;  // a collection may still lack elements
-    if (expiry_scanner_.is_due(group_.parts.shard.clock().wall().millis(), group_.now()))
+    if (expiry_scanner_.is_due(expiry_clock_ms(group_), group_.now()))
         group_.scope.spawn("replica.sweep", sweep_pass(expiry_scanner_.begin()));
     results_.search();
     search_victims();
@@ -60,7 +62,7 @@ port::Task<> Removals::sweep_pass(ExpiryScanner::Pass pass) {
     std::vector<Bytes> keys;
     std::optional<Error> error;
     if (found) {
-        keys = expiry_scanner_.take(*found, clock.wall().millis(), clock.now(), spares_);
+        keys = expiry_scanner_.take(*found, expiry_clock_ms(group_), clock.now(), spares_);
         const auto heads =
             co_await group_.parts.engine.heads(group_.parts.shard, keys, kv::kHeadBytes);
         if (group_.stopped() || expiry_scanner_.pass() != pass.number) co_return;

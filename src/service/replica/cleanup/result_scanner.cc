@@ -2,6 +2,7 @@
 
 #include "core/store/request_result.h"
 #include "service/replica/apply/state.h"
+#include "service/replica/driver/expiry_clock.h"
 
 namespace asterias::replica {
 namespace {
@@ -61,7 +62,7 @@ void ResultScanner::give_up(const Error& error) {
 
 bool ResultScanner::is_expired(const Bytes& head) const {
     const int64_t deadline_ms = kv::deadline_of_result(head);
-    return deadline_ms != 0 && deadline_ms <= group_.parts.shard.clock().wall().millis();
+    return deadline_ms != 0 && deadline_ms <= expiry_clock_ms(group_);
 }
 
 }  // namespace asterias::replica

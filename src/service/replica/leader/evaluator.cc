@@ -14,6 +14,7 @@
 #include "facet/script/call.h"
 #include "service/execute/execute.h"
 #include "service/replica/driver/bulk_window.h"
+#include "service/replica/driver/expiry_clock.h"
 #include "service/replica/driver/neighbours.h"
 #include "service/replica/leader/costs.h"
 #include "service/replica/leader/deadline_index.h"
@@ -185,7 +186,7 @@ void Evaluator::tick() {
     if (group_.core->ready_to_lead()) {
         locks_.tick();
         quota_.mind_share();
-        bounds().role.takes_writes() ? leases_.tick() : leases_.suspend();
+        bounds().role.takes_writes() && !holds_timers(group_) ? leases_.tick() : leases_.suspend();
         follow_era();
         recorder_.follow_catalogue();
         if (quota_.is_behind(bounds()) || (recorder_.is_due() && !space_.journal_full()))
@@ -276,7 +277,7 @@ void Evaluator::share_window() {
 Round Evaluator::begin_round() {
     Round round;
     const WallTime now = group_.parts.shard.clock().wall();
-    round.now_ms = now.millis();
+    round.now_ms = expiry_clock_ms(group_);
     const HybridTime wall(static_cast<uint64_t>(now.micros) << 12);
     const HybridTime last = last_label_ ? last_label_ : applier_.applied().commit_time;
     // Or one leader with a wrong clock would label all later entries. Earlier versions keep the
@@ -537,7 +538,7 @@ void Evaluator::hold_span(const Incoming& request, Round& round) {
         stands_on = round.effects.writes.empty() ? round.index.prev() : round.index;
     }
     const auto& clock = group_.parts.shard.clock();
-    round.spans.push_back({request, stands_on, clock.now(), clock.wall().millis()});
+    round.spans.push_back({request, stands_on, clock.now(), expiry_clock_ms(group_)});
 }
 
 // Puts the low-water mark of a session into the log (Queue::wants_fence). False: there is no room.

@@ -12,6 +12,7 @@
 #include "port/sync.h"
 #include "service/execute/execute.h"
 #include "service/replica/apply/scan_pace.h"
+#include "service/replica/driver/expiry_clock.h"
 
 namespace asterias::replica {
 namespace {
@@ -196,7 +197,7 @@ port::Task<> Spans::draw_key(uint64_t number) {
         if (group_.stopped() || !reading_spans_.contains(number)) co_return;
         if (!heads || !heads->front()) continue;
         const int64_t at = kv::expiry_of(heads->front()->view());
-        if (at && at <= group_.parts.shard.clock().wall().millis()) continue;
+        if (at && at <= expiry_clock_ms(group_)) continue;
         kv::Reply reply;
         reply.kind = kv::Reply::Kind::Array;
         reply.items = {kv::Reply::number(static_cast<int64_t>(counted->keys)),
@@ -212,8 +213,7 @@ port::Task<> Spans::read_span(uint64_t number, std::shared_ptr<port::EngineSnaps
         const PendingSpan& span = reading_spans_.at(number);
         return std::tuple(span.request.command, span.began, span.request.deadline);
     }();
-    kv::SpanRead read(command, group_.parts.shard.clock().wall().millis(),
-                      group_.parts.shard.entropy().next());
+    kv::SpanRead read(command, expiry_clock_ms(group_), group_.parts.shard.entropy().next());
     ScanPace pace(std::min(kSpansSliceEntries, read.entries_most()));
     const Instant patience = began + (deadline - began) / 4 * 3;
     Bytes from = read.from();

@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "facet/all/evaluate.h"
+#include "service/replica/driver/expiry_clock.h"
 #include "service/replica/leader/offload.h"
 
 namespace asterias::replica {
@@ -88,7 +89,7 @@ std::optional<kv::Reply> read_from(kv::View& view, const kv::Command& command,
 }
 
 kv::Context context_in(const Group& group) {
-    return {.now_ms = group.parts.shard.clock().wall().millis(),
+    return {.now_ms = expiry_clock_ms(group),
             .group = group.id(),
             .random = group.parts.shard.entropy().next(),
             .level = group.parts.host.level()};
