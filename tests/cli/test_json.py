@@ -102,7 +102,7 @@ CALLS = [
     (DONE, "verify cancel", "verify start", "keyspace drop cart"),
     (DONE, "kv put k v", "kv get k", "kv scan", "kv watch k --seconds 0.1 --interval 20"),
     (DONE, "export all.rdb", "import all.rdb", "backup backups", "backup list backups"),
-    (DONE, "backup verify backups", "backup prune backups"),
+    (DONE, "backup verify backups", "backup drill backups", "backup prune backups"),
     (DONE, "backup schedule scheduled --unencrypted", "backup now", "backup status"),
     (DONE, "backup schedule --off"),
     (DONE, "restore backups --keyspace default --as old", "kv del k"),

@@ -178,8 +178,12 @@ def test_damage_is_named_and_a_half_restored_node_serves_after_cancel(source, st
     assert victim.name in problem
     new = start_cluster(nodes=1, keyspaces=["cart"])
     refused(CHECK_FAILED, victim.name, "restore", "damaged", *resp(new))
-    assert loading(new, "key") and loading(new, "cart:1")
-    refused(REFUSED, "another restore", "restore", "all", *resp(new))
+    assert content_of(new) == {}
+    with restore_midway(new, "cart", "all", "--paused"):
+        assert loading(new, "key") and loading(new, "cart:1")
+    refused(REFUSED, "another restore", "restore", "damaged", *resp(new))
+    refused(REFUSED, "is not finished", "restore", "--release", *resp(new))
+    assert done("restore", "--cancel", "--dry-run", *resp(new))["cancelled"]
     refused(FAILED, "is not finished", "backup", "of-half", *resp(new))
     assert done("restore", "--cancel", *resp(new))["cancelled"] == ["default", "cart"]
     victim.unlink()

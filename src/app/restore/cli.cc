@@ -1,3 +1,5 @@
+#include <cstdlib>
+
 #include "engine/rocks/engine.h"
 #include "proto/cli/command.h"
 #include "tool/fetch/fetch.h"
@@ -30,6 +32,20 @@ Result<> check_exclusions(const RestoreOptions& options) {
     TRY(at_most_one({{"--id", has_id}, {"--timeline", !options.timeline.empty()}}));
     TRY(at_most_one(
         {{"--only-users", options.only_users}, {"--without-users", options.without_users}}));
+    TRY(at_most_one({{"--paused", options.paused},
+                     {"--release", options.release},
+                     {"--cancel", options.cancel},
+                     {"--only-users", options.only_users}}));
+    if (options.paused && options.names_one_thing())
+        return fail(
+            Errc::InvalidArgument,
+            "--paused stops a whole cluster, so it excludes --file, --bucket, --queue and --topic");
+    if (options.release && (options.names_one_thing() ||
+                            !(options.target + options.keyspace + options.id + options.to).empty()))
+        return fail(
+            Errc::InvalidArgument,
+            "--release ends the pause of the whole cluster, and restores nothing. Give it no "
+            "store, and no part of one");
     // --cancel takes --keyspace, but none of the others.
     return at_most_one(
         {{options.cancel ? "--cancel" : "--keyspace", options.cancel || !options.keyspace.empty()},
@@ -40,8 +56,15 @@ Result<> check_exclusions(const RestoreOptions& options) {
          {"--topic", !options.topic.empty()}});
 }
 
+// The files that rclone fetches go there too.
+void use_temp_dir(const RestoreOptions& options) {
+    if (!options.temp_dir.empty()) ::setenv("TMPDIR", options.temp_dir.c_str(), 1);
+}
+
 Result<int> run_restore(const RestoreOptions& options, const Caller& caller) {
     TRY(check_exclusions(options));
+    use_temp_dir(options);
+    if (options.release) return release_restore(options, caller);
     if (options.names_one_thing()) return restore_one_thing(options, caller);
     if (!options.as.empty() && options.keyspace.empty())
         return fail(Errc::InvalidArgument,
@@ -49,7 +72,8 @@ Result<int> run_restore(const RestoreOptions& options, const Caller& caller) {
     return options.cancel ? cancel_restore(options, caller) : restore_backup(options, caller);
 }
 
-void add_moment_options(cli::Command& command, RestoreOptions& options) {
+void add_source_options(cli::Command& command, RestoreOptions& options) {
+    command.option("--id", options.id, "Backup to restore").by_default("latest").not_empty();
     command
         .option("--to", options.to,
                 "Moment of the scheduled backups: latest, '10min ago', or a time such as "
@@ -63,7 +87,8 @@ void add_moment_options(cli::Command& command, RestoreOptions& options) {
                    "Accept a moment at which a PostgreSQL server did not answer");
     command
         .option("--temp-dir", options.temp_dir,
-                "Directory with room for the data of the moment; by default, $TMPDIR or /var/tmp")
+                "Directory with room for the restored data; by default, $TMPDIR, or else /var/tmp "
+                "or /tmp")
         .not_empty();
 }
 
@@ -86,8 +111,7 @@ void declare_restore(cli::Command& command) {
     as_backup_command(command, options, [&options](const BackupOptions&, const Caller& caller) {
         return run_restore(options, caller);
     });
-    command.option("--id", options.id, "Backup to restore").by_default("latest").not_empty();
-    add_moment_options(command, options);
+    add_source_options(command, options);
     command
         .option("--keyspace", options.keyspace,
                 "Restore only this keyspace; @files and @topics stand for all their keyspaces")
@@ -97,6 +121,16 @@ void declare_restore(cli::Command& command) {
         .option("--as", options.as,
                 "New name of what is restored; that of a keyspace becomes the prefix of its keys")
         .not_empty();
+    command
+        .option("--with-applications", options.with_applications,
+                "With --keyspace and --as: also restore the keys of applications, each into its "
+                "database")
+        .needs("--as");
+    command.option("--paused", options.paused,
+                   "Let nothing expire, and nothing act outside the cluster, until --release");
+    command.option("--release", options.release, "End the pause of a restored cluster");
+    command.option("--dry-run", options.dry_run,
+                   "Only check, and list what would start and expire");
     command.option(
         "--cancel", options.cancel,
         "Delete what unfinished restores have written; their keyspaces are then empty and usable");
@@ -114,6 +148,24 @@ void declare_restore(cli::Command& command) {
         "Exit code 5: a keyspace, a queue or a topic is not empty, or the file exists.\n"
         "Example: asterias restore /mnt/backups --to '2026-03-01 09:12:40'\n"
         "Example: asterias restore /mnt/backups --keyspace cart --as cart-monday";
+}
+
+void add_backup_drill(cli::Command& backup) {
+    auto& drill = backup.add(
+        "drill", "Restore into a temporary paused node, check it, and tell the time",
+        "It needs no cluster, and changes nothing in the store.\n"
+        "Exit code 4 if the backup is damaged or incomplete, or the node differs from it.\n"
+        "Example: asterias backup drill /mnt/backups");
+    auto& options = drill.state<RestoreOptions>();
+    options.rate = 0;
+    options.open_engine = open_scratch_engine;
+    as_backup_command(drill, options,
+                      [&options](const BackupOptions&, const Caller& caller) -> Result<int> {
+                          TRY(check_exclusions(options));
+                          use_temp_dir(options);
+                          return drill_backup(options, caller);
+                      });
+    add_source_options(drill, options);
 }
 
 }  // namespace asterias::app

@@ -74,7 +74,7 @@ Result<int> restore_one_thing(const RestoreOptions& options, const Caller& calle
     const auto source = TRY(fetch::open_records(options, caller));
     auto link = Link::open(options.link, caller);
     if (!link) return link.error();
-    auto fetched = thing.fetch({*source, *link, thing.name, thing.as});
+    auto fetched = thing.fetch({*source, *link, thing.name, thing.as, options.dry_run});
     if (!fetched && fetched.error().code == Errc::NotFound)
         return caller.fail(kCheckFailed, fetched.error().context);
     fetch::Outcome outcome = TRY(std::move(fetched));
@@ -86,10 +86,15 @@ Result<int> restore_one_thing(const RestoreOptions& options, const Caller& calle
                        .add("id", source->id())
                        .add("kind", thing.kind)
                        .add("name", thing.as)
+                       .add("dry_run", options.dry_run)
                        .add("count", outcome.count)
                        .add("bytes", outcome.bytes)
                        .add("left_out", json::Array::of(outcome.left_out))
                        .add("notes", json::Array::of(outcome.notes)));
+    else if (options.dry_run)
+        std::puts(fmt::format("Would restore the {} {} from {}. Nothing was changed.", thing.kind,
+                              shown(thing.as), source->title())
+                      .c_str());
     else
         std::puts(fmt::format("Restored {} ({}) of {} into the {} {}.",
                               count_text(outcome.count, thing.unit), size_text(outcome.bytes),

@@ -17,7 +17,8 @@ namespace fetch {
 struct Job {
     RecordSource& source;
     Link& link;
-    std::string name, as;  // in the backup, and in the cluster
+    std::string name, as;     // in the backup, and in the cluster
+    bool is_dry_run = false;  // ends before the first write
 };
 
 struct Outcome {

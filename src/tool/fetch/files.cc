@@ -65,6 +65,14 @@ public:
             TRY(job_.source.load(
                 {[](std::string_view name) { return catalogue::unit_of(name) == "@files"; },
                  std::move(blobs)}));
+        if (job_.is_dry_run) {
+            const auto look = [this](const SavedFile& saved) -> Result<> {
+                TRY(note_existing(saved.path, saved.name.entry));
+                return {};
+            };
+            TRY(for_each_file(look));
+            return conclude();
+        }
         TRY(make_bucket(*saved_bucket));
         const Records names = TRY(job_.source.records_of(kv::Facet::Files));
         striping_ =

@@ -61,6 +61,7 @@ public:
         if (saved.home > kv::kQueueGroupsMax)
             return fail(Errc::Corrupt, "a record of the backup is malformed");
         const Records home = TRY(job_.source.records_of(queue::facet_of(saved.home)));
+        if (job_.is_dry_run) return Outcome();
         if (!exists) TRY(create(saved));
         if (auto copied = copy_messages(home, id->value); !copied) {
             if (outcome_.count > 0)

@@ -61,6 +61,7 @@ public:
              {{kv::key_of(topic::Table::Small, saved_.id),
                kv::key_of(topic::Table::Batch, saved_.id)}}}));
         TRY(read_decisions());
+        if (job_.is_dry_run) return Outcome();
         TRY(define());
         for (int32_t index = 0; index < saved_.partitions; ++index)
             TRY(copy_partition(index));

@@ -8,7 +8,7 @@
 #include "client/console/version.h"
 #include "core/catalogue/units.h"
 #include "tool/backup/backup_cluster.h"
-#include "tool/restore/options.h"
+#include "tool/restore/pause.h"
 #include "wire/json/writer.h"
 
 namespace asterias::app {
@@ -64,14 +64,23 @@ Result<int> cancel_restore(const RestoreOptions& options, const Caller& caller) 
         for (const LiveGroup& group : live.groups) {
             const auto state = TRY(cluster.step(group, {What::Look, ""}));
             if (!state) continue;
+            if (!std::ranges::count(names, live.settings.name)) names.push_back(live.settings.name);
+            if (options.dry_run) continue;
             TRY(cluster.step(group, {What::Cancel, state.label}));
             if (live.settings.is_ring()) TRY(drop_ring(cluster, live.settings.name));
-            if (!std::ranges::count(names, live.settings.name)) names.push_back(live.settings.name);
         }
     }
-    std::string text = fmt::format("Cancelled the restore of {}.", fmt::join(names, ", "));
+    if (pause_of(cluster).value_or(std::nullopt))
+        caller.tell("the cluster stays paused until you run: asterias restore --release");
+    std::string text =
+        fmt::format("{} the restore of {}.", options.dry_run ? "Would cancel" : "Cancelled",
+                    fmt::join(names, ", "));
     if (names.empty()) text = "There is no unfinished restore.";
-    if (caller.json) text = json::Object().add("cancelled", json::Array::of(names)).text();
+    if (caller.json)
+        text = json::Object()
+                   .add("cancelled", json::Array::of(names))
+                   .add("dry_run", options.dry_run)
+                   .text();
     std::puts(text.c_str());
     return kDone;
 }

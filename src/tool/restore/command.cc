@@ -11,6 +11,7 @@
 #include "facet/secrets/secrets.h"
 #include "tool/restore/identity.h"
 #include "tool/restore/moment.h"
+#include "tool/restore/pause.h"
 #include "tool/restore/restore.h"
 #include "tool/sql/revive.h"
 #include "tool/transfer/transfer_report.h"
@@ -75,32 +76,17 @@ Result<> restore_rest(RestoreJob& job) {
     return {};
 }
 
-// Returns an exit code. Asking for servers would create the keyspace of the names.
-int restore_postgresql(RestoreJob& job) {
-    const archive::Manifest& manifest = job.source.manifest();
-    const auto has = [&](kv::Facet facet) {
-        return std::ranges::any_of(manifest.keyspaces, [facet](const archive::Keyspace& keyspace) {
-            return kv::facet_of(keyspace.name) == facet;
-        });
-    };
-    if (!job.is_whole() || !has(kv::Facet::Names) || !has(kv::Facet::Jobs) ||
-        !has(kv::Facet::Files))
-        return kDone;
-    // The login may have changed with the users.
-    const auto doors = RedisDoors::make(job.options.link.access, job.caller);
-    if (!doors) return doors.error();
-    const auto revival =
-        sql::revive_restored(*doors, job.caller, manifest.cluster == job.cluster.id());
-    if (!revival) {
-        job.caller.tell("everything but PostgreSQL is restored, so do not repeat this command");
-        return revival.error();
-    }
-    for (const std::string& note : revival->notes)
-        job.note(note);
-    for (const std::string& server : revival->servers)
-        job.note("the PostgreSQL server " + server +
-                 " runs again, with its passwords and outboxes");
-    return kDone;
+void tell_outlook(RestoreJob& job, const std::vector<loading::Part>& parts) {
+    if (const uint64_t keys = parts.front().keys_left_out)
+        job.note(
+            "the databases of applications are left out, with " + keys_text(keys) +
+            ". With --with-applications, each application gets its keys under the new name, and "
+            "they count against its quota");
+    job.outlook.tell(job.caller, job.options.is_drill ? "after a real restore"
+                                 : job.is_paused()    ? "after the release"
+                                                      : "after the restore");
+    if (!job.is_paused() && !job.outlook.is_empty())
+        job.caller.tell("to hold all of this back, restore into a new cluster with --paused");
 }
 
 void print_restored(const RestoreJob& job, const std::vector<loading::Part>& parts) {
@@ -108,35 +94,68 @@ void print_restored(const RestoreJob& job, const std::vector<loading::Part>& par
     uint64_t keys = 0;
     for (const loading::Part& part : parts) {
         names.push_back(part.name);
-        keys += part.saved->keys;
+        keys += part.saved->keys - part.keys_left_out;
     }
-    const std::string text = job.caller.json
-                                 ? json::Object()
-                                       .add("id", job.source.manifest().id)
-                                       .add("keyspaces", json::Array::of(names))
-                                       .add("keys", keys)
-                                       .add("notes", json::Array::of(job.notes))
-                                       .text()
-                                 : fmt::format("Restored {} of {} into {}.", keys_text(keys),
-                                               job.source.title(), fmt::join(names, ", "));
-    std::puts(text.c_str());
+    json::Object document;
+    document.add("id", job.source.manifest().id)
+        .add("keyspaces", json::Array::of(names))
+        .add("keys", keys)
+        .add("notes", json::Array::of(job.notes))
+        .add("paused", job.is_paused())
+        .add("dry_run", job.options.dry_run);
+    job.outlook.add_to(document);
+    std::string text = job.options.dry_run ? "Would restore " : "Restored ";
+    text += job.options.only_users ? "the users of " + job.source.title() + "."
+                                   : fmt::format("{} of {} into {}.", keys_text(keys),
+                                                 job.source.title(), fmt::join(names, ", "));
+    if (job.options.dry_run)
+        text += " Nothing was changed.";
+    else if (job.is_paused())
+        text += "\nThe cluster is paused until you run: asterias restore --release";
+    std::puts((job.caller.json ? document.text() : text).c_str());
 }
 
 Result<int> restore_only_users(RestoreJob& job) {
     TRY(restore_identity(job, IdentityTurn::BeforeServing));
     TRY(restore_identity(job, IdentityTurn::AfterData));
-    if (job.caller.json)
-        print_restored(job, {});
-    else
-        std::puts(fmt::format("Restored the users of {}.", job.source.title()).c_str());
+    print_restored(job, {});
     return kDone;
+}
+
+// Requires: the checks have passed.
+Result<int> restore_parts(RestoreJob& job, std::vector<loading::Part>& parts) {
+    if (job.is_paused()) TRY(begin_pause(job));
+    if (auto done = loading::load(job, parts, [&job] { return restore_rest(job); }); !done) {
+        if (parts.front().is_begun() && !job.options.is_drill)
+            done.error().context +=
+                std::string(
+                    "\nThe restore is not finished, and its keyspaces are not available. ") +
+                (done.error().code == Errc::Corrupt
+                     ? "Run it with --cancel, and choose another " + job.source.chosen_by() + "."
+                     : "Repeat the command to continue, or add --cancel.");
+        return std::unexpected(done.error());
+    }
+    if (auto done = restore_identity(job, IdentityTurn::AfterData); !done)
+        return fail(done.error().code, done.error().context +
+                                           "\nThe data is restored. For the users, repeat the "
+                                           "command with --only-users.");
+    if (!job.is_whole() || job.is_paused() || !may_have_postgresql(job.source.manifest().keyspaces))
+        return kDone;
+    return start_postgresql(job.cluster, job.options, job.caller, job.source.manifest().cluster,
+                            job.notes);
 }
 
 }  // namespace
 
 Result<int> restore_backup(const RestoreOptions& options, const Caller& caller) {
+    return restore_then(options, caller, nullptr);
+}
+
+Result<int> restore_then(const RestoreOptions& options, const Caller& caller,
+                         Result<int> (*conclude)(RestoreJob&)) {
     TRY(check_wish(options, caller));
     auto directory = TRY(BackupDirectory::open(options, caller, BackupDirectory::Use::Read));
+    const auto began = std::chrono::steady_clock::now();
     std::unique_ptr<ItemSource> source;
     if (!TRY(means_moment(*directory, options)))
         source = TRY(open_backup(std::exchange(directory, nullptr), options));
@@ -145,7 +164,8 @@ Result<int> restore_backup(const RestoreOptions& options, const Caller& caller) 
     BackupCluster cluster(std::move(*link), options);
     if (!source) {
         // Rebuilding a moment may take long, so the most common refusal comes first.
-        if (options.keyspace.empty() && !options.only_users) TRY(loading::check_default(cluster));
+        if (options.keyspace.empty() && !options.only_users && !options.dry_run)
+            TRY(loading::check_default(cluster));
         auto moment = open_moment(*directory, options);
         if (!moment && moment.error().code == Errc::NotFound)
             return caller.fail(kCheckFailed, moment.error().context);
@@ -156,27 +176,17 @@ Result<int> restore_backup(const RestoreOptions& options, const Caller& caller) 
         caller.tell(source->title() + " may lack commits of PostgreSQL (" + shown(server) +
                     "); asterias backup list shows which backups are complete");
     tell_missing_secrets(*source, options, caller);
-    RestoreJob job{options, caller, cluster, *source};
+    RestoreJob job{options, caller, cluster, *source, began};
     for (const std::string& note : source->notes())
         job.note(note);
     if (options.only_users) return restore_only_users(job);
     TRY(check_rest(job));
+    job.earlier_pause = TRY(pause_of(cluster));
     TRY(loading::check(job, parts));
-    if (auto done = loading::load(job, parts, [&job] { return restore_rest(job); }); !done) {
-        if (parts.front().is_begun())
-            done.error().context +=
-                std::string(
-                    "\nThe restore is not finished, and its keyspaces are not available. ") +
-                (done.error().code == Errc::Corrupt
-                     ? "Run it with --cancel, and choose another " + source->chosen_by() + "."
-                     : "Repeat the command to continue, or add --cancel.");
-        return std::unexpected(done.error());
-    }
-    if (auto done = restore_identity(job, IdentityTurn::AfterData); !done)
-        return fail(done.error().code, done.error().context +
-                                           "\nThe data is restored. For the users, repeat the "
-                                           "command with --only-users.");
-    if (const int code = restore_postgresql(job); code != kDone) return code;
+    tell_outlook(job, parts);
+    if (!options.dry_run)
+        if (const int code = TRY(restore_parts(job, parts))) return code;
+    if (conclude) return conclude(job);
     print_restored(job, parts);
     return kDone;
 }

@@ -54,6 +54,7 @@ public:
             return skip("the users", "the upgrade of this cluster is not finalized");
         if (!state_.is_administrator)
             return skip("the users", "the user " + shown(state_.user) + " is no administrator");
+        if (job_.options.dry_run) return {};
         address_ = TRY(job_.cluster.http_address());
         users::Table table = TRY(users::decode_table(saved_.users));
         if (!saved_.users.empty()) TRY(restore_users(std::move(table)));
@@ -61,10 +62,16 @@ public:
     }
 
 private:
+    // For a note about the cluster, and not about the backup. The node of a drill does not stay.
+    void note(const std::string& text) {
+        if (!job_.options.is_drill) job_.note(text);
+    }
+
     Result<> skip(const std::string& what, const std::string& why) {
         const std::string text = what + " cannot be restored: " + why;
         if (job_.options.only_users) return fail(Errc::Conflict, text);
-        job_.note(text + ". To try again without the data, run: " + again_);
+        if (job_.options.is_drill) job_.faults.push_back(text);
+        note(text + ". To try again without the data, run: " + again_);
         return {};
     }
 
@@ -72,7 +79,11 @@ private:
         std::vector<std::string> missing = saved_.master_key_ids;
         std::erase_if(
             missing, [this](const auto& id) { return std::ranges::count(state_.master_keys, id); });
-        if (!missing.empty())
+        if (missing.empty()) return;
+        if (job_.options.is_drill)
+            job_.note("a drill does not decrypt files. They may need the master keys " +
+                      shown(join_text(missing, ", ")));
+        else
             job_.note("encrypted files may need master keys that this node lacks: " +
                       shown(join_text(missing, ", ")) + ". Add them to master-key-file");
     }
@@ -115,14 +126,14 @@ private:
     void note_users(size_t count, std::vector<std::string> kept) {
         std::ranges::sort(kept);
         kept.erase(std::ranges::unique(kept).begin(), kept.end());
-        job_.note("the cluster now has the " + count_text(count, "user") + " of the backup");
+        note("the cluster now has the " + count_text(count, "user") + " of the backup");
         if (std::erase(kept, "user " + state_.user) > 0)
-            job_.note("the user " + shown(state_.user) +
-                      " keeps its password and its rights, because this command has logged in as "
-                      "that user. If the saved user was an administrator, its passwords work too");
+            note("the user " + shown(state_.user) +
+                 " keeps its password and its rights, because this command has logged in as "
+                 "that user. If the saved user was an administrator, its passwords work too");
         if (!kept.empty())
-            job_.note("these differ from the backup, and stay as they are in this cluster: " +
-                      shown(join_first(kept, kIdentityNamed)));
+            note("these differ from the backup, and stay as they are in this cluster: " +
+                 shown(join_first(kept, kIdentityNamed)));
         if (!saved_.without_access_keys.empty())
             job_.note("the backup is not encrypted, so it lacks the access keys of " +
                       shown(join_first(saved_.without_access_keys, kIdentityNamed)) +
@@ -180,9 +191,8 @@ private:
         const HttpAnswer answer =
             TRY(ask("POST", "/v1/secure?op=authority", certificates + saved_.authority_key));
         if (answer.code != 200) return skip("the certificate authority (CA)", error_in(answer));
-        job_.note(
-            "the nodes now use the certificate authority (CA) of the backup" +
-            (uses_profile() ? "" : ". Later commands need it with --tls-ca:\n" + certificates));
+        note("the nodes now use the certificate authority (CA) of the backup" +
+             (uses_profile() ? "" : ". Later commands need it with --tls-ca:\n" + certificates));
         return wait_for_authority();
     }
 

@@ -21,6 +21,9 @@ struct RestoreOptions : BackupOptions {
     std::string keyspace, as;
     std::string file, bucket, queue, topic;  // at most one of these, and then no keyspace
     bool cancel = false;
+    bool paused = false, release = false;
+    bool is_drill = false;
+    bool with_applications = false;
     bool partial = false;
     bool without_users = false, only_users = false;  // both include the certificate authority
     std::string temp_dir;
@@ -31,8 +34,11 @@ struct RestoreOptions : BackupOptions {
     bool is_renamed() const { return !as.empty() && as != keyspace; }
 };
 
-// Both return an exit code, or an error that is not printed yet.
+// These return an exit code, or an error that is not printed yet.
 Result<int> restore_backup(const RestoreOptions& options, const Caller& caller);
 Result<int> cancel_restore(const RestoreOptions& options, const Caller& caller);
+Result<int> release_restore(const RestoreOptions& options, const Caller& caller);
+// Aims the options at a temporary node.
+Result<int> drill_backup(RestoreOptions& options, const Caller& caller);
 
 }  // namespace asterias::app

@@ -50,6 +50,11 @@ Result<std::vector<Part>> parts_of(const ItemSource& source, const RestoreOption
             parts.push_back({&k, options.is_renamed() ? options.as : k.name,
                              manifest.id + "/" + options.keyspace});
     }
+    // Positions count the items that are loaded, so another choice of items needs another label.
+    if (!parts.empty() && options.is_renamed() && !options.with_applications) {
+        parts.front().spares_applications = true;
+        parts.front().label += '/';
+    }
     if (!parts.empty()) return parts;
     return fail(
         Errc::InvalidArgument,
@@ -95,7 +100,11 @@ std::unexpected<Error> taken(const Part& part, const Target& target) {
         return fail(
             Errc::Conflict,
             "another command has finished or cancelled the restore of keyspace " + part.name);
-    const std::string& label = target.state.label;
+    std::string label = target.state.label;
+    if (label.ends_with('/'))
+        label.pop_back();
+    else if (label + '/' == part.label)
+        label += " --with-applications";
     const size_t slash = label.find('/');
     const std::string id = label.substr(0, slash);  // that of a moment is its time
     return fail(Errc::Conflict,

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/databases.h"
 #include "core/catalogue/nodes.h"
 #include "tool/restore/job.h"
 
@@ -27,7 +28,9 @@ struct Part {
     const archive::Keyspace* saved;
     std::string name, label;
     std::optional<LiveKeyspace> live{};
-    std::vector<Target> targets{};  // the groups of `live`
+    std::vector<Target> targets{};     // the groups of `live`
+    bool spares_applications = false;  // the keys of their databases are left out
+    uint64_t keys_left_out = 0;
 
     void aim_at(const LiveKeyspace& keyspace) {
         live = keyspace;
@@ -54,6 +57,27 @@ struct Part {
         return item;
     }
 };
+
+// Tells for the items of a part, in their order, whether they are restored.
+class Sieve {
+public:
+    explicit Sieve(const Part& part) : spares_applications_(part.spares_applications) {}
+
+    bool passes(const kv::Item& item) {
+        if (spares_applications_ && !std::ranges::count(kv::element_spaces(), item.space))
+            passes_ = item.space != kv::Space::Data || !is_application_database(item.database());
+        return passes_;
+    }
+
+private:
+    const bool spares_applications_;
+    bool passes_ = true;  // elements follow their key
+};
+
+// True if an earlier run has loaded all data.
+inline bool is_sealed(const std::vector<Part>& parts) {
+    return parts.front().live && parts.front().targets.front().state.sealed;
+}
 
 // Returns the keyspaces that the options select. They point into the source's manifest.
 Result<std::vector<Part>> parts_of(const ItemSource& source, const RestoreOptions& options);

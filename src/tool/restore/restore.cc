@@ -6,14 +6,12 @@
 
 #include "client/console/text.h"
 #include "core/catalogue/catalogue.h"
-#include "core/catalogue/units.h"
 #include "core/store/fence.h"
-#include "core/store/level.h"
 #include "core/store/request_result.h"
 #include "facet/consumer/going_back.h"
 #include "facet/etcd/head.h"
-#include "facet/file/records.h"
 #include "facet/topic/going_back.h"
+#include "tool/restore/live_items.h"
 #include "tool/transfer/transfer_report.h"
 
 namespace asterias::app::loading {
@@ -40,59 +38,11 @@ public:
           source_(job.source),
           parts_(parts) {}
 
-    Result<> check() {
-        std::map<std::string, LiveKeyspace, std::less<>> others;
-        const auto all = TRY(cluster_.keyspaces());
-        for (const LiveKeyspace& live : all)
-            others[live.settings.name] = live;
-        for (Part& part : parts_) {
-            TRY(source_.check_present(*part.saved));
-            if (part.saved->databases > cluster_.link().cluster().databases)
-                return fail(
-                    Errc::Conflict,
-                    fmt::format("the backup needs nodes that run with --databases {} or more",
-                                part.saved->databases));
-            const auto live = others.extract(part.name);
-            if (!live || !live.mapped().serves()) continue;
-            part.aim_at(live.mapped());
-            for (Target& target : part.targets) {
-                TRY(step(part, target, What::Look));
-                if (target.state && target.state.label != part.label) return taken(part, target);
-                if (target.state || is_sealed()) continue;
-                if (part.has_ring()) return not_new(part);
-                if (TRY(cluster_.has_keys(target.group))) return not_empty(part);
-            }
-        }
-        if (!is_sealed()) {
-            TRY(check_rest_of_units(others));
-            TRY(check_formats_of_files());
-        }
-        std::erase_if(others,
-                      [](const auto& one) { return kv::facet_of(one.first) != kv::Facet::None; });
-        if (parts_.front().name != "default" || others.empty()) return {};
-        const auto check_visible = [&others](const Items& items) -> Result<> {
-            for (const kv::Item& item : items) {
-                if (item.space != kv::Space::Data) continue;
-                if (const auto name = catalogue::prefix_of(item.user_key());
-                    name && others.contains(*name))
-                    return fail(
-                        Errc::Conflict,
-                        fmt::format(
-                            "the backup has keys {0}:... in default, which keyspace {0} of this "
-                            "cluster would hide. Drop it, and create it again with --move after "
-                            "the restore",
-                            *name));
-            }
-            return {};
-        };
-        return source_.read(*parts_.front().saved, check_visible, {});
-    }
-
     Result<> run(const std::function<Result<>()>& before_opening) {
         const archive::Manifest& manifest = source_.manifest();
         now_ms_ = cluster_.link().now_ms();
         age_ms_ = now_ms_ - static_cast<int64_t>(manifest.began_ms);
-        if (!is_sealed()) {
+        if (!is_sealed(parts_)) {
             uint64_t items = 0;
             for (Part& part : parts_) {
                 TRY(begin(part));
@@ -102,6 +52,8 @@ public:
             for (size_t i = parts_.size(); i-- > 0;)
                 TRY(parts_[i].has_ring() ? load_ring(parts_[i], progress)
                                          : load(parts_[i], progress));
+            for (const Part& part : parts_)
+                if (options_.is_drill) TRY(compare(part));
             TRY(apply_settings(job_, parts_));
         }
         const Bytes era = TRY(begin_era(manifest));
@@ -130,40 +82,6 @@ private:
         return Bytes::copy(kv::token_of(era, 0));
     }
 
-    // `others` are the keyspaces that the backup does not have.
-    Result<> check_rest_of_units(const std::map<std::string, LiveKeyspace, std::less<>>& others) {
-        for (const auto& [name, live] : others) {
-            const auto is_of_its_unit = [&name](const Part& part) {
-                return catalogue::unit_of(part.name) == catalogue::unit_of(name);
-            };
-            if (live.serves() && std::ranges::any_of(parts_, is_of_its_unit) &&
-                TRY(cluster_.has_keys(live.groups.front())))
-                return in_use(name);
-        }
-        return {};
-    }
-
-    Result<> check_formats_of_files() {
-        const auto files = std::ranges::find(
-            parts_, kv::Facet::Files, [](const Part& part) { return kv::facet_of(part.name); });
-        if (files == parts_.end()) return {};
-        const Result<uint64_t> level = cluster_.level();
-        if (level.value_or(0) >= std::to_underlying(kv::Level::Packs)) return {};
-        const auto is_too_new = [](const kv::Item& item) {
-            return item.space == kv::Space::Elements &&
-                   file::needs_packs(item.key.view(), item.value);
-        };
-        const auto check_items = [&](const Items& items) -> Result<> {
-            if (std::ranges::none_of(items, is_too_new)) return {};
-            if (!level) return std::unexpected(level.error());
-            return fail(Errc::Conflict,
-                        "the files of the backup use features that version 0.2 lacks, such as "
-                        "versions, tags, policies or encryption. Start this version on all nodes "
-                        "and run asterias upgrade finalize first, or restore into a new cluster");
-        };
-        return source_.read(*files->saved, check_items, {});
-    }
-
     // Adjusts an item for loading, since clients may have seen newer states than the saved one.
     kv::Item as_loaded(const Part& part, kv::Facet facet, const kv::Item& saved) const {
         if (facet == kv::Facet::Etcd) return etcd::restored(saved, age_ms_, now_ms_);
@@ -171,8 +89,39 @@ private:
         return kv::is_log(facet) ? topic::restored(saved, now_ms_) : part.renamed(saved);
     }
 
-    bool is_sealed() const {
-        return parts_.front().live && parts_.front().targets.front().state.sealed;
+    // The groups are still closed, so nothing but the restore has written to them.
+    Result<> compare(const Part& part) {
+        const auto began = std::chrono::steady_clock::now();
+        Fingerprint found;
+        const auto add = [&found](const kv::Item& item) {
+            found.add(item);
+            return true;
+        };
+        TRY(read_live(cluster_, *part.live, add));
+        const uint64_t saved = source_.count(*part.saved);
+        if (found != expected_[part.name] || found.items() != saved)
+            job_.faults.push_back(
+                fmt::format("the {} of keyspace {} differ from the {} of the backup",
+                            count_text(found.items(), "record"), part.name, saved));
+        job_.compared_items += found.items();
+        job_.comparing += std::chrono::steady_clock::now() - began;
+        return {};
+    }
+
+    // Passes the items that are restored to `take`.
+    Result<> read(const Part& part, const ItemSource::Take& take, const ItemSource::Skip& skip) {
+        const kv::Facet facet = kv::facet_of(part.name);
+        Sieve sieve(part);
+        const auto take_loaded = [&](const Items& saved) {
+            Items items;
+            for (const kv::Item& item : saved)
+                if (sieve.passes(item)) items.push_back(as_loaded(part, facet, item));
+            if (options_.is_drill)
+                for (Fingerprint& expected = expected_[part.name]; const kv::Item& item : items)
+                    expected.add(item);
+            return take(items);
+        };
+        return source_.read(*part.saved, take_loaded, part.keys_left_out ? nullptr : skip);
     }
 
     Result<> step(const Part& part, Target& target, What what, Bytes items = {}) {
@@ -263,7 +212,7 @@ private:
             show(progress, items);
             return {};
         };
-        return source_.read(*part.saved, take, skip);
+        return read(part, take, skip);
     }
 
     void show(Progress& progress, const Items& loaded) {
@@ -283,7 +232,7 @@ private:
                 if (next->space != kv::Space::Data) kv::encode(batch, key);
                 for (size_t cells = 0; next != items.end() && cells < kLoadCells; ++cells, ++next) {
                     if (cells > 0 && batch.size() + next->value.size() > most) break;
-                    const kv::Item item = part.renamed(*next);
+                    const kv::Item& item = *next;
                     if (item.space == kv::Space::Data) key = item;
                     kv::encode(batch, item);
                 }
@@ -294,15 +243,13 @@ private:
             show(progress, items);
             return {};
         };
-        return source_.read(*part.saved, take, {});
+        return read(part, take, {});
     }
 
     Result<> load_chunk(Part& part, const std::vector<kv::Item>& items,
                         std::vector<size_t>& takers) {
         std::map<size_t, std::vector<kv::Item>> shares;
-        const kv::Facet facet = kv::facet_of(part.name);
-        for (const kv::Item& saved : items) {
-            const kv::Item item = as_loaded(part, facet, saved);
+        for (const kv::Item& item : items) {
             if (!std::ranges::count(kv::element_spaces(), item.space)) {
                 const auto slot = slot_of_item(item);
                 takers.clear();
@@ -329,10 +276,7 @@ private:
         for (const kv::Item& item : items.first(std::min(items.size(), kLoadItems))) {
             const size_t bytes = item.key.size() + item.value.size();
             if (batch.size() > 0 && batch.size() + bytes > std::min(kLoadBytes, largest)) break;
-            if (bytes > largest + largest / 2)  // a request may be twice `largest`
-                return fail(Errc::Conflict,
-                            "the backup has a value of " + size_text(bytes) +
-                                "; start the nodes with a larger --value-bytes-max");
+            TRY(check_size(item, limits));
             kv::encode(batch, item);
         }
         const uint64_t before = target.state.position, bytes = batch.size();
@@ -349,14 +293,13 @@ private:
     ItemSource& source_;
     std::vector<Part>& parts_;
     int64_t now_ms_ = 0;
-    int64_t age_ms_ = 0;  // the age of the backup
+    int64_t age_ms_ = 0;                           // the age of the backup
+    std::map<std::string, Fingerprint> expected_;  // in a drill, by keyspace
     Pace pace_{options_.rate};
     uint64_t items_done_ = 0, keys_done_ = 0;
 };
 
 }  // namespace
-
-Result<> check(RestoreJob& job, std::vector<Part>& parts) { return Restore(job, parts).check(); }
 
 Result<> check_default(BackupCluster& cluster) {
     const LiveKeyspace live = TRY(cluster.keyspaces()).front();

@@ -9,8 +9,9 @@
 namespace asterias::app::loading {
 
 // Checks for anything that would prevent the restore, and changes nothing. Notes in `parts` what
-// the cluster has of them.
+// the cluster has of them, and fills the job's outlook. Errors: Conflict, with all obstacles.
 Result<> check(RestoreJob& job, std::vector<Part>& parts);
+Result<> check_size(const kv::Item& item, const Link::Cluster& limits);
 // Fails if clients have written into `default`. A whole restore would then fail its check().
 Result<> check_default(BackupCluster& cluster);
 // Requires: check() has passed. Calls `before_opening` when only the first group is still closed,

@@ -14,25 +14,36 @@
 namespace asterias::app {
 
 Result<std::unique_ptr<ScratchEngine>> ScratchEngine::make(const RestoreOptions& options) {
-    std::string parent = options.temp_dir;
-    // /tmp is often in memory.
-    if (const char* set = ::getenv("TMPDIR"); parent.empty())
-        parent = set && *set ? set : "/var/tmp";
-    std::string directory = parent + "/asterias-restore-XXXXXX";
-    if (!::mkdtemp(directory.data()))
-        return fail(Errc::InvalidArgument, "no temporary directory can be made in " + parent +
-                                               ": " + std::strerror(errno) +
-                                               ". Name another one with --temp-dir");
     std::unique_ptr<ScratchEngine> self(new ScratchEngine);
-    self->directory_ = std::move(directory);
-    self->start_janitor();
-    self->engine_ = TRY(options.open_engine(self->directory_ + "/engine"));
+    self->directory_ = TRY(ScratchDirectory::make());
+    self->engine_ = TRY(options.open_engine(self->directory_->path() + "/engine"));
     return self;
+}
+
+ScratchEngine::~ScratchEngine() = default;
+
+Result<std::unique_ptr<ScratchDirectory>> ScratchDirectory::make() {
+    std::vector<std::string> parents{"/var/tmp", "/tmp"};  // /tmp is often in memory
+    if (const char* set = ::getenv("TMPDIR"); set && *set) parents = {set};
+    std::string tried;
+    for (const std::string& parent : parents) {
+        std::string directory = parent + "/asterias-restore-XXXXXX";
+        if (!::mkdtemp(directory.data())) {
+            tried += (tried.empty() ? "" : ", or in ") + parent + ": " + std::strerror(errno);
+            continue;
+        }
+        std::unique_ptr<ScratchDirectory> self(new ScratchDirectory);
+        self->directory_ = std::move(directory);
+        self->start_janitor();
+        return self;
+    }
+    return fail(Errc::InvalidArgument, "no temporary directory can be made in " + tried +
+                                           ". Name one that has room for the data with --temp-dir");
 }
 
 // The directory may be large, and has secrets in plain text. The janitor has its own session, so
 // that Ctrl-C does not reach it. Without a shell, only the destructor deletes the directory.
-void ScratchEngine::start_janitor() {
+void ScratchDirectory::start_janitor() {
     std::array<int, 2> ends{};
     if (::pipe2(ends.data(), O_CLOEXEC) != 0) return;
     const runtime::Fd input(ends[0]);
@@ -55,8 +66,7 @@ void ScratchEngine::start_janitor() {
     ::posix_spawn_file_actions_destroy(&actions);
 }
 
-ScratchEngine::~ScratchEngine() {
-    engine_.reset();
+ScratchDirectory::~ScratchDirectory() {
     std::error_code ignored;
     std::filesystem::remove_all(directory_, ignored);
     lifeline_ = {};

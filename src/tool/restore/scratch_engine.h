@@ -9,11 +9,29 @@
 
 namespace asterias::app {
 
+class ScratchDirectory {
+public:
+    // It lies in $TMPDIR if that is set, and otherwise in the first of /var/tmp and /tmp that can
+    // be written. Errors: InvalidArgument.
+    static Result<std::unique_ptr<ScratchDirectory>> make();
+    ScratchDirectory(const ScratchDirectory&) = delete;
+    ~ScratchDirectory();
+
+    const std::string& path() const { return directory_; }
+
+private:
+    ScratchDirectory() = default;
+    void start_janitor();
+
+    std::string directory_;
+    pid_t janitor_ = 0;  // a process that deletes the directory when `lifeline_` closes
+    runtime::Fd lifeline_;
+};
+
 class ScratchEngine {
 public:
-    // Errors: InvalidArgument (the directory cannot be made), and those of the engine.
+    // Errors: those of the directory and of the engine.
     static Result<std::unique_ptr<ScratchEngine>> make(const RestoreOptions& options);
-    ScratchEngine(const ScratchEngine&) = delete;
     ~ScratchEngine();
 
     // Its snapshots must end before this object.
@@ -21,11 +39,8 @@ public:
 
 private:
     ScratchEngine() = default;
-    void start_janitor();
 
-    std::string directory_;
-    pid_t janitor_ = 0;  // a process that deletes the directory when `lifeline_` closes
-    runtime::Fd lifeline_;
+    std::unique_ptr<ScratchDirectory> directory_;
     std::unique_ptr<port::Engine> engine_;
 };
 

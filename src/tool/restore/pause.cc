@@ -1,0 +1,140 @@
+#include "tool/restore/pause.h"
+
+#include <cstdio>
+
+#include <fmt/format.h>
+
+#include "client/console/version.h"
+#include "tool/restore/live_items.h"
+#include "tool/sql/revive.h"
+
+namespace asterias::app {
+namespace {
+
+// Returns null if the node lacks the route.
+Result<json::Value> ask_about_pause(BackupCluster& cluster, const char* method,
+                                    const std::string& query) {
+    const HttpAnswer answer = TRY(cluster.ask_http(method, "/v1/pause" + query));
+    if (answer.code == 404) return json::Value();
+    if (answer.code != 200) return fail(Errc::Conflict, error_in(answer));
+    return json::parse(Bytes::copy(answer.body));
+}
+
+// The rest of such a restore would expire while it is loaded.
+Result<> check_no_restore_runs(BackupCluster& cluster, const std::vector<LiveKeyspace>& all) {
+    for (const LiveKeyspace& live : all) {
+        if (!live.serves()) continue;
+        for (const LiveGroup& group : live.groups)
+            if (TRY(cluster.step(group, {catalogue::RestoreStep::What::Look, ""})))
+                return fail(Errc::Conflict,
+                            "the restore of keyspace " + live.settings.name +
+                                " is not finished. First repeat its command, or take it back with "
+                                "--cancel");
+    }
+    return {};
+}
+
+Result<Outlook> outlook_of(BackupCluster& cluster, const std::vector<LiveKeyspace>& all) {
+    Outlook outlook(cluster.link().now_ms());
+    const auto note = [&outlook](const kv::Item& item) {
+        outlook.note(item);
+        return outlook.needs_more();
+    };
+    for (const LiveKeyspace& live : all) {
+        outlook.begin(live.settings.name);
+        if (live.serves() && outlook.needs_more()) TRY(read_live(cluster, live, note));
+    }
+    return outlook;
+}
+
+}  // namespace
+
+Result<std::optional<catalogue::Pause>> pause_of(BackupCluster& cluster) {
+    const json::Value state = TRY(ask_about_pause(cluster, "GET", ""));
+    if (!state.boolean("paused")) return std::nullopt;
+    return catalogue::Pause{static_cast<int64_t>(state.number("clock_ms")), state.string("origin")};
+}
+
+Result<std::vector<std::string>> obstacles_to_pause(BackupCluster& cluster) {
+    const json::Value state = TRY(ask_about_pause(cluster, "GET", "?obstacles=1"));
+    std::vector<std::string> all;
+    if (!state.has("paused")) all.emplace_back("--paused needs nodes of version 0.4 or later");
+    for (const json::Value& one : state.array("obstacles"))
+        all.push_back(one.text.str());
+    return all;
+}
+
+Result<> begin_pause(RestoreJob& job) {
+    const archive::Manifest& manifest = job.source.manifest();
+    catalogue::Pause pause{static_cast<int64_t>(manifest.began_ms),
+                           job.is_whole() ? manifest.cluster : ""};
+    // A later time would let the data of an earlier restore expire.
+    if (job.earlier_pause && job.has_neighbours) {
+        pause.clock_ms = std::min(pause.clock_ms, job.earlier_pause->clock_ms);
+        if (!job.is_whole()) pause.origin = job.earlier_pause->origin;
+    }
+    const std::string query = fmt::format("?op=begin&clock_ms={}&origin={}", pause.clock_ms,
+                                          percent_encoded(pause.origin));
+    if (TRY(ask_about_pause(job.cluster, "POST", query)).boolean("paused")) return {};
+    return fail(Errc::Conflict, "the node has not confirmed the pause, so nothing was restored");
+}
+
+bool may_have_postgresql(const std::vector<archive::Keyspace>& all) {
+    const auto has = [&all](kv::Facet facet) {
+        return std::ranges::any_of(all, [facet](const archive::Keyspace& keyspace) {
+            return kv::facet_of(keyspace.name) == facet;
+        });
+    };
+    return has(kv::Facet::Names) && has(kv::Facet::Jobs) && has(kv::Facet::Files);
+}
+
+int start_postgresql(BackupCluster& cluster, const RestoreOptions& options, const Caller& caller,
+                     const std::string& origin, std::vector<std::string>& notes) {
+    // The login may have changed with the users.
+    const auto doors = RedisDoors::make(options.link.access, caller);
+    if (!doors) return doors.error();
+    const auto revival = sql::revive_restored(*doors, caller, origin == cluster.id());
+    if (!revival) {
+        caller.tell("everything but PostgreSQL is restored, so do not repeat this command");
+        return revival.error();
+    }
+    for (const std::string& note : revival->notes)
+        caller.tell(notes.emplace_back(note));
+    for (const std::string& server : revival->servers)
+        caller.tell(notes.emplace_back("the PostgreSQL server " + server +
+                                       " runs again, with its passwords and outboxes"));
+    return kDone;
+}
+
+Result<int> release_restore(const RestoreOptions& options, const Caller& caller) {
+    auto link = Link::open(options.link, caller);
+    if (!link) return link.error();
+    BackupCluster cluster(std::move(*link), options);
+    const auto all = TRY(cluster.keyspaces());
+    const auto pause = TRY(pause_of(cluster));
+    json::Object document;
+    document.add("was_paused", pause.has_value()).add("dry_run", options.dry_run);
+    const auto finish = [&](const char* text) {
+        std::puts(caller.json ? document.text().c_str() : text);
+        return kDone;
+    };
+    if (!pause) return finish("This cluster is not paused.");
+    TRY(check_no_restore_runs(cluster, all));
+    if (options.dry_run) {
+        const Outlook outlook = TRY(outlook_of(cluster, all));
+        outlook.tell(caller, "after the release");
+        outlook.add_to(document);
+        return finish("The cluster can be released. Nothing was changed.");
+    }
+    TRY(ask_about_pause(cluster, "POST", "?op=release"));
+    std::vector<std::string> notes;
+    std::vector<archive::Keyspace> present;
+    std::ranges::transform(all, std::back_inserter(present), &LiveKeyspace::settings);
+    if (!pause->origin.empty() && may_have_postgresql(present))
+        if (const int code = start_postgresql(cluster, options, caller, pause->origin, notes))
+            return code;
+    document.add("notes", json::Array::of(notes));
+    return finish("Released the cluster. Its work has started, and its data expires again.");
+}
+
+}  // namespace asterias::app
