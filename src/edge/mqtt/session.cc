@@ -16,7 +16,8 @@ constexpr Fault kHubFull{Reason::QuotaExceeded,
                          "this node has too many subscriptions (pubsub-names-bytes-max)"};
 constexpr Fault kIdInUse{
     Reason::QuotaExceeded,
-    "the client has not acknowledged a message whose packet id is needed again (mqtt-packet-id-timeout); connect again, and acknowledge every message"};
+    "the client has not acknowledged a message whose packet id is needed again "
+    "(mqtt-packet-id-timeout); connect again, and acknowledge every message"};
 constexpr size_t kAnswersMost = 64;
 constexpr size_t kDetoursMost = 64, kDetourBytesMost = 4096;
 

@@ -17,7 +17,7 @@ namespace asterias::ap {
 
 inline constexpr int64_t kFirstDeadlineMs = 2;  // earlier ones count as this
 
-// The version of a deadline that stands for none. A deletion writes it with the label 0, which loses
+// The version that stands for no deadline. A deletion writes it with the label 0, which loses
 // against every deadline. The next creation of the key raises the label, and keeps the dot.
 inline constexpr std::string_view kNoDeadline = "-";
 
