@@ -171,7 +171,7 @@ const Row kRows[] = {
     {"Redis port", "sentinel-masters", Kind::Text, 0, 0, "", kStart, "Names under which Sentinel clients ask for the master, separated by commas", AT(gateway.sentinel_masters), checked_master_names},
     {"Redis port", "sentinel-without-login", Kind::Flag, 0, 0, "", kStart, "Lets clients of the Sentinel port learn the addresses of the nodes without a password", AT(gateway.sentinel_without_login)},
     {"Redis port", "no-majority", Kind::Choice, 0, 0, "close|error", kStart, "What follows a Redis command that finds no leader with a majority: the node closes the connection, so that workers reconnect, or answers CLUSTERDOWN or UNKNOWN", AT(no_majority)},
-    {"Redis port", "command-timeout", Kind::Time, 10, kHour, "", kRunning, "Time after which an unanswered command is answered with an error", AT(gateway.command_timeout)},
+    {"Redis port", "command-timeout", Kind::Time, 10, kHour, "", kRunning, "Time without progress after which a command fails", AT(gateway.command_timeout)},
     {"Redis port", "script-timeout", Kind::Time, 10, kHour, "", kRunning, "Time after which a script that was sent to this node is aborted without any effect", AT(gateway.script_timeout)},
     {"Redis port", "busy-reply-threshold", Kind::Number, 0, kHour, "", kRunning, "Milliseconds after which SCRIPT KILL can end a script that runs on this node, and the commands behind the script are refused with -BUSY, or 0 for never", AT(gateway.scripts.busy_after_ms)},
     {"Redis port", "script-memory-max", Kind::Bytes, 16 * kMiB, 4 * kGiB, "", kRunning, "Memory above which a script that runs on this node is aborted without any effect", AT(gateway.scripts.script_memory_max)},

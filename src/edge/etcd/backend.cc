@@ -113,13 +113,14 @@ void Backend::start(kv::Command&& command, AnyDone&& done, Patience patience) {
     if (patience == Patience::Lasting) most += kLastingTime;
     if (waiting_.empty() && !gateway_.reply_budget.full())
         return send(std::move(command), std::move(done), bytes, most);
-    waiting_.push_back({std::move(command), std::move(done), bytes, gateway_.now() + most});
+    waiting_.push_back({std::move(command), std::move(done), bytes, gateway_.now(), most});
     send_waiting();
 }
 
 void Backend::send_waiting() {
     while (!waiting_.empty()) {
-        const Duration left = waiting_.front().deadline - gateway_.now();
+        const Instant since = std::max(waiting_.front().arrived, served_);
+        const Duration left = since + waiting_.front().timeout - gateway_.now();
         if (left > Duration() && gateway_.reply_budget.full()) {
             if (!room_timer_.running()) room_timer_.start(kRoomLook, [this] { send_waiting(); });
             return;
@@ -149,6 +150,8 @@ void Backend::send(kv::Command&& command, AnyDone&& done, size_t bytes, Duration
             Backend* backend = self.get();
             if (!backend) return owner.get()->reply_budget.answered(reply_bytes);
             if (is_of_store && outcome.evidence.leader) backend->evidence_ = outcome.evidence;
+            if (!backend->waiting_.empty() && outcome.evidence.leader)
+                backend->served_ = owner.get()->now();
             if (reply_bytes < kLargeReplyBytes)
                 return backend->hand_out(outcome.reply, reply_bytes, then);
             backend->large_.push_back({std::move(outcome.reply), std::move(then)});

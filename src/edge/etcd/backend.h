@@ -59,7 +59,8 @@ private:
         kv::Command command;
         AnyDone done;
         size_t bytes;
-        Instant deadline;
+        Instant arrived;
+        Duration timeout;
     };
 
     struct Arrived {
@@ -82,6 +83,7 @@ private:
     uint16_t port_ = 0;
     std::deque<Waiting> waiting_;  // for room in the budget of replies
     std::deque<Arrived> large_;    // replies that wait for a turn of their own
+    Instant served_;  // when a leader last answered; the timeouts in `waiting_` start there
     etcd::Directory directory_;
     execute::Evidence evidence_;
     int64_t revision_ = 1;

@@ -131,6 +131,9 @@ bool Connection::may_begin(const Bytes& request) {
          exchanges_.size() >= kOverlapMax || running_bytes_ >= kOverlapBytes ||
          kafka::Reader(request).i16() != std::to_underlying(ApiKey::Produce)))
         return false;
+    // A leader refuses batches when its queue is full, and the producers would then reorder them.
+    if (running_bytes_ > kSmallBytes && parts_.gateway.command_budget.bytes() > 2 * kOverlapBytes)
+        return false;
     if (!exchanges_.empty() && was_admitted() && parts_.gateway.shares.is_used_up(*line_->user))
         return false;
     const size_t unread_max = parts_.response_bytes > kBuffersBytesMax

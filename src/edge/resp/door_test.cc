@@ -145,6 +145,21 @@ TEST(RespDoor, QuitAndProtocolErrorsCloseBehindTheRepliesOwed) {
     }
 }
 
+TEST(RespDoor, APipelineOfLargeValuesWaitsBeforeItFillsTheQueueOfALeader) {
+    Bench b;
+    auto &loader = b.connect(), &other = b.connect();
+    for (int i = 0; i < 18; ++i)
+        b.send(loader,
+               "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1048576\r\n" + std::string(1 << 20, 'x') + "\r\n");
+    b.world.run_for(seconds(3));
+    ASSERT_EQ(b.strategy->asked.size(), 16u);
+    b.say(other, "GET a\r\nGET b\r\n");
+    EXPECT_EQ(b.strategy->asked.size(), 18u);
+    b.answer(0, kv::Reply::ok());
+    b.world.run_for(seconds(1));
+    EXPECT_EQ(b.strategy->asked.size(), 19u);
+}
+
 TEST(RespDoor, WhoClosesLeavesItsUnansweredCommandsOnTheBill) {
     Bench b({.inflight_bytes_max = 1000});
     auto& gone = b.connect();

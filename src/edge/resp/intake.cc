@@ -3,12 +3,13 @@
 #include <algorithm>
 
 #include "edge/resp/client.h"
+#include "edge/resp/limits.def"
 
 namespace asterias::edge_resp {
 
 namespace {
 
-constexpr size_t kManyUnderWay = 100;  // of a connection
+constexpr size_t kManyUnderWay = 100, kManyBytesUnderWay = 256 * 1024;  // of a connection
 constexpr size_t kReadWhileWaiting = 16 * 1024;
 
 }  // namespace
@@ -29,6 +30,9 @@ bool Intake::full() {
     if (client_.replies.size() >= gateway_.options.pipeline_max) return true;
     // Its own replies call regulate() again.
     if (client_.replies.size() >= kManyUnderWay && gateway_.strategy.crowded()) return true;
+    if (client_.replies.sent_bytes() > kManyBytesUnderWay &&
+        gateway_.command_budget.bytes() > kPipelinesBytesMax)
+        return true;
     if (!client_.replies.empty() && gateway_.shares.is_used_up(client_.user)) return true;
     if (!gateway_.reply_budget.full()) return false;
     if (!std::exchange(waits_for_room_, true)) gateway_.reply_budget.call_when_room(client_);

@@ -101,9 +101,12 @@ void Replies::send(kv::Command&& command, Show show, size_t held,
     slot.show = show;
     slot.pending = std::move(pending);
     if (client_.tracker) client_.tracker->note_reads(command);
+    const size_t before = gateway_.command_budget.bytes();
     // WATCH and a cache hear of later changes only, so a stale value would go unnoticed.
     client_.execute(static_cast<uint32_t>(next_ - 1), std::move(command),
                     held + slot.noted.note_bytes, !client_.tracker && !client_.watches());
+    sent_bytes_ += slot.sent_bytes =
+        static_cast<uint32_t>(gateway_.command_budget.bytes() - before);
 }
 
 void Replies::begin(std::unique_ptr<edge::Steps> steps, Show show) {
@@ -117,6 +120,7 @@ void Replies::begin(std::unique_ptr<edge::Steps> steps, Show show) {
 void Replies::complete(uint32_t tag, kv::Reply&& reply, const execute::Listing* listing) {
     const uint64_t slot = first_ + (tag - static_cast<uint32_t>(first_));
     Slot& s = at(slot);
+    sent_bytes_ -= std::exchange(s.sent_bytes, 0);
     reply_bytes_ = std::max(reply.content_bytes(), reply_bytes_ - reply_bytes_ / 8);
     if (s.pending) {
         const Pending::Next next = s.pending->take(reply, listing);

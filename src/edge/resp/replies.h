@@ -46,6 +46,7 @@ struct Slot {
     bool silent = false;  // CLIENT REPLY
     Show show = Show::AsIs;
     resp::ProtocolVersion version = resp::ProtocolVersion::Resp2;  // when it was asked
+    uint32_t sent_bytes = 0;  // of its command, until the store answers
     kv::Reply reply;
     Bytes raw;  // already in RESP; used when not empty
     std::unique_ptr<Pending> pending;
@@ -112,6 +113,8 @@ public:
     void release(size_t bytes) { held_bytes_ -= bytes; }
     // With the replies under way, each of which counts as the largest of the latest ones.
     size_t expected_bytes() const { return held_bytes_ + size() * reply_bytes_; }
+    // The size of the commands that the store has not answered.
+    size_t sent_bytes() const { return sent_bytes_; }
 
 private:
     bool keeps_now() const;
@@ -123,7 +126,7 @@ private:
     Client& client_;
     port::PooledDeque<Slot> slots_;
     uint64_t first_ = 0, next_ = 0;
-    size_t held_bytes_ = 0;
+    size_t held_bytes_ = 0, sent_bytes_ = 0;
     size_t reply_bytes_;  // fades with each smaller reply
     Chain nowhere_;       // for silent replies
 };

@@ -147,6 +147,10 @@ void TopicRoutes::on_found(execute::StreamId stream, size_t served,
                            const std::vector<std::string>& names,
                            const Result<std::vector<TopicPtr>>& found) {
     std::deque<Held>& queue = held_.at(stream);
+    // The lookup may have waited behind earlier commands of the connection.
+    if (found)
+        for (Held& held : queue)
+            held.arrived = gateway_.now();
     for (; served > 0; --served, queue.pop_front()) {
         Held& held = queue.front();
         if (!found && !held.parts.empty()) {

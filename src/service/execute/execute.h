@@ -92,7 +92,7 @@ using StreamId = TaggedId<struct StreamIdTag>;
 struct Request {
     kv::Command command;
     Demand demand{};
-    // Above 0. The completion is called at most a tick later, unless a script still runs.
+    // Above 0. The completion is called after this time without progress (patience.h).
     Duration remaining = seconds(5);
     StreamId stream;
 };

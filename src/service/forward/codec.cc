@@ -182,17 +182,20 @@ void write_answered(wire::Writer& out, const Answered& a) {
     out.varint(a.ticket).varint(a.epoch).u8(static_cast<uint8_t>(a.answer.kind));
     out.varint(a.answer.leader.value).varint(a.answer.term.value).varint(a.answer.index.value);
     if (a.answer.kind == Answer::Kind::Done) kv::encode(out, a.answer.reply);
+    if (a.answer.kind == Answer::Kind::Advanced) out.varint(a.answer.age_ms);
     if (a.epoch == kNearEpoch) out.varint(a.answer.age_ms).varint(a.answer.lag);
 }
 Answered read_answered(wire::Reader& in) {
     Answered a{in.varint(), in.varint(), {}};
     const uint8_t kind = in.u8();
-    if (kind == 0 || kind > static_cast<uint8_t>(Answer::Kind::Running)) in.set_failed();
+    if (kind == 0 || kind > static_cast<uint8_t>(Answer::Kind::Advanced)) in.set_failed();
     a.answer.kind = static_cast<Answer::Kind>(kind);
     a.answer.leader = NodeId(in.varint());
     a.answer.term = Term(in.varint());
     a.answer.index = LogIndex(in.varint());
     if (a.answer.kind == Answer::Kind::Done) a.answer.reply = kv::decode_reply(in);
+    if (a.answer.kind == Answer::Kind::Advanced)
+        a.answer.age_ms = static_cast<uint32_t>(in.varint());
     if (a.epoch != kNearEpoch) return a;
     a.answer.age_ms = static_cast<uint32_t>(in.varint());
     a.answer.lag = static_cast<uint32_t>(in.varint());

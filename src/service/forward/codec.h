@@ -72,13 +72,14 @@ struct Answer {
         // The next two are sent from Level::Packs on.
         BehindScript = 8,  // as Refused, because a long script holds the group
         Running = 9,       // no answer yet: a script runs, which is the command or lies before it
+        Advanced = 10,     // no answer yet: a command ahead was served; from Level::Histories on
     };
     Kind kind = Kind::Refused;
     NodeId leader;
     Term term;
     LogIndex index;
     kv::Reply reply;
-    uint32_t age_ms = 0, lag = 0;  // of a bounded read
+    uint32_t age_ms = 0, lag = 0;  // of a bounded read; with Advanced, the age of that progress
 };
 struct Answered {
     uint64_t ticket = 0;

@@ -124,15 +124,16 @@ TEST(Codec, ForwardedCommandsRoundTripAndEveryTruncationIsRefused) {
 }
 
 TEST(Codec, AnswersRoundTripAndEveryTruncationIsRefused) {
-    for (auto kind : {Answer::Kind::Done, Answer::Kind::NotLeader, Answer::Kind::Lost,
-                      Answer::Kind::Refused, Answer::Kind::Busy, Answer::Kind::Full,
-                      Answer::Kind::Short, Answer::Kind::BehindScript, Answer::Kind::Running}) {
+    for (auto kind :
+         {Answer::Kind::Done, Answer::Kind::NotLeader, Answer::Kind::Lost, Answer::Kind::Refused,
+          Answer::Kind::Busy, Answer::Kind::Full, Answer::Kind::Short, Answer::Kind::BehindScript,
+          Answer::Kind::Running, Answer::Kind::Advanced}) {
         wire::Writer out;
         const bool done = kind == Answer::Kind::Done;
         write_answered(out, {3,
                              4,
                              {kind, NodeId(5), Term(6), LogIndex(7),
-                              done ? kv::Reply::number(-8) : kv::Reply::nil()}});
+                              done ? kv::Reply::number(-8) : kv::Reply::nil(), 9}});
         const Bytes whole = out.take();
         wire::Reader in(whole);
         const auto a = read_answered(in);
@@ -140,6 +141,7 @@ TEST(Codec, AnswersRoundTripAndEveryTruncationIsRefused) {
         EXPECT_EQ(a.ticket, 3u);
         EXPECT_EQ(a.epoch, 4u);
         EXPECT_EQ(a.answer.kind, kind);
+        EXPECT_EQ(a.answer.age_ms, kind == Answer::Kind::Advanced ? 9u : 0u);
         EXPECT_EQ(a.answer.leader, NodeId(5));
         EXPECT_EQ(a.answer.reply, done ? kv::Reply::number(-8) : kv::Reply::nil());
         for (size_t n = 0; n < whole.size(); ++n) {
@@ -149,7 +151,7 @@ TEST(Codec, AnswersRoundTripAndEveryTruncationIsRefused) {
         }
     }
     wire::Writer unknown;
-    unknown.varint(1).varint(1).u8(10).varint(0).varint(0).varint(0);
+    unknown.varint(1).varint(1).u8(11).varint(0).varint(0).varint(0);
     wire::Reader in(unknown.take());
     read_answered(in);
     EXPECT_FALSE(in.ok());

@@ -85,7 +85,7 @@ public:
     explicit WatchedEngine(std::unique_ptr<port::Engine> engine) : engine_(std::move(engine)) {}
     size_t looks = 0;  // into memory
     size_t view_scans = 0;
-    Duration view_scan_takes{};
+    Duration view_scan_takes{}, visit_takes{};
     size_t writes = 0, most_operations = 0;  // most: of one write
     size_t reads = 0, under_way = 0, most_under_way = 0;
     size_t scanned = 0;  // bytes
@@ -136,7 +136,8 @@ public:
     }
     port::Task<> visit(port::Shard& shard, std::shared_ptr<port::EngineSnapshot> view,
                        Work work) override {
-        return engine_->visit(shard, std::move(view), std::move(work));
+        if (visit_takes > Duration()) co_await port::sleep(shard, visit_takes);
+        co_await engine_->visit(shard, std::move(view), std::move(work));
     }
     Result<std::unique_ptr<port::Staging>> stage(std::vector<port::Span> spans) override {
         return engine_->stage(std::move(spans));
@@ -177,7 +178,8 @@ public:
     std::set<NodeId> without;    // who has no log, and takes none
     std::vector<Sent> sent;      // everything, in order
     std::set<uint64_t> full_links;
-    std::vector<Heard> answers;  // in order
+    std::vector<Heard> answers;   // in order
+    std::vector<Heard> advances;  // the reports of progress, which are no answers
     NodeId leader;
     bool removed = false;
     std::vector<SnapshotMessage> snapshots;  // sent, in order
@@ -396,7 +398,8 @@ private:
         to_play_.push_back(message);
     }
     void answer(GroupId, const Origin& origin, Answer answer) override {
-        answers.push_back({origin, std::move(answer)});
+        auto& heard = answer.kind == Answer::Kind::Advanced ? advances : answers;
+        heard.push_back({origin, std::move(answer)});
     }
     bool send_snapshot(NodeId, const SnapshotMessage& message) override {
         snapshots.push_back(message);

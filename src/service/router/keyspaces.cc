@@ -10,6 +10,9 @@
 namespace asterias::router {
 namespace {
 
+// A group whose oldest command has waited this long has a backlog.
+constexpr Duration kBacklogFrom = milliseconds(100);
+
 // On a line of text: a key is any bytes, and as many as it likes.
 std::string shown(const Bytes& key) {
     constexpr size_t kShown = 40;
@@ -167,10 +170,17 @@ void Router::park(uint64_t serial, Parked what) {
     ask_for_keyspace(what.command);
     const execute::StreamId stream = what.stream;
     Held& held = held_[stream];
-    what.deadline -= held.served;
+    what.since = shard_.clock().now();
     held.parked.emplace(serial, std::move(what));
     ++parked_;
     look_again(stream);
+}
+
+Router::Parked Router::unpark(Held& held, uint64_t serial) {
+    Parked what = std::move(held.parked.extract(serial).mapped());
+    what.deadline = held.deadline_of(what);
+    --parked_;
+    return what;
 }
 
 void Router::mark_resolved(Flight& f) {
@@ -184,6 +194,7 @@ void Router::mark_resolved(Flight& f) {
 void Router::park_moved(Group& g, size_t index, bool for_good) {
     moved_.add();
     Flight& f = g.flights[index];
+    f.note_progress(g.served);
     mark_resolved(f);
     park(f.serial, {f.deadline, f.stream, std::move(f.command), std::move(f.done),
                     std::move(f.demand), g.id, f.generation, for_good});
@@ -208,6 +219,24 @@ void Router::find_strays() {
             f.stray = wanted.waits || wanted.crosses || wanted.to->group != g->id;
             if (f.stray) ++held_[f.stream].strays;
         }
+}
+
+// The steps of a transaction keep their deadline, so they must not queue behind slow commands of
+// their own connection. Returns true if the connection is now held until those are answered.
+bool Router::holds_behind_backlog(execute::StreamId stream, uint64_t serial) {
+    const Instant now = shard_.clock().now();
+    const bool has_scripts = followed_.contains(stream.value);
+    size_t earlier = 0;
+    for (Group* g : busy_) {
+        if (g->flights.empty() || (!has_scripts && now - g->flights.front().begun < kBacklogFrom) ||
+            !known_leader_of(g->id))
+            continue;
+        for (Flight& f : g->flights)
+            if (f.stream == stream && f.serial < serial && !f.resolved && !f.internal)
+                earlier += !std::exchange(f.stray, true);
+    }
+    if (earlier > 0) held_[stream].strays += earlier;
+    return earlier > 0;
 }
 
 void Router::set_catalogue(Catalogue catalogue,
@@ -248,14 +277,19 @@ void Router::settle(execute::StreamId stream) {
         const Parked& next = held.parked.begin()->second;
         const Wanted wanted = look_at(next.command);
         if (must_wait(wanted, next) || (held.near_reads > 0 && !freshness_of(next, wanted))) return;
-        auto node = held.parked.extract(held.parked.begin());
-        --parked_;
-        node.mapped().deadline += held.served;
-        release(node.key(), std::move(node.mapped()), wanted);
+        const uint64_t serial = held.parked.begin()->first;
+        Parked what = unpark(held, serial);
+        if (what.deadline > shard_.clock().now())
+            release(serial, std::move(what), wanted);
+        else
+            fail_later(std::move(what.done),
+                       what.command.has_facet() ? execute::kClusterDown : execute::kOverdue);
     }
 }
 
 void Router::release(uint64_t serial, Parked&& what, const Wanted& wanted) {
+    if (wanted.crosses && holds_behind_backlog(what.stream, serial))
+        return park(serial, std::move(what));
     if (!followed_.empty()) note_follower(what.stream, serial);
     if (what.has_left_group && crossings_) return cross(serial, std::move(what));
     if (wanted.has_ap && (wanted.crosses || !rings_))
@@ -296,7 +330,7 @@ void Router::cross(uint64_t serial, Parked what) {
                  what = std::move(what)](execute::Outcome outcome) mutable {
         Held& held = held_.at(what.stream);
         held.is_crossing = false;
-        if (outcome.evidence.leader) held.served += shard_.clock().now() - begun;
+        if (outcome.evidence.leader) held.served = shard_.clock().now();
         look_again(what.stream);
         if (execute::says_moved(outcome.reply)) {
             moved_.add();
@@ -310,22 +344,22 @@ void Router::cross(uint64_t serial, Parked what) {
     crossings_->run(std::move(request), catalogue_, std::move(done));
 }
 
-// What waits behind a transaction of its connection is not stranded: that one is being answered.
+// A command that holds its connection has a deadline of its own. Those behind it expire only after
+// it, because its answer would start their timeouts again. Behind a transaction none is stranded.
 void Router::expire_parked(Instant now) {
     stranded_ = 0;
     for (auto& [stream, held] : held_) {
-        const std::string_view why = held.is_crossing ? execute::kOverdue : execute::kOnTheirWay;
-        for (auto it = held.parked.begin(); it != held.parked.end();) {
+        if (!held.parked.empty()) ask_for_keyspace(held.parked.begin()->second.command);
+        if (held.is_crossing) continue;
+        for (auto it = held.parked.begin(); held.strays == 0 && it != held.parked.end();) {
             const auto here = it++;
-            if (here == held.parked.begin()) ask_for_keyspace(here->second.command);
-            if (here->second.deadline + held.served > now) continue;
-            const bool is_of_facet = here->second.command.has_facet();
-            fail_later(std::move(held.parked.extract(here).mapped().done),
-                       is_of_facet ? execute::kClusterDown : why);
-            --parked_;
+            if (held.deadline_of(here->second) > now) continue;
+            Parked what = unpark(held, here->first);
+            fail_later(std::move(what.done),
+                       what.command.has_facet() ? execute::kClusterDown : execute::kOnTheirWay);
             look_again(stream);
         }
-        if (!held.is_crossing) stranded_ += held.parked.size();
+        stranded_ += held.parked.size();
     }
 }
 

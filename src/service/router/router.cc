@@ -9,6 +9,7 @@
 #include "core/catalogue/ring_load.h"
 #include "core/store/items.h"
 #include "facet/script/call.h"
+#include "service/execute/patience.h"
 
 namespace asterias::router {
 
@@ -54,6 +55,12 @@ Router::Router(port::Shard& shard, NodeId self, Catalogue catalogue,
 }
 
 Router::~Router() = default;
+
+// Progress after the deadline comes too late, because send_waiting() may have left the flight out.
+void Router::Flight::note_progress(Instant at) {
+    if (at < deadline && at + timeout > deadline && !internal && execute::is_patient(command))
+        deadline = at + timeout;
+}
 
 void Router::wake() {
     if (std::exchange(awake_, true)) return;
@@ -142,6 +149,7 @@ void Router::take_off(Group& g, Flight& f, uint64_t serial, bool internal) {
     f.write = f.command.is_write() || !f.command.request.client.empty();
     if (f.write) f.sequence = g.next_sequence++;
     f.internal = internal;
+    f.timeout = f.deadline - f.begun;
     if (f.write && writing_) ++(*writing_)[f.stream.value];
     f.serial = serial;
     f.generation = catalogue_->generation;
@@ -190,7 +198,8 @@ void Router::send_waiting(Group& g) {
     batch_.clear();
     size_t end = g.unsent;
     for (; end < g.flights.size() && !(g.guessed && !batch_.empty()); ++end) {
-        const Flight& f = g.flights[end];
+        Flight& f = g.flights[end];
+        if (g.served > f.begun) f.note_progress(g.served);
         if (f.resolved || f.deadline <= now) continue;
         const auto left = std::chrono::duration_cast<milliseconds>(f.deadline - now).count();
         batch_.push_back({g.first_ticket + end, f.sequence, static_cast<uint32_t>(left) + 1,
@@ -288,6 +297,8 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered&& answered)
             if (!f.write && answered.epoch != f.epoch) return;
             if (!f.write && index >= g.unsent) return;
             g.hops = 0;
+            if (index == 0 && from == g.target) g.served = g.heard;
+            if (f.stray) held_.at(f.stream).served = shard_.clock().now();
             if (answered.epoch == g.epoch) accepted(g);
             if (!f.internal && execute::says_moved(a.reply)) {
                 park_moved(g, index, a.reply.text.view() == execute::kMovedForGood);
@@ -314,6 +325,10 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered&& answered)
             if (kv::uses_scripts(f.command))
                 f.deadline = std::max(f.deadline, shard_.clock().now() + kv::kAfterScriptMost);
             return;
+        case Answer::Kind::Advanced:
+            if (answered.epoch == g.epoch) accepted(g);
+            if (f.deadline <= shard_.clock().now()) return;
+            return f.note_progress(shard_.clock().now() - milliseconds(a.age_ms));
         case Answer::Kind::NotLeader:
             if (answered.epoch == f.epoch) f.refused = true;
             break;
@@ -326,13 +341,13 @@ void Router::on_answer(GroupId group, NodeId from, replica::Answered&& answered)
     send_again(g, a.leader == from ? NodeId{} : a.leader);
 }
 
-// The answer Refused has no reason. The deadline at the leader is never earlier than the one here.
+// The answer Refused has no reason. No command expires at the leader before its first deadline.
 std::string_view Router::why_refused(const Flight& f, Answer::Kind kind) const {
     if (kind == Answer::Kind::Busy) return execute::kBusyLeader;
     if (kind == Answer::Kind::Full) return execute::kDiskFull;
     if (kind == Answer::Kind::BehindScript) return execute::kBusyScript;
     if (kind == Answer::Kind::Short) return execute::kCopyMissing;
-    if (f.deadline <= shard_.clock().now()) return execute::kOverdue;
+    if (f.begun + f.timeout <= shard_.clock().now()) return execute::kOverdue;
     return f.unheard ? execute::kSilentLeader : execute::kTryAgain;
 }
 
@@ -403,7 +418,9 @@ void Router::tick() {
             Flight& f = g.flights[i];
             // What came later waits, too; but not all of it may be let go to a leader that pauses.
             stranded_ += strands && !f.resolved && now - f.begun > options_.stranded_after;
-            if (f.resolved || f.deadline > now) continue;
+            if (f.resolved) continue;
+            f.note_progress(g.served);
+            if (f.deadline > now) continue;
             const bool unknown = f.write && f.maybe_done();
             (unknown ? unknown_ : unavailable_).add();
             if (unknown) g.given_up = std::max(g.given_up, f.sequence);

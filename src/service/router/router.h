@@ -18,10 +18,13 @@
 // their keyspace; (R7) a bounded read goes to a near copy only while its connection has no
 // unanswered write, and the connection's other commands wait for its answer; (R8) a script that
 // leaves its group runs over several groups only if no later command of its connection was sent,
-// and is else answered TRYAGAIN. So a connection is also held behind a script that may leave.
+// and is else answered TRYAGAIN. So a connection is also held behind a script that may leave;
+// (R9) a timeout starts again when a command ahead is served: the oldest of its group, one that
+// holds its connection, or one that the leader reports (service/execute/patience.h).
 // Threading: one shard.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <unordered_map>
@@ -130,11 +133,13 @@ private:
         bool told = false;  // a read that was answered with what is stored
         bool internal = false;
         Script script = Script::None;
-        bool stray = false;                               // its keys belong to another group now
-        uint64_t serial = 0;                              // of execute()
-        uint64_t generation = 0;                          // of the catalogue that it was sent by
+        bool stray = false;       // its connection is held until it is answered
+        uint64_t serial = 0;      // of execute()
+        uint64_t generation = 0;  // of the catalogue that it was sent by
         std::shared_ptr<const execute::Listing> listing;  // of that catalogue, if it is on all keys
         execute::Demand demand;
+        Duration timeout{};  // the time that it had when it began
+        void note_progress(Instant at);
         bool maybe_done() const { return doubtful || (epoch && !refused); }
     };
     struct Group {
@@ -147,6 +152,7 @@ private:
         Instant retry_at;
         size_t next_member = 0;
         Instant heard;    // from target, or when this epoch's first command left
+        Instant served;   // when the oldest flight was last answered with a reply
         NodeId silent;    // not to be asked next
         size_t hops = 0;  // hints followed since the last pause or answer
         uint64_t epoch = 1;
@@ -174,14 +180,16 @@ private:
         bool for_good = false;        // that group will never take it
         bool has_left_group = false;  // a script, for a coordinator
         bool runs_alone = false;      // a script whose batch has failed
+        Instant since{};              // when it was parked
     };
     struct Held {                           // a connection (R5)
         std::map<uint64_t, Parked> parked;  // by serial
         size_t strays = 0, near_reads = 0;
         bool is_crossing = false;  // or a script is under way that may cross
-        // The time of its commands over several groups that were answered. It does not count for
-        // those that wait behind them, so the deadlines in `parked` are stored less this.
-        Duration served{};
+        Instant served;            // when a command that held it was last answered with a reply
+        Instant deadline_of(const Parked& what) const {
+            return what.deadline + std::max(served - what.since, Duration());
+        }
     };
     struct Followed {  // a connection with such scripts under way
         size_t scripts = 0;
@@ -207,6 +215,8 @@ private:
     void mark_resolved(Flight& flight);
     void leave(Group& group);
     void find_strays();
+    bool holds_behind_backlog(execute::StreamId stream, uint64_t serial);
+    Parked unpark(Held& held, uint64_t serial);
     void look_again(execute::StreamId stream);
     void settle(execute::StreamId stream);
     void release(uint64_t serial, Parked&& what, const Wanted& wanted);

@@ -858,5 +858,78 @@ TEST(Router, ACompletionMayExecuteTheNextCommand) {
     EXPECT_LE(more, 0) << "each expires and makes the next";
 }
 
+// ------------------------------------------------------------------------------- progress
+
+TEST(Router, R9TheTimeoutCountsFromTheLastReplyAhead) {
+    Bench b;
+    for (int i = 0; i < 12; ++i)
+        b.write(i, 1 + i % 2);
+    for (int i = 0; i < 10; ++i) {
+        b.run_for(seconds(1));
+        b.answer(b.sent[0], i, Kind::Done);
+        EXPECT_EQ(b.outcomes.at(i).reply, kv::Reply::ok());
+    }
+    b.run_for(milliseconds(4900));
+    EXPECT_FALSE(b.done(10));
+    b.run_for(milliseconds(200));
+    EXPECT_EQ(b.text(10), execute::kUnknown);
+    EXPECT_EQ(b.text(11), execute::kUnknown) << "a failure ahead is no progress";
+}
+
+TEST(Router, R9OnlyTheLeadersReportHelpsACommandThatIsOvertaken) {
+    Bench b;
+    b.write(100);
+    b.write(101, 2);
+    b.submit(102, {.op = kv::Op::Count, .number = 1}, seconds(5), 3);
+    for (int i = 0; i < 8; ++i) {
+        b.write(i, 4);
+        b.run_for(seconds(1));
+        b.answer(b.sent.back(), b.sent.back().commands.size() - 1, Kind::Done);
+        b.answer(b.sent[0], 1, Kind::Advanced);
+        b.answer(b.sent[0], 2, Kind::Advanced);
+    }
+    EXPECT_EQ(b.text(100), execute::kUnknown);
+    EXPECT_FALSE(b.done(101));
+    EXPECT_EQ(b.text(102), execute::kTooSlow) << "INFO does without its counts";
+}
+
+TEST(Router, R9ATransactionBehindItsConnectionsBacklogHasItsWholeTimeout) {
+    struct Coordinator final : Crossings {
+        void run(execute::Request request, std::shared_ptr<const Catalogue>,
+                 execute::Completion) override {
+            timeouts.push_back(request.remaining);
+        }
+        std::vector<Duration> timeouts;
+    } coordinator;
+    Bench b;
+    Catalogue routes = b.router->catalogue();
+    ++routes.generation;
+    routes.has_transactions = true;
+    b.router->set_catalogue(routes, {{kGroup, {kA}}, {GroupId(3), {kA}}});
+    b.router->set_crossings(coordinator);
+    for (int i = 0; i < 8; ++i)
+        b.write(i);
+    b.run_for(milliseconds(200));
+    b.submit(8, {.op = kv::Op::Del, .keys = {Bytes::literal("q:a"), Bytes::literal("k")}},
+             seconds(5));
+    for (int i = 0; i < 8; ++i) {
+        b.run_for(seconds(1));
+        EXPECT_TRUE(coordinator.timeouts.empty());
+        b.answer(b.sent[0], i, Kind::Done);
+    }
+    b.turn();
+    ASSERT_EQ(coordinator.timeouts.size(), 1u);
+    EXPECT_GT(coordinator.timeouts[0], milliseconds(4900));
+}
+
+TEST(Router, R9AReplyAheadDoesNotReviveAnExpiredCommand) {
+    Bench b;
+    b.write(1);
+    b.command(2, kv::Op::Set, "k", 1, milliseconds(1005));
+    b.shard.timers().after(milliseconds(1010), [&b] { b.answer(b.sent[0], 0, Kind::Done); });
+    b.run_for(milliseconds(1100));
+    EXPECT_EQ(b.text(2), execute::kUnknown);
+}
+
 }  // namespace
 }  // namespace asterias::router

@@ -49,7 +49,7 @@ void Router::note_follower(execute::StreamId stream, uint64_t serial) {
 // Returns true if the script has left its group. Its flight is resolved then.
 bool Router::follow_script(Flight& f, const kv::Reply& reply) {
     const bool has_left = kv::leaves_group(reply);
-    if (f.script == Script::Alone) held_.at(f.stream).served += shard_.clock().now() - f.begun;
+    if (f.script == Script::Alone) held_.at(f.stream).served = shard_.clock().now();
     if (has_left || (f.script == Script::Alone && reply.kind != kv::Reply::Kind::Error))
         habits_.note(f.command, has_left);
     if (!has_left) return false;
@@ -61,6 +61,7 @@ bool Router::follow_script(Flight& f, const kv::Reply& reply) {
         fail_later(std::move(f.done), kScriptOvertaken);
         return true;
     }
+    f.note_progress(shard_.clock().now());
     Parked what{f.deadline, f.stream, std::move(f.command), std::move(f.done), std::move(f.demand)};
     what.has_left_group = true;
     park(f.serial, std::move(what));
@@ -92,10 +93,8 @@ bool Router::cross_together(uint64_t serial, Parked& first) {
     scripts.emplace(serial, std::move(first));
     while (!held.parked.empty() && scripts.size() < kScriptsTogether && keys < kKeysTogether &&
            may_join(held.parked.begin()->second)) {
-        Parked& next = scripts.insert(held.parked.extract(held.parked.begin())).position->second;
-        --parked_;
-        next.deadline += held.served;
-        keys += next.command.keys.size();
+        const uint64_t next = held.parked.begin()->first;
+        keys += scripts.emplace(next, unpark(held, next)).first->second.command.keys.size();
     }
     for (auto& [own_serial, what] : scripts) {
         request.command.batch.push_back(what.command);
@@ -123,7 +122,7 @@ void Router::end_together(std::map<uint64_t, Parked> scripts, Instant begun,
     const bool is_final =
         error == execute::kUnknown || error == execute::kUnknownResult || error == kv::kKilled;
     const Duration served = outcome.evidence.leader ? taken : Duration();
-    held.served += served;
+    if (outcome.evidence.leader) held.served = shard_.clock().now();
     outcome.evidence.group = {};
     for (size_t i = 0; auto& [serial, what] : scripts) {
         if (!is_done && !is_final) {

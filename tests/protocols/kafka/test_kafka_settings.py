@@ -1,4 +1,5 @@
 """The settings of topics and brokers, requests that name many topics, and old record formats."""
+import os
 import time
 
 import pytest
@@ -180,6 +181,16 @@ def test_batches_that_grow_by_recompression_are_all_stored_in_order(wire):
     request.topics[0][1].extend(request.topics[0][1] * 15)
     answers = wire.ask(request).topics[0][1]
     assert [tuple(answer[1:3]) for answer in answers] == [(0, offset) for offset in range(16)]
+
+
+def test_a_batch_does_not_time_out_while_those_before_it_are_recompressed(wire):
+    topic = wire.create(settings={"compression.type": "gzip", "compression.gzip.level": "9"})
+    # Few letters are slow to compress. With the zeros, no two batches fit into one command.
+    slow = batch(os.urandom(100_000).translate(b"ACGT" * 64) + bytes(450_000))
+    request = produce_request(topic, slow, timeout=2000)
+    request.topics[0][1].extend(request.topics[0][1] * 39)
+    answers = wire.ask(request).topics[0][1]
+    assert [tuple(answer[1:3]) for answer in answers] == [(0, offset) for offset in range(40)]
 
 
 def test_no_partition_needs_an_election(wire):

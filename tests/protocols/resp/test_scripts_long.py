@@ -25,9 +25,26 @@ def test_a_script_outlasts_the_patience_of_its_gateway(nodes):
         reader.send(encode("EVAL_RO", wait + "return 'read'", 1, "app:n"))
         poll(lambda: nodes[0].metric(RUNS) > before, 30, "the start of the script")
         writer.send(encode("EVAL", wait + "return redis.call('incr', KEYS[1])", 1, "app:n"))
-        replies = [reader.reply(), writer.reply()]
+        writer.send(encode("INCR", "app:n"))
+        replies = [reader.reply(), writer.reply(), writer.reply()]
         nodes[1].call("CONFIG", "SET", "command-timeout", "60s")
-    assert replies == [b"read", 1]
+    assert replies == [b"read", 1, 2]
+
+
+def test_a_pipeline_with_more_work_than_the_timeout_fails_no_client(nodes):
+    work = "while os.clock() < 0.05 do end return redis.call('incr', KEYS[1])"
+    for node in nodes:
+        node.call("CONFIG", "SET", "command-timeout", "2s")
+    try:
+        with nodes[1].resp_client(60) as batch:
+            across = encode("MSET", "app:last", 1, "last", 1)
+            batch.send(encode("EVAL", work, 1, "app:done") * 70 + across)
+            assert [batch.reply() for _ in range(20)] == list(range(1, 21))
+            assert nodes[0].call("INCR", "app:bystander") == 1
+            assert [batch.reply() for _ in range(51)] == [*range(21, 71), "OK"]
+    finally:
+        for node in nodes:
+            node.call("CONFIG", "SET", "command-timeout", "60s")
 
 
 def test_a_busy_script_is_killed_through_another_node_and_leaves_nothing(nodes):

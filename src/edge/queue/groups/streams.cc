@@ -22,9 +22,8 @@ bool Streams::wants(const execute::Request& request) const {
 
 void Streams::execute(execute::Request request, execute::Completion done) {
     const Id id = request.stream;
-    const Instant deadline = gateway_.now() + request.remaining;
     const auto [at, is_new] = streams_.try_emplace(id);
-    at->second.held.push_back({std::move(request), std::move(done), deadline});
+    at->second.held.push_back({std::move(request), std::move(done), gateway_.now()});
     if (!is_new) return;
     ++gateway_.held_streams;
     gateway_.shard.post([self = anchor_.weak(), id] {
@@ -104,7 +103,8 @@ void Streams::send(Id id, Held& held, std::span<const queue::Route> routes) {
         has_queue_command(held.request.command)
             ? held.placed->place(held.request.command, routes, gateway_.queue_group_count())
             : Result<kv::Command>(held.request.command);
-    const Duration remaining = held.deadline - gateway_.now();
+    const Instant since = std::max(held.arrived, streams_.at(id).served);
+    const Duration remaining = since + held.request.remaining - gateway_.now();
     if (!command || remaining <= Duration::zero()) {
         const std::string_view why = command ? execute::kOverdue : command.error().context;
         return on_outcome(id, held, {edge::error_of(why), {}});
@@ -124,7 +124,8 @@ void Streams::on_outcome(Id id, Held& held, execute::Outcome outcome) {
     held.outcome = std::move(outcome);
     kv::Reply& reply = held.outcome.reply;
     if (is_miss(reply)) return count_answer(id);
-    const auto answer = [this, id, &held](const std::string&) {
+    const auto answer = [this, id, &held](const std::string& error) {
+        if (held.outcome.evidence.leader && error.empty()) streams_.at(id).served = gateway_.now();
         std::exchange(held.done, nullptr)(std::move(held.outcome));
         count_answer(id);
     };

@@ -26,7 +26,7 @@ private:
     struct Held {
         execute::Request request;
         execute::Completion done;  // null once it is answered
-        Instant deadline;
+        Instant arrived;
         std::optional<Placed> placed{};
         execute::Outcome outcome{};
         size_t misses = 0;  // how often it has met a stale place
@@ -37,6 +37,7 @@ private:
         size_t wave = 0, unanswered = 0;  // the wave consists of the first requests
         // Waves grow gradually, so that few lookups are wasted if they are often cut short.
         size_t wave_max = SIZE_MAX;
+        Instant served;  // when a leader last answered one; the timeouts of the others start there
     };
 
     void begin_wave(Id id);

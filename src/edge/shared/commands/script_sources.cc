@@ -159,6 +159,10 @@ void ScriptSources::on_sources(execute::StreamId stream, size_t served,
             if (found != attachments.end()) part.values[kv::kScriptAttached] = found->second;
             if (!is_answered) queue[at].error = sources;
         }
+    // The question may have waited behind earlier commands of the connection.
+    if (is_answered)
+        for (Held& held : queue)
+            held.arrived = gateway_.now();
     advance(stream);
 }
 

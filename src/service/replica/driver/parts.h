@@ -70,6 +70,7 @@ struct Incoming {
     std::shared_ptr<Awaited> awaited{};
     Instant arrived{};      // set by the replica
     Freshness freshness{};  // applies to a read in kNearEpoch
+    Duration credit{};      // the part of its wait by which `deadline` was put off
     void turn_away();
     size_t held() const;  // computes the value for `bytes`
 };

@@ -127,7 +127,7 @@ std::vector<Acknowledged> Answers::uncommitted() const {
 // delivered again meanwhile must not look as if it had been overtaken.
 void Answers::answer_committed(LogIndex applied) {
     const LogIndex commit = group_.core->commit();
-    if (group_.leading) committed_ = commit;
+    if (group_.leading && std::exchange(committed_, commit) < commit) committed_at_ = group_.now();
     for (auto& p : proposed_) {
         if (p.index > commit) break;
         answer_writes(p);

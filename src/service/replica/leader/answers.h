@@ -55,6 +55,8 @@ public:
     size_t proposals() const { return proposed_.size(); }
     size_t proposed_bytes() const { return proposed_bytes_; }
     size_t reply_bytes() const { return held_replies_; }
+    // When the commit index last rose.
+    Instant committed_at() const { return committed_at_; }
 
 private:
     struct Proposed {
@@ -72,6 +74,7 @@ private:
     void answer_again(Proposed& proposal, size_t at, const Incoming& request);
 
     Group& group_;
+    Instant committed_at_;
     std::deque<Proposed> proposed_;
     // Where the writes stand that are not in the order of their numbers.
     std::map<std::pair<session::SessionId, uint64_t>, Cursor> overtaken_;

@@ -8,11 +8,55 @@
 namespace asterias::replica {
 namespace {
 constexpr size_t kLanesMax = 64;  // further commands share the last one
+// A longer evaluation may hang on a disk, so it no longer counts as progress.
+constexpr Duration kLongWorkMax = seconds(30);
+
+const Work* running_work(const Lane& lane) {
+    const Work* work = lane.commands.empty() ? nullptr : lane.commands.front().work.get();
+    return work && !work->is_done ? work : nullptr;
+}
+
+bool computes(const Lane& lane, Instant now) {
+    const Work* work = running_work(lane);
+    return work && work->is_long && !work->scripts && now - lane.moved < kLongWorkMax;
+}
+
+bool has_same_stream(const Incoming& one, const Incoming& other) {
+    return one.session == other.session && one.stream == other.stream;
+}
+
+// A command that has timed out is no progress, or each one behind it could wait as long again.
+// An application's command is refused shortly before its deadline.
+bool was_served(const Incoming& request, Instant now) {
+    const Work* work = request.work.get();
+    if (work && work->scripts && work->scripts->timed_out) return false;
+    const bool may_be_refused = !work && application_of(request.command) != 0;
+    return now + (may_be_refused ? kRefusalTravels : Duration()) < request.deadline;
+}
+
+}  // namespace
+
+// A connection's own script does not make it BUSY, so its next commands join the script's lane.
+bool Lanes::follows_script(const Incoming& request) const {
+    const Work* work = running_work(*exclusive_);
+    if (!work || !work->scripts || !request.stream) return false;
+    return has_same_stream(exclusive_->commands.front(), request) && !request.command.is_step() &&
+           !request.command.for_group();
 }
 
 bool Lanes::has(Need need, Instant arrived) const {
     return std::ranges::any_of(lanes_, [=](const Lane& lane) {
         return lane.need == need && lane.commands.front().arrived <= arrived;
+    });
+}
+
+bool Lanes::is_too_far_ahead(const Incoming& request, Instant now) const {
+    constexpr uint32_t kAheadMax = 14'000, kCheckedEvery = 256;
+    if (request.arrival % kCheckedEvery != 0 || request.lane || request.concluded) return false;
+    return std::ranges::any_of(lanes_, [&](const Lane& lane) {
+        const Incoming& first = lane.commands.front();
+        return lane.need < Need::Quota && first.session == request.session &&
+               request.arrival - first.arrival >= kAheadMax && now <= first.deadline;
     });
 }
 
@@ -65,7 +109,7 @@ void Lanes::forget_keys(Lane& lane) {
     }
 }
 
-void Lanes::hold(Incoming request, bool exclusive, Need need) {
+void Lanes::hold(Incoming request, bool exclusive, Need need, Instant now) {
     if (Lane* const shared =
             need == Need::Share && !request.lane ? lane_of_share(request) : nullptr)
         return append(*shared, std::move(request));
@@ -74,7 +118,7 @@ void Lanes::hold(Incoming request, bool exclusive, Need need) {
                                 (!lanes_.empty() && lanes_.back().need >= Need::Lock);
     if (!request.lane && !needs_own_lane && lanes_.size() >= kLanesMax)
         return append(lanes_.back(), std::move(request));
-    if (!request.lane) enter(lanes_.emplace_back(), request);
+    if (!request.lane) enter(lanes_.emplace_back(Lane{{}, {}, need, now}), request);
     Lane& lane = *request.lane;
     lanes_.splice(lanes_.end(), lanes_,
                   std::ranges::find_if(lanes_, [&](const Lane& one) { return &one == &lane; }));
@@ -126,7 +170,30 @@ std::optional<Incoming> Lanes::next(const IsThere& is_there) {
     return std::nullopt;
 }
 
-void Lanes::leave(const Incoming& request) {
+bool Lanes::is_computing(Instant now) const {
+    return std::ranges::any_of(lanes_, [now](const Lane& lane) { return computes(lane, now); });
+}
+
+// A running script counts as progress for its connection, because script-timeout bounds it.
+void Lanes::visit_progress(Instant now, const std::function<void(Incoming&, Instant)>& visit) {
+    const Instant of_any = is_computing(now) ? now : left_;
+    for (Lane& lane : lanes_) {
+        if (lane.need == Need::Quota) continue;
+        const Work* work = running_work(lane);
+        Instant progress = lane.moved;
+        if (computes(lane, now)) progress = now;
+        if (!work && (lane.need < Need::Quota || lane.need == Need::Share))
+            progress = std::max(progress, of_any);
+        for (Incoming& request : lane.commands) {
+            const bool follows =
+                work && work->scripts && has_same_stream(lane.commands.front(), request);
+            visit(request, follows ? now : progress);
+        }
+    }
+}
+
+void Lanes::leave(const Incoming& request, Instant now) {
+    if (was_served(request, now)) request.lane->moved = left_ = now;
     const auto stream = streams_.find({request.session, request.stream});
     if (--stream->second.commands == 0) streams_.erase(stream);
     if (!request.lane->commands.empty()) return;

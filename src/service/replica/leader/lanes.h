@@ -30,6 +30,7 @@ struct Lane {
     std::deque<Incoming> commands;
     std::vector<Bytes> keys;  // of the command that had to wait last
     Need need = Need::Nothing;
+    Instant moved;  // when it began, or when a command last left it before its deadline
 };
 
 class Lanes {
@@ -39,8 +40,11 @@ public:
     // The command has to stay at the head of the queue.
     bool block(const Incoming& request) const {
         return !lanes_.empty() && !request.lane &&
-               (exclusive_ || (!request.stream && !only_shares()));
+               (exclusive_ ? !follows_script(request) : !request.stream && !only_shares());
     }
+    // The same, until the work of a lane has caught up. A gateway refuses all commands once
+    // router-inflight-max of them have followed its oldest unanswered one.
+    bool is_too_far_ahead(const Incoming& request, Instant now) const;
     // True if a command that has arrived until then waits for this.
     bool has(Need need, Instant arrived) const;
     bool has_exclusive() const { return exclusive_ != nullptr; }
@@ -48,12 +52,17 @@ public:
     Lane* lane_for(const Incoming& request);
     void append(Lane& lane, Incoming request);
     // The command becomes the first of its lane, or of a new one.
-    void hold(Incoming request, bool exclusive, Need need);
+    void hold(Incoming request, bool exclusive, Need need, Instant now);
 
     // The next command that may return to the queue.
     std::optional<Incoming> next(const IsThere& is_there);
     // A command that next() has returned is done with.
-    void leave(const Incoming& request);
+    void leave(const Incoming& request, Instant now);
+    // True while a long command is being computed that is no script, up to kLongWorkMax.
+    bool is_computing(Instant now) const;
+    // Visits the commands that wait behind work, each with the last time at which that work has
+    // progressed.
+    void visit_progress(Instant now, const std::function<void(Incoming&, Instant)>& visit);
     // The write with this number, if it waits here.
     Incoming* find(const session::SessionId& session, uint64_t sequence);
     // Visits all commands, and forgets them.
@@ -67,6 +76,7 @@ private:
     };
 
     bool only_shares() const;
+    bool follows_script(const Incoming& request) const;
     Lane* lane_of_share(const Incoming& request);
     void enter(Lane& lane, Incoming& request);
     void note_number(Incoming& request);
@@ -79,6 +89,7 @@ private:
     std::unordered_multimap<Bytes, Lane*> keys_;  // user keys, of any database
     size_t commands_ = 0;
     Lane* exclusive_ = nullptr;
+    Instant left_;  // when a command last left any lane before its deadline
 };
 
 }  // namespace asterias::replica

@@ -138,5 +138,62 @@ TEST_F(LongCommands, LogAnExpiryInTheDatabaseOfItsKey) {
     EXPECT_TRUE(is_logged);
 }
 
+// The timeout of each command is 5 s.
+TEST_F(LongCommands, DoNotTimeOutThoseBehindThem) {
+    b.engine->visit_takes = seconds(6);
+    for (const uint64_t stream : {1, 0}) {  // they wait in a lane, and then in the queue
+        std::vector<uint64_t> tickets(5);
+        for (uint64_t& ticket : tickets)
+            ticket = b.post(call("lrem", "q", {"0", "absent"}), stream);
+        tickets.push_back(b.post(call("llen", "q"), 2));
+        b.run_for(seconds(31));
+        for (const uint64_t ticket : tickets)
+            EXPECT_EQ(b.answer_to(ticket).kind, Answer::Kind::Done) << ticket;
+        const auto is_last = [&](const auto& one) { return one.origin.ticket == tickets.back(); };
+        EXPECT_GE(std::ranges::count_if(b.advances, is_last), 4) << "its gateway waits, too";
+    }
+}
+
+TEST_F(LongCommands, ThatHangAreNoProgressAlthoughOtherKeysAreServed) {
+    b.engine->visit_takes = seconds(38);
+    b.post(removal(1));
+    const uint64_t behind = b.post(incr("behind"));
+    for (int i = 1; i <= 39; ++i) {
+        EXPECT_EQ(b.await(b.post(incr("n"), 2)).reply, kv::Reply::number(i));
+        b.run_for(seconds(1));
+    }
+    EXPECT_EQ(b.answer_to(behind).kind, Answer::Kind::Refused);
+    EXPECT_FALSE(b.has("behind"));
+}
+
+TEST_F(LongCommands, AreNoProgressWhileNothingCommits) {
+    b.engine->visit_takes = seconds(2);
+    b.peers_append = false;
+    for (int i = 0; i < 4; ++i)
+        b.post(removal(i));
+    const uint64_t last = b.post(incr("n"));
+    b.run_for(seconds(9));
+    EXPECT_EQ(b.answer_to(last).kind, Answer::Kind::Refused);
+}
+
+TEST_F(LongCommands, ReportNoProgressBeforeTheUpgradeIsFinalized) {
+    b.engine->visit_takes = seconds(1);
+    b.allowed = kv::Level::Packs;
+    b.post(removal(1));
+    EXPECT_EQ(b.await(b.post(removal(2))).reply, kv::Reply::number(1));
+    EXPECT_TRUE(b.advances.empty());
+}
+
+TEST_F(LongCommands, HoldUpOtherStreamsBeforeTheirGatewayHasToRefuseThem) {
+    b.engine->visit_takes = seconds(8);
+    const uint64_t slow = b.post(removal(1));
+    for (int i = 0; i < 15'000; ++i)
+        b.post(get("n"), 2);
+    b.run_for(seconds(9));
+    EXPECT_LT(place_of(slow + 10'000), place_of(slow));
+    EXPECT_GT(place_of(slow + 15'000), place_of(slow));
+    EXPECT_EQ(b.answer_to(slow + 15'000).kind, Answer::Kind::Done);
+}
+
 }  // namespace
 }  // namespace asterias::replica::lanes_test

@@ -6,6 +6,7 @@
 #include "base/mutant.h"
 #include "facet/script/call.h"
 #include "service/execute/execute.h"
+#include "service/execute/patience.h"
 #include "service/replica/leader/offload.h"
 
 namespace asterias::replica {
@@ -14,6 +15,9 @@ namespace {
 // How long the queue waits for room for its head's answer, before that is turned away.
 constexpr Duration kRoomPatience = milliseconds(100);
 constexpr Duration kPruneInterval = milliseconds(100);
+// The time between two reports of progress for one command. It grows with the queue, so that a
+// leader sends at most 100,000 reports per second.
+constexpr Duration kReportInterval = milliseconds(300), kReportCost = microseconds(10);
 // Commands of the leader's own that wait, as for fields and leases. Others are found again later.
 constexpr size_t kExpiringMax = 4096;
 constexpr uint32_t kOvertakenMax = 8192;  // below half of router-inflight-max
@@ -85,6 +89,7 @@ bool Queue::known_already(Incoming& request, Round& round) {
     if (Incoming* waiting = lanes_.find(request.session, request.sequence)) {
         waiting->origin = request.origin;
         waiting->deadline = request.deadline;
+        waiting->credit = request.arrived + request.credit - waiting->arrived;
         return true;
     }
     const auto found = applier_.sessions().find(request.session, request.sequence);
@@ -145,10 +150,38 @@ bool Queue::admit(Incoming& request, Round& round) {
     return true;
 }
 
+void Queue::put_off_deadlines() {
+    const Instant now = group_.now();
+    if (std::exchange(has_moved_, false)) moved_ = now;
+    if (size() == 0 || now < next_put_off_ || group_.parts.host.level() < kv::Level::Histories)
+        return;
+    next_put_off_ = now + kPruneInterval;
+    const Duration interval = kReportInterval + kReportCost * static_cast<int64_t>(size());
+    // Work is no progress while its results do not commit.
+    const Instant confirmed = std::max(answers_.committed_at(), now - answers_.lag());
+    const auto put_off = [&](Incoming& request, Instant progress) {
+        progress = std::min(progress, confirmed);
+        const Instant since = request.arrived + request.credit;
+        if (progress <= since || progress > request.deadline ||
+            now - since < std::min(interval, (request.deadline - since) / 4) ||
+            request.session == session::SessionId() || !execute::is_patient(request.command))
+            return;
+        request.credit += progress - since;
+        request.deadline += progress - since;
+        const auto age_ms = static_cast<uint32_t>((now - progress) / milliseconds(1));
+        group_.answer(request.origin, {Answer::Kind::Advanced, {}, {}, {}, {}, age_ms});
+    };
+    if (lanes_.is_computing(now)) moved_ = now;
+    for (Incoming& request : queue_)
+        put_off(request, moved_);
+    lanes_.visit_progress(now, put_off);
+}
+
 // Drops what expired in the queue, however long the evaluation waits (for the engine, a quorum, a
 // disk). Of a session's writes only those with nothing of the session left before them: to refuse a
 // number for good speaks for all lower ones too. And only while the session table is complete.
 Queue::Pruned Queue::prune(bool keep_head, std::optional<Instant> behind_script) {
+    put_off_deadlines();
     const Instant now = group_.now();
     if (queue_.empty() || now < next_prune_ || group_.stopped()) return Pruned::Nothing;
     next_prune_ = now + kPruneInterval;
@@ -266,7 +299,7 @@ bool Queue::add_own(kv::Command command) {
 void Queue::release(const Incoming& request) {
     queue_bytes_ -= request.bytes;
     expiring_ -= request.concluded.has_value();
-    if (request.lane) lanes_.leave(request);
+    if (request.lane) lanes_.leave(request, group_.now());
 }
 
 // Its number counts as taken, so that a second copy of it finds it in the lane.
@@ -291,7 +324,9 @@ bool Queue::may_linger(const Incoming& request) {
            group_.now() + kRefusalTravels < request.deadline;
 }
 
-void Queue::hold(bool exclusive, Need need) { lanes_.hold(take_head(), exclusive, need); }
+void Queue::hold(bool exclusive, Need need) {
+    lanes_.hold(take_head(), exclusive, need, group_.now());
+}
 
 void Queue::recall(const IsThere& is_there) {
     if (!queue_.empty() && queue_.front().lane) return;
@@ -304,6 +339,7 @@ void Queue::recall(const IsThere& is_there) {
 }
 
 void Queue::pop() {
+    has_moved_ = true;
     release(queue_.front());
     queue_.pop_front();
 }

@@ -6,6 +6,9 @@
 // table does not know is refused for good. So the commands of a session are admitted in the order
 // of their numbers, each once, whatever was sent again. They stand in the log in that order, too,
 // unless one waits in a lane (lanes.h): then those of other streams overtake it.
+//
+// Deadlines. The timeout of a waiting command starts again when a command ahead of it is evaluated,
+// provided that entries still commit. Its gateway then receives Answer::Kind::Advanced.
 #pragma once
 
 #include <map>
@@ -64,7 +67,10 @@ public:
     size_t size() const { return queue_.size() + lanes_.commands(); }
     size_t bytes() const { return queue_bytes_; }
     // The following require that the head was admitted.
-    bool is_blocked() const { return lanes_.block(queue_.front()); }
+    bool is_blocked() const {
+        return has_lanes() && (lanes_.block(queue_.front()) ||
+                               lanes_.is_too_far_ahead(queue_.front(), group_.now()));
+    }
     bool depends_on_lane() { return lanes_.lane_for(queue_.front()) != nullptr; }
     // True if the head depends on a command in a lane, and has moved there.
     bool moves_to_lane();
@@ -78,12 +84,14 @@ public:
     bool waits_for(Need need, Instant arrived) const { return lanes_.has(need, arrived); }
 
     enum class Pruned : uint8_t { Nothing, BehindHead, Head };
+    // Call it at each tick. It puts off deadlines, and drops the commands that have expired.
     // If an exclusive lane holds up the queue, the commands of clients whose deadline is not later
     // than `behind_script` are refused, too.
     Pruned prune(bool keep_head, std::optional<Instant> behind_script);
     void lose();
 
 private:
+    void put_off_deadlines();
     void refuse(const Incoming& request);
     bool known_already(Incoming& request, Round& round);
     void release(const Incoming& request);
@@ -99,7 +107,9 @@ private:
     Lanes lanes_;
     size_t queue_bytes_ = 0;  // also of the lanes
     size_t expiring_ = 0;     // commands that answer_expired() added
-    Instant next_prune_;
+    Instant next_prune_, next_put_off_;
+    Instant moved_;
+    bool has_moved_ = false;                          // since the last tick
     std::map<session::SessionId, Gateway> gateways_;  // none is ever erased
     // Commands of one session come in runs, and each of them asks several times.
     std::pair<const session::SessionId, Gateway>* last_gateway_ = nullptr;

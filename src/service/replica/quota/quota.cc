@@ -152,7 +152,7 @@ Quota::Verdict Quota::judge_growth(const Weight& weight, const Incoming& request
         const int64_t promised = minds_prepared ? share_->prepared_elsewhere() : 0;
         if (!elsewhere || *elsewhere + promised + needed <= whole()) {
             share_->claim(needed);
-            const bool is_late = 4 * waited > 3 * (request.deadline - request.arrived);
+            const bool is_late = waited - request.credit > 3 * (request.deadline - group_.now());
             return is_late ? Verdict::Undecided : Verdict::Waits;
         }
     }
