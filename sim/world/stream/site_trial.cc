@@ -8,6 +8,7 @@ namespace asterias::sim {
 namespace {
 
 constexpr Duration kLookInterval = milliseconds(100);
+constexpr Duration kLagRounding = milliseconds(2);
 constexpr uint64_t kFinalStandbyReader = kSecondSiteClientsEnd, kPromotedState = 5000;
 constexpr uint64_t kFinalPrimaryReader =
     kSecondSiteClientsEnd - 1;                         // if the first site is stranded
@@ -94,11 +95,8 @@ port::Task<> SiteTrial::look(size_t site, node::Node& node) {
     if (status.phase != own.status.phase)
         cluster_.tell("site " + std::to_string(site + 1) + " is " + status.phase);
     if (status.phase == "following" && status.lag_ms) {
-        // A moment is shown while it is still being applied, so reads may have the one before it.
-        if (std::exchange(own.moment_ms, status.moment_ms) < status.moment_ms)
-            own.reads_through[now()] = own.has_through;
-        own.has_through =
-            std::max(own.has_through, asked - milliseconds(*status.lag_ms) - kLabelError);
+        const Duration through = asked - milliseconds(*status.lag_ms) - kLagRounding;
+        if (through > own.has_through.rbegin()->second) own.has_through[now()] = through;
     }
     own.status = std::move(status);
     own.asked = asked;
@@ -256,7 +254,7 @@ std::shared_ptr<Client> SiteTrial::read_second_site(Observations& seen, uint64_t
 
 // No client has written at the promoted site yet, so these reads are of one state.
 void SiteTrial::take_promoted_state() {
-    promoted_ = {"the promoted site", sites_[1].has_through, now(), {}};
+    promoted_ = {"the promoted site", sites_[1].has_through.rbegin()->second, now(), {}};
     for (const Op& op : promoted_reads_.recorder.history())
         if (op.outcome == Outcome::Ok) promoted_->values[op.keys[0]] = op.results[0];
     for (std::string& strange : promoted_reads_.strange)
@@ -285,7 +283,7 @@ std::string SiteTrial::missing() {
 
 std::string SiteTrial::missing_at_end() {
     if (!quiet_since_) quiet_since_ = now();
-    if (primary_ == 0 && sites_[1].reads_through.rbegin()->second < *quiet_since_)
+    if (primary_ == 0 && sites_[1].has_through.rbegin()->second < *quiet_since_)
         return "the standby does not catch up: " + to_json(sites_[1].status).text();
     if (reader_.expired())
         reader_ =
@@ -306,7 +304,7 @@ void SiteTrial::age(Op& op) const {
     };
     if (!only_reads(op) || op.outcome != Outcome::Ok || std::ranges::any_of(site.leads, has_it))
         return;
-    op.invoked = std::prev(site.reads_through.upper_bound(op.invoked))->second;
+    op.invoked = std::prev(site.has_through.upper_bound(op.invoked))->second;
     op.connection = op.sequence = 0;
     cluster_.world().faults().hit("sites.stale_read");
 }

@@ -3,7 +3,7 @@
 // the first one as the primary.
 //
 // 1. The writes of both sites make one history, so a switch loses nothing, and no standby writes.
-// 2. A read at a standby is of one moment, and at most one moment older than its lag says.
+// 2. A read at a standby is of one moment, which is no older than the lag that the site has shown.
 // 3. A forced promotion keeps a moment within that lag (sim/check/moments.h), and a new history
 //    begins with it. Once the old site says that it is fenced, it takes no write.
 // 4. In the end, the standby has all that the primary has. An old primary that has removed a group
@@ -47,10 +47,8 @@ private:
         admin::Site status{};         // the latest answer
         Duration asked{-1};           // when its question was sent
         std::vector<Period> leads{};  // in which it was certainly the only primary
-        std::optional<int64_t> moment_ms{};
-        Duration has_through{};  // by the lag that it has shown, it has all writes up to this time
-        // From each time on, its reads must have all writes up to the other time.
-        std::map<Duration, Duration> reads_through{{Duration::min(), Duration(0)}};
+        // From each time on, the site has claimed to have all writes up to the other time.
+        std::map<Duration, Duration> has_through{{Duration::min(), Duration(0)}};
     };
 
     // The node outlives these tasks.

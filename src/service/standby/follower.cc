@@ -51,8 +51,9 @@ port::Task<Result<>> Follower::begin() {
     const Record& record = claim_.record();
     if (record.stage != Record::Stage::Following)
         co_return vital(fail(Errc::Conflict, "this site has been promoted"));
-    if (record.moment) tally_.note_moment(*record.moment, std::nullopt);
-    co_return vital(co_await finish_moment(groups_));
+    CO_TRY(vital(co_await finish_moment(groups_)));
+    if (const auto& moment = claim_.record().moment) tally_.note_moment(*moment, std::nullopt);
+    co_return Result<>();
 }
 
 port::Task<Result<>> Follower::round() {
@@ -197,8 +198,8 @@ port::Task<Result<>> Follower::record_and_apply(Bytes source, std::vector<Mark> 
     };
     const bool is_first = !claim_.record().moment;
     CO_TRY(co_await claim_.store(std::move(commit)));
-    tally_.note_moment(*moment_, received_);
     CO_TRY(co_await finish_moment(groups_));
+    tally_.note_moment(*moment_, received_);  // only now does every read have it
     tally_.moments.add();
     if (is_first) log_.info("this site has a whole copy of the primary, and serves reads");
     co_return Result<>();
