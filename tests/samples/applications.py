@@ -14,7 +14,7 @@ from samples.devices import Devices
 from samples.files import Files
 from samples.keys import Keys, MergedKeys
 from samples.queues import Amqp, Queues
-from samples.sample import PATIENCE, Sample, patiently
+from samples.sample import Sample, patiently
 from samples.secured import Secured, SecuredStandby
 from samples.services import Catalogue, Names, Routes
 from samples.sql import Postgres

@@ -1,6 +1,7 @@
 """The registry of services through DNS and Consul's API, and the proxy with its rate limits."""
 import http.client
 import json
+from typing import Any
 
 import dns.message
 import dns.query

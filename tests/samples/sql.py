@@ -20,7 +20,7 @@ class Postgres(Sample):
         self.link: Any = None
 
     def connect(self) -> Any:
-        link = psycopg2.connect(self.url, **at(self.node.sql))
+        link = psycopg2.connect(self.url, hostaddr=self.node.host, **at(self.node.sql))
         self.closing.callback(link.close)
         return link
 
