@@ -75,7 +75,8 @@ def header_of_store(passphrase, salt=b"s" * 16):
 def test_a_store_opens_whose_passphrase_was_read_with_its_mark(then, now, tmp_path):
     """Version 0.3.0 took the bytes of the file up to the first newline."""
     (store := tmp_path / "store").mkdir()
-    (store / "asterias-backups").write_bytes(header_of_store(FORMS[then](SECRET + "\n").split(b"\n")[0]))
+    line = FORMS[then](SECRET + "\n").split(b"\n")[0]
+    (store / "asterias-backups").write_bytes(header_of_store(line))
     passphrase = saved(tmp_path / "passphrase", FORMS[now](SECRET + "\n"))
     run("backup", "list", store, "--passphrase-file", passphrase, code=0)
 

@@ -292,7 +292,8 @@ int run_rules(const RuleOptions& options) {
     if (options.prune && options.file != "/dev/null" && file->empty())
         return caller.fail(
             kUsage,
-            "nothing was changed, because the input has no rule. To remove all rules, name /dev/null as the file");
+            "nothing was changed, because the input has no rule. To remove all rules, "
+            "name /dev/null as the file");
     auto doors = RedisDoors::make(options.access, caller);
     if (!doors) return doors.error();
     auto client = doors->enter();

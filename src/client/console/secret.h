@@ -9,7 +9,8 @@
 
 namespace asterias::app {
 
-// A line of `fd`, as password_in() returns it. On a terminal `prompt` is shown on standard error and what is typed is not;
+// A line of `fd`, as password_in() returns it. On a terminal `prompt` is shown on standard error
+// and what is typed is not;
 // nothing: Ctrl-C, or the end of the input.
 std::optional<std::string> read_secret(int fd, const std::string& prompt);
 // The same from the terminal of this process; nothing, too, if it has none.

@@ -3,8 +3,8 @@
 #include <cstdio>
 
 #include "client/console/json_output.h"
-#include "client/console/private_file.h"
 #include "client/console/text.h"
+#include "client/console/text_file.h"
 #include "client/console/version.h"
 #include "tool/kafka/compare.h"
 #include "tool/kafka/copier.h"
@@ -80,7 +80,7 @@ int report_comparison(const Job& job, const Compared& compared) {
 Result<Properties> properties_of(const Job& job, const std::string& url,
                                  const AccessOptions& access) {
     if (job.options.config.empty()) return login_properties(url, access, {});
-    const auto text = read_small_file(job.options.config);
+    const auto text = read_text_file(job.options.config);
     if (!text) return fail(Errc::InvalidArgument, "--source-config " + text.error().context);
     return login_properties(url, access, TRY(read_properties(*text)));
 }

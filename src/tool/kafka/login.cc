@@ -140,7 +140,7 @@ Result<> add_url(Properties& properties, std::string_view url) {
 
 Result<> add_password(Properties& properties, const AccessOptions& options) {
     if (!options.password_file.empty()) {
-        const auto password = secret_in(options.password_file);
+        const auto password = password_in(options.password_file);
         if (!password)
             return fail(Errc::InvalidArgument,
                         "--source-password-file " + password.error().context);
