@@ -6,7 +6,10 @@ import _s3
 import pytest
 from _cli import REFUSED, assert_contains, asterias, told
 from _http import Http
+from _released import FOLDER, Released
 from _secure import Operator, text_of
+from _sites import Standby, await_copy, await_phase, site
+from _tap import poll
 from samples.secured import Secured
 
 pytestmark = [pytest.mark.together, pytest.mark.cluster(nodes=2, s3=True)]
@@ -51,6 +54,7 @@ def test_no_file_is_deleted_if_a_later_one_is_locked(node):
         assert asterias(node, "file", *words.split(), "--dry-run") == f"Would {plan}.\n"
     drop, both = ("keyspace", "drop", "@files"), ("--force", "--break-object-locks")
     assert_contains(asterias(node, *drop, code=REFUSED), *both)
+    assert "ledger" in asterias(node, *drop, *both, "--dry-run")
     assert asterias(node, "file", "ls", "--versions", "ledger") == before
     assert len(s3.list_multipart_uploads(**bucket)["Uploads"]) == 1
 
@@ -76,3 +80,41 @@ def test_the_authority_stays_while_a_node_is_down_unless_that_is_forced(start_cl
     assert told(node, "secure", "status")["authority"] == first
     assert told(node, "secure", "authority", "--force")["authority"] != first
     cluster.revive(absent)
+
+
+def test_a_site_neither_takes_over_nor_discards_what_it_cannot_serve(start_cluster, tmp_path):
+    (keys := tmp_path / "master.keys").write_text("ab" * 32)
+    quick = ["--moment-interval", "50ms"]
+    old = start_cluster(nodes=1, options=[*quick, "--master-key-file", str(keys)])
+    first = old.nodes[0]
+    asterias(first, "file", "bucket", "create", "asterias-sql")
+    server = ("sql/shop/databases", "sql-db-shop", "127.0.0.1", 0, "ATTRIBUTE", "copies", 1)
+    first.call("SERVICE.REGISTER", *server)  # like a `sql create` that was interrupted
+    await_copy(new := start_cluster(Standby(site(old, "invite")["token"], nodes=1, options=quick)))
+    error = site(new, "promote", code=REFUSED)["error"]
+    assert_contains(error, "master-key-file", "no base backup", "--jobs")
+    assert site(new, "promote", "--allow-missing", "--dry-run")["outcome"] == "planned"
+    assert not site(new)["wants_switch"] and first.call("SET", "kept", 1) == "OK"
+
+    first.kill()
+    site(new, "promote", "--force", "--yes")
+    old.revive(first)
+    await_phase(old, "fenced")
+    assert site(old, "follow", "--dry-run")["outcome"] == "planned"
+    new.nodes[0].kill()
+    assert "only copy" in site(old, "follow", "--discard", "--yes", code=REFUSED)["error"]
+    assert first.call("GET", "kept") == b"1"
+
+
+@pytest.mark.soak("sites_upgrade", shows="an upgrade is finalized only if both sites run it")
+def test_an_upgrade_is_not_finalized_without_the_other_site(start_cluster):
+    cluster = Released(FOLDER / "c1d508a.tar.xz", "packs")
+    cluster.nodes[0].join = cluster.nodes[1]  # all have new addresses
+    node = start_cluster(cluster).nodes[0]
+    standby = start_cluster(Standby(site(cluster, "invite")["token"], nodes=1))
+    poll(lambda: site(cluster).get("peer", {}).get("answers"), 60, "the standby")
+    assert told(node, "upgrade", "finalize", "--dry-run")["steps"]
+    standby.nodes[0].kill()
+    assert "other site" in asterias(node, "upgrade", "finalize", code=REFUSED)
+    assert not told(node, "upgrade")["finalized"]
+    assert told(node, "upgrade", "finalize", "--force")["finalized"]

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "app/admin/invocation.h"
+#include "app/admin/check/dry_run.h"
 #include "app/admin/key_names.h"
 #include "app/admin/keyspace_text.h"
 #include "base/units/units.h"
@@ -175,6 +175,12 @@ AdminReply plan_keyspace(const AdminTarget& target, const Arguments& arguments) 
     co_return json_or_error(co_await target.cluster.keyspaces().plan(change));
 }
 
+AdminReply check_keyspace_drop(const AdminTarget& target, const Arguments& arguments) {
+    const Arguments order = CO_TRY(checked_arguments(arguments, {"drop"}));
+    const auto drop = CO_TRY(keyspace_change_of(order));
+    co_return json_or_error(co_await target.cluster.keyspaces().check_drop(drop));
+}
+
 AdminReply note_restore(const AdminTarget& target, const Arguments& arguments) {
     const auto saved = CO_TRY(arguments.number("after"));
     const auto era = CO_TRY(
@@ -183,6 +189,7 @@ AdminReply note_restore(const AdminTarget& target, const Arguments& arguments) {
 }
 
 AdminReply change_keyspace(const AdminTarget& target, const Arguments& arguments) {
+    if (arguments.op() == "drop") CO_TRY(expect_no_dry_run(arguments));
     if (arguments.has("dry_run")) co_return invalid("dry_run: send a GET with op=plan instead");
     const auto change = CO_TRY(keyspace_change_of(arguments));
     co_return json_or_error(co_await target.cluster.keyspaces().apply(change));
@@ -220,7 +227,9 @@ public:
                 kUsage,
                 "give --copies, --partitions, --bytes-max, --evict, --no-evict or --history, or "
                 "--consistency, --conflicts, --unsynced-max, --lag-max or --without");
-        if (call_.arguments.flag("dry_run")) return run_dry(call_);
+        if (call_.arguments.flag("dry_run"))
+            return op_ == "drop" ? run_check(call_, {"name", "force", "break_object_locks"})
+                                 : run_dry(call_);
         if (const auto learnt = call_.learn_nodes(); !learnt) return learnt.error();
         const auto answer = call_.submit();
         if (!answer)
@@ -314,6 +323,16 @@ std::vector<Parameter> with_terms(std::vector<Parameter> parameters) {
     return parameters;
 }
 
+std::vector<Parameter> drop_parameters() {
+    return {{.name = "force",
+             .type = Parameter::Type::Flag,
+             .help = "Drop the keyspace even if it holds keys; this deletes them"},
+            {.name = "break_object_locks",
+             .type = Parameter::Type::Flag,
+             .help = "With --force, drop @files even if buckets with object lock hold versions"},
+            dry_run_parameter()};
+}
+
 Operation keyspace_change(const std::string& name, const char* help, const char* example,
                           std::vector<Parameter> parameters) {
     parameters.insert(parameters.begin(),
@@ -353,13 +372,6 @@ AdminCommand keyspace_command() {
          .type = Type::Flag,
          .help = "Move existing keys with this prefix out of `default`, while they remain "
                  "available"}};
-    std::vector<Parameter> drop{
-        {.name = "force",
-         .type = Type::Flag,
-         .help = "Drop the keyspace even if it holds keys; this deletes them"},
-        {.name = "break_object_locks",
-         .type = Type::Flag,
-         .help = "With --force, drop @files even if buckets with object lock hold versions"}};
     std::vector<Parameter> set{
         partitions,
         {.name = "copies",
@@ -414,10 +426,11 @@ AdminCommand keyspace_command() {
             keyspace_change(
                 "drop",
                 "Drop a keyspace and return its prefix to `default`; refused while it holds keys",
-                "cart", std::move(drop)),
+                "cart", drop_parameters()),
             keyspace_change("set",
                             "Change the replicas, partitions, size limit, history or consistency",
                             "cart --bytes-max 2GiB --evict", with_terms(std::move(set))),
+            check_operation(check_keyspace_drop, {"drop"}),
             {.name = "restored",
              .help = "End all leases and fencing tokens; a step of asterias restore",
              .changes = true,

@@ -2,6 +2,7 @@ module(COLD
        DEPS base wire/json wire/admin port core/catalogue core/dial core/feed core/trust
             core/site core/users
             proto/resp runtime/epoll service/node/identity
-            service/backup service/cluster client/console client client/tls app/config facet/rights
+            service/backup service/cluster service/site
+            client/console client client/tls app/config facet/rights
             proto/http edge/shared
        HEAVY fmt::fmt)

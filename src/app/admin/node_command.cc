@@ -3,7 +3,7 @@
 #include <chrono>
 #include <cstdio>
 
-#include "app/admin/dry_run.h"
+#include "app/admin/check/dry_run.h"
 #include "app/admin/printer.h"
 #include "base/text.h"
 #include "client/console/text.h"

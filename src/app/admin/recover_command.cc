@@ -128,7 +128,8 @@ private:
         const std::set<std::string> empty = listed_words(call_.arguments.text("empty"));
         const std::string lost = with_commas(plan.lost);
         const std::string unconfirmed =
-            "Make sure that the nodes that do not answer are stopped, and confirm that with --stopped " +
+            "Make sure that the nodes that do not answer are stopped, and confirm that "
+            "with --stopped " +
             lost;
         if (std::ranges::any_of(plan.without_copy, [&](auto& k) { return !empty.contains(k); }))
             return caller_.fail(kRefused,

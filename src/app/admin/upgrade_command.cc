@@ -1,14 +1,37 @@
 // asterias upgrade: shows whether the formats of a new version are in use, and enables them.
 #include <cstdio>
 
-#include "app/admin/command.h"
+#include "app/admin/check/dry_run.h"
 #include "service/cluster/membership/upgrade.h"
 #include "service/cluster/services.h"
+#include "service/site/driver.h"
 
 namespace asterias::app {
 namespace {
 
+// `target` outlives the task.
+port::Task<Result<admin::Plan>> plan_finalizing(const AdminTarget& target, bool force) {
+    admin::Plan plan;
+    const auto versions =
+        CO_TRY(co_await node::upgrade(target.access, false, target.cluster.log()));
+    if (versions.finalized) co_return plan;
+    plan.steps = {"enable the formats of this version, after which no earlier version can start"};
+    plan.require(node::expect_upgraded(versions));
+    if (!force) plan.require(co_await target.site->check_finalizing());
+    co_return plan;
+}
+
+AdminReply check_upgrade(const AdminTarget& target, const Arguments& arguments) {
+    CO_TRY(checked_arguments(arguments, {"finalize"}));
+    co_return json_or_error(co_await plan_finalizing(target, arguments.flag("force")));
+}
+
 AdminReply answer_upgrade(const AdminTarget& target, const Arguments& arguments) {
+    if (arguments.op() == "finalize") {
+        CO_TRY(expect_no_dry_run(arguments));
+        const admin::Plan plan = CO_TRY(co_await plan_finalizing(target, arguments.flag("force")));
+        CO_TRY(plan.verdict());
+    }
     co_return json_or_error(
         co_await node::upgrade(target.access, arguments.op() == "finalize", target.cluster.log()));
 }
@@ -34,6 +57,15 @@ void print_versions(const json::Value& reply, const Arguments&) {
                     : "Start this version on all nodes, then run: asterias upgrade finalize");
 }
 
+int run_finalize(Invocation& call) {
+    if (call.arguments.flag("dry_run")) return run_check(call, {"force"});
+    const auto body = call.ask();
+    if (!body) return body.error();
+    call.caller.json ? void(std::fputs(body->c_str(), stdout))
+                     : print_versions(json::parse_or_null(*body), call.arguments);
+    return kDone;
+}
+
 }  // namespace
 
 AdminCommand upgrade_command() {
@@ -50,8 +82,13 @@ AdminCommand upgrade_command() {
                      "be started",
              .footer = "Example: asterias upgrade finalize",
              .changes = true,
+             .parameters = {{.name = "force",
+                             .type = Parameter::Type::Flag,
+                             .help = "Proceed although the other site may run an earlier version"},
+                            dry_run_parameter()},
              .handler = answer_upgrade,
-             .print = print_versions}}};
+             .run = run_finalize},
+            check_operation(check_upgrade, {"finalize"})}};
 }
 
 }  // namespace asterias::app

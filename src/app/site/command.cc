@@ -1,5 +1,6 @@
 // asterias site: pairs a cluster with a standby site, shows its lag, and switches their roles.
 #include "app/admin/administrator.h"
+#include "app/admin/check/dry_run.h"
 #include "app/site/operator.h"
 #include "core/stream/codec.h"
 #include "service/site/driver.h"
@@ -14,6 +15,18 @@ Result<site::Driver::Places> places_in(const Arguments& arguments) {
     return places;
 }
 
+// The references outlive the task.
+port::Task<Result<admin::Plan>> plan_of(site::Driver& driver, const Arguments& arguments) {
+    if (arguments.op() == "follow") co_return co_await driver.check_following();
+    co_return co_await driver.check_promotion(arguments.flag("force"),
+                                              !arguments.flag("allow_missing"));
+}
+
+AdminReply check_site(const AdminTarget& target, const Arguments& arguments) {
+    const Arguments order = CO_TRY(checked_arguments(arguments, {"promote", "follow"}));
+    co_return json_or_error(co_await plan_of(*target.site, order));
+}
+
 AdminReply answer_site(const AdminTarget& target, const Arguments& arguments) {
     site::Driver& driver = *target.site;
     const std::string op = arguments.op();
@@ -23,6 +36,11 @@ AdminReply answer_site(const AdminTarget& target, const Arguments& arguments) {
     if (op == "follow" && !arguments.flag("discard"))
         co_return fail(Errc::InvalidArgument, "this deletes all data here, so it needs discard=1");
     const site::Driver::Places places = CO_TRY(places_in(arguments));
+    CO_TRY(expect_no_dry_run(arguments));
+    if (op == "follow" || (op == "promote" && !force)) {
+        const admin::Plan plan = CO_TRY(co_await plan_of(driver, arguments));
+        CO_TRY(plan.verdict());
+    }
     Result<> done;
     if (op == "set") done = co_await driver.set(places);
     if (op == "promote") done = co_await driver.promote(force);
@@ -97,33 +115,38 @@ std::vector<Operation> pairing_operations() {
 
 std::vector<Operation> switching_operations() {
     const Parameter yes = site_flag("yes", "Do not ask before writes are given up", true);
-    return {{.name = "promote",
-             .help = "At the standby: switch the roles of the sites, without losing a write",
-             .footer = "Example: asterias site promote",
-             .changes = true,
-             .parameters = {site_flag("force", "The primary is lost: give up its last writes"), yes,
-                            timeout_parameter()},
-             .handler = answer_site,
-             .run = run_site_promote},
-            {.name = "cancel",
-             .help = "Call off a planned switch that has not ended",
-             .footer = "Example: asterias site cancel",
-             .changes = true,
-             .handler = answer_site,
-             .print = print_site},
-            {.name = "follow",
-             .help = "At the old primary, after a forced promotion: become the standby",
-             .footer = "Example: asterias site follow --discard",
-             .changes = true,
-             .parameters = {site_flag("discard", "Delete the data of this site, and copy it again"),
-                            yes, timeout_parameter()},
-             .handler = answer_site,
-             .run = run_site_follow},
-            {.name = "moment",
-             .help = "Return the moment of the last promotion, with the last WAL of PostgreSQL",
-             .changes = true,
-             .http_only = true,
-             .handler = answer_moment}};
+    return {
+        {.name = "promote",
+         .help = "At the standby: switch the roles of the sites, without losing a write",
+         .footer = "Example: asterias site promote",
+         .changes = true,
+         .parameters =
+             {site_flag("force", "The primary is lost: give up its last writes"),
+              site_flag("allow_missing",
+                        "Switch although this site lacks master keys, or cannot run PostgreSQL"),
+              yes, dry_run_parameter(), timeout_parameter()},
+         .handler = answer_site,
+         .run = run_site_promote},
+        {.name = "cancel",
+         .help = "Call off a planned switch that has not ended",
+         .footer = "Example: asterias site cancel",
+         .changes = true,
+         .handler = answer_site,
+         .print = print_site},
+        {.name = "follow",
+         .help = "At the old primary, after a forced promotion: become the standby",
+         .footer = "Example: asterias site follow --discard",
+         .changes = true,
+         .parameters = {site_flag("discard", "Delete the data of this site, and copy it again"),
+                        yes, dry_run_parameter(), timeout_parameter()},
+         .handler = answer_site,
+         .run = run_site_follow},
+        check_operation(check_site, {"promote", "follow"}),
+        {.name = "moment",
+         .help = "Return the moment of the last promotion, with the last WAL of PostgreSQL",
+         .changes = true,
+         .http_only = true,
+         .handler = answer_moment}};
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <iostream>
 #include <unistd.h>
 
+#include "app/admin/check/dry_run.h"
 #include "base/text.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"
@@ -11,6 +12,7 @@
 #include "core/site/limits.def"
 #include "core/site/phase.h"
 #include "core/stream/codec.h"
+#include "tool/sql/founding.h"
 #include "tool/sql/revive.h"
 #include "wire/admin/site.h"
 
@@ -110,11 +112,53 @@ std::expected<stream::Moment, int> ask_promoted_moment(Invocation& call) {
     return std::move(*moment);
 }
 
+// A switch stops PostgreSQL at the primary, so this site has to be able to start it. An operator
+// who may not see the servers can still switch.
+void check_postgres(const Invocation& call, admin::Plan& plan) {
+    const Caller caller{call.caller.command, call.caller.flag, false};
+    AccessOptions access;
+    access.nodes = call.address().describe();
+    auto jobs = JobClient::make(access, caller);
+    if (!jobs) return;
+    sql::Site here(std::move(*jobs), caller);
+    const auto servers = here.try_servers();
+    if (!servers) return caller.tell("PostgreSQL was not checked: " + servers.error().context);
+    std::vector<std::string> names;
+    for (const sql::Server& server : servers->all()) {
+        if (server.is_dropped()) continue;
+        names.push_back(server.name);
+        if (const auto bases = here.backups(server.name); bases && bases->empty())
+            plan.obstacles.push_back("the PostgreSQL server " + server.name +
+                                     " has no base backup here yet. Run asterias sql backup " +
+                                     server.name + " at the primary, or add --allow-missing");
+    }
+    if (names.empty()) return;
+    plan.steps.push_back("move these PostgreSQL servers here: " + join_text(names, ", "));
+    const auto nodes = here.nodes();
+    if (const std::string lack = nodes ? sql::lack_of_nodes(*nodes) : ""; !lack.empty())
+        plan.obstacles.push_back("this site cannot run PostgreSQL, because " + lack +
+                                 ", or add --allow-missing");
+}
+
+std::expected<void, int> check_promotion(Invocation& call, const Site& status, bool was_primary) {
+    if (was_primary)
+        return pass_plan(
+            call,
+            {.steps = {"start the PostgreSQL servers that the last promotion has not started"}});
+    admin::Plan plan = TRY(ask_plan(call, "promote", {"force", "allow_missing"}));
+    // A standby answers no read before it shows a moment.
+    if (is_in(status, Phase::Following) && status.lag_ms && !status.wants_switch &&
+        !call.arguments.flag("force") && !call.arguments.flag("allow_missing"))
+        check_postgres(call, plan);
+    return pass_plan(call, plan);
+}
+
 std::expected<int, int> promote_site(Invocation& call) {
     TRY(call.learn_nodes());
     Site status = TRY(ask_site(call));
     const bool was_primary = is_in(status, Phase::Serving) && status.epoch > 0;
     const bool force = call.arguments.flag("force");
+    if (!force || call.arguments.flag("dry_run")) TRY(check_promotion(call, status, was_primary));
     if (force && is_in(status, Phase::Following))
         TRY(confirm_loss(call,
                          "The primary's writes after " +
@@ -160,6 +204,7 @@ std::expected<int, int> promote_site(Invocation& call) {
 }
 
 std::expected<int, int> follow_site(Invocation& call) {
+    if (call.arguments.flag("dry_run")) return run_check(call, {});
     if (!call.arguments.flag("discard"))
         return call.caller.fail(kUsage,
                                 "this deletes all data of this site, and copies that of the other "

@@ -14,10 +14,11 @@ enum class Question : uint8_t {
     Look = 1,     // no body; the reply is the Role as the asked node knows it
     Greet = 2,    // body and reply are Greetings
     Found = 3,    // no body; the reply is a Founding. A token alone may ask this, and nothing else
-    Entries = 4,  // the last four are the calls of stream::Source
+    Entries = 4,  // these four are the calls of stream::Source
     Slice = 5,
     Moments = 6,
     Release = 7,
+    Fitness = 8,  // no body; the reply is a Fitness. Version 0.3.0 answers with an error
 };
 
 struct Request {
@@ -53,6 +54,14 @@ struct Founding {
     Bytes users{};                             // the section
     std::string authority{}, authority_key{};  // PEM; empty unless the primary is secured
     WIRE_FIELDS(users, authority, authority_key)
+};
+
+// What the other site checks before a switch, or before it finalizes an upgrade.
+struct Fitness {
+    uint64_t level = 0;  // the newest that all nodes know, or 0 if one does not answer
+    std::vector<std::string> master_keys{};  // the IDs of those that the asked node has
+    std::vector<NodeId> absent{};  // nodes that are down, and hold a replica of an `ap` keyspace
+    WIRE_FIELDS(level, master_keys, absent)
 };
 
 // The body of the four calls of the stream. Each uses only its own arguments.

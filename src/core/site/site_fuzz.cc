@@ -21,6 +21,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* bytes, size_t size) {
     std::ignore = site::decode_reply(data);
     std::ignore = stream::decode<site::Request>(data);
     std::ignore = stream::decode<site::StreamCall>(data);
+    std::ignore = stream::decode<site::Fitness>(data);
     std::ignore = stream::decode<site::Founding>(data);
     std::ignore = stream::decode<site::Moments>(data);
     return 0;

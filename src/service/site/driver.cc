@@ -22,7 +22,7 @@ constexpr std::string_view kGreetCall = "site-greet", kStatusCall = "site-status
 constexpr Duration kLeaderPatience = milliseconds(1500);
 constexpr Duration kGreetInterval = seconds(1), kHurriedInterval = milliseconds(50);
 constexpr Duration kLeadLook = milliseconds(250), kStepPause = milliseconds(100);
-constexpr Duration kStartLook = milliseconds(10);
+constexpr Duration kStartLook = milliseconds(10), kLevelPatience = seconds(1);
 
 bool has_work(const State& state) {
     return state.is_paired() || state.role.phase != Phase::Serving || state.has_late_copies;
@@ -42,18 +42,41 @@ Result<> done_if(const Result<State>& stored) {
     return {};
 }
 
-// Without one of them, the primary would close its groups, and wait for the standby in vain.
-Result<> expect_all_copies(const node::ClusterAccess& access) {
+// Without one of them, the primary would close its groups, and then wait in vain.
+std::vector<NodeId> absent_ring_nodes(const node::ClusterAccess& access) {
     const node::CataloguePtr known = access.catalogue();
     const std::vector<catalogue::Birth> connected = access.births(*known);
+    std::vector<NodeId> absent;
     for (const catalogue::Member& member : known->nodes)
         if (member.active() && catalogue::has_ring_copy_on(*known, member.node) &&
             std::ranges::count(connected, member.node, &catalogue::Birth::node) == 0)
-            return fail(Errc::Conflict,
-                        "a planned switch needs every replica of an ap keyspace, and node " +
-                            to_string(member.node) +
-                            " of this site does not answer. Start that node, or remove it");
-    return {};
+            absent.push_back(member.node);
+    return absent;
+}
+
+void note_absent(admin::Plan& plan, const std::vector<NodeId>& absent, const std::string& site) {
+    for (const NodeId node : absent)
+        plan.obstacles.push_back(
+            "a planned switch needs every replica of an ap keyspace, and node " + to_string(node) +
+            " of " + site + " does not answer. Start that node, or remove it");
+}
+
+std::vector<std::string> master_key_ids(const node::ClusterAccess& access) {
+    std::vector<std::string> ids;
+    if (const port::FileCipher* cipher = access.options().cipher)
+        for (const port::MasterKey& key : cipher->master_keys())
+            ids.push_back(key.id);
+    return ids;
+}
+
+// `access` outlives the task.
+port::Task<Result<Bytes>> own_fitness(node::ClusterAccess& access) {
+    const auto members = access.catalogue()->nodes;
+    const auto levels = co_await access.call_all(members, node::kLevel, {}, kLevelPatience);
+    Fitness own{UINT8_MAX, master_key_ids(access), absent_ring_nodes(access)};
+    for (const Result<Bytes>& level : levels)
+        own.level = std::min<uint64_t>(own.level, level ? wire::Reader(*level).u8() : 0);
+    co_return stream::encode(own);
 }
 
 // Clients must not find the copy open before it has the primary's users. If those lie in pages,
@@ -77,6 +100,7 @@ public:
     port::Task<> check_in();
     port::Task<Result<Bytes>> answer(Bytes encoded);
     port::Task<admin::Site> status();
+    port::Task<Result<admin::Plan>> check_promotion(Role role, bool force);
     port::Task<Result<>> promote(bool force);
     State state() const { return state_of(*access.catalogue()); }
 
@@ -234,6 +258,7 @@ port::Task<Result<Bytes>> Driver::Impl::answer(Bytes encoded) {
         log.info("the cluster " + to_string(request.from) + " is now the standby of this site");
     }
     note_epoch(request.epoch);
+    if (request.question == Question::Fitness) co_return co_await own_fitness(access);
     if (request.question == Question::Look) co_return stream::encode(own.role);
     if (request.question == Question::Greet)
         co_return co_await ask_leader(kGreetCall, request.body);
@@ -313,28 +338,36 @@ port::Task<admin::Site> Driver::Impl::status() {
     co_return site;
 }
 
+port::Task<Result<admin::Plan>> Driver::Impl::check_promotion(Role role, bool force) {
+    admin::Plan plan;
+    if (role.phase != Phase::Following || (!force && role.wants_switch)) co_return plan;
+    const auto recorded = co_await mirror.recorded_moment();
+    if (!recorded) co_return std::unexpected(recorded.error());
+    if (!*recorded)
+        plan.obstacles.emplace_back(
+            "this standby has no complete copy yet. asterias site shows how far it is");
+    const auto primary = co_await peer.look();
+    const admin::Site now = co_await status();
+    if (force && primary && site::takes_writes(primary->phase) && has_recent_moment(now))
+        plan.obstacles.emplace_back(
+            "the primary answers and sends its changes, so nothing has to be lost. "
+            "Run the command without --force, or stop the primary first");
+    if (!force && !primary)
+        plan.obstacles.emplace_back(
+            "a planned switch needs the primary, which does not "
+            "answer (" +
+            primary.error().context + "). If it is lost, add --force");
+    if (!force && primary && now.lag_ms > kSilenceMax / milliseconds(1) && now.waits_for)
+        plan.obstacles.push_back("this standby does not catch up (" + *now.waits_for +
+                                 "), so no site would take writes. Run asterias why at both sites");
+    if (!force) note_absent(plan, absent_ring_nodes(access), "this site");
+    co_return plan;
+}
+
 port::Task<Result<>> Driver::Impl::promote(bool force) {
     const Role role = state().role;
-    if (role.phase == Phase::Following && (force || !role.wants_switch)) {
-        const auto recorded = co_await mirror.recorded_moment();
-        if (!recorded) co_return std::unexpected(recorded.error());
-        if (!*recorded)
-            co_return fail(
-                Errc::Conflict,
-                "this standby has no complete copy yet. asterias site shows how far it is");
-        const auto primary = co_await peer.look();
-        const admin::Site now = co_await status();
-        if (force && primary && site::takes_writes(primary->phase) && has_recent_moment(now))
-            co_return fail(Errc::Conflict,
-                           "the primary answers and sends its changes, so nothing has to be lost. "
-                           "Run the command without --force, or stop the primary first");
-        if (!force && !primary)
-            co_return fail(Errc::Conflict,
-                           "a planned switch needs the primary, which does not "
-                           "answer (" +
-                               primary.error().context + "). If it is lost, add --force");
-        if (!force) CO_TRY(expect_all_copies(access));
-    }
+    const admin::Plan plan = CO_TRY(co_await check_promotion(role, force));
+    CO_TRY(plan.verdict());
     const Edit edit = [&](State own) -> Result<State> {
         // This node's catalogue was outdated, so the checks above do not hold for `own`.
         if (own.role.phase == Phase::Following &&
@@ -413,6 +446,55 @@ port::Task<Result<>> Driver::remove(bool force) {
         return without_peer(std::move(own), force);
     };
     co_return done_if(co_await change_state(impl_->access, edit));
+}
+
+port::Task<Result<admin::Plan>> Driver::check_promotion(bool force, bool needs_master_keys) {
+    const State own = impl_->state();
+    admin::Plan plan = CO_TRY(co_await impl_->check_promotion(own.role, force));
+    plan.require(force ? promoted_by_force(own) : with_switch_wanted(own));
+    if (force)
+        plan.steps = {"give up the writes that this site has not received"};
+    else
+        plan.steps = {"stop the writes at the primary, and make it the standby"};
+    plan.steps.emplace_back("make this site the primary");
+    if (force || own.role.phase != Phase::Following || own.role.wants_switch) co_return plan;
+    auto primary = co_await impl_->peer.fitness();
+    if (!primary) co_return plan;  // it runs 0.3.0, or its silence is an obstacle already
+    note_absent(plan, primary->absent, "the primary");
+    for (const std::string& id : master_key_ids(impl_->access))
+        std::erase(primary->master_keys, id);
+    if (needs_master_keys && !primary->master_keys.empty())
+        plan.obstacles.push_back(
+            "this site lacks master keys of the primary (" +
+            without_controls(join_text(primary->master_keys, ", ")) +
+            "), so it could not read the files and certificates that they encrypt. Add "
+            "them to master-key-file and reload the nodes, or add --allow-missing");
+    co_return plan;
+}
+
+port::Task<admin::Plan> Driver::check_following() {
+    const State own = impl_->state();
+    const Result<State> next = following_anew(own);
+    admin::Plan plan;
+    plan.require(next);
+    if (!own.is_paired() || (next && *next == own)) co_return plan;
+    plan.steps = {"delete all data of this site, and copy that of the other site"};
+    if (const auto other = co_await impl_->peer.look(); !other)
+        plan.obstacles.push_back(
+            "the other site does not answer (" + other.error().context +
+            "), so this site may have the only copy of the data. Start that site, or "
+            "repair the link");
+    co_return plan;
+}
+
+port::Task<Result<>> Driver::check_finalizing() {
+    if (!impl_->state().is_paired()) co_return Result<>();
+    const auto other = co_await impl_->peer.fitness();
+    if (other && other->level >= std::to_underlying(kv::kNewestLevel)) co_return Result<>();
+    co_return fail(Errc::Conflict,
+                   "a node of the other site runs an earlier version or does not answer, so that"
+                   " site may be unable to read the new formats. Start this version on all its "
+                   "nodes, or add --force");
 }
 
 port::Task<Result<stream::Moment>> Driver::promoted_moment() {

@@ -17,6 +17,7 @@
 #include "core/stream/types.h"
 #include "port/shard.h"
 #include "service/site/link.h"
+#include "wire/admin/plan.h"
 #include "wire/admin/site.h"
 
 namespace asterias::node {
@@ -68,6 +69,11 @@ public:
     port::Task<Result<>> cancel();
     port::Task<Result<>> follow_anew();
     port::Task<Result<>> remove(bool force);
+    // These three change nothing, and ask the other site. An operator's order needs their consent.
+    port::Task<Result<admin::Plan>> check_promotion(bool force, bool needs_master_keys);
+    port::Task<admin::Plan> check_following();
+    // Errors: Conflict, if the other site may be unable to read the newest formats.
+    port::Task<Result<>> check_finalizing();
     // Returns the moment at which this site was promoted last. Errors: also NotFound.
     port::Task<Result<stream::Moment>> promoted_moment();
 

@@ -26,7 +26,7 @@ port::Task<Result<Bytes>> Peer::send(Question question, Bytes body) {
                           .epoch = own.role.epoch,
                           .question = question,
                           .body = std::move(body)};
-    const bool is_urgent = question < Question::Entries;
+    const bool is_urgent = question < Question::Entries || question == Question::Fitness;
     if (!is_urgent && own.role.phase != Phase::Following)
         co_return fail(Errc::Cancelled, "this site no longer follows");
     Link::Call call{std::move(own.peer), stream::encode(request),
@@ -42,6 +42,8 @@ port::Task<Result<Reply>> Peer::ask(Question question, Bytes body) {
 }
 
 port::Task<Result<Role>> Peer::look() { return ask<Role>(Question::Look, {}); }
+
+port::Task<Result<Fitness>> Peer::fitness() { return ask<Fitness>(Question::Fitness, {}); }
 
 port::Task<Result<Greeting>> Peer::greet(Greeting own) {
     return ask<Greeting>(Question::Greet, stream::encode(own));

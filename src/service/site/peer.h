@@ -24,6 +24,7 @@ public:
     port::Task<Result<Role>> look();
     port::Task<Result<Greeting>> greet(Greeting own);
     port::Task<Result<Founding>> founding();
+    port::Task<Result<Fitness>> fitness();
 
     port::Task<Result<stream::Run>> entries(GroupId group, LogIndex after, size_t bytes) override;
     port::Task<Result<stream::Slice>> slice(GroupId group, stream::KeyRange range,

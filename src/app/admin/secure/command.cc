@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "app/admin/dry_run.h"
+#include "app/admin/check/dry_run.h"
 #include "app/admin/secure/options.h"
 #include "app/admin/secure/steps.h"
 #include "app/config/load.h"
@@ -76,7 +76,8 @@ AdminReply check_securing(const AdminTarget& target, const Arguments& arguments)
             plan.obstacles.emplace_back("this cluster is not secured. Run asterias secure first");
         if (site::is_standby(site::phase_of(*known)) && !arguments.flag("force"))
             plan.obstacles.emplace_back(
-                "this site is a standby, and would return to the CA of its primary. Run the command at the primary. If the primary is lost, add --force");
+                "this site is a standby, and would return to the CA of its primary. Run the "
+                "command at the primary. If the primary is lost, add --force");
         plan.steps = {
             "replace the CA, so that clients that trust only the present one cannot connect",
             "revoke the unused join tokens"};

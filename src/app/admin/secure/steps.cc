@@ -7,7 +7,7 @@
 #include <thread>
 #include <unistd.h>
 
-#include "app/admin/dry_run.h"
+#include "app/admin/check/dry_run.h"
 #include "app/admin/secure/options.h"
 #include "client/console/json_output.h"
 #include "client/console/text.h"

@@ -16,6 +16,18 @@ Result<kv::Level> read_level(const Bytes& answer) {
 
 }  // namespace
 
+Result<void> expect_upgraded(const admin::FormatVersions& versions) {
+    std::string behind;
+    for (const auto& each : versions.nodes)
+        if (each.knows.value_or(0) < std::to_underlying(kv::kNewestLevel))
+            behind += (behind.empty() ? "node " : ", node ") + std::to_string(each.node) +
+                      (each.error ? " does not answer (" + *each.error + ")"
+                                  : " runs an earlier version");
+    if (behind.empty()) return {};
+    return fail(Errc::Conflict,
+                behind + ". Every node has to run this version first, so nothing was changed");
+}
+
 Result<void> expect_same_nodes(const catalogue::Catalogue& now,
                                const std::vector<catalogue::Member>& asked,
                                const std::string& command) {
@@ -32,7 +44,6 @@ Result<void> expect_same_nodes(const catalogue::Catalogue& now,
 port::Task<Result<admin::FormatVersions>> upgrade(ClusterAccess& access, bool finalize, Log log) {
     if (access.closing()) co_return fail(Errc::Unavailable, "the node is starting or stopping");
     admin::FormatVersions versions;
-    std::string behind;
     const auto members = access.catalogue()->nodes;
     const auto answers = co_await access.call_all(members, kLevel, {}, kUpgradeAnswerTime);
     if (access.closing()) co_return fail(Errc::Closed, "this node is stopping");
@@ -45,17 +56,10 @@ port::Task<Result<admin::FormatVersions>> upgrade(ClusterAccess& access, bool fi
                 {.node = member.node.value, .knows = std::to_underlying(*level)});
         else
             versions.nodes.push_back({.node = member.node.value, .error = level.error().context});
-        if (!level || *level < kv::kNewestLevel)
-            behind += (behind.empty() ? "node " : ", node ") + to_string(member.node) +
-                      (level ? " runs an earlier version"
-                             : " does not answer (" + level.error().context + ")");
     }
     kv::Level level = access.catalogue()->level;
     if (finalize && level < kv::kNewestLevel) {
-        if (!behind.empty())
-            co_return fail(Errc::Conflict, behind +
-                                               ". Every node has to run this version first, so "
-                                               "nothing was changed");
+        CO_TRY(expect_upgraded(versions));
         const auto changed = CO_TRY(co_await access.change_catalogue(
             [&members](const catalogue::Catalogue& now) -> Result<catalogue::Catalogue> {
                 TRY(expect_same_nodes(now, members, "asterias upgrade finalize"));

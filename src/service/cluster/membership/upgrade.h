@@ -13,6 +13,9 @@ namespace asterias::node {
 // Unavailable, Closed.
 port::Task<Result<admin::FormatVersions>> upgrade(ClusterAccess& access, bool finalize, Log log);
 
+// Errors: Conflict, which names each node that is too old or does not answer.
+Result<void> expect_upgraded(const admin::FormatVersions& versions);
+
 // Fails with Conflict if a node has joined, or replaced a lost one, since the nodes `asked` were
 // called. The error advises to run `command` again.
 Result<void> expect_same_nodes(const catalogue::Catalogue& now,

@@ -1,4 +1,4 @@
-#include "app/admin/dry_run.h"
+#include "app/admin/check/dry_run.h"
 
 #include <algorithm>
 #include <cstdio>

@@ -1,4 +1,4 @@
-// app/admin/dry_run.h: the checks before a change, and the option --dry-run.
+// app/admin/check/dry_run.h: the checks before a change, and the option --dry-run.
 // A check is POST /v1/NAME?op=check&of=OPERATION, with the parameters of that operation. It is an
 // operation of its own, because a node of 0.3.0 would ignore a parameter, and make the change.
 // Threading: one thread.
@@ -23,7 +23,8 @@ Result<> expect_no_dry_run(const Arguments& arguments);
 // that cannot check gives an empty plan. Fails in the same way as Invocation::ask().
 std::expected<admin::Plan, int> ask_plan(Invocation& call, const std::string& of,
                                          std::initializer_list<const char*> names);
-// Ends the command with an exit code, after it has printed the obstacles or, for --dry-run, the steps.
+// Ends the command with an exit code, after it has printed the obstacles or, for --dry-run, the
+// steps.
 std::expected<void, int> pass_plan(const Invocation& call, const admin::Plan& plan);
 // Does both for the command's own operation. Requires: --dry-run.
 int run_check(Invocation& call, std::initializer_list<const char*> names);
