@@ -1,4 +1,4 @@
-// app/admin/user_import.h: the command line's part of asterias user import. Threading: one thread.
+// app/admin/user/import.h: the command line's part of asterias user import. Threading: one thread.
 #pragma once
 
 #include "app/admin/invocation.h"

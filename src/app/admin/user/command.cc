@@ -8,7 +8,7 @@
 #include "app/admin/access_key.h"
 #include "app/admin/invocation.h"
 #include "app/admin/printer.h"
-#include "app/admin/user_import.h"
+#include "app/admin/user/import.h"
 #include "base/text.h"
 #include "client/console/secret.h"
 #include "client/login.h"

@@ -1,4 +1,4 @@
-#include "app/admin/user_import.h"
+#include "app/admin/user/import.h"
 
 #include <algorithm>
 #include <cstdio>
